@@ -158,7 +158,12 @@ impl Peer {
             Input::Tick => self.tick(now, effects),
             Input::Notification { from, notification } => {
                 self.notification(now, from, &notification, effects);
-                Ok(())
+                match &self.role {
+                    Role::Following(learner) => {
+                        learner.leave_if_stalled(&self.local, from, &notification)
+                    }
+                    _ => Ok(()),
+                }
             }
             Input::ElectionLink { peer, up } => {
                 self.election_link(now, peer, up, effects);

@@ -27,7 +27,7 @@ pub struct Timing {
     pub resend_min_ms: u64,
     /// The longest interval for resending votes.
     pub resend_max_ms: u64,
-    /// The same for a server without a vote, which only asks who leads.
+    /// The same for a server without a vote, which only asks who leads, and for one that cannot join the leader of others.
     pub ask_max_ms: u64,
     /// The pause between two attempts to connect to the leader.
     pub dial_pause_ms: u64,

@@ -7,7 +7,7 @@ use node_core::zxid::{ServerId, Zxid};
 
 use crate::net::Net;
 use crate::promises::power_off;
-use crate::{FIVE, FOUR, ONE, SERVES_WITHIN_MS, THREE, TWO, slowest};
+use crate::{FIVE, FOUR, ONE, SERVES_WITHIN_MS, STUCK_MS, THREE, TWO, slowest};
 
 /// Of seven servers, only 1, 2 and 7 run for a while. Then 3 and 4 start, and with 1 and 2 they are a quorum in which all
 /// are well. Server 7 reaches only server 1.
@@ -147,4 +147,44 @@ fn two_servers_on_a_slow_network_do_not_avoid_each_other_for_long() {
         net.now - begin
     });
     assert!(ms < 7 * SERVES_WITHIN_MS, "{ms} ms with seed {seed}");
+}
+
+/// Server 3 is gone, and only server 2 can lead, because it has a write that server 1 lacks. For minutes, server 1 cannot connect
+/// to its quorum port.
+#[test]
+fn the_only_server_that_can_lead_is_not_avoided_for_long() {
+    let (ms, seed) = slowest(0..100, |seed| {
+        let mut net = Net::started(3);
+        net.seed(seed);
+        net.delay_ms = 20;
+        net.block_both(ONE, THREE);
+        net.propose();
+        net.run_for(100);
+        net.refused.insert((ONE, TWO));
+        net.kill(THREE);
+        let pause_ms = 120_000 + net.random(120_000);
+        net.run_for(pause_ms);
+        net.refused.clear();
+        net.time_to_write(THREE)
+    });
+    assert!(ms < 3 * SERVES_WITHIN_MS, "{ms} ms with seed {seed}");
+}
+
+/// The leader's disk hangs, and it reaches only a bare majority, so it commits nothing. The others are a quorum without it.
+#[test]
+fn followers_leave_a_leader_that_commits_nothing_if_others_wait_for_them() {
+    for voters in [3, 5, 7] {
+        let mut net = Net::started(voters);
+        let old = ServerId(voters);
+        (1..=voters / 2).for_each(|id| net.block_both(ServerId(id), old));
+        net.run_for(130_000);
+        net.block_disk(old, STUCK_MS);
+        net.propose();
+        let ms = net.time_to_write(old);
+        let sync_limit_ms = 10_000;
+        assert!(
+            (sync_limit_ms..sync_limit_ms + SERVES_WITHIN_MS).contains(&ms),
+            "{voters} servers: {ms} ms"
+        );
+    }
 }

@@ -7,6 +7,7 @@ mod apache_leads;
 mod long_faults;
 mod net;
 mod new_voters;
+mod partitions;
 mod promises;
 mod reconfig;
 
@@ -162,9 +163,9 @@ fn a_leader_without_a_quorum_stops_at_once() {
     assert_eq!(net.servers[&FIVE].looked, ["hears no quorum"]);
     let ms = 1_250 + net.time_to_write(FIVE);
     assert!(ms < SERVES_WITHIN_MS, "{ms} ms");
-    // Server 4 reaches both sides and joins the one that has a leader.
+    // Server 4 reaches both sides and leads, so server 5 can follow it, too.
     net.run_for(2_000);
-    assert_eq!(net.serving(), 4);
+    assert_eq!((net.leader(), net.serving()), (Some(FOUR), 5));
 }
 
 /// Server 5 has the greatest id, is up to date and reaches only server 1. Apache's servers never elect a leader in this

@@ -5,10 +5,10 @@
 //! better can come, and the election ends at once. And a server that hears a vote from one that cannot know its own
 //! answers immediately, instead of waiting for the next resend.
 //!
-//! Two more make it end when some servers cannot reach each other. Votes are passed on, so a server may hear of
+//! More rules make it end when some servers cannot reach each other. Votes are passed on, so a server may hear of
 //! candidates that it could not follow. It votes only for servers it has a connection to, and for no leader that it has
 //! just lost. And it gives up a candidate that has no quorum, once votes have stopped changing, for another that has
-//! votes. Both rules are local: the other servers need not share them.
+//! votes (`bans`). A server that reaches no quorum does not stand. All rules are local: the other servers need not share them.
 
 use std::collections::BTreeMap;
 
@@ -18,6 +18,7 @@ use crate::peer::local::{Context, Local};
 use crate::proto::election::{Notification, PeerState};
 use crate::zxid::{Epoch, ServerId, Time};
 
+mod bans;
 pub mod vote;
 
 use vote::Vote;
@@ -55,6 +56,10 @@ pub(crate) struct Election {
     decide_at: Option<Time>,
     /// Until this time, this server does not stand for election.
     abstain_until: Option<Time>,
+    /// By this time, connections to the others have come up if they can.
+    connected_by: Time,
+    /// True if this server reaches no quorum. It does not stand for election then, because it would only take votes from others.
+    is_cut_off: bool,
     /// When a known vote of this round last changed.
     quiet_since: Time,
     /// Candidates that got no quorum, each with the time until which this server does not vote for it.
@@ -83,6 +88,8 @@ impl Election {
             resend_ms: cx.local.timing.resend_min_ms,
             decide_at: None,
             abstain_until,
+            connected_by: cx.now.after(cx.local.timing.connect_ms),
+            is_cut_off: false,
             quiet_since: cx.now,
             given_up: BTreeMap::new(),
             changes_of_mind: 0,
@@ -104,7 +111,7 @@ impl Election {
         if local.only_observes() {
             return Vote::NONE;
         }
-        let stands = local.may_stand() && self.abstain_until.is_none();
+        let stands = local.may_stand() && self.abstain_until.is_none() && !self.is_cut_off;
         Vote {
             peer_epoch: local.current_epoch,
             zxid: local.history.last(),
@@ -113,15 +120,13 @@ impl Election {
     }
 
     pub(crate) fn next_deadline(&self, now: Time, local: &Local) -> Time {
-        let again = self.given_up.values().chain(local.avoided.values());
         [
             self.decide_at,
             self.abstain_until,
-            self.gives_up_at(now, local),
+            self.bans_change_at(now, local),
         ]
         .into_iter()
         .flatten()
-        .chain(again.copied())
         .fold(self.resend_at, Time::min)
     }
 
@@ -144,21 +149,13 @@ impl Election {
         }
         if self.abstain_until.is_some_and(|at| at <= cx.now) {
             self.abstain_until = None;
-            self.own = self.own_vote(cx.local);
         }
-        self.expire_bans(cx.now, cx.local);
-        if self
-            .gives_up_at(cx.now, cx.local)
-            .is_some_and(|at| at <= cx.now)
-        {
-            let until = cx.now.after(cx.local.timing.avoid_ms);
-            self.given_up.insert(self.proposal.leader, until);
-            self.changes_of_mind += 1;
-        }
+        self.update_bans(cx.now, cx.local);
         self.reconsider(cx);
         if self.resend_at <= cx.now {
             self.send_vote_to_all(cx);
-            let longest = if cx.local.is_barred() || cx.local.only_observes() {
+            // Servers that have a leader say nothing unless they are asked.
+            let longest = if cx.local.only_observes() || !self.settled.is_empty() {
                 cx.local
                     .timing
                     .ask_max_ms
@@ -172,18 +169,6 @@ impl Election {
         self.decide(cx.now, cx.local)
     }
 
-    /// Lets expired bans lapse. That restarts the quiet period; otherwise two servers that had given each other up
-    /// would keep swapping votes.
-    fn expire_bans(&mut self, now: Time, local: &mut Local) {
-        let known = |e: &Self, l: &Local| e.given_up.len() + l.avoided.len();
-        let before = known(self, local);
-        self.given_up.retain(|_, until| now < *until);
-        local.avoided.retain(|_, until| now < *until);
-        if known(self, local) < before {
-            self.quiet_since = now;
-        }
-    }
-
     /// Handles a connection that came up or broke.
     pub(crate) fn link(
         &mut self,
@@ -194,6 +179,11 @@ impl Election {
         if up {
             self.quiet_since = cx.now;
             self.changes_of_mind = 0;
+            // Long bans were for the network as it was.
+            let soon = cx.now.after(cx.local.timing.avoid_ms);
+            self.given_up
+                .values_mut()
+                .for_each(|until| *until = soon.min(*until));
         }
         let voted = self.reconsider(cx);
         if up && cx.local.configs.is_voter(peer) && !voted {
@@ -237,7 +227,7 @@ impl Election {
                 }
                 None
             }
-            PeerState::Following | PeerState::Leading => self.hear_settled(cx.local, from, heard),
+            PeerState::Following | PeerState::Leading => self.hear_settled(cx, from, heard),
         }
     }
 
@@ -316,6 +306,9 @@ impl Election {
         if cx.local.is_barred() {
             return false;
         }
+        self.is_cut_off =
+            self.connected_by <= cx.now && !cx.local.configs.is_quorum(|id| cx.local.reaches(id));
+        self.own = self.own_vote(cx.local);
         self.unban_winners(cx.local);
         let mut best = self.best(cx.now, cx.local);
         // Keep our vote even if the server we heard it from has changed its own.
@@ -330,20 +323,6 @@ impl Election {
         self.decide_at = None;
         self.send_vote_to_all(cx);
         true
-    }
-
-    /// Lifts the ban on a candidate that has reached a quorum after all. Otherwise two servers waiting for each other's
-    /// vote would change theirs on every message.
-    fn unban_winners(&mut self, local: &Local) {
-        let others = self.others().map(|(_, vote)| vote);
-        let with_quorum: Vec<ServerId> = others
-            .filter(|vote| self.given_up.contains_key(&vote.leader))
-            .filter(|vote| self.has_quorum(local, *vote))
-            .map(|vote| vote.leader)
-            .collect();
-        for id in with_quorum {
-            self.given_up.remove(&id);
-        }
     }
 
     fn best(&self, now: Time, local: &Local) -> Vote {
@@ -367,6 +346,7 @@ impl Election {
         let has_begun = vote.peer_epoch > Epoch(0);
         if self.given_up.contains_key(&id)
             || local.avoids(now, id)
+            || self.has_withdrawn(local, id)
             || has_begun && local.only_ran_standalone()
         {
             return false;
@@ -385,46 +365,23 @@ impl Election {
             .is_quorum(|id| id == local.my_id || (votes(id) && local.reaches(id)))
     }
 
-    /// When to abandon our candidate: it has no quorum, votes have stopped changing, and there is another one to back.
-    /// The server with the best candidate moves first; the rest wait three times as long, so that it can join them.
-    ///
-    /// After some changes, all wait longer. Otherwise they could go on giving up the same candidates in turn, and never back
-    /// one at the same time.
-    fn gives_up_at(&self, now: Time, local: &Local) -> Option<Time> {
-        if self.proposal.leader == Vote::NOBODY
-            || self.has_quorum(local, self.proposal)
-            || !self.has_alternative(now, local)
-        {
-            return None;
-        }
-        let is_first = |(from, vote)| vote <= self.proposal || !local.reaches(from);
-        let waits = if self.others().all(is_first) { 1 } else { 3 };
-        let patience = 1 << (self.changes_of_mind / 3).min(4);
-        let ms = waits * patience * local.timing.give_up_ms;
-        Some(self.quiet_since.after(ms))
-    }
-
-    /// True if there is someone else to back: another candidate that has a vote, or this server itself if a peer
-    /// insists on a candidate that we may not elect. That peer may not know yet, for example, that the better candidate
-    /// has a vote.
-    fn has_alternative(&self, now: Time, local: &Local) -> bool {
-        let id = self.proposal.leader;
-        let is_other = |vote: Vote| ![id, Vote::NOBODY].contains(&vote.leader);
-        let may_elect = |vote: Vote| is_other(vote) && self.may_elect(now, local, vote);
-        let may_stand = may_elect(self.own);
-        self.others()
-            .any(|(_, vote)| may_elect(vote) || may_stand && is_other(vote))
-    }
-
     /// Handles the vote of a server that has a leader. Joins that leader if a quorum follows it and it confirms that it
     /// leads.
-    fn hear_settled(&mut self, local: &mut Local, from: ServerId, heard: Heard) -> Option<Elected> {
+    fn hear_settled(
+        &mut self,
+        cx: &mut Context<'_>,
+        from: ServerId,
+        heard: Heard,
+    ) -> Option<Elected> {
+        let (now, local) = (cx.now, &mut *cx.local);
         if heard.round == self.round {
             self.received.insert(from, heard);
             let mut votes = self.received.clone();
             votes.insert(local.my_id, self.own_heard());
             let agrees = |id: ServerId| votes.get(&id).is_some_and(|v| agree_in_round(v, &heard));
-            if self.suffices(local, &heard, agrees) && self.leader_confirms(local, &votes, &heard) {
+            let has_won =
+                self.suffices(local, &heard, agrees) || self.has_backed(now, local, heard.vote);
+            if has_won && self.leader_confirms(local, &votes, &heard) {
                 return Some(Elected {
                     vote: heard.vote,
                     round: heard.round,
@@ -448,6 +405,17 @@ impl Election {
             });
         }
         None
+    }
+
+    /// True if another server has had this one's vote in this round. If it says that it leads, it has counted a quorum, which
+    /// this server may be unable to see. For example, servers 1 and 2 of five have elected server 3, but do not reach each other.
+    ///
+    /// A vote counts here only after a while. Until then, this server may still hear of a leader that is established.
+    fn has_backed(&self, now: Time, local: &Local, vote: Vote) -> bool {
+        let is_quiet = self.quiet_since.after(local.timing.give_up_ms) <= now;
+        let had_vote =
+            vote == self.proposal && is_quiet || self.given_up.contains_key(&vote.leader);
+        had_vote && vote.leader != local.my_id && !local.only_observes()
     }
 
     /// True if enough servers agree to join their leader. This one counts, because the leader may lack only its vote.

@@ -6,9 +6,11 @@
 //! one transition: once the history is durable, this server saves the epoch and then acknowledges NEWLEADER.
 
 mod question;
+mod stall;
 mod sync;
 
 use question::Question;
+use stall::Stall;
 
 use super::history::History;
 use crate::peer::effect::{Effect, Effects, Forward, Leave, LinkId, LogCommand, Notice};
@@ -71,6 +73,8 @@ pub(crate) struct Learner {
     committed: Zxid,
     /// The history up to here needs no more acks.
     acked: Zxid,
+    /// Set while an acknowledged proposal waits for its commit.
+    stall: Option<Stall>,
     /// The configuration in NEWLEADER. It takes effect with UPTODATE.
     config: Option<QuorumConfig>,
     /// True if the leader must send a snapshot, because the log cannot be truncated where it wants, or has another
@@ -95,6 +99,7 @@ impl Learner {
             question: Question::None,
             committed: Zxid::ZERO,
             acked: Zxid::ZERO,
+            stall: None,
             config: None,
             ask_all: false,
             records_moves: false,
@@ -160,6 +165,9 @@ impl Learner {
         self.calls_until = self.calls_until.after(ms);
         self.answers_by = self.answers_by.after(ms);
         self.silence.excuse(now, ms, &local.timing);
+        if let Some(stall) = &mut self.stall {
+            stall.since = stall.since.after(ms);
+        }
     }
 
     pub(crate) fn close(&self, effects: &mut Effects) {
@@ -294,6 +302,7 @@ impl Learner {
         self.silence.heard(cx.now);
         if matches!(packet, Packet::Ping { .. }) {
             self.silence.beat(cx.now, &cx.local.timing);
+            self.note_stall(cx.now, cx.local);
         }
         if matches!(packet, Packet::NewLeader { .. }) {
             self.replace_history(cx)?;

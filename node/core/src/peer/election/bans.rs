@@ -1,0 +1,129 @@
+//! Candidates that a server does not vote for, for a while: those that it has given up, and leaders that it has lost.
+//!
+//! Without such bans, servers that do not all reach each other would insist on different candidates for ever. Bans only delay
+//! votes. They never make a server vote for a history that is older than its own.
+
+use std::hash::BuildHasher;
+
+use super::{Election, Vote};
+use crate::hash::Seed;
+use crate::peer::local::Local;
+use crate::proto::election::PeerState;
+use crate::zxid::{ServerId, Time};
+
+impl Election {
+    /// When the next ban begins or ends.
+    pub(super) fn bans_change_at(&self, now: Time, local: &Local) -> Option<Time> {
+        let ends = self.given_up.values().chain(local.avoided.values());
+        let others = [self.gives_up_at(now, local), self.stops_avoiding_at(local)];
+        ends.copied().chain(others.into_iter().flatten()).min()
+    }
+
+    /// Begins and ends the bans that are due.
+    pub(super) fn update_bans(&mut self, now: Time, local: &mut Local) {
+        self.expire_bans(now, local);
+        if self.gives_up_at(now, local).is_some_and(|at| at <= now) {
+            let until = now.after(self.ban_ms(now, local));
+            self.given_up.insert(self.proposal.leader, until);
+            self.changes_of_mind += 1;
+        }
+    }
+
+    /// How long a candidate stays given up: long enough to try the next ones. After some changes this varies from server to server
+    /// and from time to time, because servers that keep the same rhythm may miss each other for ever.
+    fn ban_ms(&self, now: Time, local: &Local) -> u64 {
+        let ms = local.timing.avoid_ms * self.slowdown();
+        let chance = Seed::default().hash_one((now.0, local.my_id.0));
+        match self.slowdown() {
+            1 => ms,
+            _ => ms + chance % (2 * ms + 1),
+        }
+    }
+
+    /// The factor for waits and bans. It doubles with every third candidate that this server gives up.
+    fn slowdown(&self) -> u64 {
+        1 << (self.changes_of_mind / 3).min(4)
+    }
+
+    /// True if a candidate votes for nobody, and so would not lead. Votes for it may still go round among the others.
+    pub(super) fn has_withdrawn(&self, local: &Local, id: ServerId) -> bool {
+        match self.received.get(&id) {
+            Some(heard) => heard.vote.leader == Vote::NOBODY,
+            None => id == local.my_id && self.is_cut_off,
+        }
+    }
+
+    /// When to try lost leaders again at the latest: all servers in reach are looking for a leader, and find no other one.
+    fn stops_avoiding_at(&self, local: &Local) -> Option<Time> {
+        let looks = |id| {
+            self.received
+                .get(id)
+                .is_some_and(|it| it.state == PeerState::Looking)
+        };
+        let all_look = self
+            .settled
+            .keys()
+            .all(|id| looks(id) || !local.reaches(*id));
+        (all_look && !local.avoided.is_empty())
+            .then(|| self.quiet_since.after(2 * local.timing.avoid_ms))
+    }
+
+    /// Lets expired bans lapse. That restarts the quiet period; otherwise two servers that had given each other up
+    /// would keep swapping votes.
+    fn expire_bans(&mut self, now: Time, local: &mut Local) {
+        let known = |e: &Self, l: &Local| e.given_up.len() + l.avoided.len();
+        let before = known(self, local);
+        if self.stops_avoiding_at(local).is_some_and(|at| at <= now) {
+            local.avoided.clear();
+        }
+        self.given_up.retain(|_, until| now < *until);
+        local.avoided.retain(|_, until| now < *until);
+        if known(self, local) < before {
+            self.quiet_since = now;
+        }
+    }
+
+    /// Lifts the ban on a candidate that has reached a quorum after all. Otherwise two servers waiting for each other's
+    /// vote would change theirs on every message.
+    pub(super) fn unban_winners(&mut self, local: &Local) {
+        let others = self.others().map(|(_, vote)| vote);
+        let with_quorum: Vec<ServerId> = others
+            .filter(|vote| self.given_up.contains_key(&vote.leader))
+            .filter(|vote| self.has_quorum(local, *vote))
+            .map(|vote| vote.leader)
+            .collect();
+        for id in with_quorum {
+            self.given_up.remove(&id);
+        }
+    }
+
+    /// When to abandon our candidate: it has no quorum, votes have stopped changing, and there is another one to back.
+    /// The server with the best candidate moves first; the rest wait three times as long, so that it can join them.
+    ///
+    /// After some changes, all wait longer. Otherwise they could go on giving up the same candidates in turn, and never back
+    /// one at the same time.
+    fn gives_up_at(&self, now: Time, local: &Local) -> Option<Time> {
+        if self.proposal.leader == Vote::NOBODY
+            || self.has_quorum(local, self.proposal)
+            || !self.has_alternative(now, local)
+        {
+            return None;
+        }
+        let is_first = |(from, vote)| vote <= self.proposal || !local.reaches(from);
+        let waits = if self.others().all(is_first) { 1 } else { 3 };
+        let ms = waits * self.slowdown() * local.timing.give_up_ms;
+        Some(self.quiet_since.after(ms))
+    }
+
+    /// True if there is someone else to back: another candidate that has a vote, or this server itself if a peer
+    /// insists on a candidate that we may not elect. That peer may not know yet, for example, that the better candidate
+    /// has a vote.
+    fn has_alternative(&self, now: Time, local: &Local) -> bool {
+        let id = self.proposal.leader;
+        let is_other = |vote: Vote| ![id, Vote::NOBODY].contains(&vote.leader);
+        let may_elect = |vote: Vote| is_other(vote) && self.may_elect(now, local, vote);
+        let may_stand = may_elect(self.own);
+        self.others()
+            .any(|(_, vote)| may_elect(vote) || may_stand && is_other(vote))
+    }
+}

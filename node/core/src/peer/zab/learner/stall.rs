@@ -1,0 +1,55 @@
+//! Notices a leader that pings but commits nothing.
+//!
+//! For example, the disk of leader 3 hangs, and server 1 does not reach it. Server 2 acknowledges proposals, but that is no quorum.
+//! The leader stays, because it can still serve reads and takes server 1 for dead. Only server 2 knows better: server 1 asks it
+//! for its vote. So server 2 leaves, and the two elect a leader.
+
+use super::Learner;
+use crate::peer::effect::Leave;
+use crate::peer::local::Local;
+use crate::proto::election::{Notification, PeerState};
+use crate::zxid::{ServerId, Time, Zxid};
+
+/// The oldest proposal that this server has acknowledged and that is not committed.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Stall {
+    zxid: Zxid,
+    /// When the first ping came instead of its commit.
+    pub(super) since: Time,
+}
+
+impl Learner {
+    /// Called with each ping of the leader.
+    pub(super) fn note_stall(&mut self, now: Time, local: &Local) {
+        let next = local.history.next_unapplied();
+        let next = next.filter(|zxid| *zxid <= self.acked && self.is_broadcasting());
+        if self.stall.map(|stall| stall.zxid) != next {
+            self.stall = next.map(|zxid| Stall { zxid, since: now });
+        }
+    }
+
+    /// Leaves a leader that has committed nothing for `syncLimit`, if this message comes from a voter that could help to elect
+    /// another one.
+    pub(crate) fn leave_if_stalled(
+        &self,
+        local: &Local,
+        from: ServerId,
+        n: &Notification,
+    ) -> Result<(), Leave> {
+        let is_long = |stall: Stall| {
+            local.history.next_unapplied() == Some(stall.zxid)
+                && stall.since.after(local.timing.sync_ms()) <= self.heard_at()
+        };
+        // A server that has lost its data names no history.
+        let would_vote =
+            n.state == PeerState::Looking && n.zxid >= Zxid::ZERO && local.configs.is_voter(from);
+        let may_help = |id| id != self.leader && local.reaches(id);
+        if self.stall.is_some_and(is_long) && would_vote && local.configs.is_quorum(may_help) {
+            return Err(Leave::Look(format!(
+                "leader {} commits nothing, and server {from} is looking for another",
+                self.leader
+            )));
+        }
+        Ok(())
+    }
+}

@@ -53,6 +53,8 @@ pub mod flags {
     pub const EPHEMERAL: i32 = 1;
     /// The server appends a number to the node's name.
     pub const SEQUENTIAL: i32 = 2;
+    /// The node is deleted some time after its last child.
+    pub const CONTAINER: i32 = 4;
 }
 
 /// Error codes in replies.

@@ -1,20 +1,23 @@
 //! Hostile clients, and clients whose requests are merely very large. Each function returns a summary of its own
 //! outcome. The effect on the other clients is in the table.
 
-use std::io::Write;
+use std::io::{ErrorKind, Write};
 use std::net::{SocketAddr, TcpStream};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use node_core::jute::Reader;
 use node_core::proto::client::multi::{MultiResult, read_results};
 use node_core::proto::client::{CreateRequest, OpCode, Request as Ask, SetWatches};
-use node_core::proto::data::{Acl, AclList, Id};
+use node_core::proto::data::{Acl, AclList, Id, Stat};
 use node_core::zxid::Zxid;
 
+use super::storm::raise_limit;
 use crate::client::{Client, Request, connect_frame, flags};
 
-const SESSION_TIMEOUT: Duration = Duration::from_secs(10);
+pub(super) const SESSION_TIMEOUT: Duration = Duration::from_secs(10);
+/// The members' port for metrics.
+pub(super) const METRICS_PORT: u16 = 7000;
 /// Parent of the nodes that these clients create.
 const ROOT: &str = "/hostile";
 const BIG: &str = "/hostile/big";
@@ -25,7 +28,7 @@ const BIG_BYTES: usize = 900_000;
 pub type Attack = fn(&[SocketAddr]) -> Result<String>;
 
 /// Connects to the last server and creates the parent node.
-fn client(addresses: &[SocketAddr]) -> Result<Client> {
+pub(super) fn client(addresses: &[SocketAddr]) -> Result<Client> {
     let address = *addresses.last().context("the ensemble has no members")?;
     let mut client = Client::connect(address, SESSION_TIMEOUT)?;
     create(&mut client, ROOT, b"")?;
@@ -35,6 +38,76 @@ fn client(addresses: &[SocketAddr]) -> Result<Client> {
 fn create(client: &mut Client, path: &str, data: &[u8]) -> Result<i32> {
     let create = Request::create(path, data, &[Acl::open()], flags::PERSISTENT);
     Ok(client.call(&create)?.err)
+}
+
+/// The creation of an empty node, for a `multi`.
+pub(super) fn ask_create(path: String, flags: i32) -> Ask {
+    Ask::Create(CreateRequest {
+        op: OpCode::Create,
+        path,
+        data: None,
+        acl: AclList::open(),
+        flags,
+        ttl: -1,
+    })
+}
+
+/// Sends a `multi`. Returns the error of the operation that failed, if one did: the reply itself has none.
+pub(super) fn multi(client: &mut Client, all: Vec<Ask>) -> Result<Option<i32>> {
+    let reply = client.call(&Request::of(&Ask::Multi(all)))?;
+    let results = read_results(&mut Reader::new(reply.body))?;
+    Ok(results.iter().find_map(|result| match result {
+        MultiResult::Error(code) if code.0 != 0 => Some(code.0),
+        _ => None,
+    }))
+}
+
+/// Carries out operations in multis of this size. All must succeed.
+fn in_multis(client: &mut Client, each: usize, all: impl Iterator<Item = Ask>) -> Result<()> {
+    let mut all = all.peekable();
+    while all.peek().is_some() {
+        let refused = multi(client, all.by_ref().take(each).collect())?;
+        ensure!(refused.is_none(), "a multi failed: {refused:?}");
+    }
+    Ok(())
+}
+
+/// Waits until the server has deleted the children of [`ROOT`], and tells how long that took from the first to the last.
+fn await_deletion(addresses: &[SocketAddr]) -> Result<String> {
+    let mut client = client(addresses)?;
+    let mut count = || {
+        anyhow::Ok(
+            client
+                .call(&Request::exists(ROOT))?
+                .read::<Stat>()?
+                .num_children,
+        )
+    };
+    let (all, begun) = (count()?, Instant::now());
+    let (mut left, mut had_all) = (all, begun);
+    while left > 0 && begun.elapsed() < Duration::from_secs(120) {
+        if left == all {
+            had_all = Instant::now();
+        }
+        std::thread::sleep(Duration::from_millis(100));
+        left = count()?;
+    }
+    let seconds = had_all.elapsed().as_secs_f64();
+    Ok(format!(
+        "{} of {all} nodes deleted within {seconds:.1} s",
+        all - left
+    ))
+}
+
+/// True if the server has not closed this connection.
+pub(super) fn is_open(stream: &TcpStream) -> bool {
+    let peeked = stream
+        .set_nonblocking(true)
+        .and_then(|()| stream.peek(&mut [0]));
+    peeked.map_or_else(
+        |error| error.kind() == ErrorKind::WouldBlock,
+        |bytes| bytes > 0,
+    )
 }
 
 /// Outcome of a request in a few words.
@@ -89,13 +162,7 @@ pub fn many_names(addresses: &[SocketAddr]) -> Result<String> {
             ttl: -1,
         })
     };
-    let all = Ask::Multi((0..2_000).map(create).collect());
-    let reply = client.call(&Request::of(&all))?;
-    let results = read_results(&mut Reader::new(reply.body))?;
-    let refused = results.iter().find_map(|result| match result {
-        MultiResult::Error(code) if code.0 != 0 => Some(code.0),
-        _ => None,
-    });
+    let refused = multi(&mut client, (0..2_000).map(create).collect())?;
     let came = refused.map_or("done".to_owned(), |code| format!("refused with {code}"));
     Ok(format!(
         "{names} of 300 names accepted; a multi of 2,000 nodes for all of them: {came}"
@@ -118,30 +185,116 @@ pub fn read_a_thousand_times(addresses: &[SocketAddr]) -> Result<String> {
 
 /// Sets watches with long paths, as many as the server accepts.
 pub fn long_watches(addresses: &[SocketAddr]) -> Result<String> {
-    let mut kept = Vec::new();
-    let (mut set, mut refused) = (0, 0);
+    set_watches(addresses, 50, |name| {
+        vec![format!("/hostile/{name}{}", "x".repeat(BIG_BYTES))]
+    })
+}
+
+/// Sets five million watches, as many with each request as fit into it.
+pub fn many_watches(addresses: &[SocketAddr]) -> Result<String> {
+    set_watches(addresses, 5, |name| {
+        (0..50_000).map(|n| format!("/{name}-{n}")).collect()
+    })
+}
+
+/// Sends this many `setWatches` on each of 20 connections. `paths` gets a name that differs for each request.
+fn set_watches(
+    addresses: &[SocketAddr],
+    requests: usize,
+    paths: fn(&str) -> Vec<String>,
+) -> Result<String> {
+    let (mut kept, mut set) = (Vec::new(), 0);
     for connection in 0..20 {
         let mut client = client(addresses)?;
-        for n in 0..50 {
-            let path = format!("/hostile/{connection}-{n}{}", "x".repeat(BIG_BYTES));
+        for n in 0..requests {
             let watches = SetWatches {
                 relative_zxid: Zxid(i64::MAX),
                 data: vec![],
-                exist: vec![path],
+                exist: paths(&format!("{connection}-{n}")),
                 child: vec![],
             };
-            match client.call(&Request::of(&Ask::SetWatches(watches))) {
-                Ok(_) => set += 1,
-                Err(_) => {
-                    refused += 1;
-                    break;
-                }
+            let count = watches.exist.len();
+            if client
+                .call(&Request::of(&Ask::SetWatches(watches)))
+                .is_err()
+            {
+                break;
             }
+            set += count;
         }
-        kept.push(client);
+        kept.push(client.into_stream());
     }
+    kept.retain(is_open);
     Ok(format!(
-        "{set} watches of 900 kB set; {refused} of 20 connections closed"
+        "{set} watches set; {} of 20 connections are left",
+        kept.len()
+    ))
+}
+
+/// Authenticates with a name of 900 kB, which would go to the leader with each of a thousand writes.
+pub fn long_name(addresses: &[SocketAddr]) -> Result<String> {
+    let mut client = client(&addresses[..1])?;
+    if client
+        .authenticate(&format!("{}:secret", "x".repeat(BIG_BYTES)))
+        .is_err()
+    {
+        return Ok("the name was refused".to_owned());
+    }
+    let writes: Vec<Request> = (0..1_000).map(|_| Request::set(ROOT, b"", -1)).collect();
+    Ok(format!(
+        "{} writes answered",
+        client.pipeline(&writes)?.len()
+    ))
+}
+
+/// Creates children whose names all have the same hash in Java. No names are known to collide in our servers, because each
+/// process has a random seed.
+pub fn colliding_names(addresses: &[SocketAddr]) -> Result<String> {
+    let name = |n: usize| {
+        (0..15)
+            .map(|bit| ["Aa", "BB"][n >> bit & 1])
+            .collect::<String>()
+    };
+    let all = (0..20_000).map(|n| ask_create(format!("{ROOT}/{}", name(n)), flags::PERSISTENT));
+    in_multis(&mut client(addresses)?, 1_000, all)?;
+    Ok("20,000 nodes created".to_owned())
+}
+
+/// Creates 200,000 ephemeral children of one node, lists them again and again, and ends their session.
+pub fn wide_tree(addresses: &[SocketAddr]) -> Result<String> {
+    let mut client = client(addresses)?;
+    let all = (0..200_000).map(|n| ask_create(format!("{ROOT}/{n}"), flags::EPHEMERAL));
+    in_multis(&mut client, 1_000, all)?;
+    let lists: Vec<Request> = (0..50).map(|_| Request::children(ROOT)).collect();
+    let lists = client.pipeline(&lists)?;
+    let listed = lists.iter().filter(|reply| reply.err == 0).count();
+    let ended = told(client.call(&Request::close()));
+    Ok(format!(
+        "listed {listed} times; the end of the session: {ended}"
+    ))
+}
+
+/// Creates a chain of 5,000 nodes, each below the last, and deletes it again. A recursive watch covers them all.
+pub fn deep_tree(addresses: &[SocketAddr]) -> Result<String> {
+    let mut client = client(addresses)?;
+    let (path, mode) = (ROOT.to_owned(), 1);
+    client.call(&Request::of(&Ask::AddWatch { path, mode }))?;
+    let paths = (1..=5_000).map(|depth| format!("{ROOT}{}", "/d".repeat(depth)));
+    in_multis(
+        &mut client,
+        90,
+        paths
+            .clone()
+            .map(|path| ask_create(path, flags::PERSISTENT)),
+    )?;
+    in_multis(
+        &mut client,
+        90,
+        paths.rev().map(|path| Ask::Delete { path, version: -1 }),
+    )?;
+    Ok(format!(
+        "created and deleted, with {} events",
+        client.events.len()
     ))
 }
 
@@ -170,13 +323,14 @@ pub fn deaf_watchers(addresses: &[SocketAddr]) -> Result<String> {
 
 /// Opens connections to each port that send only half of a handshake.
 pub fn half_words(addresses: &[SocketAddr]) -> Result<String> {
+    raise_limit(5_000)?;
     let hello = connect_frame(None, SESSION_TIMEOUT);
     let mut open = Vec::new();
     for address in addresses {
-        for port in [address.port(), 2888, 3888] {
+        for port in [address.port(), 2888, 3888, METRICS_PORT] {
             let address = SocketAddr::new(address.ip(), port);
             for _ in 0..400 {
-                // Only the leader listens on the quorum port.
+                // Of Apache's servers, only the leader listens on the quorum port.
                 let Ok(mut stream) = TcpStream::connect_timeout(&address, Duration::from_secs(1))
                 else {
                     break;
@@ -188,83 +342,69 @@ pub fn half_words(addresses: &[SocketAddr]) -> Result<String> {
         }
     }
     std::thread::sleep(Duration::from_secs(5));
-    Ok(format!("{} connections held open", open.len()))
+    let all = open.len();
+    open.retain(is_open);
+    Ok(format!(
+        "{} of {all} connections are open after 5 s",
+        open.len()
+    ))
 }
 
 /// Opens sessions with an ephemeral node each, and drops their connections at once.
 pub fn vanish(addresses: &[SocketAddr]) -> Result<String> {
-    const EACH: usize = 2_500;
-    let mut clients = Vec::new();
-    let one = |at: usize, addresses: Vec<SocketAddr>| -> Result<usize> {
-        let address = addresses[at % addresses.len()];
-        for n in 0..EACH {
-            let mut client = Client::connect(address, SESSION_TIMEOUT)?;
-            let path = format!("/hostile/e{at}-{n}");
-            let create = Request::create(&path, b"", &[Acl::open()], flags::EPHEMERAL);
-            ensure!(client.call(&create)?.err == 0, "cannot create {path}");
-        }
-        Ok(EACH)
-    };
+    const THREADS: usize = 20;
+    const EACH: usize = 500;
+    // The first session must last until the last one is open.
+    const TIMEOUT: Duration = Duration::from_secs(40);
+    raise_limit(THREADS * EACH)?;
     client(addresses)?;
-    for at in 0..4 {
-        let addresses = addresses.to_vec();
-        clients.push(std::thread::spawn(move || one(at, addresses)));
+    let open = |n: usize| -> Result<Client> {
+        let mut client = Client::connect(addresses[n % addresses.len()], TIMEOUT)?;
+        let create = ask_create(format!("{ROOT}/e{n}"), flags::EPHEMERAL);
+        ensure!(
+            client.call(&Request::of(&create))?.err == 0,
+            "cannot create node {n}"
+        );
+        Ok(client)
+    };
+    let clients: Result<Vec<Vec<Client>>> = std::thread::scope(|scope| {
+        let some = |at| scope.spawn(move || (at * EACH..(at + 1) * EACH).map(open).collect());
+        let threads: Vec<_> = (0..THREADS).map(some).collect();
+        threads
+            .into_iter()
+            .map(|thread| thread.join().expect("a client does not panic"))
+            .collect()
+    });
+    let mut clients = clients?;
+    // Sessions that are last heard together expire together.
+    for client in clients.iter_mut().flatten() {
+        client.send(&[Request::exists(ROOT)])?;
     }
-    let mut sessions = 0;
-    for client in clients {
-        sessions += client.join().expect("a client does not panic")?;
-    }
-    // Sessions that begin together expire together.
-    std::thread::sleep(2 * SESSION_TIMEOUT);
-    let mut client = client(addresses)?;
-    let left = client.call(&Request::children(ROOT))?.children()?.0;
-    let left = left.iter().filter(|name| name.starts_with('e')).count();
-    Ok(format!(
-        "{sessions} sessions with a node each; {left} nodes are left after twice their timeout"
-    ))
+    drop(clients);
+    await_deletion(addresses)
 }
 
-/// Creates containers that all become due for deletion at once.
+/// Creates containers that all become due for deletion at the leader's first check.
 pub fn containers(addresses: &[SocketAddr]) -> Result<String> {
-    const BATCHES: usize = 300;
-    const EACH: usize = 1_000;
-    let mut client = client(addresses)?;
-    let create = |path: String, flags| {
-        Ask::Create(CreateRequest {
-            op: OpCode::Create,
-            path,
-            data: None,
-            acl: AclList::open(),
-            flags,
-            ttl: -1,
-        })
-    };
-    for batch in 0..BATCHES {
-        let once = |n: usize| {
-            let path = format!("/hostile/c{batch}-{n}");
-            let child = format!("{path}/x");
-            let delete = Ask::Delete {
-                path: child.clone(),
-                version: -1,
-            };
-            [create(path, 4), create(child, 0), delete]
+    let used_once = |n: usize| {
+        let path = format!("{ROOT}/c{n}");
+        let child = format!("{path}/x");
+        let delete = Ask::Delete {
+            path: child.clone(),
+            version: -1,
         };
-        let all = Ask::Multi((0..EACH).flat_map(once).collect());
-        let reply = client.call(&Request::of(&all))?;
-        ensure!(
-            reply.err == 0,
-            "cannot create containers: error {}",
-            reply.err
-        );
-    }
-    let begin = client.call(&Request::children(ROOT))?.children()?.0.len();
-    std::thread::sleep(Duration::from_secs(20));
-    // The first session has expired by now.
-    let mut client = self::client(addresses)?;
-    let left = client.call(&Request::children(ROOT))?.children()?.0.len();
-    Ok(format!(
-        "{begin} containers, {left} of them left 20 s later"
-    ))
+        [
+            ask_create(path, flags::CONTAINER),
+            ask_create(child, flags::PERSISTENT),
+            delete,
+        ]
+    };
+    in_multis(
+        &mut client(addresses)?,
+        3_000,
+        (0..300_000).flat_map(used_once),
+    )?;
+    await_deletion(addresses)
 }
 
 /// Sets a quota's usage to a long text, then creates nodes that count for this quota.

@@ -6,13 +6,12 @@ use std::net::{IpAddr, SocketAddr, TcpStream};
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use node_core::proto::client::{CreateRequest, OpCode, Request as Ask};
-use node_core::proto::data::{Acl, AclList};
+use node_core::proto::client::Request as Ask;
+use node_core::proto::data::Acl;
 
+use super::hostile::{METRICS_PORT, ask_create, multi};
 use crate::client::{Client, Request, flags};
 
-/// The members' port for metrics.
-const METRICS_PORT: u16 = 7000;
 const SESSION_TIMEOUT: Duration = Duration::from_secs(30);
 const ROOT: &str = "/largest";
 /// Nearly the largest size of a request.
@@ -79,10 +78,15 @@ fn steps(address: SocketAddr) -> Vec<Step> {
 
 /// Multis with as many operations as fit into a request.
 fn multis() -> [Step; 4] {
-    let path = |n: usize| format!("{ROOT}/n{n}");
-    let many = |make: &dyn Fn(String) -> Ask, each: usize| {
-        let all = (0..BYTES / each).map(|n| make(path(n)));
-        one(Request::of(&Ask::Multi(all.collect())))
+    const NODES: usize = 17_000;
+    let many = |make: &dyn Fn(String) -> Ask, count: usize| -> Play {
+        let all = (0..count).map(|n| make(format!("{ROOT}/n{}", n % NODES)));
+        let all: Vec<Ask> = all.collect();
+        Box::new(move |client| {
+            let refused = multi(client, all.clone())?;
+            ensure!(refused.is_none(), "refused with {refused:?}");
+            Ok(())
+        })
     };
     let (data, version) = (None, -1);
     let set = |path| Ask::SetData {
@@ -91,15 +95,18 @@ fn multis() -> [Step; 4] {
         version,
     };
     [
-        ("a multi of creates", many(&|path| ask_create(&path), 75)),
-        ("a multi of changes", many(&set, 40)),
+        (
+            "a multi of creates",
+            many(&|path| ask_create(path, flags::PERSISTENT), NODES),
+        ),
+        ("a multi of changes", many(&set, 29_000)),
         (
             "a multi of checks",
-            many(&|path| Ask::Check { path, version }, 36),
+            many(&|path| Ask::Check { path, version }, 32_000),
         ),
         (
             "a multi of deletes",
-            many(&|path| Ask::Delete { path, version }, 75),
+            many(&|path| Ask::Delete { path, version }, NODES),
         ),
     ]
 }
@@ -130,17 +137,6 @@ fn entry(address: &str) -> Acl {
 
 fn create(path: &str, bytes: usize, flags: i32) -> Request {
     Request::create(path, &vec![b'x'; bytes], &[Acl::open()], flags)
-}
-
-fn ask_create(path: &str) -> Ask {
-    Ask::Create(CreateRequest {
-        op: OpCode::Create,
-        path: path.to_owned(),
-        data: None,
-        acl: AclList::open(),
-        flags: flags::PERSISTENT,
-        ttl: -1,
-    })
 }
 
 fn done(client: &mut Client, request: &Request) -> Result<()> {

@@ -6,6 +6,7 @@ pub mod campaign;
 pub mod damage;
 pub mod disk;
 pub mod hostile;
+mod impostors;
 pub mod lab;
 mod largest;
 pub mod network;

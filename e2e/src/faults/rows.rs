@@ -7,10 +7,11 @@ use anyhow::{Result, ensure};
 use super::damage::Damage;
 use super::disk::Medium;
 use super::hostile::{self, Attack};
-use super::largest;
 use super::row::Row;
 use super::stage::Stage;
 use super::storm::{self, Storm};
+use super::{impostors, largest};
+use crate::check::SUPER_DIGEST;
 use crate::config::Role;
 use crate::servers::PATIENCE;
 
@@ -80,9 +81,7 @@ const fn hostile_row(
 ) -> Row {
     Row {
         memory: Some(512),
-        // In a container, a server knows its own memory limit and allows clients a quarter of it. Here, that value must
-        // be set.
-        settings: &["clientMemoryLimitInMb=128"],
+        settings: &[SUPER_DIGEST, "sessionSecret=of this test"],
         ..row(name, about, play)
     }
 }
@@ -348,18 +347,49 @@ pub const ROWS: &[Row] = &[
         "1,200 connections to each port that send half of a handshake",
         |s| attack(s, hostile::half_words),
     ),
-    Row {
-        settings: &[
-            "clientMemoryLimitInMb=128",
-            "metricsProvider.className=org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider",
-            "metricsProvider.httpPort=7000",
-        ],
-        ..hostile_row(
-            "largest-operations",
-            "every operation at its largest legal size",
-            |s| attack(s, largest::operations),
-        )
-    },
+    hostile_row(
+        "hostile-identity",
+        "1,000 writes of a client whose name has 900 kB",
+        |s| attack(s, hostile::long_name),
+    ),
+    hostile_row(
+        "hostile-hashes",
+        "20,000 children whose names have the same hash in Java",
+        |s| attack(s, hostile::colliding_names),
+    ),
+    hostile_row(
+        "hostile-wide",
+        "a session with 200,000 children of one node",
+        |s| attack(s, hostile::wide_tree),
+    ),
+    hostile_row("hostile-deep", "a tree of 5,000 levels", |s| {
+        attack(s, hostile::deep_tree)
+    }),
+    hostile_row(
+        "hostile-set-watches",
+        "100 setWatches with 50,000 paths each",
+        |s| attack(s, hostile::many_watches),
+    ),
+    hostile_row(
+        "hostile-thief",
+        "a client that guesses the password of a session",
+        |s| attack(s, impostors::steal_session),
+    ),
+    hostile_row(
+        "hostile-servers",
+        "a client that claims to be a server",
+        |s| attack(s, impostors::pose_as_servers),
+    ),
+    hostile_row(
+        "largest-operations",
+        "every operation at its largest legal size",
+        |s| attack(s, largest::operations),
+    ),
+    hostile_row(
+        "hostile-readers",
+        "like no-readers, with limited memory",
+        never_read,
+    ),
     hostile_row("hostile-quota", "a quota with a usage of 900 kB", |s| {
         attack(s, hostile::long_quota)
     }),
@@ -370,8 +400,7 @@ pub const ROWS: &[Row] = &[
     ),
     Row {
         settings: &[
-            "clientMemoryLimitInMb=128",
-            "znode.container.checkIntervalMs=5000",
+            "znode.container.checkIntervalMs=40000",
             "znode.container.maxPerMinute=10000000",
         ],
         ..hostile_row(

@@ -81,6 +81,25 @@ pub struct Stage<'a> {
     ends: BTreeMap<u32, (usize, String)>,
 }
 
+/// Adds the settings of a server that runs in a container with this many MiB.
+fn within_memory(spec: Spec, setting: &Setting, mib: u64) -> Spec {
+    match setting.kind {
+        // In a real container, it finds out its limit by itself, and allows clients a quarter of it.
+        Kind::Ours => spec
+            .setting(format!("clientMemoryLimitInMb={}", mib / 4))
+            .setting("metricsProvider.className=org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider")
+            .setting(format!("metricsProvider.httpPort={}", super::hostile::METRICS_PORT)),
+        Kind::Apache => {
+            // The rest of the limit is for threads, buffers and the code itself.
+            let mut options = vec![format!("-Xmx{}m", mib * 3 / 4)];
+            // It does not read these from `zoo.cfg`.
+            let properties = setting.settings.iter().filter(|line| line.starts_with("znode."));
+            options.extend(properties.map(|line| format!("-D{line}")));
+            spec.java(&options.iter().map(String::as_str).collect::<Vec<_>>())
+        }
+    }
+}
+
 impl<'a> Stage<'a> {
     /// Starts the servers and the load. Returns when all members serve and writes are acknowledged.
     pub fn start(lab: &'a mut Lab, setting: &Setting) -> Result<Self> {
@@ -90,8 +109,7 @@ impl<'a> Stage<'a> {
             for (place, id) in places.iter_mut().zip(1..) {
                 place.cgroup = Some(lab.limit_memory(id, mib)?);
             }
-            // The rest of the limit is for threads, buffers and the code itself.
-            spec = spec.java(&[&format!("-Xmx{}m", mib * 3 / 4)]);
+            spec = within_memory(spec, setting, mib);
         }
         spec = spec.at(places);
         for line in &setting.settings {

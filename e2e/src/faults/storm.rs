@@ -116,7 +116,7 @@ impl Storm {
 }
 
 /// Raises the limit of open files for this process and the servers that it starts.
-fn raise_limit(count: usize) -> Result<()> {
+pub(super) fn raise_limit(count: usize) -> Result<()> {
     let limit = getrlimit(Resource::Nofile);
     let needed = count as u64 + 1000;
     let maximum = limit.maximum.map(|maximum| maximum.max(needed));

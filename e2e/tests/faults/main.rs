@@ -69,8 +69,10 @@ fn zeros_in_the_middle_of_a_log_cost_nothing() -> Result<()> {
 }
 
 /// Plays a row in which a client misbehaves. The leader must stay, and the writes of other clients must hardly pause.
-fn shrugs_off(name: &str) -> Result<()> {
+/// `expected` is a part of the attacker's summary.
+fn shrugs_off(name: &str, expected: &str) -> Result<()> {
     let outcome = bears(name)?;
+    ensure!(outcome.what.contains(expected), "{outcome:#?}");
     ensure!(
         outcome.leader_changes == 0 && outcome.write_gap_ms < 1000,
         "{outcome:#?}"
@@ -80,17 +82,25 @@ fn shrugs_off(name: &str) -> Result<()> {
 
 #[test]
 fn a_create_with_a_huge_acl_costs_no_leader() -> Result<()> {
-    shrugs_off("hostile-acl")
+    shrugs_off("hostile-acl", "refused with")
 }
 
 #[test]
 fn short_requests_for_much_data_cost_no_leader() -> Result<()> {
-    shrugs_off("hostile-reads")
+    shrugs_off("hostile-reads", "were answered")
 }
 
 #[test]
 fn who_watches_everything_and_reads_nothing_costs_no_leader() -> Result<()> {
-    shrugs_off("hostile-deaf")
+    shrugs_off("hostile-deaf", "watchers closed")
+}
+
+#[test]
+fn a_client_that_claims_to_be_a_server_gets_nothing() -> Result<()> {
+    shrugs_off(
+        "hostile-servers",
+        "got 0 bytes from the quorum ports and 0 connections",
+    )
 }
 
 #[test]

@@ -38,6 +38,7 @@ use crate::driver::{Driver, END_TIMEOUT};
 use crate::inbox::{Message, Report};
 use crate::metrics::Metrics;
 use crate::net::election::{self, ElectionCommand, ElectionSettings};
+use crate::net::gate::Gate;
 use crate::net::{self, EVERYWHERE, client, metrics_port, quorum};
 use crate::shared::{Freshness, Shared};
 use crate::signals::{Signals, stop_when};
@@ -417,6 +418,8 @@ async fn open_quorum_ports(
         0 => u32::MAX,
         retries => retries,
     };
+    shared.status.lock().configs = vec![Arc::new(ensemble.config.clone())];
+    let gate = Gate::new(shared.clone(), quorum.allow_from.clone(), sync_limit);
     for address in &addresses {
         let host = if quorum.listen_on_all_ips {
             EVERYWHERE
@@ -425,6 +428,7 @@ async fn open_quorum_ports(
         };
         let listener = bind(host, address.quorum_port, "quorum", retries).await?;
         acceptors.spawn(quorum::listen(
+            gate.clone(),
             listener,
             shared.clone(),
             report.clone(),
@@ -436,11 +440,11 @@ async fn open_quorum_ports(
     let settings = ElectionSettings {
         my_id: ensemble.my_id,
         connect_timeout: Duration::from_millis(quorum.connect_timeout_ms.into()),
-        introduction_timeout: sync_limit,
     };
     let (commands, received) = mpsc::unbounded_channel();
     tokio::spawn(election::run(
         settings,
+        gate,
         elections,
         ensemble.config.clone(),
         received,

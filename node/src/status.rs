@@ -1,6 +1,9 @@
 //! Status of the server, which the driver publishes for four-letter words and metrics.
 
+use std::sync::Arc;
+
 use node_core::proto::election::PeerState;
+use node_core::quorum::config::QuorumConfig;
 use node_core::zxid::{Epoch, ServerId, Zxid};
 
 use crate::storage::log_writer::DiskState;
@@ -36,6 +39,8 @@ pub struct Status {
     pub config: String,
     /// Number of voters in it.
     pub quorum_size: usize,
+    /// The committed and the last seen configuration. Their members may call this server.
+    pub configs: Vec<Arc<QuorumConfig>>,
 }
 
 impl Default for Status {
@@ -55,6 +60,7 @@ impl Default for Status {
             proposal_sizes: None,
             config: String::new(),
             quorum_size: 0,
+            configs: Vec::new(),
         }
     }
 }

@@ -20,17 +20,20 @@ pub enum Limit {
     Connections,
     /// `clientMemoryLimitInMb`: the connection that uses the most memory is closed.
     Memory,
+    /// `quorum.allowFrom`: a connection to the quorum port or the election port is closed.
+    UnknownServer,
 }
 
 impl Limit {
     /// All limits.
-    pub const ALL: [Self; 6] = [
+    pub const ALL: [Self; 7] = [
         Self::Connections,
         Self::Acl,
         Self::Identities,
         Self::LostLeaders,
         Self::Answer,
         Self::Memory,
+        Self::UnknownServer,
     ];
 
     /// The name in the metrics.
@@ -43,6 +46,7 @@ impl Limit {
             Self::Answer => "answer",
             Self::Connections => "connections",
             Self::Memory => "memory",
+            Self::UnknownServer => "unknown_server",
         }
     }
 
@@ -57,6 +61,9 @@ impl Limit {
             }
             Self::Connections => "connection closed: too many from this address or in total",
             Self::Answer => "some reads of a multiRead refused: the reply would be too long",
+            Self::UnknownServer => {
+                "connection to a server port closed: the configuration has no such server at this address. If it is one of yours, correct its server.N line or add its address to quorum.allowFrom"
+            }
             Self::Memory => {
                 "connection closed: clients use too much memory, and this one uses the most"
             }
@@ -145,8 +152,14 @@ pub const OUTSTANDING_BYTES: usize = 100 * 1024 * 1024;
 /// The most bytes to read from a client's socket at once.
 pub const SOCKET_READ_BYTES: usize = 64 * 1024;
 
-/// Connections to the election port that have not introduced themselves yet.
-pub const ELECTION_HANDSHAKES: usize = 64;
+/// Connections to the election port, and to the quorum port, whose callers are not identified yet.
+pub const PEER_HANDSHAKES: usize = 64;
+
+/// How long a server's address counts without another lookup of its host name.
+pub const LOOKUP_KEPT: Duration = Duration::from_secs(10);
+
+/// The least time between two lookups of one host name, however many callers claim to come from there.
+pub const LOOKUP_PAUSE: Duration = Duration::from_millis(200);
 
 /// The most bytes of a packet between learner and leader, besides those of a client's request (`jute.maxbuffer`).
 pub const QUORUM_PACKET_BYTES: usize = 64 * 1024 * 1024;

@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use node_core::zxid::{ServerId, Zxid};
+use zoo::network::Origins;
 
 use crate::storage::StorageError;
 use crate::storage::txn_log::LogOptions;
@@ -257,6 +258,8 @@ pub struct Quorum {
     pub observer_sync_enabled: bool,
     /// True if the quorum and election ports listen on every address.
     pub listen_on_all_ips: bool,
+    /// Other places than their hosts from which servers may call these ports.
+    pub allow_from: Origins,
     /// Number of attempts to open the election port; 0 for no limit.
     pub election_port_bind_retry: u32,
     /// Maximum duration of connecting to an election port.

@@ -10,6 +10,7 @@ use super::properties::{self, Entry};
 use super::{ConfigError, Place, Problem, Warning};
 use node_core::limits;
 use zoo::keys::{self, Allowed, Key, Support};
+use zoo::network::Origins;
 
 /// Reads a properties file.
 pub(super) fn read_file(path: &Path) -> Result<Vec<Entry>, ConfigError> {
@@ -276,6 +277,11 @@ impl Values {
     pub(super) fn interval(&self, name: &'static str) -> Option<Duration> {
         self.checked(name, keys::interval)
             .filter(|interval| !interval.is_zero())
+    }
+
+    /// A list of networks and host names.
+    pub(super) fn origins(&self, name: &'static str) -> Origins {
+        self.checked(name, Origins::parse).unwrap_or_default()
     }
 
     /// Adds the problems of another file.

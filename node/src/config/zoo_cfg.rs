@@ -301,6 +301,7 @@ fn quorum(values: &mut Values, ensemble: Ensemble) -> Quorum {
         init_limit,
         sync_limit,
         observer_sync_enabled: values.flag(sync_key),
+        allow_from: values.origins("quorum.allowFrom"),
         listen_on_all_ips: values.flag("quorumListenOnAllIPs"),
         election_port_bind_retry: values.count("electionPortBindRetry"),
         connect_timeout_ms: values.count("cnxTimeout"),

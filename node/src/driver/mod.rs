@@ -40,8 +40,8 @@ use links::Links;
 const BATCH: usize = 512;
 
 /// Time after which a turn ends before its last message. Messages can hold hundreds of megabytes, and the other servers
-/// would take this one for dead.
-const TURN: Duration = Duration::from_millis(20);
+/// would take this one for dead. No turn should take more than 20 ms, and its last message may need most of that.
+const TURN: Duration = Duration::from_millis(5);
 
 /// Maximum number of changes to the tree in a turn, unless they are of one transaction. This many take a few milliseconds.
 const CHANGES: usize = 5_000;
@@ -461,6 +461,10 @@ impl Driver {
         status.state = peer.state();
         status.epoch = peer.current_epoch();
         status.leader = peer.leader();
+        status.configs.clear();
+        status
+            .configs
+            .extend([peer.config(), peer.last_seen_config()].map(Arc::clone));
         status.last_logged = peer.last_logged();
         status.outstanding = self.server.member().outstanding();
         status.proposal_sizes = self.proposal_sizes;

@@ -7,11 +7,11 @@
 //! take that for news.
 
 use std::collections::BTreeMap;
-use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{BufMut, Bytes, BytesMut};
+use node_core::jute::DecodeError;
 use node_core::proto::election::{Introduction, Notification, decode_frame};
 use node_core::quorum::config::QuorumConfig;
 use node_core::zxid::ServerId;
@@ -23,6 +23,7 @@ use tokio::sync::{Notify, mpsc};
 use tokio::task::JoinHandle;
 use tokio::time::MissedTickBehavior;
 
+use super::gate::{Admitted, Gate, Greeting};
 use crate::inbox::Report;
 use node_core::limits;
 
@@ -39,20 +40,18 @@ pub enum ElectionCommand {
 
 /// A report of a task to the owner of the port.
 enum Event {
-    Introduced(TcpStream, BytesMut, Introduction),
+    Introduced(Admitted<Introduction>),
     Dialled(ServerId, std::io::Result<TcpStream>),
     Lost(ServerId, u64),
 }
 
-/// This server's id, and its timeouts.
+/// This server's id, and its timeout.
 #[derive(Clone, Debug)]
 pub struct ElectionSettings {
     /// `myid`.
     pub my_id: ServerId,
     /// `cnxTimeout`.
     pub connect_timeout: Duration,
-    /// Maximum time for a caller to introduce itself.
-    pub introduction_timeout: Duration,
 }
 
 #[derive(Default)]
@@ -96,6 +95,7 @@ struct ElectionPort {
 /// Runs the election port until the sender of `commands` is dropped.
 pub async fn run(
     settings: ElectionSettings,
+    gate: Arc<Gate>,
     listeners: Vec<TcpListener>,
     config: QuorumConfig,
     mut commands: mpsc::UnboundedReceiver<ElectionCommand>,
@@ -105,11 +105,10 @@ pub async fn run(
     let acceptors: Vec<_> = listeners
         .into_iter()
         .map(|listener| {
-            tokio::spawn(accept(
-                listener,
-                settings.introduction_timeout,
-                events.clone(),
-            ))
+            let events = events.clone();
+            // The owner lives until the server stops.
+            let enter = move |caller| drop(events.send(Event::Introduced(caller)));
+            tokio::spawn(gate.clone().listen(listener, enter))
         })
         .collect();
     let mut election = ElectionPort {
@@ -133,7 +132,7 @@ pub async fn run(
             },
             _ = recall.tick() => election.call_all(),
             Some(event) = happened.recv() => match event {
-                Event::Introduced(stream, rest, introduction) => election.introduced(stream, rest, introduction),
+                Event::Introduced(caller) => election.introduced(caller),
                 Event::Dialled(to, result) => election.dialled(to, result),
                 Event::Lost(from, number) => election.lost(from, number),
             },
@@ -229,19 +228,19 @@ impl ElectionPort {
         }
     }
 
-    fn introduced(&mut self, stream: TcpStream, rest: BytesMut, introduction: Introduction) {
-        let Some(from) = introduction.id.filter(|id| *id != self.settings.my_id) else {
-            return;
-        };
-        if from > self.settings.my_id {
-            self.keep(from, stream, rest);
+    fn introduced(&mut self, caller: Admitted<Introduction>) {
+        let from = caller.id;
+        if from == self.settings.my_id {
             return;
         }
-        drop(stream);
+        if from > self.settings.my_id {
+            return self.keep(from, caller.stream, caller.rest);
+        }
+        drop(caller.stream);
         let peer = self.peers.entry(from).or_default();
         peer.connection = None;
-        if !introduction.addresses.is_empty() {
-            peer.addresses = introduction.addresses;
+        if !caller.greeting.addresses.is_empty() {
+            peer.addresses = caller.greeting.addresses;
         }
         self.dial_if_needed(from);
     }
@@ -326,50 +325,13 @@ async fn dial(
         .unwrap_or_else(|_| Err(std::io::ErrorKind::TimedOut.into()))
 }
 
-async fn accept(listener: TcpListener, timeout: Duration, events: mpsc::UnboundedSender<Event>) {
-    let waiting = Arc::new(tokio::sync::Semaphore::new(limits::ELECTION_HANDSHAKES));
-    loop {
-        let Some((stream, from)) = super::accept(&listener).await else {
-            continue;
-        };
-        let Ok(permit) = waiting.clone().try_acquire_owned() else {
-            tracing::warn!(%from, "too many connections to the election port have not introduced themselves: closed the newest");
-            continue;
-        };
-        let events = events.clone();
-        tokio::spawn(async move {
-            match tokio::time::timeout(timeout, introduction(stream, from)).await {
-                Ok(Some((stream, rest, introduction))) => {
-                    // The owner lives until the server stops.
-                    let _ = events.send(Event::Introduced(stream, rest, introduction));
-                }
-                Ok(None) => {}
-                Err(_) => {
-                    tracing::debug!(%from, "a caller of the election port did not introduce itself in time: closed")
-                }
-            }
-            drop(permit);
-        });
+impl Greeting for Introduction {
+    fn take(input: &mut BytesMut) -> Result<Option<Self>, DecodeError> {
+        Self::decode(input)
     }
-}
 
-async fn introduction(
-    mut stream: TcpStream,
-    from: SocketAddr,
-) -> Option<(TcpStream, BytesMut, Introduction)> {
-    let mut input = BytesMut::with_capacity(256);
-    loop {
-        match Introduction::decode(&mut input) {
-            Ok(Some(introduction)) => return Some((stream, input, introduction)),
-            Ok(None) => {}
-            Err(error) => {
-                tracing::warn!(%from, %error, "a caller of the election port does not speak the election protocol: closed");
-                return None;
-            }
-        }
-        if stream.read_buf(&mut input).await.ok()? == 0 {
-            return None;
-        }
+    fn id(&self) -> Option<ServerId> {
+        self.id
     }
 }
 
@@ -446,7 +408,6 @@ mod tests {
             settings: ElectionSettings {
                 my_id: ServerId(1),
                 connect_timeout: Duration::from_secs(5),
-                introduction_timeout: Duration::from_secs(5),
             },
             own_addresses: vec![],
             peers: BTreeMap::new(),

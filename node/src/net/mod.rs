@@ -2,6 +2,7 @@
 
 pub mod client;
 pub mod election;
+pub mod gate;
 mod limited_listener;
 pub mod metrics_port;
 pub mod quorum;

@@ -8,14 +8,17 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bytes::{Buf, BytesMut};
+use node_core::jute::DecodeError;
 use node_core::peer::effect::{Input, LinkId};
 use node_core::proto::quorum::{Packet, decode_packet};
 use node_core::replica::tree::{ImageReader, Restored, TreeOptions};
+use node_core::zxid::ServerId;
 use tokio::io::AsyncReadExt;
 use tokio::net::tcp::OwnedReadHalf;
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::sync::Semaphore;
 
+use super::gate::{Admitted, Gate, Greeting};
 use crate::inbox::{Message, Report};
 use crate::link::{Link, SIGNATURE, transmit};
 use crate::shared::Shared;
@@ -24,6 +27,7 @@ use node_core::limits;
 /// Accepts learners. Sent data must be acknowledged within `ack_timeout`. That is long, because a learner that receives
 /// a snapshot slowly is not gone. The answers to pings show whether the leader still has a quorum.
 pub async fn listen(
+    gate: Arc<Gate>,
     listener: TcpListener,
     shared: Arc<Shared>,
     report: Report,
@@ -31,22 +35,47 @@ pub async fn listen(
     ack_timeout: Duration,
 ) {
     let places = Arc::new(Semaphore::new(limits::QUORUM_LINKS));
-    loop {
-        let Some((stream, from)) = super::accept(&listener).await else {
-            continue;
-        };
+    let enter = |caller: Admitted<Packet>| {
+        let learner = caller.id;
         let Ok(place) = places.clone().try_acquire_owned() else {
-            tracing::warn!(%from, "too many connections to the quorum port: closed the newest");
-            continue;
+            return tracing::warn!(%learner, "too many connections to the quorum port: closed the newest");
         };
         let id = LinkId::accepted(numbers.next());
-        tracing::debug!(%from, ?id, "a learner connects");
-        if let Err(error) = super::guard(&stream, ack_timeout) {
-            tracing::debug!(%from, %error, "a learner's connection broke at once");
-            continue;
+        tracing::debug!(%learner, ?id, "a learner connects");
+        if let Err(error) = super::guard(&caller.stream, ack_timeout) {
+            return tracing::debug!(%learner, %error, "a learner's connection broke at once");
         }
-        start(id, stream, Some(place), shared.clone(), report.clone());
+        let arrived = Arrived {
+            packets: vec![caller.greeting],
+            input: caller.rest,
+        };
+        let link = run(id, caller.stream, arrived, shared.clone(), report.clone());
+        tokio::spawn(async move {
+            link.await;
+            drop(place);
+        });
+    };
+    gate.listen(listener, enter).await;
+}
+
+impl Greeting for Packet {
+    fn take(input: &mut BytesMut) -> Result<Option<Self>, DecodeError> {
+        decode_packet(input, limits::LEARNER_INFO_BYTES)
     }
+
+    fn id(&self) -> Option<ServerId> {
+        match self {
+            Self::FollowerInfo { info, .. } | Self::ObserverInfo { info, .. } => Some(info.id),
+            _ => None,
+        }
+    }
+}
+
+/// Packets and bytes that were read from a connection and are not passed on yet.
+#[derive(Default)]
+struct Arrived {
+    packets: Vec<Packet>,
+    input: BytesMut,
 }
 
 /// Numbers the accepted links.
@@ -70,7 +99,7 @@ pub async fn dial(id: LinkId, addresses: Vec<(String, u16)>, shared: Arc<Shared>
             Ok(Ok(stream)) => {
                 let ack_timeout = Duration::from_millis(limits::LEADER_UNACKNOWLEDGED_MS);
                 match super::guard(&stream, ack_timeout) {
-                    Ok(()) => return start(id, stream, None, shared, report),
+                    Ok(()) => return run(id, stream, Arrived::default(), shared, report).await,
                     Err(error) => {
                         tracing::info!(%host, port, %error, "the connection to the leader broke at once")
                     }
@@ -85,41 +114,28 @@ pub async fn dial(id: LinkId, addresses: Vec<(String, u16)>, shared: Arc<Shared>
     report.send(Message::Peer(Input::LinkDown(id)));
 }
 
-fn start(
-    id: LinkId,
-    stream: TcpStream,
-    place: Option<OwnedSemaphorePermit>,
-    shared: Arc<Shared>,
-    report: Report,
-) {
+/// Sends and receives until the connection ends.
+async fn run(id: LinkId, stream: TcpStream, arrived: Arrived, shared: Arc<Shared>, report: Report) {
     let link = Arc::new(Link::default());
     let (read, write) = stream.into_split();
     report.send(Message::LinkUp(id, link.clone()));
     let options = shared.tree_options;
     let packet_max = packet_max(shared.config.sessions.frame_max_bytes);
-    // A caller must first introduce itself, which takes few bytes.
-    let first_max = match &place {
-        Some(_) => limits::LEARNER_INFO_BYTES,
-        None => packet_max,
-    };
-    tokio::spawn(async move {
-        let writer = transmit(write, link, progress(id, report.clone()));
-        let reader = receive(id, read, [first_max, packet_max], options, &report);
-        tokio::pin!(writer, reader);
-        let ended = tokio::select! {
-            ended = &mut reader => ended,
-            () = &mut writer => {
-                // Everything was sent. The other side has a limited time to close, too.
-                let timeout = Duration::from_millis(limits::LINK_CLOSE_MS);
-                tokio::time::timeout(timeout, reader).await.unwrap_or(Ok(()))
-            }
-        };
-        if let Err(error) = ended {
-            tracing::info!(?id, %error, "a quorum connection has ended");
+    let writer = transmit(write, link, progress(id, report.clone()));
+    let reader = receive(id, read, arrived, packet_max, options, &report);
+    tokio::pin!(writer, reader);
+    let ended = tokio::select! {
+        ended = &mut reader => ended,
+        () = &mut writer => {
+            // Everything was sent. The other side has a limited time to close, too.
+            let timeout = Duration::from_millis(limits::LINK_CLOSE_MS);
+            tokio::time::timeout(timeout, reader).await.unwrap_or(Ok(()))
         }
-        report.send(Message::Peer(Input::LinkDown(id)));
-        drop(place);
-    });
+    };
+    if let Err(error) = ended {
+        tracing::info!(?id, %error, "a quorum connection has ended");
+    }
+    report.send(Message::Peer(Input::LinkDown(id)));
 }
 
 /// Returns a function to call after each piece of a snapshot. It tells the driver now and then.
@@ -150,16 +166,19 @@ async fn fill(stream: &mut OwnedReadHalf, input: &mut BytesMut) -> io::Result<()
     }
 }
 
-/// Reads packets until the connection ends. The limits are the maximum length of the first packet and of later ones.
+/// Reads packets until the connection ends.
 async fn receive(
     id: LinkId,
     mut stream: OwnedReadHalf,
-    [mut packet_max, later_max]: [usize; 2],
+    arrived: Arrived,
+    packet_max: usize,
     options: TreeOptions,
     report: &Report,
 ) -> io::Result<()> {
-    let mut input = BytesMut::new();
-    let mut packets = Vec::new();
+    let Arrived {
+        mut packets,
+        mut input,
+    } = arrived;
     loop {
         while let Some(packet) = decode_packet(&mut input, packet_max).map_err(invalid)? {
             let snapshot = match packet {
@@ -169,7 +188,6 @@ async fn receive(
                 Packet::Snap(zxid) => Some(zxid),
                 _ => None,
             };
-            packet_max = later_max;
             packets.push(packet);
             if let Some(zxid) = snapshot {
                 report.send(Message::Packets(id, std::mem::take(&mut packets)));

@@ -253,6 +253,12 @@ impl Ensemble {
         addresses.rsplit_once(':').unwrap().0.to_owned()
     }
 
+    /// Address for votes.
+    pub(crate) fn election_address(&self, id: usize) -> String {
+        let (_, port) = self.lines[id - 1].rsplit_once(':').unwrap();
+        format!("127.0.0.1:{port}")
+    }
+
     /// Starts a server.
     pub(crate) fn run(&mut self, id: usize) {
         let call = Call {

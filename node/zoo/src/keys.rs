@@ -3,11 +3,11 @@
 //! The server reads its settings with this table, and the operator checks manifests with it. So a setting that the
 //! server would refuse never reaches a pod.
 
-use Allowed::{Interval, Number, OneOf, Text, TrueFalse, YesNo};
+use Allowed::{Interval, Number, OneOf, Origins, Text, TrueFalse, YesNo};
 use Support::{Meaningless, NotYet, Refused, Used};
 use std::time::Duration;
 
-use crate::words;
+use crate::{network, words};
 
 /// One key.
 #[derive(Debug)]
@@ -39,6 +39,8 @@ pub enum Allowed {
     OneOf(&'static [&'static str]),
     /// Hours, or a number with the unit ms, s, m, h or d.
     Interval,
+    /// Networks and host names, separated by commas.
+    Origins,
     /// Anything.
     Text,
 }
@@ -63,7 +65,9 @@ impl Allowed {
         let (yes, no) = match self {
             Self::TrueFalse => ("true", "false"),
             Self::YesNo => ("yes", "no"),
-            Self::Number(..) | Self::OneOf(_) | Self::Interval | Self::Text => return None,
+            Self::Number(..) | Self::OneOf(_) | Self::Interval | Self::Origins | Self::Text => {
+                return None;
+            }
         };
         let is = |word: &str| text.eq_ignore_ascii_case(word);
         is(yes).then_some(true).or(is(no).then_some(false))
@@ -77,6 +81,7 @@ impl Allowed {
             Self::TrueFalse | Self::YesNo => self.truth(text).is_some(),
             Self::OneOf(words) => words.iter().any(|word| word.eq_ignore_ascii_case(text)),
             Self::Interval => interval(text).is_some(),
+            Self::Origins => network::Origins::parse(text).is_some(),
             Self::Text => true,
         }
     }
@@ -97,6 +102,10 @@ impl Allowed {
             Self::OneOf(words) => format!("one of: {}", words.join(", ")),
             Self::Interval => {
                 "a whole number of hours, or one with a unit: ms, s, m, h or d".to_owned()
+            }
+            Self::Origins => {
+                "addresses, networks such as 10.0.0.0/8, or host names, separated by commas"
+                    .to_owned()
             }
             Self::Text => "text".to_owned(),
         }
@@ -252,6 +261,7 @@ keys! {
     "syncEnabled", "true", "", TrueFalse, Used, "If true, an observer keeps its log and snapshots on disk.";
     "observer.syncEnabled", "", "", TrueFalse, Used, "The same as syncEnabled, and overrides it.";
     "electionAlg", "3", "", Number(3, 3), Used, "The election algorithm. There is only one.";
+    "quorum.allowFrom", "127.0.0.0/8,::1", "", Origins, Used, "The quorum and election ports let in a server that calls from the host in its `server.N` line, and any server that calls from one of these places. List proxies and NAT gateways here, and servers that start before `reconfig` has added them. In a host name, `{id}` stands for the caller's id. `0.0.0.0/0,::/0` lets everyone in, as Apache's servers do.";
     "quorumListenOnAllIPs", "false", "", TrueFalse, Used, "If true, the quorum and election ports bind to all addresses instead of this server's own.";
     "electionPortBindRetry", "3", "attempts", Number(0, INT), Used, "How often the server tries to bind the election port; 0 means forever.";
     "leaderServes", "yes", "", YesNo, NotYet, "If no, the leader does not serve clients.";

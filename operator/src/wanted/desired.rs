@@ -44,6 +44,16 @@ impl Desired {
 }
 
 impl Template {
+    /// Lets servers call from this place, besides those that the manifest or the server's default allows.
+    pub fn allow_from(&mut self, origin: &str) {
+        let key = zoo::keys::find("quorum.allowFrom").expect("the key is in the table");
+        let list = self
+            .keys
+            .entry(key.name.into())
+            .or_insert(key.default.into());
+        *list = format!("{list},{origin}");
+    }
+
     /// How long a voter that has lost its data may have to wait for its vote after its start: twice `initLimit`.
     pub fn vote_returns_within(&self) -> Duration {
         let number = |key: &str| self.keys.get(key).and_then(|value| value.parse().ok());

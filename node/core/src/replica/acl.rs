@@ -2,11 +2,11 @@
 //! (docs/protocol.md §2.6).
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::IpAddr;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use sha1::{Digest as _, Sha1};
+use zoo::network::Network;
 
 use crate::limits;
 use crate::proto::code::ErrorCode;
@@ -198,46 +198,14 @@ fn is_well_formed(id: &Id) -> bool {
             // Like Java's `split`, this ignores empty parts at the end.
             id.id.trim_end_matches(':').split(':').count() == 2
         }
-        "ip" => parse_network(&id.id).is_some(),
+        "ip" => Network::parse(&id.id).is_some(),
         _ => false,
     }
 }
 
-fn parse_network(text: &str) -> Option<(IpAddr, u32)> {
-    let (address, bits) = match text.split_once('/') {
-        Some((address, bits)) => (address, Some(bits)),
-        None => (text, None),
-    };
-    let address = parse_address(address)?;
-    let width = if address.is_ipv4() { 32 } else { 128 };
-    let bits = match bits {
-        Some(bits) => bits.parse().ok().filter(|bits| *bits <= width)?,
-        None => width,
-    };
-    Some((address, bits))
-}
-
-/// The numbers of an IPv4 address may have a sign and leading zeros. IPv6 addresses with an IPv4 part are not accepted:
-/// callers from such an address are known by their IPv4 address.
-fn parse_address(text: &str) -> Option<IpAddr> {
-    if !text.contains('.') {
-        return text.parse().ok().map(IpAddr::V6);
-    }
-    let parts: Option<Vec<u8>> = text.split('.').map(|part| part.parse().ok()).collect();
-    <[u8; 4]>::try_from(parts?).ok().map(IpAddr::from)
-}
-
 fn ip_matches(network: &str, caller: &str) -> bool {
-    let (Some((network, bits)), Ok(caller)) = (parse_network(network), caller.parse::<IpAddr>())
-    else {
-        return false;
-    };
-    let differing = match (network, caller) {
-        (IpAddr::V4(a), IpAddr::V4(b)) => (a.to_bits() ^ b.to_bits()).leading_zeros(),
-        (IpAddr::V6(a), IpAddr::V6(b)) => (a.to_bits() ^ b.to_bits()).leading_zeros(),
-        _ => return false,
-    };
-    differing >= bits
+    let both = Network::parse(network).zip(caller.parse().ok());
+    both.is_some_and(|(network, caller)| network.contains(caller))
 }
 
 #[cfg(test)]

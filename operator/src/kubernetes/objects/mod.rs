@@ -175,6 +175,14 @@ pub fn member_config(
         let (key, value) = NO_NEW_HISTORY;
         template.keys.insert(key.into(), value.into());
     }
+    // From one voter to three, the new members follow before the membership has them.
+    let domain = &settings.cluster_domain;
+    template.allow_from(&names::host(
+        &cluster.name,
+        &cluster.namespace,
+        domain,
+        zoo::network::ID,
+    ));
     let text = zoo_cfg(&template, &place, meant, &source);
     let scope = Scope { ensemble, cluster };
     let mut metadata = scope.metadata(names::member_config(&cluster.name, id));

@@ -2,6 +2,7 @@
 //! configuration `demo-1.zoo.cfg`. The names of two ensembles never collide, not even those of `zk` and `zk-1`.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Display;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{LabelSelector, LabelSelectorRequirement};
 
@@ -59,7 +60,7 @@ pub const ELECTION_PORT: u16 = 3888;
 pub const METRICS_PORT: u16 = 7000;
 
 /// Pod of a member.
-pub fn member(ensemble: &str, id: ServerId) -> String {
+pub fn member(ensemble: &str, id: impl Display) -> String {
     format!("{ensemble}-{id}")
 }
 
@@ -104,7 +105,7 @@ pub fn super_secret(ensemble: &str) -> String {
 }
 
 /// The host name of a member.
-pub fn host(ensemble: &str, namespace: &str, domain: &str, id: ServerId) -> String {
+pub fn host(ensemble: &str, namespace: &str, domain: &str, id: impl Display) -> String {
     let (pod, service) = (member(ensemble, id), headless_service(ensemble));
     format!("{pod}.{service}.{namespace}.svc.{domain}")
 }

@@ -1,0 +1,206 @@
+//! Decides who may use the quorum port and the election port.
+//!
+//! A caller first says which server it is. It gets in if the committed or the proposed configuration has that id, and the call
+//! comes from that server's host; or if `quorum.allowFrom` lists the place that it calls from. Until then the protocol hears
+//! nothing of it. An address is weak proof, so the ports still belong behind a firewall.
+
+use std::collections::HashMap;
+use std::net::{IpAddr, SocketAddr, ToSocketAddrs};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use bytes::BytesMut;
+use node_core::jute::DecodeError;
+use node_core::limits::{self, Limit};
+use node_core::zxid::ServerId;
+use parking_lot::Mutex;
+use tokio::io::AsyncReadExt;
+use tokio::net::{TcpListener, TcpStream};
+use tokio::task::{AbortHandle, JoinSet};
+use zoo::network::{ID, Origins};
+
+use crate::shared::Shared;
+
+/// The check of callers; see the module.
+pub struct Gate {
+    shared: Arc<Shared>,
+    allowed: Origins,
+    /// Maximum time for a caller to get in.
+    timeout: Duration,
+    /// The last lookup of each host. Its lock is held while the next one runs.
+    hosts: Mutex<HashMap<String, Arc<tokio::sync::Mutex<Option<Lookup>>>>>,
+}
+
+/// The first message on a connection between servers.
+pub(super) trait Greeting: Sized + Send + 'static {
+    /// Takes it off the front of `input`; `None` if it is not complete yet.
+    fn take(input: &mut BytesMut) -> Result<Option<Self>, DecodeError>;
+    /// The server that the caller claims to be.
+    fn id(&self) -> Option<ServerId>;
+}
+
+/// A caller that has got in.
+pub(super) struct Admitted<G> {
+    pub(super) id: ServerId,
+    pub(super) stream: TcpStream,
+    pub(super) greeting: G,
+    /// The bytes that have arrived behind the greeting.
+    pub(super) rest: BytesMut,
+}
+
+struct Lookup {
+    at: Instant,
+    addresses: Vec<IpAddr>,
+}
+
+impl Gate {
+    /// A gate for the members in the status of `shared`, and for callers from `allowed`.
+    #[must_use]
+    pub fn new(shared: Arc<Shared>, allowed: Origins, timeout: Duration) -> Arc<Self> {
+        Arc::new(Self {
+            shared,
+            allowed,
+            timeout,
+            hosts: Mutex::default(),
+        })
+    }
+
+    /// Accepts connections for ever, and passes on those that get in.
+    pub(super) async fn listen<G: Greeting>(
+        self: Arc<Self>,
+        listener: TcpListener,
+        mut enter: impl FnMut(Admitted<G>),
+    ) {
+        let (mut checks, mut waiting) = (JoinSet::new(), Vec::new());
+        loop {
+            tokio::select! {
+                biased;
+                Some(checked) = checks.join_next() => {
+                    if let Ok(Ok(Some(admitted))) = checked {
+                        enter(admitted);
+                    }
+                }
+                accepted = super::accept(&listener) => {
+                    let Some((stream, from)) = accepted else { continue };
+                    self.make_room(&mut waiting);
+                    let check = tokio::time::timeout(self.timeout, self.clone().check(stream, from));
+                    waiting.push((from.ip(), checks.spawn(check)));
+                    // If many servers call at once, each is heard before later ones push it out.
+                    tokio::task::yield_now().await;
+                }
+            }
+        }
+    }
+
+    /// If too many callers wait, closes the oldest connection of the address that has most. If the newest was refused instead,
+    /// a few silent connections would keep all servers out.
+    fn make_room(&self, waiting: &mut Vec<(IpAddr, AbortHandle)>) {
+        waiting.retain(|(_, check)| !check.is_finished());
+        if waiting.len() < limits::PEER_HANDSHAKES {
+            return;
+        }
+        let of_its_address =
+            |at: &usize| waiting.iter().filter(|it| it.0 == waiting[*at].0).count();
+        if let Some(at) = (0..waiting.len()).rev().max_by_key(of_its_address) {
+            let (from, check) = waiting.remove(at);
+            self.shared.metrics.reached(Limit::Connections, &from);
+            check.abort();
+        }
+    }
+
+    async fn check<G: Greeting>(
+        self: Arc<Self>,
+        mut stream: TcpStream,
+        from: SocketAddr,
+    ) -> Option<Admitted<G>> {
+        let mut rest = BytesMut::with_capacity(256);
+        let greeting = loop {
+            match G::take(&mut rest) {
+                Ok(Some(greeting)) => break greeting,
+                Ok(None) if stream.read_buf(&mut rest).await.ok()? == 0 => return None,
+                Ok(None) => {}
+                Err(error) => {
+                    return self
+                        .refuse(&format!("{from}, which speaks another protocol ({error})"));
+                }
+            }
+        };
+        let Some(id) = greeting.id() else {
+            return self.refuse(&format!("{from}, which names no server id"));
+        };
+        if !self.admits(id, from.ip()).await {
+            return self.refuse(&format!("{from}, which claims to be server {id}"));
+        }
+        Some(Admitted {
+            id,
+            stream,
+            greeting,
+            rest,
+        })
+    }
+
+    fn refuse<T>(&self, who: &str) -> Option<T> {
+        self.shared.metrics.reached(Limit::UnknownServer, &who);
+        None
+    }
+
+    async fn admits(&self, id: ServerId, from: IpAddr) -> bool {
+        if self.allowed.networks.iter().any(|it| it.contains(from)) {
+            return true;
+        }
+        for host in self.hosts_of(id) {
+            if self.has_address(host, from).await {
+                return true;
+            }
+        }
+        false
+    }
+
+    /// The hosts from which a server may call.
+    fn hosts_of(&self, id: ServerId) -> Vec<String> {
+        let configs = self.shared.status.lock().configs.clone();
+        let members = configs.iter().filter_map(|config| config.member(id));
+        let listed = members.flat_map(|member| &member.addresses);
+        // Callers choose the id, and must not make this server look up any number of names.
+        let fits = |host: &&String| u8::try_from(id.0).is_ok() || !host.contains(ID);
+        let allowed = self.allowed.hosts.iter().filter(fits);
+        let mut hosts: Vec<String> = listed
+            .map(|address| address.host.clone())
+            .chain(allowed.map(|host| host.replace(ID, &id.to_string())))
+            .collect();
+        hosts.dedup();
+        hosts
+    }
+
+    /// True if a host has this address. It may have got it a moment ago, as a pod does at each start.
+    async fn has_address(&self, host: String, address: IpAddr) -> bool {
+        if let Ok(literal) = host.parse::<IpAddr>() {
+            return literal.to_canonical() == address;
+        }
+        let last = self.hosts.lock().entry(host.clone()).or_default().clone();
+        let mut last = last.lock_owned().await;
+        if let Some(Lookup { at, addresses }) = &*last {
+            let has = addresses.contains(&address);
+            if at.elapsed() < limits::LOOKUP_PAUSE || has && at.elapsed() < limits::LOOKUP_KEPT {
+                return has;
+            }
+        }
+        // The lock goes with the lookup, which runs on even if the caller is pushed out.
+        let look_up = move || last.insert(Lookup::of(&host)).addresses.contains(&address);
+        tokio::task::spawn_blocking(look_up).await.unwrap_or(false)
+    }
+}
+
+impl Lookup {
+    /// Asks the system, and blocks meanwhile.
+    fn of(host: &str) -> Self {
+        let found = (host, 0).to_socket_addrs();
+        let found =
+            found.inspect_err(|error| tracing::debug!(host, %error, "cannot look up a server"));
+        let addresses = found.into_iter().flatten();
+        Self {
+            addresses: addresses.map(|it| it.ip().to_canonical()).collect(),
+            at: Instant::now(),
+        }
+    }
+}

@@ -1,0 +1,109 @@
+//! Only the ensemble's servers get in at the quorum port and the election port. The members are at 127.0.0.1, and strangers call
+//! from another loopback address.
+
+use std::io::{Read, Write};
+use std::net::{Ipv4Addr, SocketAddr, TcpStream};
+use std::time::Duration;
+
+use bytes::{BufMut, BytesMut};
+use node_core::proto::election::{Introduction, Notification, PeerState};
+use node_core::proto::quorum::{LearnerInfo, PROTOCOL_VERSION, Packet};
+use node_core::zxid::{Epoch, ServerId, Zxid};
+use rustix::net::{AddressFamily, SocketType, bind, connect, socket};
+
+use crate::ensemble::Ensemble;
+
+const HOME: Ipv4Addr = Ipv4Addr::LOCALHOST;
+const ELSEWHERE: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 9);
+
+fn call(from: Ipv4Addr, to: &str) -> TcpStream {
+    let socket = socket(AddressFamily::INET, SocketType::STREAM, None).unwrap();
+    bind(&socket, &SocketAddr::from((from, 0))).unwrap();
+    connect(&socket, &to.parse::<SocketAddr>().unwrap()).unwrap();
+    socket.into()
+}
+
+fn is_answered(mut stream: TcpStream, bytes: &[u8]) -> bool {
+    stream
+        .set_read_timeout(Some(Duration::from_secs(5)))
+        .unwrap();
+    stream.write_all(bytes).unwrap();
+    matches!(stream.read(&mut [0]), Ok(1))
+}
+
+/// Calls the leader's quorum port and the election port of server 1 as server `id`. Returns for each if it answers.
+fn answers(ensemble: &Ensemble, id: i64, from: Ipv4Addr) -> [bool; 2] {
+    let id = ServerId(id);
+    let mut learner = BytesMut::new();
+    let info = LearnerInfo {
+        id,
+        protocol: PROTOCOL_VERSION,
+        config_version: Zxid::ZERO,
+        late_syncs: false,
+    };
+    let accepted_epoch = Epoch(0);
+    Packet::FollowerInfo {
+        accepted_epoch,
+        info,
+    }
+    .encode(&mut learner);
+    let introduction = Introduction {
+        id: Some(id),
+        addresses: vec![(from.to_string(), 1)],
+    };
+    let vote = Notification {
+        state: PeerState::Looking,
+        leader: id,
+        zxid: Zxid::ZERO,
+        round: 1,
+        peer_epoch: Epoch(0),
+        version: Notification::VERSION,
+        config: String::new(),
+    };
+    let (mut voter, vote) = (BytesMut::from(introduction.encode()), vote.encode());
+    voter.put_u32(vote.len() as u32);
+    voter.put_slice(&vote);
+    let leader = ensemble.leader().unwrap();
+    [
+        is_answered(call(from, &ensemble.quorum_address(leader)), &learner),
+        is_answered(call(from, &ensemble.election_address(1)), &voter),
+    ]
+}
+
+#[test]
+fn a_caller_must_be_a_member_and_come_from_its_host() {
+    let mut ensemble = Ensemble::start_with(3, "quorum.allowFrom=\n");
+    let member = if ensemble.leader() == Some(3) { 2 } else { 3 };
+    assert_eq!(answers(&ensemble, 99, HOME), [false; 2]);
+    assert_eq!(answers(&ensemble, member, ELSEWHERE), [false; 2]);
+    assert!(!ensemble.metrics(1).contains("{limit=\"unknown_server\"} 0"));
+    ensemble.stop(member as usize);
+    crate::ensemble::wait("a leader", || ensemble.leader().is_some());
+    assert_eq!(answers(&ensemble, member, HOME), [true; 2]);
+}
+
+#[test]
+fn an_administrator_can_allow_networks_and_hosts() {
+    let ensemble = Ensemble::start_with(
+        3,
+        "quorum.allowFrom=127.0.1.0/24, localhost, 127.0.0.{id}\n",
+    );
+    assert_eq!(
+        answers(&ensemble, 99, Ipv4Addr::new(127, 0, 1, 7)),
+        [true; 2]
+    );
+    assert_eq!(answers(&ensemble, 98, HOME), [true; 2]);
+    assert_eq!(answers(&ensemble, 9, ELSEWHERE), [true; 2]);
+    assert_eq!(answers(&ensemble, 8, ELSEWHERE), [false; 2]);
+}
+
+#[test]
+fn silent_strangers_keep_no_server_out() {
+    let ensemble = Ensemble::start(3);
+    let ports = [
+        ensemble.quorum_address(ensemble.leader().unwrap()),
+        ensemble.election_address(1),
+    ];
+    let _silent: Vec<_> = (0..200).map(|n| call(ELSEWHERE, &ports[n % 2])).collect();
+    assert_eq!(answers(&ensemble, 99, HOME), [true; 2]);
+}

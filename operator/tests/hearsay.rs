@@ -292,3 +292,19 @@ fn an_operator_that_reaches_nobody_says_so() {
     let plan = plan(&to, &desired(&to), &world).to_string();
     assert!(plan.contains("does not answer the operator"), "{plan}");
 }
+
+#[test]
+fn copies_from_a_backup_do_not_start_on_the_word_of_a_leader_without_a_quorum() {
+    let restore = |world: &mut Observed, id| {
+        dies(world, id);
+        let copy = member(world, id);
+        (copy.instance, copy.restored) = (Instance::Stopped, true);
+    };
+    let mut world = at_rest("");
+    restore(&mut world, 1);
+    check(&world, "", expect!["start member 1"]);
+    // Member 3 has not noticed yet that it is alone. The copies could elect one of themselves, without the latest writes.
+    restore(&mut world, 2);
+    let to = cluster("");
+    assert_eq!(next(&to, &desired(&to), &world).next, None);
+}

@@ -354,7 +354,9 @@ fn start(_: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
     let may_start = |(id, member): &(&ServerId, &Member)| match member.instance {
         _ if member.retired || member.lost_its_volume() => false,
         Instance::New => belongs(**id) || (member.founder && founds(**id)),
-        Instance::Stopped if member.restored => belongs(**id),
+        Instance::Stopped if member.restored => {
+            belongs(**id) && safety::confirmed(observed).is_ok()
+        }
         Instance::Stopped => !left(**id),
         // A new configuration ends the pause after a failure.
         Instance::Failed => rollout::is_outdated(desired, member) && !left(**id),

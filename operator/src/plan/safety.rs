@@ -103,11 +103,7 @@ pub fn may_be_cured(observed: &Observed, id: ServerId) -> bool {
 /// a quorum of the smaller ensemble, and either one more of them or all must be healthy.
 pub fn may_leave(observed: &Observed, ids: &[ServerId]) -> Result<(), Unsafe> {
     let committed = led_membership(observed)?;
-    let (all, quorum) = (healthy_voters(observed), committed.quorum());
-    if all < quorum {
-        let healthy = all;
-        return Err(Unsafe::NoSpare { healthy, quorum });
-    }
+    confirmed(observed)?;
     let staying: Vec<ServerId> = committed.voters().filter(|id| !ids.contains(id)).collect();
     let healthy = staying
         .iter()
@@ -136,6 +132,15 @@ pub fn may_grow(observed: &Observed) -> Result<(), Unsafe> {
     } else {
         Err(Unsafe::NotServing(away))
     }
+}
+
+/// Checks that a quorum confirms what the leader reports. A leader may have lost its followers without noticing yet.
+pub(super) fn confirmed(observed: &Observed) -> Result<(), Unsafe> {
+    let (healthy, quorum) = (healthy_voters(observed), led_membership(observed)?.quorum());
+    if healthy < quorum {
+        return Err(Unsafe::NoSpare { healthy, quorum });
+    }
+    Ok(())
 }
 
 /// The membership as the leader reports it.

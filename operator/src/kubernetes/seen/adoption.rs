@@ -85,7 +85,7 @@ pub(crate) fn note_copy(
     };
     let uid = claim.labels().get(names::ENSEMBLE_UID);
     let words = format!(
-        "its volume claim {} is a copy from a backup and may lack the latest acknowledged writes; it starts once there is a leader, or \
+        "its volume claim {} is a copy from a backup and may lack the latest acknowledged writes; it starts once a quorum is healthy, or \
          if spec.repair.adoptClaimsOf is {}",
         claim.name_any(),
         uid.map_or("", String::as_str)

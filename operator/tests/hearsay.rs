@@ -308,3 +308,26 @@ fn copies_from_a_backup_do_not_start_on_the_word_of_a_leader_without_a_quorum() 
     let to = cluster("");
     assert_eq!(next(&to, &desired(&to), &world).next, None);
 }
+
+#[test]
+fn a_leader_of_long_ago_lets_no_voter_be_written_off() {
+    // Member 3 led when its machine was suspended, and member 4 has replaced it. Now member 1 is dead and the node of
+    // member 4 is away. Member 3 wakes up and reports the membership without member 4, which the quorum needs.
+    let mut world = at_rest("observers: {replicas: 1}");
+    world
+        .committed
+        .as_mut()
+        .unwrap()
+        .servers
+        .remove(&ServerId(4));
+    let old = member(&mut world, 3);
+    (old.retired, old.replaced, old.instance) = (true, true, Instance::Stopping);
+    dies(&mut world, 1);
+    looks_for_a_leader(&mut world, 2, false);
+    dies(&mut world, 4);
+    let away = member(&mut world, 4);
+    away.role = Role::Voter;
+    away.condemned = Some(Condemned::NodeLost("its node n4".into()));
+    let to = cluster("repair: {afterNodeLost: 10m}");
+    assert_eq!(next(&to, &desired(&to), &world).next, None);
+}

@@ -7,7 +7,7 @@ use super::{Reason, Step, Verdict};
 use crate::crd::spec::Retention;
 use crate::membership::{Membership, Role, ServerId};
 use crate::observed::{Condemned, Instance, Member, Observed};
-use crate::plan::safety::{Unsafe, may_leave, unsettled};
+use crate::plan::safety::{Unsafe, confirmed, may_leave, unsettled};
 use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::Desired;
 
@@ -85,7 +85,8 @@ fn hindrance(
         return Some(Hindrance::Unsafe(Unsafe::NoLeader));
     };
     if committed.role(id) != Some(Role::Voter) {
-        return None;
+        // The report may come from a deposed leader, and this member may have become a voter since.
+        return confirmed(observed).err().map(Hindrance::Unsafe);
     }
     if committed.voters().count() == 1 {
         return Some(Hindrance::OnlyCopy);

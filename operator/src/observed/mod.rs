@@ -254,9 +254,18 @@ impl Observed {
     /// True if a voter serves without a vote, as an observer. It has lost its data, and votes again only after a while.
     pub fn lacks_vote(&self, id: ServerId) -> bool {
         let member = self.members.get(&id);
-        let role = self.committed.as_ref().and_then(|it| it.role(id));
+        let role = self.known().and_then(|it| it.role(id));
         role == Some(Role::Voter)
             && member.is_some_and(|member| member.state() == Some(State::Observer))
+    }
+
+    /// True if a voter lacks its vote, or if its pod is ready and the answer that would tell is missing. Silence only
+    /// counts for a while, so that an operator that reaches nobody does not forbid drains for ever.
+    pub fn may_lack_vote(&self, id: ServerId) -> bool {
+        let is_unheard = |member: &Member| {
+            member.answer.is_none() && member.pod.ready == Some(true) && member.pod.is_joining
+        };
+        self.lacks_vote(id) || self.members.get(&id).is_some_and(is_unheard)
     }
 
     /// True if all members of the membership are ready.

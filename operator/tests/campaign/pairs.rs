@@ -28,9 +28,9 @@ fn fail(sim: &Sim, why: &str) -> ! {
     panic!("{}", sim.tell("pair", why))
 }
 
-/// A voter whose disk was emptied serves clients, but may get its vote back only after 40 s.
-#[test]
-fn a_drain_leaves_a_quorum_while_a_voter_without_a_vote_serves() {
+/// A voter whose disk was emptied serves clients, but may get its vote back only after 40 s. The members in the
+/// mode `unheard` do not answer the last query before the drain.
+fn drain_beside_a_voter_without_a_vote(unheard: Option<Mode>) {
     run(async {
         let mut sim = ensemble(spec(3, 0)).await;
         let (emptied, other) = {
@@ -61,6 +61,9 @@ fn a_drain_leaves_a_quorum_while_a_voter_without_a_vote_serves() {
         );
         // The operator has time to react.
         sim.steps(2).await.unwrap();
+        if let Some(mode) = unheard {
+            step_without_answer(&mut sim, mode).await;
+        }
         assert!(is_back(&sim.world.lock()), "it has no vote yet");
         let drained = sim.world.lock().evict(&World::pod_key(other));
         sim.steps(4).await.unwrap();
@@ -68,6 +71,33 @@ fn a_drain_leaves_a_quorum_while_a_voter_without_a_vote_serves() {
             fail(&sim, &format!("a drain took the quorum: {drained:?}"));
         }
     });
+}
+
+/// Lets a moment pass in which the answers of the members in this mode are lost.
+async fn step_without_answer(sim: &mut Sim, mode: Mode) {
+    {
+        let mut world = sim.world.lock();
+        let servers = world.ensemble.servers.values_mut();
+        servers
+            .filter(|server| server.mode == mode)
+            .for_each(|server| server.silent = 1);
+    }
+    sim.step().await.unwrap();
+}
+
+#[test]
+fn a_drain_leaves_a_quorum_while_a_voter_without_a_vote_serves() {
+    drain_beside_a_voter_without_a_vote(None);
+}
+
+#[test]
+fn a_drain_leaves_a_quorum_though_the_voter_without_a_vote_does_not_answer() {
+    drain_beside_a_voter_without_a_vote(Some(Mode::Observing));
+}
+
+#[test]
+fn a_drain_leaves_a_quorum_though_the_leader_of_a_voter_without_a_vote_does_not_answer() {
+    drain_beside_a_voter_without_a_vote(Some(Mode::Leading));
 }
 
 /// Two of three voters are up. One has lost its data and gets its vote back within 40 s after its start, so they will
@@ -447,4 +477,27 @@ fn voters_that_fall_silent_for_a_moment_are_not_restarted_though_probes_fail() {
             step_unheard(&mut sim).await;
         }
     });
+}
+
+/// The status still has the membership from before the promotion.
+#[test]
+fn drains_leave_a_quorum_though_the_leader_does_not_answer_after_a_promotion() {
+    for (from, drained) in [(1, [2, 3]), (3, [1, 4])] {
+        run(async {
+            let mut sim = ensemble(spec(from, 0)).await;
+            voters(&mut sim.world.lock(), 5);
+            let before = sim.world.lock().voters();
+            for _ in 0..100 {
+                if sim.world.lock().voters() == before {
+                    sim.step().await.unwrap();
+                }
+            }
+            assert_ne!(sim.world.lock().voters(), before);
+            step_without_answer(&mut sim, Mode::Leading).await;
+            let evict = |id| sim.world.lock().evict(&World::pod_key(id)).is_ok();
+            if drained.into_iter().all(evict) {
+                fail(&sim, "drains took two voters, and with them the quorum");
+            }
+        });
+    }
 }

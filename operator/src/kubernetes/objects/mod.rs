@@ -293,9 +293,10 @@ impl Scope<'_> {
     /// names the voters that it counts, so no other pod affects the result.
     fn budgets(&self, observed: &Observed) -> impl Iterator<Item = PodDisruptionBudget> {
         let enabled = self.ensemble.spec.pod_disruption_budget.enabled;
-        // A future voter that has caught up may be promoted before the next pass, so it counts already.
+        // A future voter that has caught up may be promoted before the next pass, so it counts already. If the leader
+        // does not answer, any of them may have been promoted since the membership was recorded.
         let future = observed.with_role(Role::Voter);
-        let future = future.filter(|id| observed.healthy(*id));
+        let future = future.filter(|id| observed.committed.is_none() || observed.healthy(*id));
         let known = observed.known().into_iter().flat_map(Membership::voters);
         let voters: BTreeSet<ServerId> = known.chain(future).collect();
         let name = &self.cluster.name;
@@ -307,7 +308,10 @@ impl Scope<'_> {
         };
         let of_voters = (enabled && voters.len() > 1).then(|| {
             // The pod of a voter that lacks its vote is ready, but no quorum can rely on it.
-            let lacking = voters.iter().filter(|id| observed.lacks_vote(**id)).count();
+            let lacking = voters
+                .iter()
+                .filter(|id| observed.may_lack_vote(**id))
+                .count();
             let least = i32::try_from(voters.len() - 1 + lacking).unwrap_or(i32::MAX);
             let spec = PodDisruptionBudgetSpec {
                 min_available: Some(IntOrString::Int(least)),

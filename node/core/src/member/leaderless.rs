@@ -126,9 +126,10 @@ impl Member {
     /// Suppose server 1 is cut off while the others go on. Its clients are answered, but they must find another server
     /// before their timeout. They have a third of it for that. The same goes for a leader that hears no quorum.
     pub(super) fn close_unheard(&mut self, cx: &mut Context<'_>) {
+        self.unheard_checked_at = cx.clock.now;
         let heard_at = self.peer.leader_heard_at();
         let silent_ms = cx.clock.now.0.saturating_sub(heard_at.0);
-        let is_late = |timeout_ms: i32| silent_ms >= u64::try_from(timeout_ms).unwrap_or(0) * 2 / 3;
+        let is_late = |timeout_ms: i32| silent_ms >= unheard_ms(timeout_ms);
         if !is_late(self.settings.min_session_timeout_ms) {
             return;
         }
@@ -139,6 +140,15 @@ impl Member {
         for connection in late.map(|(id, _)| *id).collect::<Vec<_>>() {
             self.close(cx, connection);
         }
+    }
+
+    /// The time for the next [`close_unheard`](Self::close_unheard). The peer's ticks are not enough: on a learner, every
+    /// event postpones them.
+    pub(super) fn unheard_deadline(&self) -> Option<Time> {
+        let shortest_ms = unheard_ms(self.settings.min_session_timeout_ms);
+        let first = self.peer.leader_heard_at().after(shortest_ms);
+        let again = self.unheard_checked_at.after(self.peer.beat_ms());
+        (!self.clients.is_empty()).then_some(first.max(again))
     }
 
     /// This server's history is replaced, or has a gap. Closes the connections of all clients with a session: what they
@@ -188,6 +198,7 @@ impl Member {
         for connection in gone.map(|(_, id)| *id).collect::<Vec<_>>() {
             self.close(cx, connection);
         }
+        self.report_connected(cx.clock.now);
         let unanswered = self.pipeline.take_all();
         for connection in self.reconnecting.values().copied().collect::<Vec<_>>() {
             self.ask_for_session(cx, connection);
@@ -220,4 +231,9 @@ impl Member {
         self.closed(connection);
         cx.work(Work::Close(connection));
     }
+}
+
+/// The longest silence of the leader during which a client with this timeout stays connected, in ms.
+fn unheard_ms(timeout_ms: i32) -> u64 {
+    u64::try_from(timeout_ms).unwrap_or(0) * 2 / 3
 }

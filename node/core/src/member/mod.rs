@@ -207,6 +207,8 @@ pub struct Member {
     pipeline: Pipeline,
     /// The clients that wait for a new leader, while there is none.
     leaderless: Option<Leaderless>,
+    /// The last call of [`close_unheard`](Self::close_unheard).
+    unheard_checked_at: Time,
     /// The last epoch in which clients were served.
     served_epoch: Epoch,
     /// True if the leader of that epoch recorded the moves of sessions in the history.
@@ -231,6 +233,7 @@ impl Member {
             touched: BTreeMap::new(),
             pipeline: Pipeline::default(),
             leaderless: None,
+            unheard_checked_at: Time(0),
             served_epoch: Epoch(0),
             records_moves: false,
             committed: applied,
@@ -265,7 +268,8 @@ impl Member {
             }
             _ => self.leaderless.as_ref().and_then(Leaderless::next_deadline),
         };
-        own.into_iter().fold(self.peer.next_deadline(), Time::min)
+        let own = own.into_iter().chain(self.unheard_deadline());
+        own.fold(self.peer.next_deadline(), Time::min)
     }
 
     /// Advances the member by one event. Never blocks and never fails.

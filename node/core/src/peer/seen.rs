@@ -57,6 +57,9 @@ impl Peer {
     #[must_use]
     pub fn leader_heard_at(&self) -> Time {
         match &self.role {
+            Role::Following(learner) | Role::Observing(learner) if learner.is_calling() => {
+                self.local.leader_heard_at
+            }
             Role::Following(learner) | Role::Observing(learner) => learner.heard_at(),
             Role::Leading(_) | Role::Looking(_) | Role::Settling | Role::Halted => {
                 self.local.leader_heard_at

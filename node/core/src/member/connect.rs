@@ -39,6 +39,7 @@ impl Member {
                 session: self.ids.allocate(),
                 timeout_ms,
                 has_read_only,
+                saw_move: false,
             };
             return self.begin_session(cx, connection, client);
         }
@@ -63,6 +64,7 @@ impl Member {
                 session,
                 timeout_ms,
                 has_read_only,
+                saw_move: false,
             },
         );
         if let Some(old) = self.reconnecting.insert(session, connection) {

@@ -82,6 +82,21 @@ impl Member {
             leaderless.keep(*connection, client.timeout_ms);
         }
         self.leaderless = Some(leaderless);
+        let saw_move = |id: &ConnectionId| self.clients.get(id).is_some_and(|c| c.saw_move);
+        let overtaken = self.reconnecting.values().copied().filter(saw_move);
+        for connection in overtaken.collect::<Vec<_>>() {
+            self.close(cx, connection);
+        }
+    }
+
+    /// A session has moved while this server serves. If its client waits for a handshake here, only this leader may
+    /// still accept that. Suppose the leader has not heard server 2, and the client has gone on to server 1: the next
+    /// leader would give the session back to the abandoned connection.
+    pub(super) fn note_move(&mut self, session: SessionId) {
+        let waiting = self.reconnecting.get(&session);
+        if let Some(client) = waiting.and_then(|id| self.clients.get_mut(id)) {
+            client.saw_move = true;
+        }
     }
 
     /// Handles a handshake while there is no leader. If this server had one just now, the client waits as long as the

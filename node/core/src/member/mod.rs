@@ -186,6 +186,9 @@ struct Client {
     timeout_ms: i32,
     /// True if its handshake had the read-only field; then the answer has it too.
     has_read_only: bool,
+    /// True if a move of the session was applied while the handshake waited. The record does not name the server, so
+    /// the client may be elsewhere.
+    saw_move: bool,
 }
 
 /// One server of an ensemble: see the module.
@@ -426,7 +429,9 @@ impl Member {
         if let Some(connection) = closing {
             self.closed(connection);
         }
-        if moves && !self.is_serving() {
+        if moves && self.is_serving() {
+            self.note_move(session);
+        } else if moves {
             self.close_handshakes(cx, session);
         }
         cx.work(Work::Apply {

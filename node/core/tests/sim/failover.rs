@@ -418,17 +418,22 @@ fn given_up_handshake(home: ServerId) {
     let before = places(&world);
     world.net.heal();
     world.update_election_links();
-    assert!(within(&mut world, 1000, |w| w.nodes[&TWO].serving));
+    late_request_behind_handshake(&mut world, given_up, session);
+    assert_eq!(done(&world, 0).len(), 2, "done after what came later");
+    assert_eq!(places(&world), before, "a connection was closed");
+}
+
+/// The second server serves again. If it accepts the handshake, it reads the request behind it.
+fn late_request_behind_handshake(world: &mut World, given_up: ConnectionId, session: SessionId) {
+    assert!(within(world, 1000, |w| w.nodes[&TWO].serving));
     let is_served = |w: &World| {
         let connection = w.connections.get(&given_up);
         connection.is_some_and(|connection| connection.session.is_some())
     };
-    if within(&mut world, 100, is_served) {
-        late(&mut world, given_up, session);
+    if within(world, 100, is_served) {
+        late(world, given_up, session);
         world.run_for(100);
     }
-    assert_eq!(done(&world, 0).len(), 2, "done after what came later");
-    assert_eq!(places(&world), before, "a connection was closed");
 }
 
 #[test]
@@ -439,6 +444,29 @@ fn a_handshake_that_was_given_up_does_not_take_the_session_back() {
 #[test]
 fn nor_does_one_that_was_given_up_by_a_client_that_went_back() {
     given_up_handshake(ONE);
+}
+
+/// The leader does not hear the second server, which still serves when it applies the move to the first.
+#[test]
+fn a_handshake_that_was_given_up_is_not_sent_to_the_next_leader() {
+    let mut world = story(&[ONE]);
+    let session = world.clients[0].session.unwrap();
+    world.net.block(TWO, LEADER);
+    call(&mut world, TWO);
+    let given_up = world.clients[0].connection().unwrap();
+    world.run_for(70);
+    call(&mut world, ONE);
+    assert!(within(&mut world, 100, |w| w.clients[0].is_open()));
+    world.request(0, create("/a"));
+    world.request(0, create("/b"));
+    answered(&mut world);
+    let before = places(&world);
+    world.net.heal();
+    world.crash(LEADER);
+    assert!(within(&mut world, 50, |w| !w.nodes[&TWO].serving));
+    late_request_behind_handshake(&mut world, given_up, session);
+    assert_eq!(done(&world, 0).len(), 2, "done after what came later");
+    assert_eq!(places(&world), before, "a connection was closed");
 }
 
 /// The client connects to another server, without the previous one noticing.

@@ -15,3 +15,4 @@ mod quorum_port;
 mod rounds;
 mod stopping;
 mod turns;
+mod watches;

@@ -12,6 +12,8 @@ use crate::proto::data::Acl;
 use crate::proto::txn::{Txn, TxnEntry};
 use crate::replica::Replica;
 use crate::replica::acl::CheckedAcls;
+use crate::replica::path;
+use crate::replica::tree::{Change, ChangeKind};
 use crate::replica::watch::{ConnectionId, WatchTable};
 use crate::zxid::{SessionId, Zxid};
 
@@ -154,7 +156,7 @@ pub fn perform(
             text,
             version,
             time,
-        } => replica.set_config(&text, version, time),
+        } => set_config(&text, version, time, replica, watches, clients),
         Work::Reply {
             connection,
             xid,
@@ -174,6 +176,37 @@ pub fn perform(
         Work::Hold => clients.hold(),
         Work::CloseAll => clients.close_all(),
         Work::Serve => clients.serve(),
+    }
+}
+
+/// Writes the configuration into its node. A reconfiguration fires watches by its transaction. But the first version is
+/// the start of an epoch and has no transaction, so its event is sent here, as `setWatches` would send it.
+fn set_config(
+    text: &str,
+    version: Zxid,
+    time: i64,
+    replica: &mut Replica,
+    watches: &mut WatchTable,
+    clients: &mut impl Clients,
+) {
+    let node = replica.tree().get(path::CONFIG);
+    let change = node
+        .filter(|node| version.counter() == 0 && node.stat().mzxid < version)
+        .map(|node| Change {
+            kind: ChangeKind::DataChanged,
+            path: path::CONFIG.to_owned(),
+            acl: node.acl().clone(),
+            parent_acl: node.acl().clone(),
+        });
+    replica.set_config(text, version, time);
+    let mut fired = Vec::new();
+    watches.trigger(
+        change.as_slice(),
+        |connection, acl| clients.may_read(connection, acl),
+        &mut fired,
+    );
+    for event in fired {
+        clients.event(&event.connections, Zxid(-1), event.event, &event.path);
     }
 }
 

@@ -7,6 +7,7 @@ mod alone;
 mod apache;
 mod backups;
 mod cases;
+mod coincidences;
 mod ensemble;
 mod mounts;
 mod stories;

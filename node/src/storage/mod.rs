@@ -126,6 +126,12 @@ pub enum StorageError {
         /// The file that says that there was a log.
         note: PathBuf,
     },
+    /// Snapshots and log are gone, but other files are left.
+    #[error("the files in {} show that this server has run before, but it has neither a snapshot nor a log", dir.display())]
+    HistoryLost {
+        /// The snapshots' directory.
+        dir: PathBuf,
+    },
     /// There is no data, although the server had some, and no other voter could have a copy.
     #[error(
         "{} is empty, but db.autocreate=false says that this server has had data, and it knows no other voter: restore the data; or, if the server is new, create an empty file initialize in dataDir", dir.display()
@@ -304,6 +310,7 @@ impl StorageError {
             Self::LogDamaged { .. }
             | Self::LogShort { .. }
             | Self::LogLost { .. }
+            | Self::HistoryLost { .. }
             | Self::Emptied { .. }
             | Self::LogForeign { .. }
             | Self::WrittenAlone { .. }

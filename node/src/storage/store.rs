@@ -267,6 +267,11 @@ fn load(
     snapshot::remove_new(dirs.snap_dir())?;
     let recovered = recover(dirs, known, options)?;
     let last = recovered.replica.last_zxid();
+    // If all files are removed while a server runs, its next election writes the epochs again. They are no history.
+    if last == Zxid::ZERO && snapshots(dirs)?.is_empty() {
+        let dir = dirs.snap_dir().path().to_owned();
+        return Err(StorageError::HistoryLost { dir });
+    }
     // Apache may name a snapshot after the beginning of an epoch, which is not a transaction.
     let is_ahead = recovered.recent.is_empty()
         && last.counter() != 0

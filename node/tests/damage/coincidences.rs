@@ -36,3 +36,31 @@ fn a_member_that_loses_power_and_its_marks_does_not_forget_a_promise() {
     assert!(ensemble.run(60_000, Ensemble::is_settled));
     has_all(&ensemble);
 }
+
+/// Members 1 and 3 run, and have acknowledged writes that member 2 lacks.
+fn without_member_2() -> Ensemble {
+    let mut ensemble = stopped();
+    start(&mut ensemble, &[1, 3]);
+    (0..10).for_each(|_| ensemble.write(300));
+    ensemble
+}
+
+/// Gives members 1 and 2 the time to elect a leader before member 3 returns.
+fn nothing_is_lost_if_member_3_is_late(ensemble: &mut Ensemble) {
+    [1, 2].into_iter().for_each(|id| ensemble.start(id));
+    ensemble.run(10_000, Ensemble::is_settled);
+    start(ensemble, &[3]);
+    has_all(ensemble);
+}
+
+/// Its open files still take writes, and the next election creates the epoch files again.
+#[test]
+fn a_member_whose_files_were_removed_while_it_ran_does_not_vote_with_only_its_epochs() {
+    let mut ensemble = without_member_2();
+    let disk = ensemble.members[&1].disk.clone();
+    disk.paths().iter().for_each(|path| disk.lose(path));
+    ensemble.stop(3, None);
+    start(&mut ensemble, &[3]);
+    [1, 3].into_iter().for_each(|id| ensemble.stop(id, None));
+    nothing_is_lost_if_member_3_is_late(&mut ensemble);
+}

@@ -191,6 +191,12 @@ impl LogFileReader {
         &self.path
     }
 
+    /// True if the records have ended before the place where the last flush began. A truncation does that, too, but
+    /// leaves nothing after the last record.
+    pub(crate) fn lacks_flushed_records(&self) -> bool {
+        self.position < self.len && self.begin.is_some_and(|begin| self.position < begin)
+    }
+
     /// Error for a broken record at `offset`.
     pub(crate) fn damaged(&self, offset: u64, what: impl Into<String>) -> StorageError {
         StorageError::LogDamaged {

@@ -9,7 +9,7 @@ use super::dirs::DataFile;
 use super::files::Dir;
 use super::log_ends::{self, End};
 use super::log_file::{Ending, LogFileReader, LogRecord, Next};
-use super::{StorageError, dirs};
+use super::{StorageError, dirs, marks};
 
 /// Iterates over the records of a log from a given zxid on, in order.
 pub struct LogReader {
@@ -17,6 +17,8 @@ pub struct LogReader {
     from: Zxid,
     files: VecDeque<DataFile>,
     ends: Vec<End>,
+    /// True if there are marks beside the log. A copy without them counts as far as it goes.
+    has_marks: bool,
     current: Option<LogFileReader>,
     /// The zxid in the name of the current file.
     first: Zxid,
@@ -40,6 +42,7 @@ impl LogReader {
             from,
             files,
             ends: log_ends::read(dir)?,
+            has_marks: dir.content(&dir.join(marks::FILE))?.is_some(),
             current: None,
             first: Zxid::ZERO,
             last: Zxid::ZERO,
@@ -92,6 +95,10 @@ impl LogReader {
                     let end = self.ends.iter().find(|end| end.first == self.first);
                     if let Some(end) = end.filter(|end| end.last > file.last()) {
                         let what = format!("the file ended with {} when it was closed", end.last);
+                        return Err(file.damaged(file.position(), what));
+                    }
+                    if self.has_marks && file.lacks_flushed_records() {
+                        let what = "the records end here, but the file's header says that more were flushed";
                         return Err(file.damaged(file.position(), what));
                     }
                     if let Ending::Torn { what } = ending {

@@ -8,6 +8,7 @@ use node_core::peer::standing::Standing;
 
 use crate::ensemble::{DATA_LOG, Ensemble, MEMBERS};
 use crate::mounts::{has_all, stopped};
+use crate::stories::newest_log;
 
 fn start(ensemble: &mut Ensemble, members: &[i64]) {
     members.iter().for_each(|id| ensemble.start(*id));
@@ -63,4 +64,19 @@ fn a_member_whose_files_were_removed_while_it_ran_does_not_vote_with_only_its_ep
     start(&mut ensemble, &[3]);
     [1, 3].into_iter().for_each(|id| ensemble.stop(id, None));
     nothing_is_lost_if_member_3_is_late(&mut ensemble);
+}
+
+/// After a power failure the marks may be many flushes behind the log.
+#[test]
+fn flushes_that_are_missing_after_a_power_failure_are_noticed() {
+    let damages: [fn(&mut Vec<u8>); 2] = [|log| log[1024..].fill(0), |log| log.truncate(1024)];
+    for damage in damages {
+        let mut ensemble = without_member_2();
+        for id in [1, 3] {
+            ensemble.stop(id, Some(Keep::Nothing));
+        }
+        let disk = &ensemble.members[&1].disk;
+        disk.rot(&newest_log(disk), damage);
+        nothing_is_lost_if_member_3_is_late(&mut ensemble);
+    }
 }

@@ -80,3 +80,39 @@ fn flushes_that_are_missing_after_a_power_failure_are_noticed() {
         nothing_is_lost_if_member_3_is_late(&mut ensemble);
     }
 }
+
+/// The leader takes a snapshot, logs a write that nobody else gets, and stops. Its log from before the snapshot is
+/// damaged, which a start does not mind. The others go on. Returns the former leader, which will have to truncate.
+fn leave_a_write_after_a_snapshot(ensemble: &mut Ensemble, damage: fn(&mut Vec<u8>)) -> i64 {
+    start(ensemble, &MEMBERS);
+    (0..10).for_each(|_| ensemble.write(300));
+    let leader = ensemble.leader().unwrap();
+    let disk = ensemble.members[&leader].disk.clone();
+    let log = newest_log(&disk);
+    ensemble.snapshot(leader, false);
+    let others: Vec<i64> = MEMBERS.into_iter().filter(|id| *id != leader).collect();
+    for id in &others {
+        let member = ensemble.members.get_mut(id).unwrap();
+        member.running.as_mut().unwrap().log_hangs = true;
+    }
+    ensemble.write(10);
+    for id in MEMBERS {
+        ensemble.stop(id, Some(Keep::All));
+    }
+    disk.rot(&log, damage);
+    start(ensemble, &others);
+    ensemble.write(10);
+    leader
+}
+
+#[test]
+fn a_member_that_must_truncate_a_damaged_log_is_repaired() {
+    let mut ensemble = stopped();
+    let id = leave_a_write_after_a_snapshot(&mut ensemble, |log| log[100] ^= 1);
+    // It may end once, if the next start helps.
+    ensemble.start(id);
+    ensemble.run(10_000, Ensemble::is_settled);
+    ensemble.stop(id, None);
+    start(&mut ensemble, &[id]);
+    has_all(&ensemble);
+}

@@ -116,3 +116,18 @@ fn a_member_that_must_truncate_a_damaged_log_is_repaired() {
     start(&mut ensemble, &[id]);
     has_all(&ensemble);
 }
+
+/// Only the snapshot has the end of that epoch, and is lost later.
+#[test]
+fn a_truncation_does_not_hide_that_a_log_has_lost_its_end() {
+    let mut ensemble = stopped();
+    let id = leave_a_write_after_a_snapshot(&mut ensemble, |log| log.truncate(1024));
+    start(&mut ensemble, &[id]);
+    ensemble.stop(id, None);
+    let disk = &ensemble.members[&id].disk;
+    let mut paths = disk.paths();
+    paths.retain(|path| path.to_string_lossy().contains("/snapshot."));
+    disk.lose(paths.last().unwrap());
+    start(&mut ensemble, &[id]);
+    has_all(&ensemble);
+}

@@ -4,6 +4,7 @@
 #![expect(clippy::unwrap_used, reason = "tests may panic")]
 
 mod apache_leads;
+mod growth;
 mod long_faults;
 mod net;
 mod new_voters;

@@ -209,7 +209,6 @@ impl Local {
         (leader, has_quorum): (ServerId, bool),
         effects: &mut Effects,
     ) {
-        self.is_restored |= self.history.is_durable();
         if self.is_restored && (self.is_free(Some(leader)) || has_quorum) {
             self.mark_whole(effects);
         }

@@ -78,12 +78,17 @@ impl History {
 
     /// True if the whole history would survive a crash.
     pub(crate) fn is_durable(&self) -> bool {
+        self.is_durable_to(self.last)
+    }
+
+    /// True if the history up to `zxid` would survive a crash.
+    pub(crate) fn is_durable_to(&self, zxid: Zxid) -> bool {
         let rewritten = match self.rewrite {
             Rewrite::None => true,
             Rewrite::Truncating => false,
             Rewrite::SavingSnapshot(_) => mutant!(Zk3642),
         };
-        rewritten && self.flushed >= self.last
+        rewritten && self.flushed >= zxid
     }
 
     /// True while the log is being truncated. Until that is done, nobody knows where the history ends.

@@ -75,6 +75,9 @@ pub(crate) struct Learner {
     acked: Zxid,
     /// Set while an acknowledged proposal waits for its commit.
     stall: Option<Stall>,
+    /// The history must be durable up to here before this server counts: its end at NEWLEADER, or at the answer to the
+    /// question. Later transactions do not matter. While clients keep writing, the disk never has all of them.
+    needed: Zxid,
     /// The configuration in NEWLEADER. It takes effect with UPTODATE.
     config: Option<QuorumConfig>,
     /// True if the leader must send a snapshot, because the log cannot be truncated where it wants, or has another
@@ -100,6 +103,7 @@ impl Learner {
             committed: Zxid::ZERO,
             acked: Zxid::ZERO,
             stall: None,
+            needed: Zxid::ZERO,
             config: None,
             ask_all: false,
             records_moves: false,
@@ -398,7 +402,7 @@ impl Learner {
     /// More of the history is on disk, perhaps all of it.
     pub(crate) fn flushed(&mut self, cx: &mut Context<'_>) -> Result<(), Leave> {
         if self.state == State::AwaitingOwnDisk
-            && (cx.local.history.is_durable() || mutant!(Zk4646))
+            && (cx.local.history.is_durable_to(self.needed) || mutant!(Zk4646))
         {
             cx.local.current_epoch = self.epoch;
             if cx.local.keeps_disk {

@@ -39,6 +39,7 @@ impl Learner {
         let votes_from = cx.local.votes_from;
         let has_quorum = matches!(self.question, Question::Answered(at) if at >= votes_from);
         if self.records_moves || matches!(self.question, Question::Answered(_)) {
+            cx.local.is_restored |= cx.local.history.is_durable_to(self.needed);
             cx.local
                 .restore_by_leader(cx.now, (self.leader, has_quorum), cx.effects);
         }
@@ -69,9 +70,10 @@ impl Learner {
         self.send(packet, cx.effects);
     }
 
-    fn answered(&mut self) {
+    fn answered(&mut self, cx: &Context<'_>) {
         if let Question::Asked(at) = self.question {
             self.question = Question::Answered(at);
+            self.needed = cx.local.history.last();
         }
     }
 
@@ -83,7 +85,7 @@ impl Learner {
         valid: bool,
     ) -> Result<(), Leave> {
         if session == NO_SESSION {
-            self.answered();
+            self.answered(cx);
             return self.restore_vote(cx);
         }
         cx.effects.push(Notice::Revalidated { session, valid });
@@ -95,7 +97,7 @@ impl Learner {
         if matches!(self.question, Question::Asked(_)) {
             let txn = cx.local.history.txn_at(zxid);
             if txn.is_some_and(|txn| txn.session == NO_SESSION) {
-                self.answered();
+                self.answered(cx);
             }
         }
     }

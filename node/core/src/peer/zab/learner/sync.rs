@@ -223,6 +223,7 @@ impl Learner {
         self.check_role(cx.local)?;
         // The ack of NEWLEADER covers everything committed before it.
         self.acked = self.committed;
+        self.needed = cx.local.history.last();
         self.state = State::AwaitingOwnDisk;
         if mutant!(Zk4643) {
             cx.effects.push(Effect::SaveCurrentEpoch(self.epoch));

@@ -90,12 +90,14 @@ fn leave(
     Verdict::Do(Step::Retire { id, data })
 }
 
-/// Removes a server from the membership if its home is gone, with its data. A new member will replace it.
+/// Removes a server from the membership if its home is gone, with its data. A new member will replace it. Those that
+/// still serve go last, because the quorum may need them until then.
 fn forget(_: &Target<'_>, observed: &Observed, committed: &Membership) -> Verdict {
     let lost = committed
         .servers
         .keys()
-        .find(|id| observed.members.get(id).is_none_or(|member| member.retired));
+        .filter(|id| observed.members.get(id).is_none_or(|member| member.retired))
+        .min_by_key(|id| observed.healthy(**id));
     match lost {
         Some(id) => remove(observed, committed, vec![*id]),
         None => Verdict::Pass,

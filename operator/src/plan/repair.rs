@@ -91,9 +91,11 @@ fn hindrance(
     if committed.voters().count() == 1 {
         return Some(Hindrance::OnlyCopy);
     }
-    // One voter at a time: the last one that was written off must leave first.
+    // One voter at a time: the last one that was written off must leave first. But if that one still serves, it may be needed
+    // until a voter that is down has left.
     let given_up = |id: &ServerId| observed.members.get(id).is_none_or(|member| member.retired);
-    if committed.voters().any(|id| given_up(&id)) {
+    let goes_first = |other: ServerId| !observed.healthy(other) || observed.healthy(id);
+    if committed.voters().filter(given_up).any(goes_first) {
         return Some(Hindrance::OneAtATime);
     }
     if observed.healthy(id) && committed.voters().count() < cluster.voters.replicas {

@@ -3,8 +3,10 @@
 use expect_test::expect;
 use operator::membership::ServerId;
 use operator::observed::{Condemned, Instance, Observed};
+use operator::plan::{carry_out, next};
+use operator::wanted::desired::desired;
 
-use super::{check_now, member, silence};
+use super::{at_rest, check_now, cluster, member, silence};
 
 fn condemn(id: u32) -> impl FnOnce(&mut Observed) {
     move |world| {
@@ -179,4 +181,19 @@ fn two_damaged_members_of_five_are_replaced_one_after_the_other() {
               then delete the data of member 2
         "#]],
     );
+}
+
+/// Member 1 is written off but still serves, so it cannot be spared while member 2 is down. Member 2 must go first.
+#[test]
+fn a_voter_that_is_lost_during_a_replacement_is_replaced_too() {
+    for voters in [3, 5] {
+        let to = cluster(&format!("voters: {{replicas: {voters}}}"));
+        let mut world = at_rest(&to);
+        let first = member(&mut world, 1);
+        (first.retired, first.replaced) = (true, true);
+        condemn(2)(&mut world);
+        carry_out(&to, &desired(&to), &mut world);
+        let plan = next(&to, &desired(&to), &world);
+        assert!(plan.at_rest(), "{voters} voters: {plan}");
+    }
 }

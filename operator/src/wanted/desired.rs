@@ -78,6 +78,11 @@ fn template(cluster: &Cluster, role: Role) -> Template {
         .map(|(key, value)| ((*key).into(), (*value).into()))
         .collect();
     keys.extend(spec.config.clone());
+    if role == Role::Voter {
+        // A future voter begins as an observer. It must have the data on disk before a quorum depends on it.
+        keys.remove("syncEnabled");
+        keys.remove("observer.syncEnabled");
+    }
     add_own_words(&mut keys);
     // Labels and annotations are updated on running pods.
     let mut pod = spec.pod.clone();

@@ -321,3 +321,29 @@ fn plan_prints_the_steps_between_two_manifests() {
     let steps = "  1. create member 5 as an observer\n  2. add member 5 to the ensemble as observer\n  3. start member 5\n";
     assert_eq!(String::from_utf8_lossy(&output.stdout), steps);
 }
+
+/// Members that join a single voter save a list without themselves, and no server starts with such a list. Once the voter
+/// has proposed their promotion, there is no leader without them.
+#[test]
+fn a_member_that_its_own_list_lacks_starts_as_an_observer_without_a_leader() {
+    let place = Place::new();
+    let (mut operator, pids) = place.start();
+    let [zoo_cfg, list, pid] = ["zoo.cfg", "zoo.cfg.dynamic.100000000", "pid"]
+        .map(|name| place.path(&format!("demo.zke/member-2/{name}")));
+    fs::write(&list, "server.1=127.0.0.1:1:2:participant").unwrap();
+    fs::write(&zoo_cfg, format!("dynamicConfigFile={}\n", list.display())).unwrap();
+    kill_process(pids[1], Signal::KILL).unwrap();
+    wait_for("the next start", || {
+        read_pid(&pid).filter(|pid| *pid != pids[1])
+    });
+    signal(&operator, Signal::TERM);
+    operator.wait().unwrap();
+    let text = fs::read_to_string(zoo_cfg).unwrap();
+    let servers: Vec<&str> = text
+        .lines()
+        .filter(|it| it.starts_with("server."))
+        .collect();
+    assert_eq!(servers.len(), 2, "{text}");
+    assert_eq!(servers[0], "server.1:127.0.0.1:1:2");
+    assert!(servers[1].starts_with("server.2:") && servers[1].ends_with(":observer"));
+}

@@ -528,7 +528,8 @@ impl Backend for LocalBackend {
 
 /// Where a member gets the membership from. The list that it wrote itself is kept, because with another one it might
 /// form a quorum unknown to the others. Two kinds of members cannot do that and get the committed membership: those
-/// that do not vote, and those that were promoted before they had written their own entry.
+/// that do not vote, and those that were promoted before they had written their own entry. No server starts without
+/// that entry, so it is added to its own list if the committed one is unknown.
 fn membership_source(
     home: &Home,
     record: &MemberRecord,
@@ -536,15 +537,17 @@ fn membership_source(
     id: ServerId,
 ) -> MembershipSource {
     let kept = home.kept_membership().filter(|_| record.started);
+    let mut membership = observed.known().cloned().unwrap_or_default();
     if let Some((lines, kept)) = kept {
         let committed = observed.committed.as_ref();
         let votes = committed.is_none_or(|committed| committed.role(id) == Some(Role::Voter));
-        if votes && (committed.is_none() || kept.role(id).is_some()) {
+        if votes && kept.role(id).is_some() {
             return MembershipSource::Kept(lines);
         }
+        if committed.is_none() {
+            membership = kept;
+        }
     }
-    let known = observed.known();
-    let mut membership = known.cloned().unwrap_or_default();
     // A new member that is not in the membership yet begins as an observer.
     let own = Server {
         role: Role::Observer,

@@ -437,7 +437,13 @@ async fn open_quorum_ports(
         ));
         elections.push(bind(host, address.election_port, "election", retries).await?);
     }
+    let own_address = match &elections[..] {
+        [only] => Some(only.local_addr()?.ip()).filter(|ip| !ip.is_unspecified()),
+        _ => None,
+    };
+    shared.status.lock().own_address = own_address;
     let settings = ElectionSettings {
+        own_address,
         my_id: ensemble.my_id,
         connect_timeout: Duration::from_millis(quorum.connect_timeout_ms.into()),
     };

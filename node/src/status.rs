@@ -1,5 +1,6 @@
 //! Status of the server, which the driver publishes for four-letter words and metrics.
 
+use std::net::IpAddr;
 use std::sync::Arc;
 
 use node_core::proto::election::PeerState;
@@ -41,6 +42,8 @@ pub struct Status {
     pub quorum_size: usize,
     /// The committed and the last seen configuration. Their members may call this server.
     pub configs: Vec<Arc<QuorumConfig>>,
+    /// The address on which it listens for other servers, if that is exactly one.
+    pub own_address: Option<IpAddr>,
 }
 
 impl Default for Status {
@@ -61,6 +64,7 @@ impl Default for Status {
             config: String::new(),
             quorum_size: 0,
             configs: Vec::new(),
+            own_address: None,
         }
     }
 }

@@ -7,6 +7,7 @@
 //! take that for news.
 
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -45,11 +46,13 @@ enum Event {
     Lost(ServerId, u64),
 }
 
-/// This server's id, and its timeout.
+/// This server's id, and how it calls others.
 #[derive(Clone, Debug)]
 pub struct ElectionSettings {
     /// `myid`.
     pub my_id: ServerId,
+    /// The address from which it calls.
+    pub own_address: Option<IpAddr>,
     /// `cnxTimeout`.
     pub connect_timeout: Duration,
 }
@@ -197,11 +200,7 @@ impl ElectionPort {
             addresses: self.own_addresses.clone(),
         }
         .encode();
-        let dial = dial(
-            peer.addresses.clone(),
-            introduction,
-            self.settings.connect_timeout,
-        );
+        let dial = dial(peer.addresses.clone(), introduction, self.settings.clone());
         let events = self.events.clone();
         tokio::spawn(async move {
             // The owner lives until the server stops.
@@ -304,12 +303,12 @@ impl Slot {
 async fn dial(
     addresses: Addresses,
     introduction: Bytes,
-    timeout: Duration,
+    settings: ElectionSettings,
 ) -> std::io::Result<TcpStream> {
     let connect = async {
         let mut failure = std::io::ErrorKind::NotFound.into();
         for (host, port) in addresses {
-            match TcpStream::connect((host.as_str(), port)).await {
+            match super::call(settings.own_address, &host, port).await {
                 Ok(mut stream) => {
                     stream.set_nodelay(true)?;
                     stream.write_all(&introduction).await?;
@@ -320,7 +319,7 @@ async fn dial(
         }
         Err(failure)
     };
-    tokio::time::timeout(timeout, connect)
+    tokio::time::timeout(settings.connect_timeout, connect)
         .await
         .unwrap_or_else(|_| Err(std::io::ErrorKind::TimedOut.into()))
 }
@@ -407,6 +406,7 @@ mod tests {
         let election = ElectionPort {
             settings: ElectionSettings {
                 my_id: ServerId(1),
+                own_address: None,
                 connect_timeout: Duration::from_secs(5),
             },
             own_addresses: vec![],

@@ -29,6 +29,8 @@ pub struct Gate {
     timeout: Duration,
     /// The last lookup of each host. Its lock is held while the next one runs.
     hosts: Mutex<HashMap<String, Arc<tokio::sync::Mutex<Option<Lookup>>>>>,
+    /// The address from which each server last got in, by the low byte of its id.
+    familiar: Mutex<HashMap<u8, IpAddr>>,
 }
 
 /// The first message on a connection between servers.
@@ -62,6 +64,7 @@ impl Gate {
             allowed,
             timeout,
             hosts: Mutex::default(),
+            familiar: Mutex::default(),
         })
     }
 
@@ -93,15 +96,22 @@ impl Gate {
     }
 
     /// If too many callers wait, closes the oldest connection of the address that has most. If the newest was refused instead,
-    /// a few silent connections would keep all servers out.
+    /// a few silent connections would keep all servers out. Addresses from which a server has got in before go last.
     fn make_room(&self, waiting: &mut Vec<(IpAddr, AbortHandle)>) {
         waiting.retain(|(_, check)| !check.is_finished());
         if waiting.len() < limits::PEER_HANDSHAKES {
             return;
         }
-        let of_its_address =
-            |at: &usize| waiting.iter().filter(|it| it.0 == waiting[*at].0).count();
-        if let Some(at) = (0..waiting.len()).rev().max_by_key(of_its_address) {
+        let familiar = self.familiar.lock();
+        let rank = |at: &usize| {
+            let from = waiting[*at].0;
+            let is_stranger = !familiar.values().any(|address| *address == from);
+            (
+                is_stranger,
+                waiting.iter().filter(|it| it.0 == from).count(),
+            )
+        };
+        if let Some(at) = (0..waiting.len()).rev().max_by_key(rank) {
             let (from, check) = waiting.remove(at);
             self.shared.metrics.reached(Limit::Connections, &from);
             check.abort();
@@ -131,6 +141,7 @@ impl Gate {
         if !self.admits(id, from.ip()).await {
             return self.refuse(&format!("{from}, which claims to be server {id}"));
         }
+        self.familiar.lock().insert(id.0 as u8, from.ip());
         Some(Admitted {
             id,
             stream,

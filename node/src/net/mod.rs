@@ -9,7 +9,7 @@ pub mod quorum;
 mod request;
 
 use std::io::{self, ErrorKind};
-use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::time::Duration;
 
 use rustix::io::Errno;
@@ -49,6 +49,31 @@ fn open_dual(port: u16) -> io::Result<TcpListener> {
     socket.set_reuseaddr(true)?;
     socket.bind((Ipv6Addr::UNSPECIFIED, port).into())?;
     socket.listen(BACKLOG)
+}
+
+/// Connects to another server. The call comes from `own`, this server's address in the configuration, because the other one's
+/// gate expects that. A machine with several addresses might choose another.
+pub(crate) async fn call(own: Option<IpAddr>, host: &str, port: u16) -> io::Result<TcpStream> {
+    let mut failure = ErrorKind::NotFound.into();
+    for to in tokio::net::lookup_host((host, port)).await? {
+        match call_address(own, to).await {
+            Ok(stream) => return Ok(stream),
+            Err(error) => failure = error,
+        }
+    }
+    Err(failure)
+}
+
+async fn call_address(own: Option<IpAddr>, to: SocketAddr) -> io::Result<TcpStream> {
+    let socket = match to {
+        SocketAddr::V4(_) => TcpSocket::new_v4()?,
+        SocketAddr::V6(_) => TcpSocket::new_v6()?,
+    };
+    let kind = |address: IpAddr| (address.is_ipv4(), address.is_loopback());
+    if let Some(own) = own.filter(|own| *own != to.ip() && kind(*own) == kind(to.ip())) {
+        socket.bind(SocketAddr::new(own, 0))?;
+    }
+    socket.connect(to).await
 }
 
 /// Makes a connection to another server notice when it is broken: sent data must be acknowledged within `ack_timeout`,

@@ -94,8 +94,9 @@ pub async fn dial(id: LinkId, addresses: Vec<(String, u16)>, shared: Arc<Shared>
     let timeout = Duration::from_millis(quorum.map_or(limits::LEADER_DIAL_MS, |quorum| {
         limits::LEADER_DIAL_MS.min(quorum.connect_timeout_ms.into())
     }));
+    let own = shared.status.lock().own_address;
     for (host, port) in addresses {
-        match tokio::time::timeout(timeout, TcpStream::connect((host.as_str(), port))).await {
+        match tokio::time::timeout(timeout, super::call(own, &host, port)).await {
             Ok(Ok(stream)) => {
                 let ack_timeout = Duration::from_millis(limits::LEADER_UNACKNOWLEDGED_MS);
                 match super::guard(&stream, ack_timeout) {

@@ -128,9 +128,13 @@ impl Ensemble {
 
     /// Adds lines to a server's `zoo.cfg`, which count from its next start on.
     pub(crate) fn configure(&self, id: usize, settings: &str) {
+        self.edit(id, |text| text + settings);
+    }
+
+    /// Changes a server's `zoo.cfg`.
+    pub(crate) fn edit(&self, id: usize, change: impl FnOnce(String) -> String) {
         let path = self.dir.path().join(format!("{id}/zoo.cfg"));
-        let text = std::fs::read_to_string(&path).unwrap() + settings;
-        std::fs::write(&path, text).unwrap();
+        std::fs::write(&path, change(std::fs::read_to_string(&path).unwrap())).unwrap();
     }
 
     /// Prepares servers without starting them.

@@ -10,7 +10,9 @@ mod net;
 mod new_voters;
 mod partitions;
 mod promises;
+mod promotion;
 mod reconfig;
+mod rest;
 
 use net::Net;
 use node_core::peer::effect::Input;

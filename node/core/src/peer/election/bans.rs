@@ -45,10 +45,10 @@ impl Election {
         1 << (self.changes_of_mind / 3).min(4)
     }
 
-    /// True if a candidate votes for nobody, and so would not lead. Votes for it may still go round among the others.
+    /// True if a candidate has voted for nobody, and not for itself since. Votes for it may still go round among the others.
     pub(super) fn has_withdrawn(&self, local: &Local, id: ServerId) -> bool {
         match self.received.get(&id) {
-            Some(heard) => heard.vote.leader == Vote::NOBODY,
+            Some(heard) => self.withdrawn.contains(&id) && heard.vote.leader != id,
             None => id == local.my_id && self.is_cut_off,
         }
     }
@@ -103,7 +103,8 @@ impl Election {
     /// After some changes, all wait longer. Otherwise they could go on giving up the same candidates in turn, and never back
     /// one at the same time.
     fn gives_up_at(&self, now: Time, local: &Local) -> Option<Time> {
-        if self.proposal.leader == Vote::NOBODY
+        if local.is_barred()
+            || self.proposal.leader == Vote::NOBODY
             || self.has_quorum(local, self.proposal)
             || !self.has_alternative(now, local)
         {

@@ -10,7 +10,7 @@
 //! just lost. And it gives up a candidate that has no quorum, once votes have stopped changing, for another that has
 //! votes (`bans`). A server that reaches no quorum does not stand. All rules are local: the other servers need not share them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::peer::effect::Effect;
 use crate::peer::local::standing::HistoryNews;
@@ -60,6 +60,8 @@ pub(crate) struct Election {
     connected_by: Time,
     /// True if this server reaches no quorum. It does not stand for election then, because it would only take votes from others.
     is_cut_off: bool,
+    /// Other servers that do not stand for election in this round.
+    withdrawn: BTreeSet<ServerId>,
     /// When a known vote of this round last changed.
     quiet_since: Time,
     /// Candidates that got no quorum, each with the time until which this server does not vote for it.
@@ -90,6 +92,7 @@ impl Election {
             abstain_until,
             connected_by: cx.now.after(cx.local.timing.connect_ms),
             is_cut_off: false,
+            withdrawn: BTreeSet::new(),
             quiet_since: cx.now,
             given_up: BTreeMap::new(),
             changes_of_mind: 0,
@@ -285,7 +288,13 @@ impl Election {
             cx.local.round = heard.round;
             self.received.clear();
             self.given_up.clear();
+            self.withdrawn.clear();
             self.proposal = self.own;
+        }
+        if heard.vote.leader == Vote::NOBODY {
+            self.withdrawn.insert(from);
+        } else if heard.vote.leader == from {
+            self.withdrawn.remove(&from);
         }
         if candidate || heard.vote.leader == Vote::NOBODY {
             self.received.insert(from, heard);

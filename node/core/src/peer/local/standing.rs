@@ -67,13 +67,6 @@ impl Local {
         self.standing == Standing::Whole
     }
 
-    /// True if a leader may count this server's promise to follow its epoch: the server has forgotten no earlier
-    /// promise, or no leader relies on one any more.
-    pub(crate) fn promise_counts(&self, now: Time) -> bool {
-        let joins = !self.configs.is_voter(self.my_id);
-        self.is_whole() && (now >= self.votes_from || !joins)
-    }
-
     /// True if no leader relies on a promise that this server has forgotten, except perhaps `leader`, which it follows now.
     ///
     /// For example, server 1 has promised server 5 to follow epoch 2, and loses its disk. Server 4 leads epoch 1. If server 1

@@ -124,7 +124,7 @@ impl Learner {
                 cx.effects.push(Effect::SaveAcceptedEpoch(epoch));
             }
         }
-        let counts = promised && cx.local.promise_counts(cx.now) || mutant!(EpochPromisedTwice);
+        let counts = promised && cx.local.is_whole() || mutant!(EpochPromisedTwice);
         let last_zxid = match self.ask_all {
             true => NO_HISTORY,
             false => cx.local.history.last(),

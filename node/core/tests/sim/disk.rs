@@ -271,9 +271,13 @@ impl Disk {
         Ok(())
     }
 
-    /// True if everything that the peer asked for is on disk.
-    pub(crate) fn has_done_all(&self) -> bool {
-        let is_extra = |op: &LogOp| matches!(op, LogOp::Snapshot(_));
+    /// True if everything that the peer asked for is on disk, except for transactions after `end`.
+    pub(crate) fn has_done_all_to(&self, end: Zxid) -> bool {
+        let is_extra = |op: &LogOp| match op {
+            LogOp::Append(proposal) => proposal.zxid > end,
+            LogOp::Snapshot(_) => true,
+            LogOp::Truncate(_) | LogOp::Install(_) => false,
+        };
         self.waiting.iter().all(is_extra)
     }
 

@@ -85,6 +85,8 @@ pub(crate) struct Node {
     pub(crate) disk_fails: bool,
     /// It leads an established epoch.
     pub(crate) leads: bool,
+    /// The end of the committed history that the leader of each epoch has last sent it before NEWLEADER.
+    sent_history: BTreeMap<Epoch, Zxid>,
 }
 
 impl Node {
@@ -118,6 +120,7 @@ impl Node {
             deferred: VecDeque::new(),
             disk_fails: false,
             leads: false,
+            sent_history: BTreeMap::new(),
         }
     }
 
@@ -361,6 +364,16 @@ impl World {
                 if let Packet::AckEpoch { current_epoch, .. } = packet {
                     self.joins(id, current_epoch.is_some());
                 }
+                if let Packet::NewLeader { epoch, .. } = packet
+                    && let Some(learner) = self.peer(id).learner_of(link)
+                {
+                    let end = self.peer(id).last_committed().max(epoch.start());
+                    self.nodes
+                        .get_mut(&learner)
+                        .unwrap()
+                        .sent_history
+                        .insert(epoch, end);
+                }
                 self.send_packet((id, life, link), packet);
             }
             Effect::SendSnapshot { link, zxid } => {
@@ -453,8 +466,13 @@ impl World {
     fn save_current_epoch(&mut self, id: ServerId, epoch: Epoch) {
         let node = self.nodes.get_mut(&id).unwrap();
         let server = node.server.as_ref().unwrap();
+        let end = node
+            .sent_history
+            .get(&epoch)
+            .copied()
+            .unwrap_or(Zxid(i64::MAX));
         assert!(
-            !server.log().is_replacing() && node.disk.has_done_all(),
+            !server.log().is_replacing() && node.disk.has_done_all_to(end),
             "{id} begins epoch {epoch} before its disk has all that came before"
         );
         self.checkers.saves_epoch(id, epoch);

@@ -63,15 +63,10 @@ pub(crate) fn remove(dirs: &DataDirs) -> Result<(), StorageError> {
 /// Resets the count in the note, because the marks are gone and new ones start from zero.
 pub(crate) fn forget_turns(dirs: &DataDirs) -> Result<(), StorageError> {
     let dir = dirs.snap_dir();
-    let Some(note) = Note::read(dir, FILE)? else {
-        return Ok(());
-    };
-    // The rest stays: a note may name a directory only once the marks are there.
-    let path = dir.join(FILE);
-    let old = dir.content(&path)?.unwrap_or_default();
-    let reset = Note { turns: 0, ..note }.sealed();
-    let new = String::from_utf8_lossy(&old).replace(&note.sealed(), &reset);
-    dir.replace(&path, new.as_bytes())
+    match Note::read(dir, FILE)? {
+        Some(note) => dir.replace(&dir.join(FILE), &text(dirs, Note { turns: 0, ..note })),
+        None => Ok(()),
+    }
 }
 
 /// Moves the record of the log to the log's directory. If the marks are beside the snapshots, the log was there until
@@ -120,24 +115,6 @@ pub(crate) fn check_log(dirs: &DataDirs) -> Result<(), StorageError> {
     if is_lost {
         let dir = dirs.log_dir().path().to_owned();
         return Err(StorageError::LogLost { dir, note });
-    }
-    Ok(())
-}
-
-/// Fails if the file `name` is gone from beside the log. It was there if a note names the log's directory. Otherwise the
-/// log is Apache's, or a person has put it there.
-pub(crate) fn check_record(dirs: &DataDirs, name: &str) -> Result<(), StorageError> {
-    let log_dir = dirs.log_dir();
-    let path = log_dir.join(name);
-    if log_dir.content(&path)?.is_some() {
-        return Ok(());
-    }
-    let place = format!("{}\n", log_dir.path().display());
-    for dir in [log_dir, dirs.snap_dir()] {
-        let note = dir.content(&dir.join(FILE))?.unwrap_or_default();
-        if note.starts_with(place.as_bytes()) {
-            return Err(StorageError::MarksLost { path });
-        }
     }
     Ok(())
 }

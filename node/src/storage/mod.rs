@@ -104,16 +104,10 @@ pub enum StorageError {
     },
     /// A record of what is on stable storage exists, but cannot be read.
     #[error(
-        "{} is damaged, and nothing else tells whether the log is complete; if you know that it is, and no other server votes, remove that file", path.display()
+        "{} is damaged, and nothing else tells whether the log is complete; if you know that it is, remove that file", path.display()
     )]
     MarksDamaged {
         /// The file.
-        path: PathBuf,
-    },
-    /// A record of what is on stable storage is gone.
-    #[error("{} is missing, and nothing else tells whether this server has all that it has acknowledged and promised", path.display())]
-    MarksLost {
-        /// Path that it should have.
         path: PathBuf,
     },
     /// The whole log is gone.
@@ -316,7 +310,6 @@ impl StorageError {
             | Self::WrittenAlone { .. }
             | Self::LogFileMissing { .. }
             | Self::MarksDamaged { .. }
-            | Self::MarksLost { .. }
             | Self::SnapshotLost { .. }
             | Self::LogGap { .. }
             | Self::SnapshotInvalid { .. }

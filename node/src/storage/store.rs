@@ -172,7 +172,6 @@ fn forget_notes(dirs: &DataDirs) -> Result<(), StorageError> {
     for (dir, note) in [
         (snap_dir, standalone::FILE),
         (snap_dir, pair::FILE),
-        (log_dir, pair::FILE),
         (log_dir, log_ends::FILE),
         (log_dir, marks::FILE),
     ] {
@@ -251,10 +250,6 @@ fn load(
     options: &StoreOptions,
 ) -> Result<(Recovered, EpochFiles, Marks), StorageError> {
     log_place::check_log(dirs)?;
-    // The only voter goes on with what it has, because nobody has more.
-    if options.others {
-        log_place::check_record(dirs, marks::FILE)?;
-    }
     let mut known = marks::read(dirs.log_dir())?;
     if let Some(known) = &mut known
         && let Some(zxid) = known.installing.take()

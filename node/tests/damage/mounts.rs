@@ -4,6 +4,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use node::storage::files::{FileSystem, Open};
+use node::storage::marks;
 use node::storage::simulated::{Keep, SimDisk};
 use node::storage::store::{self, StoreOptions};
 use node::storage::txn_log::TxnLog;
@@ -185,12 +186,14 @@ fn a_disk_that_is_there_again_counts_whenever_the_power_fails() {
 
 /// The count in the new marks starts from zero, which does not make the log an older copy.
 #[test]
-fn a_log_that_was_moved_without_its_marks_gets_new_ones_whenever_the_power_fails() {
-    let ensemble = Ensemble::new();
-    let (disk, old) = (&ensemble.members[&1].disk, "/old");
-    (0..5).for_each(|_| live(disk, old, true));
-    move_log(disk, old, DATA_LOG);
-    disk.crash(Keep::All);
+fn a_member_without_marks_gets_new_ones_whenever_the_power_fails() {
+    let mut ensemble = stopped();
+    for _ in 0..5 {
+        ensemble.start(1);
+        ensemble.stop(1, Some(Keep::All));
+    }
+    let file = Path::new(DATA_LOG).join("version-2").join(marks::FILE);
+    ensemble.members[&1].disk.lose(&file);
     starts_whole_whenever_the_power_fails(&ensemble);
 }
 

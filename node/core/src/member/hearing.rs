@@ -26,16 +26,6 @@ impl Member {
         }
     }
 
-    /// Tells a new leader which clients have stayed connected here. It must know that to give them time to move, if this
-    /// server is cut off before their next ping. Their timeouts have just begun again anyway.
-    pub(super) fn report_connected(&mut self, now: Time) {
-        let connected = self.clients.values().map(|client| SessionTimeout {
-            session: client.session,
-            timeout_ms: client.timeout_ms,
-        });
-        self.touched(now, &connected.collect::<Vec<_>>(), Owner::Local);
-    }
-
     /// On the leader: a learner has reported which clients it has heard.
     pub(super) fn learner_touched(&mut self, now: Time, link: LinkId, sessions: &[SessionTimeout]) {
         let session_time = self.session_time(now);

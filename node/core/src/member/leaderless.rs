@@ -213,7 +213,6 @@ impl Member {
         for connection in gone.map(|(_, id)| *id).collect::<Vec<_>>() {
             self.close(cx, connection);
         }
-        self.report_connected(cx.clock.now);
         let unanswered = self.pipeline.take_all();
         for connection in self.reconnecting.values().copied().collect::<Vec<_>>() {
             self.ask_for_session(cx, connection);

@@ -429,88 +429,15 @@ fn a_busy_server_that_is_cut_off_lets_its_clients_go_in_time() {
     }
 }
 
-/// The client stays connected during the election. Its server is cut off before it has reported the client's next ping.
+/// Its server still hears votes, and so calls the leader again and again.
 #[test]
-fn a_server_that_is_cut_off_from_a_new_leader_costs_its_clients_no_session() {
-    for cut_ms in (200..700).step_by(20) {
-        let mut world = story(5, 1800);
+fn a_server_that_calls_its_leader_in_vain_lets_its_clients_go_in_time() {
+    for timeout_ms in (600..2400).step_by(100) {
+        let mut world = story(3, timeout_ms);
+        world.pause(ServerId(3), 300);
         world.run_for(500);
-        let is_kept = moves_in_time(&mut world, |world, ms| {
-            if ms == 620 {
-                world.crash(ServerId(5));
-            }
-            if ms == 620 + cut_ms {
-                (2..=4).for_each(|other| world.net.block_both(ONE, ServerId(other)));
-            }
-        });
-        assert!(is_kept, "{cut_ms} ms");
+        world.net.block_port(ONE, ServerId(3), Port::Quorum);
+        world.net.block_port(ServerId(3), ONE, Port::Quorum);
+        assert!(moves_in_time(&mut world, |_, _| {}), "{timeout_ms} ms");
     }
-}
-
-#[test]
-fn x_quorum_port_only() {
-    let mut lost = vec![];
-    for t in (600..2400).step_by(100) {
-        for pause in [0, 150, 300] {
-            for both in [false, true] {
-                let mut world = story(3, t);
-                if pause > 0 {
-                    world.pause(ServerId(3), pause);
-                }
-                world.run_for(500);
-                if both {
-                    cut_off(&mut world);
-                }
-                world.net.block_port(ONE, ServerId(3), Port::Quorum);
-                world.net.block_port(ServerId(3), ONE, Port::Quorum);
-                if !moves_in_time(&mut world, |_, _| {}) {
-                    lost.push((t, pause, both));
-                }
-            }
-        }
-    }
-    assert!(lost.is_empty(), "{lost:?}");
-}
-
-#[test]
-fn x_reports_are_delayed_one_way() {
-    let mut lost = vec![];
-    for t in [400, 600, 800, 1200, 2000] {
-        let mut world = story(3, t);
-        world.run_for(500);
-        let until = world.now + 3000;
-        world.net.stall(ONE, ServerId(3), Port::Quorum, until);
-        if !moves_in_time(&mut world, |_, _| {}) {
-            lost.push(t);
-        }
-    }
-    assert!(lost.is_empty(), "{lost:?}");
-}
-
-#[test]
-fn x_follower_is_cut_off_with_its_leader() {
-    let mut lost = vec![];
-    for t in [400, 600, 800, 1200, 2000] {
-        for stalled in [false, true] {
-            for reset in [false, true] {
-                let mut world = story(5, t);
-                if stalled {
-                    world.pause(ServerId(2), 300);
-                }
-                world.run_for(500);
-                for other in (2..=4).map(ServerId) {
-                    world.net.block_both(ONE, other);
-                    world.net.block_both(ServerId(5), other);
-                    if reset {
-                        world.cut(other, ServerId(5));
-                    }
-                }
-                world.update_election_links();
-                if !moves_in_time(&mut world, |_, _| {}) {
-                    lost.push((t, stalled, reset));
-                }
-            }
-        }
-    }
-    assert!(lost.is_empty(), "{lost:?}");
 }

@@ -179,7 +179,7 @@ fn damaged_storage_has_an_exit_code_of_its_own() {
         &serve,
         3,
         expect![[r#"
-            zookeeper-node: ./version-2/currentEpoch must hold an epoch (a whole number), but holds ""; no other server votes, so none has a good copy: restore the data from a backup, or empty the data directories to start without it
+            zookeeper-node: the files in ./version-2 show that this server has run before, but it has neither a snapshot nor a log; no other server votes, so none has a good copy: restore the data from a backup, or empty the data directories to start without it
         "#]],
     );
     // The log has a whole header, then garbage, and much more data after that.

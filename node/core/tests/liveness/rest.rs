@@ -55,18 +55,6 @@ fn two_servers_without_a_quorum_come_to_rest() {
         peer: ServerId(id),
         up,
     };
-    let vote = |from, leader| Input::Notification {
-        from: ServerId(from),
-        notification: Notification {
-            state: PeerState::Looking,
-            leader: ServerId(leader),
-            zxid: Zxid::ZERO,
-            round: 1,
-            peer_epoch: Epoch(0),
-            version: Notification::VERSION,
-            config: String::new(),
-        },
-    };
     let mut flying: VecDeque<(u64, i64, Input)> = VecDeque::new();
     let mut late = 0;
     for now in 0..70_000_u64 {
@@ -109,4 +97,19 @@ fn two_servers_without_a_quorum_come_to_rest() {
         late < 100,
         "{late} votes in ten seconds, a minute after the last change"
     );
+}
+
+fn vote(from: i64, leader: i64) -> Input {
+    Input::Notification {
+        from: ServerId(from),
+        notification: Notification {
+            state: PeerState::Looking,
+            leader: ServerId(leader),
+            zxid: Zxid::ZERO,
+            round: 1,
+            peer_epoch: Epoch(0),
+            version: Notification::VERSION,
+            config: String::new(),
+        },
+    }
 }

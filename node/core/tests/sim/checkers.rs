@@ -250,9 +250,9 @@ impl Checkers {
         );
     }
 
-    /// Checks that a server saves an epoch only after the epoch's history.
-    pub(crate) fn saves_epoch(&self, id: ServerId, epoch: Epoch) {
-        let last = self.ends.get(&id).copied().unwrap_or_default();
+    /// Checks that a server saves an epoch only after the epoch's history, which ends at `end`.
+    pub(crate) fn saves_epoch(&self, id: ServerId, epoch: Epoch, end: Zxid) {
+        let last = self.ends.get(&id).copied().unwrap_or_default().min(end);
         let durable = self.durable.get(&id).copied().unwrap_or_default();
         assert!(
             durable >= last,

@@ -367,7 +367,11 @@ impl World {
                 if let Packet::NewLeader { epoch, .. } = packet
                     && let Some(learner) = self.peer(id).learner_of(link)
                 {
-                    let end = self.peer(id).last_committed().max(epoch.start());
+                    let leader = self.peer(id);
+                    let end = match leader.is_serving() {
+                        true => leader.last_committed(),
+                        false => leader.last_logged(),
+                    };
                     self.nodes
                         .get_mut(&learner)
                         .unwrap()
@@ -475,7 +479,7 @@ impl World {
             !server.log().is_replacing() && node.disk.has_done_all_to(end),
             "{id} begins epoch {epoch} before its disk has all that came before"
         );
-        self.checkers.saves_epoch(id, epoch);
+        self.checkers.saves_epoch(id, epoch, end);
         let peer = server.member().peer();
         if peer.state() == PeerState::Leading {
             let configs = [&**peer.config(), &**peer.last_seen_config()];

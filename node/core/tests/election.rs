@@ -228,3 +228,23 @@ fn where_the_best_candidate_is_not_known_to_all_another_offers_itself() {
     hear_vote(&mut peer, 301, 1, PeerState::Looking, shorter);
     assert_eq!([550, 551].map(|at| vote_at(&mut peer, at)), [4, 3]);
 }
+
+/// Server 4 has replaced server 1 while server 3 was down, and now server 2 is gone. Only server 4 can tell server 3 that the two
+/// are a quorum.
+#[test]
+fn a_voter_that_missed_a_reconfiguration_hears_of_it_from_the_new_voter() {
+    let mut peer = looking(&[1, 2, 3], None);
+    let (from, newer) = (ServerId(4), config(&[2, 3, 4], 0x1_0000_0009));
+    let notification = Notification {
+        state: PeerState::Looking,
+        leader: from,
+        zxid: newer.version,
+        round: 9,
+        peer_epoch: Epoch(1),
+        version: Notification::VERSION,
+        config: newer.to_string(),
+    };
+    let input = Input::Notification { from, notification };
+    peer.step(Time(1), input, &mut Effects::default());
+    assert_eq!(peer.config().version, newer.version);
+}

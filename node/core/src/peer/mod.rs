@@ -341,15 +341,11 @@ impl Peer {
             }
             return;
         };
-        if !is_voter {
-            if asks {
-                election.answer(&mut Context::new(now, &mut self.local, effects), from);
-            }
-            return;
-        }
         if self.local.reconfig_enabled
             && let Ok(config) = QuorumConfig::parse(&n.config)
             && config.version > self.local.configs.committed().version
+            // The sender may have got its vote while this server was down.
+            && (is_voter || config.is_voter(from))
         {
             let differs = !config.same_members(self.local.configs.committed());
             self.local.activate_config(config.into(), effects);
@@ -357,6 +353,12 @@ impl Peer {
                 self.look(now, "received a newer configuration".into(), false, effects);
                 return;
             }
+        }
+        if !is_voter {
+            if asks {
+                election.answer(&mut Context::new(now, &mut self.local, effects), from);
+            }
+            return;
         }
         let cx = &mut Context::new(now, &mut self.local, effects);
         let elected = election.notification(cx, (from, is_first), n);

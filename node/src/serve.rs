@@ -438,7 +438,8 @@ async fn open_quorum_ports(
         elections.push(bind(host, address.election_port, "election", retries).await?);
     }
     let own_address = match &elections[..] {
-        [only] => Some(only.local_addr()?.ip()).filter(|ip| !ip.is_unspecified()),
+        [_] if quorum.listen_on_all_ips => addresses[0].host.parse().ok(),
+        [only] => Some(only.local_addr()?.ip()),
         _ => None,
     };
     shared.status.lock().own_address = own_address;

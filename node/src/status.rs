@@ -42,7 +42,7 @@ pub struct Status {
     pub quorum_size: usize,
     /// The committed and the last seen configuration. Their members may call this server.
     pub configs: Vec<Arc<QuorumConfig>>,
-    /// The address on which it listens for other servers, if that is exactly one.
+    /// Its address in the configuration, if it has only one and knows it without a lookup.
     pub own_address: Option<IpAddr>,
 }
 

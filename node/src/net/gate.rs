@@ -96,16 +96,16 @@ impl Gate {
     }
 
     /// If too many callers wait, closes the oldest connection of the address that has most. If the newest was refused instead,
-    /// a few silent connections would keep all servers out. Addresses from which a server has got in before go last.
+    /// a few silent connections would keep all servers out. Addresses that are known to be servers go last.
     fn make_room(&self, waiting: &mut Vec<(IpAddr, AbortHandle)>) {
         waiting.retain(|(_, check)| !check.is_finished());
         if waiting.len() < limits::PEER_HANDSHAKES {
             return;
         }
-        let familiar = self.familiar.lock();
+        let servers = self.server_addresses();
         let rank = |at: &usize| {
             let from = waiting[*at].0;
-            let is_stranger = !familiar.values().any(|address| *address == from);
+            let is_stranger = !servers.contains(&from);
             (
                 is_stranger,
                 waiting.iter().filter(|it| it.0 == from).count(),
@@ -116,6 +116,17 @@ impl Gate {
             self.shared.metrics.reached(Limit::Connections, &from);
             check.abort();
         }
+    }
+
+    /// The addresses of servers, as far as they are known without a lookup.
+    fn server_addresses(&self) -> Vec<IpAddr> {
+        let configs = self.shared.status.lock().configs.clone();
+        let members = configs.iter().flat_map(|config| config.members());
+        let listed = members.flat_map(|(_, member)| &member.addresses);
+        let literal = listed.filter_map(|address| address.host.parse().ok());
+        literal
+            .chain(self.familiar.lock().values().copied())
+            .collect()
     }
 
     async fn check<G: Greeting>(

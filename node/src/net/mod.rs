@@ -71,7 +71,8 @@ async fn call_address(own: Option<IpAddr>, to: SocketAddr) -> io::Result<TcpStre
     };
     let kind = |address: IpAddr| (address.is_ipv4(), address.is_loopback());
     if let Some(own) = own.filter(|own| *own != to.ip() && kind(*own) == kind(to.ip())) {
-        socket.bind(SocketAddr::new(own, 0))?;
+        // Behind NAT this fails, because the machine does not have that address. The system chooses one then.
+        let _ = socket.bind(SocketAddr::new(own, 0));
     }
     socket.connect(to).await
 }

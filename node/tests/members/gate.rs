@@ -108,17 +108,34 @@ fn silent_strangers_keep_no_server_out() {
     assert_eq!(answers(&ensemble, 99, HOME), [true; 2]);
 }
 
+/// Each server is listed with a second address of its machine. The system calls from the first, 127.0.0.1.
+#[test]
+fn servers_on_secondary_addresses_get_in() {
+    for everywhere in [false, true] {
+        let mut ensemble = Ensemble::prepared(3);
+        for id in 1..=3 {
+            ensemble.edit(id, |text| {
+                let moved = |text: String, n| {
+                    text.replace(&format!(".{n}=127.0.0.1:"), &format!(".{n}=127.0.3.{n}:"))
+                };
+                (1..=3).fold(text, moved)
+                    + &format!("quorum.allowFrom=\nquorumListenOnAllIPs={everywhere}\n")
+            });
+            ensemble.run(id);
+        }
+        (1..=3).for_each(|id| ensemble.wait_until_serving(id));
+    }
+}
+// Append to node/tests/members/gate.rs.
+
 /// The member's greeting is late, as after a lost packet.
 #[test]
-fn strangers_with_many_addresses_push_no_member_out() {
+fn strangers_push_no_member_out_of_a_server_that_has_just_started() {
     let mut ensemble = Ensemble::prepared(3);
-    for id in [1, 2] {
-        ensemble.configure(id, "quorum.allowFrom=\n");
-        ensemble.declare_new(id);
-        ensemble.run(id);
-    }
-    ensemble.wait_until_serving(1);
+    ensemble.configure(1, "quorum.allowFrom=\n");
+    ensemble.run(1);
     let port = ensemble.election_address(1);
+    crate::ensemble::wait("the port", || TcpStream::connect(&port).is_ok());
     let mut member = call(HOME, &port);
     let _silent: Vec<_> = (1..=70)
         .map(|n| call(Ipv4Addr::new(127, 0, 2, n), &port))
@@ -127,25 +144,5 @@ fn strangers_with_many_addresses_push_no_member_out() {
         .set_read_timeout(Some(Duration::from_millis(500)))
         .unwrap();
     let read = member.read(&mut [0]).map_err(|error| error.kind());
-    assert_eq!(
-        read,
-        Err(std::io::ErrorKind::WouldBlock),
-        "the member was pushed out"
-    );
-}
-
-/// Each server is listed with a second address of its machine. The system calls from the first, 127.0.0.1.
-#[test]
-fn servers_on_secondary_addresses_get_in() {
-    let mut ensemble = Ensemble::prepared(3);
-    for id in 1..=3 {
-        ensemble.edit(id, |text| {
-            let moved = |text: String, n| {
-                text.replace(&format!(".{n}=127.0.0.1:"), &format!(".{n}=127.0.3.{n}:"))
-            };
-            (1..=3).fold(text, moved) + "quorum.allowFrom=\n"
-        });
-        ensemble.run(id);
-    }
-    (1..=3).for_each(|id| ensemble.wait_until_serving(id));
+    assert_eq!(read, Err(std::io::ErrorKind::WouldBlock), "pushed out");
 }

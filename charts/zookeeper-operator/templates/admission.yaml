@@ -23,6 +23,8 @@ spec:
       expression: {{ toJson $keys.families | quote }}
     - name: owned
       expression: {{ toJson $keys.owned | quote }}
+    - name: missing
+      expression: {{ toJson $keys.missing | quote }}
     - name: given
       expression: >-
         {{- range $at, $part := list "" ".voters" ".observers" }}
@@ -34,6 +36,7 @@ spec:
       expression: >-
         variables.given.filter(path, [path.substring(path.indexOf('.config.') + 8)].exists(key,
         variables.owned.exists(own, key == own || own.endsWith('.') && key.startsWith(own)) ||
+        variables.missing.exists(family, key.startsWith(family)) ||
         !(key in variables.known) && !variables.families.exists(family, key.startsWith(family))))
     - name: key
       expression: >-
@@ -41,6 +44,8 @@ spec:
     - name: owner
       expression: >-
         variables.owned.filter(own, variables.key == own || own.endsWith('.') && variables.key.startsWith(own))
+    - name: lacking
+      expression: variables.missing.filter(family, variables.key.startsWith(family))
     - name: overrides
       expression: >-
         [object.spec.?pod.?overrides, object.spec.?voters.?pod.?overrides, object.spec.?observers.?pod.?overrides]
@@ -52,7 +57,9 @@ spec:
     - expression: variables.wrong.size() == 0
       reason: Invalid
       messageExpression: >-
-        variables.wrong[0] + ': ' + (variables.owner.size() == 0 ? 'zoo.cfg has no such key' :
+        variables.wrong[0] + ': ' + (variables.lacking.size() > 0 ?
+        'the servers do not support ' + variables.missing[variables.lacking[0]] + ' yet; remove it' :
+        variables.owner.size() == 0 ? 'zoo.cfg has no such key' :
         'managed by the operator, because ' + variables.owned[variables.owner[0]] + '; remove it')
     - expression: >-
         variables.overrides == variables.overridesBefore ||

@@ -50,6 +50,10 @@ const REFUSED: [(&str, &str); 14] = [
         "spec.config.tickTme: zoo.cfg has no such key",
     ),
     (
+        "config: {ssl.keyStore.location: x}",
+        "spec.config.ssl.keyStore.location: the servers do not support TLS yet",
+    ),
+    (
         "voters: {config: {zookeeper.server.5: x}}",
         "spec.voters.config.server.5: managed by the operator",
     ),

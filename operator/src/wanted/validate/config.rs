@@ -124,7 +124,8 @@ pub fn keys_yaml() -> String {
     known.sort_unstable();
     let families: Vec<&str> = keys::FAMILIES.iter().map(|(family, _)| *family).collect();
     let owned: BTreeMap<&str, &str> = OWNED.into();
-    let keys = serde_json::json!({ "known": known, "families": families, "owned": owned });
+    let missing: BTreeMap<&str, &str> = MISSING.into();
+    let keys = serde_json::json!({ "known": known, "families": families, "owned": owned, "missing": missing });
     serde_yaml::to_string(&keys).expect("keys are plain data")
 }
 

@@ -22,11 +22,15 @@ pub enum Limit {
     Memory,
     /// `quorum.allowFrom`: a connection to the quorum port or the election port is closed.
     UnknownServer,
+    /// `jute.maxbuffer` or [`CONNECT_REQUEST_BYTES`]: the connection closes.
+    Request,
+    /// [`OUTBOX_CLOSE_BYTES`]: the connection closes.
+    Unread,
 }
 
 impl Limit {
     /// All limits.
-    pub const ALL: [Self; 7] = [
+    pub const ALL: [Self; 9] = [
         Self::Connections,
         Self::Acl,
         Self::Identities,
@@ -34,6 +38,8 @@ impl Limit {
         Self::Answer,
         Self::Memory,
         Self::UnknownServer,
+        Self::Request,
+        Self::Unread,
     ];
 
     /// The name in the metrics.
@@ -47,6 +53,8 @@ impl Limit {
             Self::Connections => "connections",
             Self::Memory => "memory",
             Self::UnknownServer => "unknown_server",
+            Self::Request => "request",
+            Self::Unread => "unread",
         }
     }
 
@@ -61,6 +69,10 @@ impl Limit {
             }
             Self::Connections => "connection closed: too many from this address or in total",
             Self::Answer => "some reads of a multiRead refused: the reply would be too long",
+            Self::Request => {
+                "connection closed: a request is longer than jute.maxbuffer, or the client speaks another protocol"
+            }
+            Self::Unread => "connection closed: the client does not read its watch events",
             Self::UnknownServer => {
                 "connection to a server port closed: the configuration has no such server at this address. If it is one of yours, correct its server.N line or add its address to quorum.allowFrom"
             }
@@ -248,3 +260,25 @@ pub const SNAPSHOT_PROGRESS: Duration = Duration::from_millis(500);
 
 /// How long to wait, after closing a quorum connection, for the other side to close it too, in ms.
 pub const LINK_CLOSE_MS: u64 = 2_000;
+
+/// Once the sessions that end in one tick have had this many ephemeral nodes, the others wait for the next tick.
+/// Otherwise the leader's next ping could be so late that its followers look for another leader.
+pub const NODES_PER_TICK: usize = 20_000;
+
+/// The most containers and TTL nodes that the leader deletes at once, whatever may be deleted per minute. Deleting
+/// hundreds of thousands would keep its followers waiting for so long that they look for another leader, which would
+/// begin with the same ones again.
+pub const EXPIRED_AT_ONCE: u64 = 1_000;
+
+/// The most containers and TTL nodes examined at once.
+pub const EXAMINED_AT_ONCE: usize = 20_000;
+
+/// Maximum number of messages in a turn of the driver.
+pub const TURN_MESSAGES: usize = 512;
+
+/// Time after which a turn of the driver ends before its last message. Messages can hold hundreds of megabytes, and the other servers
+/// would take this one for dead. No turn should take more than 20 ms, and its last message may need most of that.
+pub const TURN: Duration = Duration::from_millis(5);
+
+/// Maximum number of changes to the tree in a turn of the driver, unless they are of one transaction. This many take a few milliseconds.
+pub const TURN_CHANGES: usize = 5_000;

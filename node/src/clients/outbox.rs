@@ -26,6 +26,8 @@ pub struct Outbox {
     pub unanswered: Unanswered,
     /// True if the connection closes once everything has been sent.
     pub closing: bool,
+    /// True if it closes because too much was waiting.
+    pub has_overflowed: bool,
 }
 
 /// Frames that were taken from an outbox and are on their way into the socket.
@@ -189,7 +191,7 @@ impl Connection {
         fill(&mut outbox.bytes);
         if outbox.bytes.len() > limits::OUTBOX_CLOSE_BYTES {
             outbox.bytes.clear();
-            outbox.closing = true;
+            (outbox.closing, outbox.has_overflowed) = (true, true);
         }
         self.sent.fetch_add(1, Ordering::Relaxed);
         outbox.bytes.len()

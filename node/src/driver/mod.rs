@@ -36,16 +36,6 @@ use crate::threads;
 use clients::LocalClients;
 use links::Links;
 
-/// Maximum number of messages in a turn.
-const BATCH: usize = 512;
-
-/// Time after which a turn ends before its last message. Messages can hold hundreds of megabytes, and the other servers
-/// would take this one for dead. No turn should take more than 20 ms, and its last message may need most of that.
-const TURN: Duration = Duration::from_millis(5);
-
-/// Maximum number of changes to the tree in a turn, unless they are of one transaction. This many take a few milliseconds.
-const CHANGES: usize = 5_000;
-
 /// How long a leader that is told to stop waits until its last proposals are committed and the others know that.
 const STOP_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -105,7 +95,7 @@ impl Driver {
             stopping: None,
             proposal_sizes: None,
             output: Output::default(),
-            on_thread: threads::Turn::new(TURN),
+            on_thread: threads::Turn::new(limits::TURN),
             shared,
             report,
         }
@@ -127,15 +117,15 @@ impl Driver {
         self.elect(ElectionCommand::Members((**members).clone()));
         self.input(Input::Tick).await?;
         self.end_turn(Instant::now()).await?;
-        let mut batch = Vec::with_capacity(BATCH);
+        let mut batch = Vec::with_capacity(limits::TURN_MESSAGES);
         while !self.is_stopped() {
             let deadline = self.deadline();
             let begun = tokio::select! {
-                _ = messages.recv_many(&mut batch, BATCH) => self.messages(batch.drain(..)).await?,
+                _ = messages.recv_many(&mut batch, limits::TURN_MESSAGES) => self.messages(batch.drain(..)).await?,
                 () = tokio::time::sleep_until(deadline.into()) => {
                     // Process what has arrived before judging anybody by silence.
                     let arrived = std::iter::from_fn(|| messages.try_recv().ok());
-                    let begun = self.messages(arrived.take(BATCH)).await?;
+                    let begun = self.messages(arrived.take(limits::TURN_MESSAGES)).await?;
                     self.clock = clock(self.started);
                     self.input(Input::Tick).await?;
                     begun
@@ -229,7 +219,7 @@ impl Driver {
         let mut begun = Instant::now();
         for message in messages {
             self.message(message).await?;
-            if begun.elapsed() >= TURN {
+            if begun.elapsed() >= limits::TURN {
                 self.end_turn(begun).await?;
                 begun = Instant::now();
             }
@@ -414,7 +404,8 @@ impl Driver {
         }
         self.clock = clock(self.started);
         let mut output = std::mem::take(&mut self.output);
-        self.server.end_turn(self.clock, CHANGES, &mut output);
+        self.server
+            .end_turn(self.clock, limits::TURN_CHANGES, &mut output);
         self.carry_out(output).await?;
         self.publish();
         self.shared.metrics.turn_took(begun.elapsed());

@@ -361,3 +361,33 @@ fn short_requests_that_become_long_do_not_end_a_server_whose_disk_is_full() {
     ensemble.wait_until_serving(1);
     assert_eq!(ensemble.client(1).create("/later").unwrap(), 0);
 }
+
+fn wait_until_counted(ensemble: &Ensemble, limit: &str, times: usize) {
+    let line = format!("{{limit=\"{limit}\"}} {times}\n");
+    wait(&line, || ensemble.metrics(1).contains(&line));
+}
+
+#[test]
+fn requests_that_are_too_long_are_counted() {
+    let ensemble = Ensemble::start_with(1, "jute.maxbuffer=2000\n");
+    // A server takes the first four bytes for a length.
+    assert_eq!(ensemble.ask(1, "GET "), "");
+    wait_until_counted(&ensemble, "request", 1);
+    let mut client = ensemble.client(1);
+    client.send_body(OpCode::SetData, &[0; 3_000]).unwrap();
+    wait_until_counted(&ensemble, "request", 2);
+}
+
+#[test]
+fn a_client_that_reads_no_events_is_counted() {
+    let ensemble = Ensemble::start_with(1, "clientMemoryLimitInMb=1000\n");
+    let (mut deaf, mut writer) = (ensemble.client_for(1, 40_000), ensemble.client(1));
+    let (path, mode) = ("/".to_owned(), 1);
+    deaf.send(&Request::AddWatch { path, mode }).unwrap();
+    assert_eq!(deaf.answer().unwrap(), 0);
+    let name = "x".repeat(900_000);
+    for n in 0..limits::OUTBOX_CLOSE_BYTES / name.len() + 20 {
+        assert_eq!(writer.create(&format!("/{n}{name}")).unwrap(), 0);
+    }
+    wait_until_counted(&ensemble, "unread", 1);
+}

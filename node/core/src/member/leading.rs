@@ -10,6 +10,7 @@ use super::session_moves::{self, SessionMoves};
 use super::work::Work;
 use super::{Context, Member, Service};
 use crate::jute::Jute;
+use crate::limits;
 use crate::member::prep::{Prep, ReconfigView, Stamp, WriteRequest};
 use crate::member::session::{Owner, SessionTracker};
 use crate::peer::effect::{Answer, Effect, Input, LinkId};
@@ -20,16 +21,7 @@ use crate::proto::txn::{TxnEntry, TxnHeader};
 use crate::replica::tree::ScanPosition;
 use crate::zxid::{ServerId, SessionId, Time, Zxid};
 
-/// Once the sessions that end in one tick have had this many ephemeral nodes, the others wait for the next tick.
-/// Otherwise the leader's next ping could be so late that its followers look for another leader.
-const NODES_PER_TICK: usize = 20_000;
-
-/// The most containers and TTL nodes that the leader deletes at once, whatever may be deleted per minute. Deleting
-/// hundreds of thousands would keep its followers waiting for so long that they look for another leader, which would
-/// begin with the same ones again.
-const EXPIRED_AT_ONCE: u64 = 1_000;
-
-/// The pause before the next batch, if there are more.
+/// The pause before the next batch of containers and TTL nodes, if there are more.
 const MORE_EXPIRED_MS: u64 = 100;
 
 #[derive(Debug)]
@@ -115,11 +107,14 @@ impl Member {
         let session_time = self.session_time(sessions_known_until);
         let uncollected_ms = self.uncollected_ms();
         let mut nodes = 0;
-        while nodes < NODES_PER_TICK
+        while nodes < limits::NODES_PER_TICK
             && let Service::Leader(leading) = &mut self.service
             && let Some(session) = leading.sessions.next_expired(session_time, uncollected_ms)
         {
-            nodes += 1 + cx.replica.tree().count_ephemerals(session, NODES_PER_TICK);
+            nodes += 1 + cx
+                .replica
+                .tree()
+                .count_ephemerals(session, limits::NODES_PER_TICK);
             self.close_session(cx, session);
         }
         let Service::Leader(leading) = &mut self.service else {
@@ -130,7 +125,7 @@ impl Member {
         }
         let never_used_ms = self.settings.container_never_used_ms;
         let at_once = self.settings.containers_per_minute * MORE_EXPIRED_MS / 60_000;
-        let at_once = at_once.clamp(1, EXPIRED_AT_ONCE) as usize;
+        let at_once = at_once.clamp(1, limits::EXPIRED_AT_ONCE) as usize;
         let (prep, from) = (&leading.prep, leading.containers_from);
         let (expired, next) =
             prep.expired(cx.replica, from, cx.clock.wall_ms, never_used_ms, at_once);

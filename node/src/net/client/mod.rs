@@ -170,6 +170,9 @@ impl Drop for Task {
     fn drop(&mut self) {
         let (connection, shared) = (&self.connection, &self.shared);
         shared.metrics.disconnected();
+        if connection.outbox.lock().has_overflowed {
+            shared.metrics.reached(Limit::Unread, &connection.peer);
+        }
         shared.admission.leave(self.place);
         shared.connections.lock().remove(&connection.id);
         shared.watches.lock().remove_connection(connection.id);

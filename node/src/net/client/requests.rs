@@ -3,7 +3,7 @@
 use std::sync::atomic::Ordering;
 
 use bytes::{Buf, Bytes};
-use node_core::limits;
+use node_core::limits::{self, Limit};
 use node_core::member::prep::{WriteRequest, ids_len};
 use node_core::proto::client::{ConnectRequest, OpCode, ReplyHeader, write_reply};
 use node_core::proto::code::ErrorCode;
@@ -54,6 +54,9 @@ impl Task {
         }
         let len = u32::from_be_bytes(word) as usize;
         if len > limits::CONNECT_REQUEST_BYTES {
+            self.shared
+                .metrics
+                .reached(Limit::Request, &self.connection.peer);
             return self.end();
         }
         if self.input.len() < 4 + len {
@@ -214,16 +217,18 @@ impl Task {
 
     /// Peeks at the operation of the next whole frame. `Some(None)` if its number is unknown.
     fn next_op(&self) -> Result<Option<Option<OpCode>>, ()> {
-        let Some(head) = self.input.first_chunk::<12>() else {
-            return self.short();
+        let Some(len) = self.frame_len() else {
+            return Ok(None);
         };
-        let len = u32::from_be_bytes([head[0], head[1], head[2], head[3]]) as usize;
         if len > self.shared.config.sessions.frame_max_bytes || len < 8 {
+            self.shared
+                .metrics
+                .reached(Limit::Request, &self.connection.peer);
             return Err(());
         }
-        if self.input.len() < 4 + len {
+        let Some(head) = self.input.get(..4 + len) else {
             return Ok(None);
-        }
+        };
         Ok(Some(OpCode::from_number(i32::from_be_bytes([
             head[8], head[9], head[10], head[11],
         ]))))
@@ -257,14 +262,6 @@ impl Task {
     fn frame_len(&self) -> Option<usize> {
         let len = self.input.first_chunk().copied();
         len.map(|len| u32::from_be_bytes(len) as usize)
-    }
-
-    fn short(&self) -> Result<Option<Option<OpCode>>, ()> {
-        let most = self.shared.config.sessions.frame_max_bytes;
-        match self.frame_len() {
-            Some(len) if !(8..=most).contains(&len) => Err(()),
-            _ => Ok(None),
-        }
     }
 }
 

@@ -28,9 +28,6 @@ use crate::zxid::{SessionId, Time, Zxid};
 use overlay::{Node, Overlay};
 pub use reconfig::ReconfigView;
 
-/// The most containers and TTL nodes examined at once.
-const EXAMINED_AT_ONCE: usize = 20_000;
-
 /// The settings of the checks.
 #[derive(Clone, Copy, Debug)]
 pub struct PrepSettings {
@@ -139,7 +136,7 @@ impl Prep {
         let mut expired = Vec::new();
         let expiring = replica.tree().expiring(from, now, never_used_ms);
         for (examined, (place, path)) in expiring.enumerate() {
-            if examined == EXAMINED_AT_ONCE || expired.len() == most {
+            if examined == limits::EXAMINED_AT_ONCE || expired.len() == most {
                 return (expired, Some(place));
             }
             expired.extend(path.filter(|path| !self.overlay.changes(path, replica.last_zxid())));

@@ -4,7 +4,7 @@
 
 use std::fs;
 use std::io::{BufRead, BufReader, Read, Write};
-use std::net::TcpListener;
+use std::net::{TcpListener, TcpStream};
 use std::process::{Child, Command, Output, Stdio};
 use std::time::Duration;
 
@@ -91,7 +91,10 @@ fn a_probe_does_not_wait_for_a_silent_server() {
 }
 
 fn node(arguments: &[&str]) -> Command {
-    let mut call = Command::new(env!("CARGO_BIN_EXE_zookeeper-node"));
+    // Container runtimes start it with a low limit of open files.
+    let mut call = Command::new("sh");
+    call.args(["-c", "ulimit -Sn 300 && exec \"$0\" \"$@\""]);
+    call.arg(env!("CARGO_BIN_EXE_zookeeper-node"));
     call.args(arguments).env_remove("RUST_LOG");
     call
 }
@@ -212,4 +215,13 @@ fn a_server_without_a_quorum_is_alive_but_not_ready() {
     );
     assert_eq!(printed(&ready), (Some(1), "", words.as_str()));
     assert_eq!(server.stop(), Some(0));
+}
+
+#[test]
+fn a_server_raises_its_limit_of_open_files() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = Server::start("dataDir=DIR\nclientPort=0\nmaxClientCnxns=0\n", dir.path());
+    let connect = |_| TcpStream::connect(&server.address).unwrap();
+    let _open: Vec<_> = (0..310).map(connect).collect();
+    assert!(ask(Question::Alive, &server.address, LONG).is_ok());
 }

@@ -437,3 +437,21 @@ fn a_cluster_that_gives_users_gets_pods_without_one() {
         (Some(7), Some(true))
     );
 }
+
+/// It would get another address when they return.
+#[test]
+fn the_load_balancer_of_the_observers_stays_without_them() {
+    let has_service = |spec| {
+        let scene = scene(spec);
+        let all = shared(
+            &scene.ensemble,
+            &scene.cluster,
+            &scene.settings,
+            &Observed::default(),
+        );
+        all.iter()
+            .any(|it| it.kind() == Kind::Service && it.name() == "demo-observers")
+    };
+    assert!(has_service("services: {observers: {type: LoadBalancer}}"));
+    assert!(!has_service(""));
+}

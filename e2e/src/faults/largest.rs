@@ -78,7 +78,7 @@ fn steps(address: SocketAddr) -> Vec<Step> {
 
 /// Multis with as many operations as fit into a request.
 fn multis() -> [Step; 4] {
-    const NODES: usize = 17_000;
+    const NODES: usize = 16_500;
     let many = |make: &dyn Fn(String) -> Ask, count: usize| -> Play {
         let all = (0..count).map(|n| make(format!("{ROOT}/n{}", n % NODES)));
         let all: Vec<Ask> = all.collect();

@@ -81,7 +81,7 @@ const fn hostile_row(
 ) -> Row {
     Row {
         memory: Some(512),
-        settings: &[SUPER_DIGEST, "sessionSecret=of this test"],
+        settings: &[SUPER_DIGEST, "sessionSecret=only-the-servers-know-this"],
         ..row(name, about, play)
     }
 }

@@ -9,8 +9,9 @@ use std::time::{Duration, Instant};
 use bytes::{Bytes, BytesMut};
 use node_core::limits::{self, Limit};
 use node_core::member::prep::{Prep, PrepSettings, ReconfigView, Stamp, WriteRequest};
-use node_core::member::session::SessionTracker;
+use node_core::member::session::{Owner, SessionTracker};
 use node_core::member::work::{self, Clients, Work};
+use node_core::peer::effect::LinkId;
 use node_core::proto::client::multi::MultiResult;
 use node_core::proto::client::{
     ConnectResponse, CreateRequest, EventType, OpCode, Request, Response,
@@ -41,6 +42,8 @@ struct Leader {
     zxid: Zxid,
     /// The identities of its clients.
     ids: Vec<Id>,
+    /// The server through which requests come; `None` for those of the leader itself.
+    through: Option<Owner>,
 }
 
 impl Leader {
@@ -61,6 +64,7 @@ impl Leader {
             replica: Replica::new(options),
             zxid: Zxid::ZERO,
             ids: vec![],
+            through: None,
         }
     }
 
@@ -92,7 +96,7 @@ impl Leader {
         let txn = self.prep.prepare(
             stamp,
             &write,
-            None,
+            self.through,
             &self.replica,
             &mut self.sessions,
             &reconfig,
@@ -562,4 +566,20 @@ fn of_very_many_containers_each_look_is_at_some_until_all_have_been_seen() {
         looks += 1;
     }
     assert_eq!((due, looks), (vec!["/c".to_owned()], 6));
+}
+
+/// It needs no permission.
+#[test]
+fn only_the_leader_itself_deletes_containers() {
+    let (mut leader, path) = (Leader::new(), "/a".to_owned());
+    let delete = Request::DeleteContainer { path };
+    let learner = Some(Owner::Learner(LinkId::accepted(1)));
+    for (through, error) in [
+        (None, ErrorCode::NO_NODE),
+        (learner, ErrorCode::UNIMPLEMENTED),
+    ] {
+        leader.through = through;
+        let (_, txn) = leader.prepare(SessionId(1), &delete);
+        assert_eq!(txn, Txn::Error { code: error.0 });
+    }
 }

@@ -86,3 +86,24 @@ async fn a_wrong_spec_leaves_the_last_valid_one_in_force_also_for_another_operat
         "{words}"
     );
 }
+
+#[tokio::test]
+async fn overrides_reach_beyond_the_pod_only_if_the_operator_allows_it() {
+    for is_allowed in [false, true] {
+        let (api, mut ctx) = begin();
+        ctx.settings.any_pod_overrides = is_allowed;
+        api.edit(ENSEMBLE, |it| {
+            it["spec"]["pod"] = json!({"overrides": {"spec": {"serviceAccountName": "admin"}}})
+        });
+        for _ in 0..2 {
+            // The requests and the status tell how it ended.
+            drop(turn(&api, &ctx, &mut Memory::default()).await);
+        }
+        assert_eq!(
+            api.take_requests().contains(&"POST pods".into()),
+            is_allowed
+        );
+        let status = serde_json::to_string(&api.status()).unwrap();
+        assert_eq!(status.contains("InvalidSpec"), !is_allowed, "{status}");
+    }
+}

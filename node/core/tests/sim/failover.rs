@@ -79,7 +79,7 @@ fn story_in(setup: &Setup, servers: &[ServerId]) -> Story {
     }
     let all_open = |w: &World| w.leader().is_some() && w.clients.iter().all(|c| c.is_open());
     assert!(world.run_until(3000, all_open), "nobody is served");
-    assert_eq!(world.leader(), Some(LEADER));
+    assert_eq!(world.leader(), Some(ServerId(world.setup.voters)));
     world
 }
 
@@ -527,4 +527,21 @@ fn a_request_that_is_sent_twice_is_noticed() {
         None => panic!("the first server should follow"),
     }
     world.run_for(50);
+}
+
+/// The request may be what kills them.
+#[test]
+fn a_request_that_two_lost_leaders_have_had_is_not_sent_to_a_third() {
+    let mut world = story_in(&Setup { voters: 5, ..THREE }, &[ONE]);
+    let before = places(&world);
+    world.request(0, create("/poison"));
+    for leader in [5, 4].map(ServerId) {
+        world.last_forwarded = None;
+        assert!(within(&mut world, 100, |w| w.last_forwarded.is_some()));
+        assert_eq!(places(&world), before);
+        world.crash(leader);
+    }
+    assert!(within(&mut world, 100, |w| places(w) != before));
+    assert_eq!((world.leader(), world.counts.resent), (Some(LEADER), 1));
+    assert!(done(&world, 0).is_empty());
 }

@@ -104,6 +104,7 @@ known:
 - peerType
 - portUnification
 - preAllocSize
+- quorum.allowFrom
 - quorum.cnxn.threads.size
 - quorumCnxnTimeoutMs
 - quorumListenOnAllIPs
@@ -134,6 +135,11 @@ known:
 - znode.container.checkIntervalMs
 - znode.container.maxNeverUsedIntervalMs
 - znode.container.maxPerMinute
+missing:
+  SASLAuthenticationProvider.: SASL
+  authProvider.: authentication plugins
+  enforce.auth.: enforced authentication
+  ssl.: TLS
 owned:
   DigestAuthenticationProvider.digestAlg: it reconfigures the ensemble as the superuser
   DigestAuthenticationProvider.enabled: it reconfigures the ensemble as the superuser

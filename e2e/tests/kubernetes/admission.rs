@@ -18,7 +18,7 @@ const PUBLISHED: Duration = Duration::from_secs(60);
 const PAUSED: &str = "  updatePolicy: {pause: true}\n  storage: {size: 2Gi, storageClass: directory, log: {size: 2Gi}}\n";
 
 /// New manifests that must be refused: the relevant part of `spec`, and a part of the error message.
-const REFUSED: [(&str, &str); 14] = [
+const REFUSED: [(&str, &str); 15] = [
     ("voters: {replicas: 4}", "voters.replicas must be odd"),
     (
         "voters: {replicas: 2}",

@@ -3,6 +3,7 @@
 //! Commits, recovery and synchronization all go through [`Replica::apply`], in the order of their zxids.
 
 pub mod acl;
+mod index;
 pub mod path;
 pub mod read;
 pub mod tree;

@@ -8,7 +8,6 @@ mod acls;
 mod apply;
 mod digest;
 mod image;
-mod index;
 mod owner;
 mod quota;
 mod slab;

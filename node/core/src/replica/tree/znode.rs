@@ -8,8 +8,8 @@ use crate::proto::data::{Stat, StatPersisted};
 use crate::zxid::Zxid;
 
 use super::acls::AclId;
-use super::index::NameIndex;
 use super::slab::{NodeId, Slab};
+use crate::replica::index::Index;
 
 const NO_EXTRA: u32 = u32::MAX;
 
@@ -99,7 +99,8 @@ impl Payload {
 pub(super) struct Znodes {
     slots: Slab<Znode>,
     extras: Slab<Extra>,
-    index: NameIndex,
+    index: Index<NodeId>,
+    seed: Seed,
     count: usize,
 }
 
@@ -109,7 +110,8 @@ impl Znodes {
         let mut nodes = Self {
             slots: Slab::new(),
             extras: Slab::new(),
-            index: NameIndex::new(seed),
+            index: Index::default(),
+            seed,
             count: 1,
         };
         let stat = StatPersisted::default();
@@ -198,7 +200,7 @@ impl Znodes {
         stat: &StatPersisted,
     ) -> NodeId {
         let id = self.new_slot(parent, name, data, acl, stat);
-        let hash = self.index.hash(parent, name);
+        let hash = self.seed.of_name(parent.0, name);
         self.index.insert(hash, id);
         let family = self.extra_mut(parent);
         let next = std::mem::replace(&mut family.first_child, id);
@@ -215,8 +217,10 @@ impl Znodes {
     pub(super) fn remove(&mut self, id: NodeId) {
         let node = self.node(id);
         let (parent, next, prev, extra) = (node.parent, node.next, node.prev, node.extra);
-        let hash = self.index.hash(parent, node.payload.name());
-        self.index.remove(hash, id);
+        let hash = self.seed.of_name(parent.0, node.payload.name());
+        self.index
+            .remove(hash, id)
+            .expect("every node but the root is in the index");
         match prev.some() {
             Some(prev) => self.node_mut(prev).next = next,
             None => self.extra_mut(parent).first_child = next,
@@ -247,7 +251,7 @@ impl Znodes {
     }
 
     pub(super) fn child(&self, parent: NodeId, name: &[u8]) -> Option<NodeId> {
-        self.index.find(self.index.hash(parent, name), |id| {
+        self.index.find(self.seed.of_name(parent.0, name), |id| {
             let node = self.node(id);
             node.parent == parent && node.payload.name() == name
         })

@@ -151,7 +151,7 @@ mod tests {
         );
         assert!(check(&mut table, ChangeKind::DataChanged, "/a").is_empty());
         assert_eq!(table.counts(), WatchCounts::default());
-        assert!(table.by_id.is_empty() && table.by_path.is_empty());
+        assert!(table.by_id.is_empty() && table.is_empty());
     }
 
     #[test]
@@ -261,7 +261,7 @@ mod tests {
         );
         table.remove_connection(B);
         assert_eq!(table.watch_count(), 0);
-        assert!(table.by_path.is_empty());
+        assert!(table.is_empty());
         table.add(B, "/d", WatchKind::Data);
         assert_eq!(table.by_path().keys().collect::<Vec<_>>(), [&"/d"]);
         assert_eq!(table.by_connection()[&B], ["/d"]);

@@ -2,14 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use hashbrown::HashTable;
-
 use super::{
     CHILD_TABLE, ConnectionId, DATA_PERSISTENT, DATA_TABLE, RECURSIVE, WatchCounts, WatchKind,
     WatcherType,
 };
 use crate::hash::Seed;
 use crate::limits;
+use crate::replica::index::Index;
 
 /// A connection's slot and its modes at a path.
 #[derive(Clone, Copy, Debug)]
@@ -55,7 +54,7 @@ pub struct WatchTable {
     seed: Seed,
     pub(super) watched: Vec<Watched>,
     free_watched: Vec<u32>,
-    pub(super) by_path: HashTable<u32>,
+    by_path: Index<u32>,
     pub(super) connections: Vec<Watching>,
     pub(super) free_connections: Vec<u32>,
     pub(super) by_id: BTreeMap<ConnectionId, u32>,
@@ -130,10 +129,14 @@ impl WatchTable {
                 (self.watched.len() - 1) as u32
             }
         };
-        let (hash, watched, seed) = (self.seed.of_path(path), &self.watched, self.seed);
-        let hash_of = |at: &u32| seed.of_path(&watched[*at as usize].path);
-        self.by_path.insert_unique(hash, at, hash_of);
+        self.by_path.insert(self.seed.of_path(path), at);
         at
+    }
+
+    /// True if nothing is watched.
+    #[cfg(test)]
+    pub(super) fn is_empty(&self) -> bool {
+        self.watched.len() == self.free_watched.len()
     }
 
     pub(super) fn find(&self, path: &str) -> Option<u32> {
@@ -141,8 +144,8 @@ impl WatchTable {
     }
 
     fn find_hashed(&self, path: &str, hash: u64) -> Option<u32> {
-        let is_it = |at: &u32| *self.watched[*at as usize].path == *path;
-        self.by_path.find(hash, is_it).copied()
+        let is_it = |at: u32| *self.watched[at as usize].path == *path;
+        self.by_path.find(hash, is_it)
     }
 
     /// The watched ones among `path` and its ancestors.
@@ -218,8 +221,7 @@ impl WatchTable {
             return;
         }
         let hash = self.seed.of_path(&watched.path);
-        if let Ok(entry) = self.by_path.find_entry(hash, |other| *other == at) {
-            entry.remove();
+        if self.by_path.remove(hash, at).is_some() {
             self.watched[at as usize] = Watched::default();
             self.free_watched.push(at);
         }

@@ -151,7 +151,7 @@ fn nobody_leaves_when_the_rest_is_no_quorum() {
 }
 
 /// If all three restart just when a single voter has proposed to promote two others, it needs the promise of one of them.
-/// That of a server without a disk never counts.
+/// The promise of a server without a disk never counts.
 #[test]
 fn future_voters_keep_their_data_though_observers_do_not() {
     for key in ["syncEnabled", "observer.syncEnabled"] {

@@ -68,7 +68,7 @@ impl Storm {
         Ok(storm)
     }
 
-    /// Starts the clock and the counts anew.
+    /// Resets the clock and the counts.
     pub fn mark(&self) {
         *self
             .counts

@@ -1,7 +1,7 @@
 //! The list of an ensemble's servers as text (docs/protocol.md §6.1): how each line is read and written.
 //!
 //! Servers keep it in their files, send it to each other and show it in `/zookeeper/config`; the operator writes it and
-//! reads it back. What must hold for a whole list is up to its reader.
+//! reads it back. The caller validates the list as a whole.
 
 use std::borrow::Cow;
 use std::fmt;

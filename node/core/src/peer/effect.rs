@@ -2,7 +2,7 @@
 //!
 //! A peer speaks to three others, and its requests to all of them come in one order:
 //!
-//! - [`Effect`]: orders to the network and the disk, executed at once. What saves something is on stable storage before
+//! - [`Effect`]: orders to the network and the disk, executed at once. Saved data is on stable storage before
 //!   the next order starts.
 //! - [`LogCommand`]: queued for the log. The log works in order, and reports `Flushed`, `Truncated` and `SnapshotSaved` in
 //!   the same order.

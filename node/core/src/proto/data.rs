@@ -100,7 +100,7 @@ impl FromIterator<Acl> for AclList {
     }
 }
 
-/// Encoded like a vector. An open list is recognized by its bytes, and not built anew.
+/// Encoded like a vector. An open list is recognized by its bytes, and not rebuilt.
 impl Jute for AclList {
     const MIN_LEN: usize = 4;
     fn read(input: &mut Reader) -> Result<Self, DecodeError> {

@@ -225,7 +225,7 @@ impl Local {
         self.heard_from.remove(&peer);
         if self.links.insert(peer, up) != Some(up) && up {
             self.avoided.remove(&peer);
-            // What has failed so far may have failed for want of this connection.
+            // Earlier attempts may have failed only because this connection was down.
             self.setbacks = 0;
         }
     }

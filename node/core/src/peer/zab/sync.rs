@@ -30,7 +30,7 @@ pub(crate) enum SyncPlan {
 ///   while server 3 was down. They have begun again with epoch 1, and server 3 still has the old epoch 1.
 ///
 /// Two servers with the same last transaction have the same history up to there. Only headers are compared: Apache's
-/// servers encode a transaction anew before they log it, and may write its body differently. Two transactions with the
+/// servers re-encode a transaction before they log it, and may write its body differently. Two transactions with the
 /// same header would need the same session, request and millisecond.
 ///
 /// The zxid alone decides if the learner does not send its last transaction (it is one of Apache's, or has only a snapshot

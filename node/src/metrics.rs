@@ -255,7 +255,7 @@ impl Metrics {
     pub(crate) fn reached(&self, limit: Limit, who: &dyn Display) {
         self.limits.with_label_values(&[limit.name()]).inc();
         let mut last_logged = self.last_logged.lock();
-        let is_recent = |at: &Instant| at.elapsed() < limits::TOLD_AGAIN;
+        let is_recent = |at: &Instant| at.elapsed() < limits::LOG_AGAIN_AFTER;
         if !last_logged.get(&limit).is_some_and(is_recent) {
             last_logged.insert(limit, Instant::now());
             tracing::warn!(limit = limit.name(), client = %who, "{}", limit.meaning());

@@ -84,7 +84,7 @@ impl Limit {
 }
 
 /// How long to wait before logging the same limit again.
-pub const TOLD_AGAIN: Duration = Duration::from_secs(10);
+pub const LOG_AGAIN_AFTER: Duration = Duration::from_secs(10);
 
 /// File descriptors reserved for logs, snapshots, other servers and metrics when only the system limits client
 /// connections (`maxCnxns=0`).

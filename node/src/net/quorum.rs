@@ -141,10 +141,10 @@ async fn run(id: LinkId, stream: TcpStream, arrived: Arrived, shared: Arc<Shared
 
 /// Returns a function to call after each piece of a snapshot. It tells the driver now and then.
 fn progress(id: LinkId, report: Report) -> impl FnMut() + Send {
-    let mut told = Instant::now();
+    let mut reported_at = Instant::now();
     move || {
-        if told.elapsed() >= limits::SNAPSHOT_PROGRESS {
-            told = Instant::now();
+        if reported_at.elapsed() >= limits::SNAPSHOT_PROGRESS {
+            reported_at = Instant::now();
             report.send(Message::Peer(Input::SnapshotProgress(id)));
         }
     }

@@ -416,12 +416,12 @@ mod tests {
         const BEAT_MS: u64 = 200;
         for (timeout_ms, phase) in [(600, 0), (600, 150), (1000, 150), (4000, 150)] {
             let mut tracker = SessionTracker::new(Time(0), 2000, [(S, timeout_ms)]);
-            let mut told_at = 0;
+            let mut sent_at = 0;
             for now in 0..20_000 {
                 // The leader asks with each ping.
-                if now % BEAT_MS == phase && now - told_at >= hearing_ms(2000, timeout_ms as u64) {
+                if now % BEAT_MS == phase && now - sent_at >= hearing_ms(2000, timeout_ms as u64) {
                     tracker.touch(Time(now), HEARD, Owner::Local);
-                    told_at = now;
+                    sent_at = now;
                 }
                 assert_eq!(
                     expire(&mut tracker, Time(now)),

@@ -123,8 +123,8 @@ pub fn read(
         }
         Request::AddWatch { path, mode } => add_watch(watches, connection, path, *mode),
         Request::SetWatches(set) => {
-            let told = watches.set_watches(tree, connection, set, &[], &[]);
-            missed.extend(told.into_iter().filter(|_| !mutant!(MissedWatches)));
+            let events = watches.set_watches(tree, connection, set, &[], &[]);
+            missed.extend(events.into_iter().filter(|_| !mutant!(MissedWatches)));
             Ok(Response::Empty)
         }
         Request::SetWatches2 {

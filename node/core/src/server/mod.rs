@@ -234,9 +234,9 @@ impl Server {
         replica: &Replica,
         out: &mut Output,
     ) {
-        let mut told = std::mem::take(&mut self.actions);
-        self.member.step(clock, event, replica, &mut told);
-        for action in told.actions.drain(..) {
+        let mut produced = std::mem::take(&mut self.actions);
+        self.member.step(clock, event, replica, &mut produced);
+        for action in produced.actions.drain(..) {
             match action {
                 Action::Work(work) => self.work.push_back(work),
                 Action::Log(command) => self.log_command(command, out),
@@ -251,11 +251,11 @@ impl Server {
                 }
             }
         }
-        if std::mem::take(&mut told.settle) {
+        if std::mem::take(&mut produced.settle) {
             self.perform(out);
             out.then(member::Event::Settled);
         }
-        self.actions = told;
+        self.actions = produced;
     }
 
     fn log_command(&mut self, command: LogCommand, out: &mut Output) {

@@ -506,13 +506,13 @@ impl Election {
     /// resend interval is over.
     pub(crate) fn answer(&mut self, cx: &mut Context<'_>, to: ServerId) {
         self.answered.retain(|_, (until, ..)| cx.now < *until);
-        let told = (self.proposal, self.round);
+        let reply = (self.proposal, self.round);
         let again = cx.now.after(cx.local.timing.resend_min_ms / 2);
         let last = self.answered.get(&to);
         let knows =
-            last.is_some_and(|(until, vote, round)| cx.now < *until && (*vote, *round) == told);
+            last.is_some_and(|(until, vote, round)| cx.now < *until && (*vote, *round) == reply);
         if !knows || mutant!(VotesForEver) {
-            self.answered.insert(to, (again, told.0, told.1));
+            self.answered.insert(to, (again, reply.0, reply.1));
             self.send_vote(cx, to);
         }
     }

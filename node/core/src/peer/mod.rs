@@ -512,7 +512,6 @@ impl Peer {
         let leader = self
             .leader()
             .filter(|leader| *leader != self.local.my_id || !self.is_serving());
-        self.local.leader_heard_at = self.leader_heard_at();
         match &self.role {
             Role::Leading(leader) => leader.close(effects),
             Role::Following(learner) | Role::Observing(learner) => learner.close(effects),

@@ -53,18 +53,11 @@ impl Peer {
         }
     }
 
-    /// When this server last heard its leader, or the one before if it has none. On a leader: when it last heard a quorum.
+    /// The start of its lease: when a leader with a quorum last heard this server, as far as it knows. On a leader: when it
+    /// last heard a quorum.
     #[must_use]
     pub fn leader_heard_at(&self) -> Time {
-        match &self.role {
-            Role::Following(learner) | Role::Observing(learner) if learner.is_calling() => {
-                self.local.leader_heard_at
-            }
-            Role::Following(learner) | Role::Observing(learner) => learner.heard_at(),
-            Role::Leading(_) | Role::Looking(_) | Role::Settling | Role::Halted => {
-                self.local.leader_heard_at
-            }
-        }
+        self.local.leader_heard_at
     }
 
     /// The interval between a leader's pings, in ms.

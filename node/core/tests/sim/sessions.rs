@@ -441,3 +441,56 @@ fn a_server_that_calls_its_leader_in_vain_lets_its_clients_go_in_time() {
         assert!(moves_in_time(&mut world, |_, _| {}), "{timeout_ms} ms");
     }
 }
+
+/// Server 1 still hears the leader, but its own packets do not arrive for a long time.
+fn delay_reports(world: &mut World) {
+    let (leader, until) = (world.leader().unwrap(), world.now + 10_000);
+    world.net.stall(ONE, leader, Port::Quorum, until);
+}
+
+#[test]
+fn a_server_whose_reports_are_delayed_lets_its_clients_go_in_time() {
+    for timeout_ms in [400, 600, 800, 1200, 2000] {
+        let mut world = story(3, timeout_ms);
+        world.request(0, Request::Ping);
+        world.run_for(500);
+        delay_reports(&mut world);
+        assert!(moves_in_time(&mut world, |_, _| {}), "{timeout_ms} ms");
+    }
+}
+
+/// The leader notices it late if a follower has stalled before. The others notice it at once if their connections are reset.
+#[test]
+fn a_server_that_is_cut_off_with_its_leader_lets_its_clients_go_in_time() {
+    for timeout_ms in [400, 600, 800, 1200, 2000] {
+        for (stalled, reset) in [(false, false), (false, true), (true, false), (true, true)] {
+            let mut world = story(5, timeout_ms);
+            if stalled {
+                world.pause(ServerId(2), 300);
+            }
+            world.run_for(500);
+            for other in (2..=4).map(ServerId) {
+                world.net.block_both(ONE, other);
+                world.net.block_both(ServerId(5), other);
+                if reset {
+                    world.cut(other, ServerId(5));
+                }
+            }
+            world.update_election_links();
+            let is_kept = moves_in_time(&mut world, |_, _| {});
+            assert!(is_kept, "{timeout_ms} ms, stalled {stalled}, reset {reset}");
+        }
+    }
+}
+
+#[test]
+fn a_slow_network_costs_no_connection() {
+    let mut world = story(3, 400);
+    let connection = world.clients[0].connection();
+    for follower in [ONE, ServerId(2)] {
+        world.net.slow.insert((follower, ServerId(3)), 60);
+        world.net.slow.insert((ServerId(3), follower), 60);
+    }
+    assert!(moves_in_time(&mut world, |_, _| {}));
+    assert_eq!(world.clients[0].connection(), connection);
+}

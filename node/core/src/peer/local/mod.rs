@@ -118,7 +118,7 @@ pub(crate) struct Local {
     pub(crate) older_leader: Option<(ServerId, i64, Time)>,
     /// Leaders that this server has lost, each with the time until which it does not vote for them.
     pub(crate) avoided: BTreeMap<ServerId, Time>,
-    /// When the last leader was last heard. If that is this server, when it last heard a quorum.
+    /// See [`Peer::leader_heard_at`](crate::peer::Peer::leader_heard_at).
     pub(crate) leader_heard_at: Time,
     /// Consecutive attempts to follow or lead that ended before this server could serve.
     pub(crate) setbacks: u32,

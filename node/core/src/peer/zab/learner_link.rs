@@ -40,8 +40,8 @@ pub(crate) struct LearnerLink {
     pub(crate) early_ack: Option<Zxid>,
     /// Watches its answers to pings, once it serves.
     pub(crate) silence: Silence,
-    /// The rounds of pings that it has not answered yet, in order.
-    pub(crate) pings: VecDeque<u64>,
+    /// The rounds of pings that it has not answered yet, in order, each with the time of its ping.
+    pub(crate) pings: VecDeque<(u64, Time)>,
     /// The last round that it has answered.
     pub(crate) round: u64,
     /// Its oldest proposal without an ack and a later one, each with the deadline for the ack.
@@ -87,7 +87,20 @@ impl LearnerLink {
     /// Records its answer to the oldest open ping. It answers all of them in order.
     pub(crate) fn answered_ping(&mut self, now: Time, timing: &Timing) {
         self.silence.beat(now, timing);
-        self.round = self.pings.pop_front().unwrap_or(self.round);
+        self.round = self
+            .pings
+            .pop_front()
+            .map_or(self.round, |(round, _)| round);
+    }
+
+    /// The delay to name in its next ping: the age of its oldest open ping, or how late the quorum is, if that is more.
+    /// Apache's learners have no use for it, nor have those that do not serve.
+    pub(crate) fn overdue_ms(&self, now: Time, quorum_due: Time) -> u64 {
+        if !self.late_syncs || self.state != LearnerState::Active {
+            return 0;
+        }
+        let due = self.pings.front().map_or(now, |(_, at)| *at);
+        now.0.saturating_sub(due.min(quorum_due).0)
     }
 
     /// True if new proposals are sent to it.
@@ -134,6 +147,12 @@ impl LearnerLink {
     pub(crate) fn excuse(&mut self, now: Time, ms: u64, local: &Local) {
         self.silent_at = self.silent_at.after(ms);
         self.silence.excuse(now, ms, &local.timing);
+        // The clock of the sessions stops only for such a long suspension.
+        if ms >= local.timing.beat_ms() {
+            for (_, at) in &mut self.pings {
+                *at = at.after(ms);
+            }
+        }
         for (_, at) in self.unacked.iter_mut().flatten() {
             *at = at.after(ms);
         }

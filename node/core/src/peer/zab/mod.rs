@@ -9,6 +9,7 @@ pub(crate) mod history;
 pub(crate) mod leader;
 pub(crate) mod learner;
 pub(crate) mod learner_link;
+mod lease;
 pub(crate) mod proposals;
 pub(crate) mod sync;
 

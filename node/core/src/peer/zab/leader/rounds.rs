@@ -7,7 +7,7 @@
 use super::{Leader, Phase};
 use crate::peer::effect::Effect;
 use crate::peer::local::{Context, Local};
-use crate::proto::quorum::Packet;
+use crate::peer::zab::lease;
 
 impl Leader {
     /// The number of the next round.
@@ -46,15 +46,14 @@ impl Leader {
             _ => cx.local.history.last(),
         };
         self.is_round_requested = false;
+        let heard_at = self.by_quorum(cx.local, |l| l.silence.heard_at());
+        let quorum_due = heard_at.min(cx.now).after(cx.local.timing.beat_ms());
         let learners = self.learners.iter_mut();
         for (link, learner) in learners.filter(|(_, l)| l.expects_pings()) {
-            learner.pings.push_back(self.round);
+            learner.pings.push_back((self.round, cx.now));
             cx.effects.push(Effect::Send {
                 link: *link,
-                packet: Packet::Ping {
-                    zxid,
-                    sessions: None,
-                },
+                packet: lease::ping(zxid, learner.overdue_ms(cx.now, quorum_due)),
             });
         }
     }

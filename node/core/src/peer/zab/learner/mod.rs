@@ -13,6 +13,7 @@ use question::Question;
 use stall::Stall;
 
 use super::history::History;
+use super::lease;
 use crate::peer::effect::{Effect, Effects, Forward, Leave, LinkId, LogCommand, Notice};
 use crate::peer::local::{Context, Local};
 use crate::peer::timing::Silence;
@@ -315,6 +316,7 @@ impl Learner {
             return Ok(());
         };
         if self.is_broadcasting() {
+            self.renew_lease(cx, &packet);
             self.restore_vote(cx)?;
         }
         match packet {
@@ -357,6 +359,15 @@ impl Learner {
                 "leader {} sent {packet:?} in {:?}",
                 self.leader, self.state
             ))),
+        }
+    }
+
+    /// Apache's leaders do not say whom they hear, so each of their packets counts.
+    fn renew_lease(&self, cx: &mut Context<'_>, packet: &Packet) {
+        if !self.records_moves {
+            cx.local.leader_heard_at = cx.now;
+        } else if let Some(at) = lease::renewed_at(cx.now, packet) {
+            cx.local.leader_heard_at = at.max(cx.local.leader_heard_at);
         }
     }
 

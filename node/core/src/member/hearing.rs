@@ -26,6 +26,21 @@ impl Member {
         }
     }
 
+    /// Tells a new leader which clients have stayed here. Otherwise it would learn that only from their next pings, and
+    /// would not wait for them if this server fell silent before.
+    pub(super) fn touch_connected(&mut self, now: Time) {
+        let clients = self
+            .by_session
+            .values()
+            .filter_map(|id| self.clients.get(id));
+        let sessions = clients.map(|client| SessionTimeout {
+            session: client.session,
+            timeout_ms: client.timeout_ms,
+        });
+        let sessions: Vec<_> = sessions.collect();
+        self.touched(now, &sessions, Owner::Local);
+    }
+
     /// On the leader: a learner has reported which clients it has heard.
     pub(super) fn learner_touched(&mut self, now: Time, link: LinkId, sessions: &[SessionTimeout]) {
         let session_time = self.session_time(now);

@@ -466,6 +466,7 @@ impl Member {
         }
         cx.work(Work::Serve);
         self.resume(cx);
+        self.touch_connected(cx.clock.now);
     }
 
     fn write(&mut self, cx: &mut Context<'_>, connection: ConnectionId, request: WriteRequest) {

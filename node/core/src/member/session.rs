@@ -125,8 +125,8 @@ struct Tracked {
     due: Time,
     /// The same, rounded up.
     expires: Time,
-    /// The server that last heard the client.
-    heard_by: Owner,
+    /// The server that last heard the client, if any has told this leader.
+    heard_by: Option<Owner>,
     owner: Option<Owner>,
     /// The client waits for its session to begin, or to be moved. Until that is committed, it can say nothing.
     waits: bool,
@@ -176,7 +176,7 @@ impl SessionTracker {
             timeout_ms,
             due,
             expires,
-            heard_by: Owner::Local,
+            heard_by: None,
             owner: None,
             waits: false,
             closing: false,
@@ -205,9 +205,10 @@ impl SessionTracker {
             return;
         };
         let due = after(now, timeout_ms.min(tracked.timeout_ms));
+        tracked.heard_by.get_or_insert(by);
         if due > tracked.due {
             tracked.due = due;
-            tracked.heard_by = by;
+            tracked.heard_by = Some(by);
             self.move_to_bucket(self.bucket(due), session);
         }
     }
@@ -257,7 +258,7 @@ impl SessionTracker {
         tracked.timeout_ms = timeout_ms;
         tracked.waits = true;
         tracked.due = after(now, timeout_ms);
-        tracked.heard_by = owner;
+        tracked.heard_by = Some(owner);
         let expires = tracked.due;
         self.move_to_bucket(self.bucket(expires), session);
         true
@@ -313,7 +314,7 @@ impl SessionTracker {
 
     /// True if the client's server has not reported on the whole timeout, and may still have the client.
     fn may_be_heard(&self, now: Time, uncollected_ms: u64, tracked: &Tracked) -> bool {
-        let Owner::Learner(link) = tracked.heard_by else {
+        let Some(Owner::Learner(link)) = tracked.heard_by else {
             return false;
         };
         let reported = self.reports.get(&link).copied().unwrap_or(Time(0));

@@ -494,3 +494,16 @@ fn a_slow_network_costs_no_connection() {
     assert!(moves_in_time(&mut world, |_, _| {}));
     assert_eq!(world.clients[0].connection(), connection);
 }
+
+/// The client stays connected during the election. The new leader hears none of its pings.
+#[test]
+fn a_client_has_time_to_leave_a_server_that_falls_silent_after_an_election() {
+    let mut world = story(5, 2400);
+    rest(&mut world);
+    world.run_for(20);
+    world.crash(ServerId(5));
+    world.run_for(770);
+    assert!(world.nodes[&ONE].serving && world.clients[0].is_open());
+    delay_reports(&mut world);
+    assert!(moves_in_time(&mut world, |_, _| {}));
+}

@@ -100,7 +100,8 @@ impl Member {
     }
 
     /// Handles a handshake while there is no leader. If this server had one just now, the client waits as long as the
-    /// others do. Otherwise its connection is closed.
+    /// others do. Otherwise its connection is closed. So is that of a client with a session, if the last leader recorded
+    /// no moves: this server would not learn that the client has gone on to another one.
     pub(super) fn keep_handshake(
         &mut self,
         cx: &mut Context<'_>,
@@ -110,6 +111,7 @@ impl Member {
         let timeout_ms = self.settings.granted_ms(request.timeout_ms);
         if let Some(leaderless) = &mut self.leaderless
             && cx.clock.now < leaderless.until(timeout_ms)
+            && (self.records_moves || request.session == SessionId(0))
         {
             leaderless.keep(connection, timeout_ms);
             leaderless.arrivals.insert(connection, request);
@@ -169,13 +171,23 @@ impl Member {
     /// This server's history is replaced, or has a gap. Closes the connections of all clients with a session: what they
     /// saw, which of their requests were done, and whether they have moved is no longer known.
     pub(super) fn close_known_clients(&mut self, cx: &mut Context<'_>) {
+        for connection in self.clients.keys().copied().collect::<Vec<_>>() {
+            self.close(cx, connection);
+        }
+        self.close_returning(cx);
+    }
+
+    /// Closes the connections of all clients that have come back with a session, and wait for their handshake.
+    fn close_returning(&mut self, cx: &mut Context<'_>) {
         let arrivals = self
             .leaderless
             .iter()
             .flat_map(|leaderless| &leaderless.arrivals);
         let returning = arrivals.filter(|(_, request)| request.session != SessionId(0));
-        let known = self.clients.keys().chain(returning.map(|(id, _)| id));
-        for connection in known.copied().collect::<Vec<_>>() {
+        let waiting = returning
+            .map(|(id, _)| id)
+            .chain(self.reconnecting.values());
+        for connection in waiting.copied().collect::<Vec<_>>() {
             self.close(cx, connection);
         }
     }
@@ -198,10 +210,17 @@ impl Member {
 
     /// There is a leader again, and all of its history is applied: lets the clients go on.
     pub(super) fn resume(&mut self, cx: &mut Context<'_>) {
+        // A handshake takes the session from wherever it is. So it must not have waited under a leader that records no
+        // moves, and the leader of a skipped epoch may have been one.
+        let epoch = self.peer.current_epoch();
+        let has_skipped = |leaderless: &Leaderless| epoch > leaderless.epoch.next();
+        if !self.records_moves || self.leaderless.as_ref().is_some_and(has_skipped) {
+            self.close_returning(cx);
+        }
         let Some(leaderless) = self.leaderless.take() else {
             return;
         };
-        let is_next = self.peer.current_epoch() == leaderless.epoch.next();
+        let is_next = epoch == leaderless.epoch.next();
         if !is_next && !mutant!(ResentAcrossEpochs) {
             self.close_known_clients(cx);
         }

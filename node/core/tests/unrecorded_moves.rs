@@ -1,0 +1,281 @@
+//! A follower's clients when one of Apache's servers leads. Such a leader confirms a session at once, and writes no record
+//! of the move. The simulator has no such leader, so these tests play its part.
+
+#![expect(clippy::unwrap_used, reason = "tests may panic")]
+
+use std::sync::Arc;
+
+use bytes::{Bytes, BytesMut};
+use node_core::member::prep::{PrepSettings, WriteRequest};
+use node_core::member::session::{SessionIds, apaches_password};
+use node_core::member::work::Work;
+use node_core::member::{Action, Clock, Event, Member, MemberSettings, Output};
+use node_core::peer::effect::{Effect, Input, LinkId};
+use node_core::peer::{Peer, PeerConfig, Recovered, Timing};
+use node_core::proto::client::{ConnectRequest, Request};
+use node_core::proto::code::ErrorCode;
+use node_core::proto::election::{Notification, PeerState};
+use node_core::proto::quorum::{LeaderInfo, PROTOCOL_VERSION, Packet, Proposal};
+use node_core::proto::txn::{Txn, TxnEntry};
+use node_core::quorum::config::QuorumConfig;
+use node_core::replica::Replica;
+use node_core::replica::tree::TreeOptions;
+use node_core::replica::watch::ConnectionId;
+use node_core::zxid::{Epoch, ServerId, SessionId, Time, Zxid};
+
+const SESSION: SessionId = SessionId(7);
+const TIMEOUT_MS: i32 = 6000;
+const FIRST: ConnectionId = ConnectionId(1);
+/// The transaction that created the session.
+const START: Zxid = Zxid(0x1_0000_0005);
+
+const SETTINGS: MemberSettings = MemberSettings {
+    prep: PrepSettings {
+        skip_acl: false,
+        extended_types: false,
+        enforce_quota: false,
+    },
+    tick_ms: 2000,
+    min_session_timeout_ms: 4000,
+    max_session_timeout_ms: 40_000,
+    container_interval_ms: 60_000,
+    containers_per_minute: 10_000,
+    container_never_used_ms: 0,
+    reconfig_enabled: false,
+    min_voters: 2,
+};
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Make {
+    Ours,
+    Apache,
+}
+
+/// Server 1 of three.
+struct Follower {
+    member: Member,
+    replica: Replica,
+    link: Option<LinkId>,
+    /// The packets that it has sent to its current leader.
+    sent: Vec<Packet>,
+    work: Vec<Work>,
+}
+
+impl Follower {
+    /// Follows a leader of this make in epoch 2.
+    fn of(make: Make) -> Self {
+        let servers = (1..=3).map(|id| format!("server.{id}=s{id}:1:2:participant\n"));
+        let config = PeerConfig {
+            my_id: ServerId(1),
+            config: QuorumConfig::parse(&servers.collect::<String>()).unwrap(),
+            timing: Timing::default(),
+            last_counter: Zxid::LAST_COUNTER,
+            reconfig_enabled: false,
+            observer: false,
+            observer_keeps_disk: true,
+        };
+        let recovered = Recovered {
+            accepted_epoch: Epoch(1),
+            current_epoch: Epoch(1),
+            last_zxid: START,
+            ..Recovered::default()
+        };
+        let peer = Peer::new(config, recovered, Time(0));
+        let ids = SessionIds::new(ServerId(1), 1, None);
+        let mut follower = Self {
+            member: Member::new(SETTINGS, peer, ids, START),
+            replica: Replica::new(TreeOptions::default()),
+            link: None,
+            sent: Vec::new(),
+            work: Vec::new(),
+        };
+        let timeout_ms = TIMEOUT_MS;
+        let entry = TxnEntry::new(SESSION, 0, START, 0, Txn::CreateSession { timeout_ms });
+        follower.replica.apply(&entry.header, &entry.txn);
+        follower.input(Input::Tick);
+        for peer in [2, 3].map(ServerId) {
+            follower.input(Input::ElectionLink { peer, up: true });
+        }
+        follower.join(make, Epoch(2));
+        follower.serve(Epoch(2));
+        follower
+    }
+
+    fn step(&mut self, event: Event) {
+        let clock = Clock {
+            now: Time(0),
+            wall_ms: 0,
+        };
+        let mut out = Output::default();
+        self.member.step(clock, event, &self.replica, &mut out);
+        for action in out.actions {
+            match action {
+                Action::Effect(Effect::Dial { link, .. }) => self.link = Some(link),
+                Action::Effect(Effect::Send { packet, .. }) => self.sent.push(packet),
+                Action::Work(work) => self.work.push(work),
+                Action::Effect(_) | Action::Log(_) => {}
+            }
+        }
+        if out.settle {
+            self.step(Event::Settled);
+        }
+    }
+
+    fn input(&mut self, input: Input) {
+        self.step(Event::Peer(input));
+    }
+
+    fn hear(&mut self, packet: Packet) {
+        let link = self.link.unwrap();
+        self.input(Input::Packet { link, packet });
+    }
+
+    /// Finds a leader, and begins to synchronize with it.
+    fn join(&mut self, make: Make, epoch: Epoch) {
+        let [leader, other] = match make {
+            Make::Ours => [2, 3].map(ServerId),
+            Make::Apache => [3, 2].map(ServerId),
+        };
+        for (from, state) in [(leader, PeerState::Leading), (other, PeerState::Following)] {
+            let notification = Notification {
+                state,
+                leader,
+                zxid: START,
+                round: 10 * epoch.0,
+                peer_epoch: epoch,
+                version: Notification::VERSION,
+                config: self.member.peer().config().to_string(),
+            };
+            self.input(Input::Notification { from, notification });
+        }
+        self.input(Input::LinkUp(self.link.unwrap()));
+        let leader = LeaderInfo {
+            protocol: PROTOCOL_VERSION,
+            records_moves: make == Make::Ours,
+        };
+        self.hear(Packet::LeaderInfo { epoch, leader });
+        self.hear(Packet::Diff(START));
+    }
+
+    /// Ends the synchronization.
+    fn serve(&mut self, epoch: Epoch) {
+        let config = None;
+        self.hear(Packet::NewLeader { epoch, config });
+        self.hear(Packet::UpToDate);
+        assert!(self.member.is_serving());
+    }
+
+    fn lose_leader(&mut self) {
+        let link = self.link.take().unwrap();
+        self.input(Input::LinkDown(link));
+        self.sent.clear();
+        assert!(!self.member.is_serving());
+    }
+
+    /// The leader commits the result of the client's request with this number.
+    fn commit(&mut self, zxid: Zxid, xid: i32) {
+        let code = ErrorCode::NO_NODE.0;
+        let data = TxnEntry::new(SESSION, xid, zxid, 0, Txn::Error { code }).encode();
+        self.hear(Packet::Proposal(Proposal { zxid, data }));
+        self.input(Input::Flushed(zxid));
+        self.hear(Packet::Commit(zxid));
+    }
+
+    fn handshake(&mut self, connection: ConnectionId) {
+        let request = ConnectRequest {
+            protocol_version: 0,
+            last_zxid_seen: START,
+            timeout_ms: TIMEOUT_MS,
+            session: SESSION,
+            password: Some(Bytes::copy_from_slice(&apaches_password(SESSION))),
+            read_only: Some(false),
+        };
+        self.step(Event::Connect(connection, request));
+    }
+
+    /// The leader confirms the session, if it was asked. Returns true if this connection has the session then.
+    fn confirm(&mut self, id: ConnectionId) -> bool {
+        for packet in std::mem::take(&mut self.sent) {
+            if matches!(packet, Packet::Revalidate(_)) {
+                let (session, valid) = (SESSION, true);
+                self.hear(Packet::Revalidated { session, valid });
+            }
+        }
+        let mut work = self.work.iter();
+        work.any(|work| matches!(work, Work::Connected { connection, .. } if *connection == id))
+    }
+
+    fn write(&mut self, connection: ConnectionId, xid: i32) {
+        let path = format!("/{}-{xid}", connection.0);
+        let request = Request::Delete { path, version: -1 };
+        let mut body = BytesMut::new();
+        request.encode(&mut body);
+        let request = WriteRequest {
+            session: SESSION,
+            xid,
+            op: request.op(),
+            body: body.freeze(),
+            ids: Arc::default(),
+        };
+        self.step(Event::Write(connection, request));
+    }
+}
+
+/// The client has given up its handshake here, with request 1 behind it. Its request 2 went through another server in epoch
+/// `moved`, which one of Apache's led. Now this server finds the leader of `epoch`.
+fn stays_given_up(mut follower: Follower, moved: Epoch, make: Make, epoch: Epoch) {
+    follower.join(make, epoch);
+    follower.commit(Zxid::new(moved, 1), 2);
+    follower.serve(epoch);
+    if follower.confirm(FIRST) {
+        follower.write(FIRST, 1);
+    }
+    let is_sent = follower
+        .sent
+        .iter()
+        .any(|p| matches!(p, Packet::Request(_)));
+    assert!(!is_sent, "request 1 is carried out after request 2");
+    let mut work = follower.work.iter();
+    assert!(work.any(|work| matches!(work, Work::Close(FIRST))));
+}
+
+/// A follower that gets a handshake after it has lost a leader of this make.
+fn called_without_leader(make: Make) -> Follower {
+    let mut follower = Follower::of(make);
+    follower.lose_leader();
+    follower.handshake(FIRST);
+    follower
+}
+
+#[test]
+fn a_handshake_does_not_outlast_a_skipped_epoch() {
+    let follower = called_without_leader(Make::Ours);
+    stays_given_up(follower, Epoch(3), Make::Ours, Epoch(4));
+}
+
+#[test]
+fn a_handshake_does_not_wait_after_a_leader_that_recorded_no_moves() {
+    for (make, epoch) in [(Make::Apache, Epoch(2)), (Make::Ours, Epoch(3))] {
+        stays_given_up(called_without_leader(Make::Apache), Epoch(2), make, epoch);
+    }
+}
+
+#[test]
+fn a_handshake_that_has_waited_is_not_sent_to_a_leader_that_records_no_moves() {
+    let mut called_before = Follower::of(Make::Ours);
+    called_before.handshake(FIRST);
+    called_before.lose_leader();
+    for follower in [called_before, called_without_leader(Make::Ours)] {
+        stays_given_up(follower, Epoch(3), Make::Apache, Epoch(3));
+    }
+}
+
+#[test]
+fn a_handshake_goes_on_if_every_move_was_recorded() {
+    for epoch in [2, 3].map(Epoch) {
+        let mut follower = called_without_leader(Make::Ours);
+        follower.join(Make::Ours, epoch);
+        follower.serve(epoch);
+        assert!(follower.confirm(FIRST));
+    }
+}

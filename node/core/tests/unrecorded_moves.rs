@@ -279,3 +279,26 @@ fn a_handshake_goes_on_if_every_move_was_recorded() {
         assert!(follower.confirm(FIRST));
     }
 }
+
+/// The client numbers its requests from 1 on each connection, like kazoo. Its second connection begins with a read.
+#[test]
+fn the_result_of_an_earlier_connection_is_not_the_answer_to_a_new_request() {
+    let (mut follower, second) = (Follower::of(Make::Apache), ConnectionId(2));
+    follower.handshake(FIRST);
+    assert!(follower.confirm(FIRST));
+    follower.write(FIRST, 1);
+    follower.write(FIRST, 2);
+    follower.step(Event::Closed(FIRST));
+    follower.handshake(second);
+    assert!(follower.confirm(second));
+    follower.write(second, 2);
+    for (counter, xid) in [(1, 1), (2, 2), (3, 2)] {
+        follower.commit(Zxid::new(Epoch(2), counter), xid);
+    }
+    let answered = follower.work.iter().filter_map(|work| match work {
+        Work::Apply { waiting, .. } => Some(waiting.map(|waiter| waiter.connection)),
+        _ => None,
+    });
+    assert_eq!(answered.collect::<Vec<_>>(), [None, None, Some(second)]);
+    assert_eq!(follower.member.outstanding(), 0);
+}

@@ -101,7 +101,11 @@ impl Pipeline {
             self.len -= place + 1;
             found = queue.pop_front();
         }
-        self.forget_abandoned(session);
+        // While a closed connection's requests are being committed, the rest of them stay. Apache's leaders accept the next
+        // connection before that, and its requests may have the same numbers.
+        if found.is_none() || queue.is_empty() {
+            self.forget_abandoned(session);
+        }
         (syncs, found)
     }
 

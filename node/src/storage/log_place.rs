@@ -119,6 +119,18 @@ pub(crate) fn check_log(dirs: &DataDirs) -> Result<(), StorageError> {
     Ok(())
 }
 
+/// Fails if the marks are gone, although the log is where it was. A person who moves the log may leave them behind.
+pub(crate) fn check_marks(dirs: &DataDirs) -> Result<(), StorageError> {
+    let (log_dir, snap_dir) = (dirs.log_dir(), dirs.snap_dir());
+    let note = snap_dir.content(&snap_dir.join(FILE))?.unwrap_or_default();
+    let place = format!("{}\n", log_dir.path().display());
+    let path = log_dir.join(marks::FILE);
+    if note.starts_with(place.as_bytes()) && log_dir.content(&path)?.is_none() {
+        return Err(StorageError::NoteLost { path });
+    }
+    Ok(())
+}
+
 /// Returns the half of the history that was set aside because the other half's disk was missing, if that disk is back
 /// and nobody has relied on this server since. That is so if the server still has the not-voting `note`; or, if that
 /// was on the missing disk, if the server has no history yet.

@@ -110,6 +110,12 @@ pub enum StorageError {
         /// The file.
         path: PathBuf,
     },
+    /// One of this server's own notes is gone, and another one shows that it was there.
+    #[error("{} is missing, and nothing else tells whether this server's data is complete", path.display())]
+    NoteLost {
+        /// The file.
+        path: PathBuf,
+    },
     /// The whole log is gone.
     #[error(
         "{} has no log, but {} says that there was one: mount the disk that holds it; or, if you know that nothing in it is needed, remove that file", dir.display(), note.display()
@@ -303,6 +309,7 @@ impl StorageError {
         match self {
             Self::LogDamaged { .. }
             | Self::LogShort { .. }
+            | Self::NoteLost { .. }
             | Self::LogLost { .. }
             | Self::HistoryLost { .. }
             | Self::Emptied { .. }

@@ -251,6 +251,10 @@ fn load(
 ) -> Result<(Recovered, EpochFiles, Marks), StorageError> {
     log_place::check_log(dirs)?;
     let mut known = marks::read(dirs.log_dir())?;
+    // The only voter goes on with what it has: a person removes a damaged note to make it start.
+    if options.others {
+        log_place::check_marks(dirs)?;
+    }
     if let Some(known) = &mut known
         && let Some(zxid) = known.installing.take()
     {

@@ -1,8 +1,11 @@
 //! Damage that meets a second event: a power failure, or an election.
 
+use std::path::Path;
+
+use node::storage::marks;
 use node::storage::simulated::Keep;
 
-use crate::ensemble::Ensemble;
+use crate::ensemble::{DATA_LOG, Ensemble};
 use crate::mounts::{has_all, stopped};
 use crate::stories::newest_log;
 
@@ -57,4 +60,15 @@ fn flushes_that_are_missing_after_a_power_failure_are_noticed() {
         disk.rot(&newest_log(disk), damage);
         nothing_is_lost_if_member_3_is_late(&mut ensemble);
     }
+}
+
+/// Only the marks know of the newest log file.
+#[test]
+fn a_log_file_that_is_lost_together_with_the_marks_is_missed() {
+    let mut ensemble = without_member_2();
+    [1, 3].into_iter().for_each(|id| ensemble.stop(id, None));
+    let disk = &ensemble.members[&1].disk;
+    disk.lose(&newest_log(disk));
+    disk.lose(&Path::new(DATA_LOG).join("version-2").join(marks::FILE));
+    nothing_is_lost_if_member_3_is_late(&mut ensemble);
 }

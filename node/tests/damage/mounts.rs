@@ -193,7 +193,11 @@ fn a_member_without_marks_gets_new_ones_whenever_the_power_fails() {
         ensemble.stop(1, Some(Keep::All));
     }
     let file = Path::new(DATA_LOG).join("version-2").join(marks::FILE);
-    ensemble.members[&1].disk.lose(&file);
+    let disk = &ensemble.members[&1].disk;
+    disk.lose(&file);
+    // The log was in another directory until now, and its marks have stayed there.
+    let note = Path::new(DATA).join("version-2/zookeeper-node.log-place");
+    assert!(disk.rot(&note, |text| text[..4].copy_from_slice(b"/old")));
     starts_whole_whenever_the_power_fails(&ensemble);
 }
 

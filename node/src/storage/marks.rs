@@ -21,6 +21,8 @@ pub const FILE: &str = "zookeeper-node.marks";
 /// Distance between the two places in bytes.
 const PLACE: u64 = 512;
 const MAGIC: u64 = u64::from_be_bytes(*b"ZKMARKS1");
+/// Bit of the first field for [`Known::has_ends`]. The letters of the magic number leave it free.
+const HAS_ENDS: u64 = 0x80;
 const FIELDS: usize = 7;
 const BYTES: usize = (FIELDS + 1) * 8;
 
@@ -47,6 +49,8 @@ pub struct Known {
     pub base: Zxid,
     /// The snapshot that is about to replace the whole history, if there is one.
     pub installing: Option<Zxid>,
+    /// True if the list of closed log files was written.
+    pub has_ends: bool,
 }
 
 impl Known {
@@ -113,20 +117,21 @@ fn decode(bytes: &[u8]) -> Option<(u64, Known)> {
     let (magic, turn) = (fields.next()?, fields.next()?);
     let (flushed, accepted, current) = (fields.next()?, fields.next()?, fields.next()?);
     let (base, installing) = (fields.next()?, fields.next()?.cast_signed());
-    let whole = magic == MAGIC && fields.next()? == sum(&bytes[..BYTES - 8]);
+    let whole = (magic & !HAS_ENDS) == MAGIC && fields.next()? == sum(&bytes[..BYTES - 8]);
     let known = Known {
         flushed: Zxid(flushed.cast_signed()),
         accepted: Epoch(accepted.cast_signed()),
         current: Epoch(current.cast_signed()),
         base: Zxid(base.cast_signed()),
         installing: (installing >= 0).then_some(Zxid(installing)),
+        has_ends: (magic & HAS_ENDS) != 0,
     };
     whole.then_some((turn, known))
 }
 
 fn encode(turn: u64, known: Known) -> Vec<u8> {
     let fields: [u64; FIELDS] = [
-        MAGIC,
+        MAGIC | if known.has_ends { HAS_ENDS } else { 0 },
         turn,
         known.flushed.0.cast_unsigned(),
         known.accepted.0.cast_unsigned(),
@@ -195,6 +200,11 @@ impl Marks {
     pub fn flushed(&self, zxid: Zxid) {
         let mut inner = self.0.lock();
         inner.known.flushed = inner.known.flushed.max(zxid);
+    }
+
+    /// Notes that the list of closed log files is on stable storage. Nothing is written before [`write`](Self::write).
+    pub(crate) fn listed_ends(&self) {
+        self.0.lock().known.has_ends = true;
     }
 
     /// Writes the content without a flush. The system decides when it reaches the disk.

@@ -254,6 +254,10 @@ fn load(
     // The only voter goes on with what it has: a person removes a damaged note to make it start.
     if options.others {
         log_place::check_marks(dirs)?;
+        let path = dirs.log_dir().join(log_ends::FILE);
+        if known.is_some_and(|known| known.has_ends) && dirs.log_dir().content(&path)?.is_none() {
+            return Err(StorageError::NoteLost { path });
+        }
     }
     if let Some(known) = &mut known
         && let Some(zxid) = known.installing.take()

@@ -292,8 +292,7 @@ impl TxnLog {
             self.close_file();
         }
         if self.file.is_none() {
-            log_ends::add(&self.dir, &self.ended)?;
-            self.ended.clear();
+            self.list_ends()?;
         }
         let open = match &mut self.file {
             Some(open) => open,
@@ -339,6 +338,18 @@ impl TxnLog {
             may_lag(marks.flush())?;
         }
         Ok(flush)
+    }
+
+    /// Adds the closed files to the list of ends. The marks record that there is such a list, so that its loss is noticed.
+    fn list_ends(&mut self) -> Result<(), StorageError> {
+        log_ends::add(&self.dir, &self.ended)?;
+        if let Some(marks) = &self.marks
+            && !self.ended.is_empty()
+        {
+            marks.listed_ends();
+        }
+        self.ended.clear();
+        Ok(())
     }
 
     /// Closes the current file and releases its reserved space. It does not matter if a crash undoes that, because

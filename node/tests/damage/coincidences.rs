@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use node::storage::marks;
 use node::storage::simulated::Keep;
+use node::storage::{log_ends, marks};
 
 use crate::ensemble::{DATA_LOG, Ensemble};
 use crate::mounts::{has_all, stopped};
@@ -70,5 +70,20 @@ fn a_log_file_that_is_lost_together_with_the_marks_is_missed() {
     let disk = &ensemble.members[&1].disk;
     disk.lose(&newest_log(disk));
     disk.lose(&Path::new(DATA_LOG).join("version-2").join(marks::FILE));
+    nothing_is_lost_if_member_3_is_late(&mut ensemble);
+}
+
+/// The file holds the end of an epoch, so its loss leaves no gap in the zxids.
+#[test]
+fn a_log_file_that_is_lost_together_with_the_list_of_ends_is_missed() {
+    let mut ensemble = without_member_2();
+    let disk = ensemble.members[&1].disk.clone();
+    let old = newest_log(&disk);
+    [1, 3].into_iter().for_each(|id| ensemble.stop(id, None));
+    start(&mut ensemble, &[1, 3]);
+    ensemble.write(10);
+    [1, 3].into_iter().for_each(|id| ensemble.stop(id, None));
+    disk.lose(&old);
+    disk.lose(&Path::new(DATA_LOG).join("version-2").join(log_ends::FILE));
     nothing_is_lost_if_member_3_is_late(&mut ensemble);
 }

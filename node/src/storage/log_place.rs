@@ -7,10 +7,14 @@
 use node_core::zxid::{Epoch, Zxid};
 
 use super::dirs::{self, DataDirs};
+use super::files::Open;
 use super::marks::{self, Marks};
 use super::not_voting::{self, ASIDE, Half, NotVoting};
 use super::pair::{FILE, Note, PAIR, draw};
 use super::{StorageError, log_ends};
+
+/// Last line of the note beside the snapshots while there is a not-voting note, so that the loss of that one is noticed.
+const INCOMPLETE: &[u8] = b"This history is not complete yet.\n";
 
 fn text(dirs: &DataDirs, note: Note) -> Vec<u8> {
     let log_dir = dirs.log_dir().path().display();
@@ -36,8 +40,12 @@ pub(crate) fn note(dirs: &DataDirs, marks: &Marks) -> Result<(), StorageError> {
     // A single directory is copied as a whole, so the log in it cannot be older than the snapshots.
     let is_apart = log_dir.path() != snap_dir.path();
     let turns = if is_apart { marks.turns() } else { 0 };
+    let is_incomplete = not_voting::read(dirs)?.is_some();
     for (dir, turns) in [(log_dir, 0), (snap_dir, turns)] {
-        let text = text(dirs, Note { pair, turns });
+        let mut text = text(dirs, Note { pair, turns });
+        if is_incomplete && dir.path() == snap_dir.path() {
+            text.extend_from_slice(INCOMPLETE);
+        }
         let path = dir.join(FILE);
         if dir.content(&path)?.as_ref() == Some(&text) {
             continue;
@@ -47,6 +55,31 @@ pub(crate) fn note(dirs: &DataDirs, marks: &Marks) -> Result<(), StorageError> {
             Err(error) if error.is_full() && dir.content(&path)?.is_some() => {}
             noted => noted?,
         }
+    }
+    Ok(())
+}
+
+/// Notes that the history is complete, before the not-voting note is removed. This needs no room on the disk.
+pub(crate) fn complete(dirs: &DataDirs) -> Result<(), StorageError> {
+    let dir = dirs.snap_dir();
+    let path = dir.join(FILE);
+    let note = dir.content(&path)?.unwrap_or_default();
+    let Some(rest) = note.strip_suffix(INCOMPLETE) else {
+        return Ok(());
+    };
+    let file = dir.write(&path, Open::Existing)?;
+    file.set_len(rest.len() as u64)
+        .map_err(StorageError::io("shorten", &path))?;
+    file.sync_all().map_err(StorageError::flush(&path))
+}
+
+/// Fails if the history was never completed. The caller has found no not-voting note, so that one is lost.
+pub(crate) fn check_complete(dirs: &DataDirs) -> Result<(), StorageError> {
+    let dir = dirs.snap_dir();
+    let note = dir.content(&dir.join(FILE))?.unwrap_or_default();
+    if note.ends_with(INCOMPLETE) {
+        let path = dir.join(not_voting::FILE);
+        return Err(StorageError::NoteLost { path });
     }
     Ok(())
 }

@@ -227,6 +227,7 @@ fn begin(dirs: DataDirs, options: &StoreOptions) -> Result<Opened, StorageError>
         if options.is_alone {
             standalone::note(&dirs, Zxid::ZERO)?;
         }
+        log_place::complete(&dirs)?;
         not_voting::remove(&dirs)?;
         Standing::Whole
     } else if is_empty && options.trust_empty != Some(false) {
@@ -253,6 +254,7 @@ fn load(
     let mut known = marks::read(dirs.log_dir())?;
     // The only voter goes on with what it has: a person removes a damaged note to make it start.
     if options.others {
+        log_place::check_complete(dirs)?;
         log_place::check_marks(dirs)?;
         let path = dirs.log_dir().join(log_ends::FILE);
         if known.is_some_and(|known| known.has_ends) && dirs.log_dir().content(&path)?.is_none() {
@@ -423,6 +425,7 @@ pub fn trust(dirs: &DataDirs, tree: TreeOptions) -> Result<(), StorageError> {
         save(dirs, &mut Replica::new(tree), false)?;
     }
     initialize::remove(dirs, "this server has a history")?;
+    log_place::complete(dirs)?;
     not_voting::settle(dirs)
 }
 

@@ -1,11 +1,14 @@
 //! Damage that meets a second event: a power failure, or an election.
 
 use std::path::Path;
+use std::sync::Arc;
 
+use node::storage::files::FileSystem;
 use node::storage::simulated::Keep;
-use node::storage::{log_ends, marks};
+use node::storage::txn_log::TxnLog;
+use node::storage::{log_ends, marks, not_voting, store};
 
-use crate::ensemble::{DATA_LOG, Ensemble};
+use crate::ensemble::{DATA, DATA_LOG, Ensemble, LOG, options};
 use crate::mounts::{has_all, stopped};
 use crate::stories::newest_log;
 
@@ -85,5 +88,28 @@ fn a_log_file_that_is_lost_together_with_the_list_of_ends_is_missed() {
     [1, 3].into_iter().for_each(|id| ensemble.stop(id, None));
     disk.lose(&old);
     disk.lose(&Path::new(DATA_LOG).join("version-2").join(log_ends::FILE));
+    nothing_is_lost_if_member_3_is_late(&mut ensemble);
+}
+
+/// Member 1 has lost its disk. It gets an old history, as from a leader that has not noticed its successor yet.
+#[test]
+fn a_member_that_loses_its_note_during_a_repair_does_not_vote() {
+    let mut ensemble = without_member_2();
+    [1, 3].into_iter().for_each(|id| ensemble.stop(id, None));
+    let disk = ensemble.members[&1].disk.clone();
+    disk.wipe();
+    let [mut own, mut old] = [disk.clone(), ensemble.members[&2].disk.duplicate()].map(|disk| {
+        let files: Arc<dyn FileSystem> = Arc::new(disk);
+        store::open(&files, &options(true)).unwrap()
+    });
+    let zxid = old.replica.last_zxid();
+    own.epochs.save_accepted(zxid.epoch()).unwrap();
+    store::save(&own.dirs, &mut old.replica, true).unwrap();
+    let log = TxnLog::open(own.dirs.log_dir(), LOG).unwrap();
+    let mut log = log.with_marks(own.marks.clone()).unwrap();
+    log.install(zxid, own.dirs.snap_dir()).unwrap();
+    own.epochs.save_current(zxid.epoch()).unwrap();
+    drop((own, log));
+    disk.lose(&Path::new(DATA).join("version-2").join(not_voting::FILE));
     nothing_is_lost_if_member_3_is_late(&mut ensemble);
 }

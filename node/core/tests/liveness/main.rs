@@ -8,6 +8,7 @@ mod growth;
 mod long_faults;
 mod net;
 mod new_voters;
+mod overruled;
 mod partitions;
 mod promises;
 mod promotion;

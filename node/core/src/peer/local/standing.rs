@@ -253,6 +253,8 @@ impl Local {
             return false;
         }
         self.standing = Standing::Lost;
+        // An earlier repair must not give the vote back.
+        self.is_restored = false;
         let (theirs, ours) = (leader.peer_epoch, self.current_epoch);
         effects.push(Effect::NotVoting(format!(
             "server {id} leads with epoch {theirs}, and this server is of epoch {ours}: the others were started again with empty or older data, and lack what this server has. It neither follows nor votes. To accept their data, empty this server's version-2 directories"

@@ -1,0 +1,47 @@
+//! A server whose ensemble has begun again without it waits for the administrator.
+
+use node_core::peer::standing::Standing;
+use node_core::peer::{Recovered, Timing};
+use node_core::zxid::Epoch;
+
+use crate::net::Net;
+use crate::promises::{peer, start_without_disk};
+use crate::reconfig::write;
+use crate::{ONE, THREE, TWO};
+
+/// Server 1 got its history from a leader, and has run ever since. With its later epoch it would win any election.
+#[test]
+fn an_earlier_repair_does_not_give_an_overruled_server_its_vote_back() {
+    let mut net = Net::stopped(3, |_| Timing::default());
+    for id in [TWO, THREE] {
+        let old = Recovered {
+            accepted_epoch: Epoch(7),
+            ..Recovered::default()
+        };
+        net.start_with(id, old);
+    }
+    net.run_for(3_000);
+    start_without_disk(&mut net, ONE);
+    net.run_for(60_000);
+    assert_eq!(peer(&net, ONE).standing(), Standing::Whole);
+    // Server 1 is cut off. The others lose their disks, and are declared new.
+    for id in [TWO, THREE] {
+        net.block_both(ONE, id);
+        net.kill(id);
+    }
+    net.run_for(10_000);
+    [TWO, THREE].into_iter().for_each(|id| net.start(id));
+    net.run_for(10_000);
+    let written = write(&mut net, THREE);
+    [TWO, THREE].into_iter().for_each(|id| net.heal(ONE, id));
+    net.run_for(120_000);
+    assert_eq!(peer(&net, ONE).standing(), Standing::Lost);
+    // Both look for a leader.
+    net.block_both(TWO, THREE);
+    net.run_for(30_000);
+    for id in [TWO, THREE] {
+        let has = net.servers[&id].applied.contains(&written);
+        assert!(has, "an acknowledged write is lost on {id}");
+    }
+    assert_eq!(peer(&net, ONE).standing(), Standing::Lost);
+}

@@ -125,6 +125,9 @@ fn summary(shared: &Shared, status: &Status) -> String {
             });
         text += &format!("Proposal sizes last/min/max: {sizes}\n");
     }
+    if status.cannot_vote {
+        text += "History: unconfirmed\n";
+    }
     text + &status.disk_line()
 }
 

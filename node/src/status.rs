@@ -18,6 +18,8 @@ pub struct Status {
     pub standalone: bool,
     /// True if clients are served.
     pub serving: bool,
+    /// True if its history does not count as whole, so that it could not vote.
+    pub cannot_vote: bool,
     /// The epoch of its history.
     pub epoch: Epoch,
     /// Its leader, which can be the server itself.
@@ -52,6 +54,7 @@ impl Default for Status {
             state: PeerState::Looking,
             standalone: false,
             serving: false,
+            cannot_vote: false,
             epoch: Epoch(0),
             leader: None,
             last_logged: Zxid::ZERO,

@@ -17,6 +17,7 @@ use node_core::limits;
 use node_core::member::work::{self, Clients, Work};
 use node_core::member::{Clock, Event as MemberEvent, config_in};
 use node_core::peer::effect::{Input, LogCommand};
+use node_core::peer::standing::Standing;
 use node_core::proto::client::ConnectRequest;
 use node_core::proto::data::SessionTimeout;
 use node_core::proto::election::PeerState;
@@ -450,6 +451,7 @@ impl Driver {
         let mut status = self.shared.status.lock();
         status.serving = self.server.member().is_serving();
         status.state = peer.state();
+        status.cannot_vote = peer.standing() != Standing::Whole;
         status.epoch = peer.current_epoch();
         status.leader = peer.leader();
         status.configs.clear();

@@ -9,6 +9,7 @@ mod client_port;
 mod ensemble;
 mod gate;
 mod limits;
+mod membership;
 mod moved;
 mod pipelines;
 mod quorum_port;

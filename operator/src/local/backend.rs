@@ -63,7 +63,7 @@ impl LocalMember {
                 let lately = |at: Instant| at.elapsed() < READY_FOR;
                 Some(self.served.is_some_and(lately))
             }
-            Some(State::Leader | State::Follower | State::Observer) => {
+            Some(State::Leader | State::Follower | State::Observer | State::Unconfirmed) => {
                 self.served = Some(Instant::now());
                 None
             }

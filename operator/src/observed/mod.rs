@@ -181,6 +181,8 @@ pub enum State {
     Follower,
     /// Observing, in sync and serving.
     Observer,
+    /// The same, but it could not vote yet. It began with an empty or damaged disk, and has not heard from every voter.
+    Unconfirmed,
     /// Running but not serving: looking for a leader, or still catching up.
     NotServing,
 }
@@ -232,7 +234,7 @@ impl Observed {
         // Right after a change of its role a member still reports the old one.
         let in_role = match committed.role(id) {
             Some(Role::Voter) => matches!(answer.state, State::Leader | State::Follower),
-            Some(Role::Observer) => answer.state == State::Observer,
+            Some(Role::Observer) => answer.state.observes(),
             None => answer.state != State::NotServing,
         };
         // Only the epoch shows that a member follows a deposed leader.
@@ -256,7 +258,7 @@ impl Observed {
         let member = self.members.get(&id);
         let role = self.known().and_then(|it| it.role(id));
         role == Some(Role::Voter)
-            && member.is_some_and(|member| member.state() == Some(State::Observer))
+            && member.is_some_and(|member| member.state().is_some_and(State::observes))
     }
 
     /// True if a voter lacks its vote, or if its pod is ready and the answer that would tell is missing. Silence only
@@ -346,7 +348,7 @@ impl Member {
         match self.state() {
             _ if self.pod.is_joining => false,
             Some(State::NotServing) => self.pod.ready != Some(true),
-            Some(State::Leader | State::Follower | State::Observer) => false,
+            Some(State::Leader | State::Follower | State::Observer | State::Unconfirmed) => false,
             None => self.pod.ready == Some(false),
         }
     }
@@ -369,6 +371,13 @@ impl Member {
 
     fn zxid(&self) -> u64 {
         self.answer.as_ref().map_or(0, |answer| answer.zxid)
+    }
+}
+
+impl State {
+    /// True if it serves as an observer.
+    fn observes(self) -> bool {
+        matches!(self, Self::Observer | Self::Unconfirmed)
     }
 }
 

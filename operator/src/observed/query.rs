@@ -96,6 +96,7 @@ fn parse_srvr(answer: &str) -> Option<(State, u64)> {
     let state = match field("Mode:")? {
         "leader" => State::Leader,
         "follower" => State::Follower,
+        "observer" if field("History:") == Some("unconfirmed") => State::Unconfirmed,
         "observer" => State::Observer,
         _ => return None,
     };

@@ -126,7 +126,7 @@ fn state_words(member: &Member) -> &'static str {
         (Instance::Running, Some(State::NotServing)) => "electing",
         (Instance::Running, Some(State::Leader)) => "leader",
         (Instance::Running, Some(State::Follower)) => "follower",
-        (Instance::Running, Some(State::Observer)) => "observer",
+        (Instance::Running, Some(State::Observer | State::Unconfirmed)) => "observer",
     }
 }
 

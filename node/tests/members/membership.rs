@@ -1,0 +1,25 @@
+//! Servers tell what an operator must know before it changes the membership.
+
+use crate::ensemble::{Ensemble, wait};
+
+#[test]
+fn a_new_observer_says_that_it_could_not_vote_yet() {
+    let mut ensemble = Ensemble::prepared(4);
+    for id in 1..=4 {
+        // The last line is that of server 4.
+        ensemble.edit(id, |text| format!("{}:observer\n", text.trim_end()));
+    }
+    (1..=3).for_each(|id| ensemble.run(id));
+    (1..=3).for_each(|id| ensemble.wait_until_serving(id));
+    let votes = |id| !ensemble.ask(id, "srvr").contains("Mode: observer") && ensemble.serves(id);
+    wait("all three vote", || (1..=3).all(votes));
+    let leader = ensemble.leader().unwrap();
+    assert_eq!(ensemble.client(leader).create("/before").unwrap(), 0);
+    // The observer cannot ask this voter.
+    ensemble.stop(leader % 3 + 1);
+    ensemble.run(4);
+    ensemble.wait_until_serving(4);
+    let said = ensemble.ask(4, "srvr");
+    assert!(said.contains("\nHistory: unconfirmed\n"), "{said}");
+    assert!(!ensemble.ask(leader, "srvr").contains("History:"));
+}

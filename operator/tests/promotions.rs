@@ -1,0 +1,60 @@
+//! The planner around a promotion, with answers in the members' own words. `node/tests/members/membership.rs` checks
+//! that servers say them.
+
+#![allow(clippy::unwrap_used, reason = "tests may panic")]
+
+mod demo;
+
+use operator::membership::{Role, ServerId};
+use operator::observed::Observed;
+use operator::observed::query::ask;
+use operator::plan::next;
+use operator::wanted::desired::desired;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpListener;
+
+use demo::{at_rest, cluster};
+
+async fn answer(listener: TcpListener, srvr: &str, conf: &str) {
+    loop {
+        let (mut stream, _) = listener.accept().await.unwrap();
+        let mut word = [0; 4];
+        stream.read_exact(&mut word).await.unwrap();
+        let text = if &word == b"srvr" { srvr } else { conf };
+        stream.write_all(text.as_bytes()).await.unwrap();
+    }
+}
+
+/// Queries a member that has caught up, and has these lines in its answers.
+async fn hear(world: &mut Observed, id: u32, srvr: &str, conf: &str) {
+    let committed = world.committed.as_ref().unwrap();
+    let (servers, version) = (committed.lines().join("\n"), committed.version);
+    let srvr = format!("Zxid: 0x100000000\n{srvr}");
+    let conf = format!("serverId={id}\n{conf}membership: \n{servers}\nversion={version:x}");
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = listener.local_addr().unwrap().to_string();
+    let report = tokio::select! {
+        report = ask(&address) => report,
+        () = answer(listener, &srvr, &conf) => None,
+    };
+    world.members.get_mut(&ServerId(id)).unwrap().answer = Some(report.unwrap().answer);
+}
+
+/// The plan when the manifest asks for `to`.
+fn said(world: &Observed, to: &str) -> String {
+    let to = cluster(to);
+    next(&to, &desired(&to), world).to_string()
+}
+
+/// A quorum would need three votes, and there would be only three. The death of any old voter would end the service.
+#[tokio::test]
+async fn an_observer_that_could_not_vote_is_not_promoted() {
+    let to = "voters: {replicas: 5}";
+    let mut world = at_rest(&cluster("observers: {replicas: 1}"));
+    world.members.get_mut(&ServerId(4)).unwrap().role = Role::Voter;
+    hear(&mut world, 4, "Mode: observer\nHistory: unconfirmed\n", "").await;
+    let waits = "waiting for member 4 to catch up before it can vote";
+    assert_eq!(said(&world, to), waits);
+    hear(&mut world, 4, "Mode: observer\n", "").await;
+    assert_eq!(said(&world, to), "promote member 4 to voter");
+}

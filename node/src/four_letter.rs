@@ -216,15 +216,13 @@ fn conf(shared: &Shared, status: &Status) -> String {
         line("electionPort", ports(|address| address.election_port));
         line("quorumPort", ports(|address| address.quorum_port));
     }
-    line(
-        "peerType",
-        if status.state == PeerState::Observing {
-            "1"
-        } else {
-            "0"
-        }
-        .into(),
-    );
+    let observes = status.state == PeerState::Observing;
+    line("peerType", u8::from(observes).to_string());
+    if let [committed, last_seen] = status.configs.as_slice()
+        && last_seen.version != committed.version
+    {
+        line("proposedVersion", format!("{:x}", last_seen.version.0));
+    }
     text + "membership: \n" + &status.config
 }
 

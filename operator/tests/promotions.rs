@@ -6,8 +6,8 @@
 mod demo;
 
 use operator::membership::{Role, ServerId};
-use operator::observed::Observed;
 use operator::observed::query::ask;
+use operator::observed::{Instance, Observed};
 use operator::plan::next;
 use operator::wanted::desired::desired;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -57,4 +57,35 @@ async fn an_observer_that_could_not_vote_is_not_promoted() {
     assert_eq!(said(&world, to), waits);
     hear(&mut world, 4, "Mode: observer\n", "").await;
     assert_eq!(said(&world, to), "promote member 4 to voter");
+}
+
+/// Member 1 has proposed to promote the others, whose disks are slow, and the manifest asks for one voter again. From now
+/// on member 1 cannot lead without one of them.
+#[tokio::test]
+async fn members_whose_promotion_is_in_flight_are_neither_stopped_nor_deleted() {
+    let to = cluster("voters: {replicas: 1}");
+    let step = |world: &Observed| next(&to, &desired(&to), world).next;
+    let mut world = at_rest(&cluster(""));
+    let servers = &mut world.committed.as_mut().unwrap().servers;
+    servers.retain(|id, _| id.0 == 1);
+    hear(&mut world, 3, "Mode: follower\n", "").await;
+    hear(
+        &mut world,
+        1,
+        "Mode: leader\n",
+        "proposedVersion=100000001\n",
+    )
+    .await;
+    assert_eq!(step(&world), None);
+    for (id, instance) in [(2, Instance::Stopped), (3, Instance::Stopping)] {
+        let member = world.members.get_mut(&ServerId(id)).unwrap();
+        (member.instance, member.answer) = (instance, None);
+    }
+    assert_eq!(step(&world), None);
+    // Without the proposal they may go.
+    hear(&mut world, 1, "Mode: leader\n", "").await;
+    assert_eq!(
+        step(&world).unwrap().to_string(),
+        "delete the data of member 2"
+    );
 }

@@ -1,5 +1,7 @@
 //! Servers tell what an operator must know before it changes the membership.
 
+use node_core::proto::client::Request;
+
 use crate::ensemble::{Ensemble, wait};
 
 #[test]
@@ -22,4 +24,32 @@ fn a_new_observer_says_that_it_could_not_vote_yet() {
     let said = ensemble.ask(4, "srvr");
     assert!(said.contains("\nHistory: unconfirmed\n"), "{said}");
     assert!(!ensemble.ask(leader, "srvr").contains("History:"));
+}
+
+#[test]
+fn a_leader_says_that_it_has_proposed_another_membership() {
+    let ensemble = Ensemble::start(3);
+    let leader = ensemble.leader().unwrap();
+    wait("both others follow", || {
+        ensemble
+            .ask(leader, "mntr")
+            .contains("zk_synced_followers\t2")
+    });
+    let mut client = ensemble.client(leader);
+    let proposes = || ensemble.ask(leader, "conf").contains("\nproposedVersion=");
+    assert!(!proposes());
+    for id in (1..=3).filter(|id| *id != leader) {
+        ensemble.disk(id).set_faults(|faults| faults.hangs = true);
+    }
+    let change = Request::Reconfig {
+        joining: None,
+        leaving: Some((leader % 3 + 1).to_string()),
+        new_members: None,
+        from_config: -1,
+    };
+    client.send(&change).unwrap();
+    wait("it says so, or gives up", || {
+        proposes() || !ensemble.serves(leader)
+    });
+    assert!(proposes());
 }

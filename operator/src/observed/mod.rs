@@ -166,7 +166,8 @@ pub struct Answer {
     pub state: State,
     /// Last transaction that it has applied.
     pub zxid: u64,
-    /// Version of the membership that it has; `None` if it did not report one.
+    /// Version of the membership that it has; `None` if it did not report one, or is the only voter and has proposed
+    /// another.
     pub config_version: Option<u64>,
     /// True if its disk is full or hangs. It then acknowledges nothing, so no quorum can rely on it.
     pub disk_blocked: bool,

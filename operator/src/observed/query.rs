@@ -42,7 +42,16 @@ pub async fn ask(address: &str) -> Option<Report> {
     let membership = conf.as_deref().and_then(membership_in);
     let srvr = srvr?;
     let (state, zxid) = parse_srvr(&srvr)?;
-    let config_version = membership.as_ref().map(|membership| membership.version);
+    // A single voter confirms its membership by itself. Once it has proposed another, it may need servers that are not
+    // in it, and those must not be stopped or deleted.
+    let proposes = state == State::Leader
+        && conf
+            .as_deref()
+            .is_some_and(|conf| conf.contains("\nproposedVersion="));
+    let settled = membership
+        .as_ref()
+        .filter(|it| !proposes || it.voters().count() > 1);
+    let config_version = settled.map(|membership| membership.version);
     Some(Report {
         id: conf.as_deref().and_then(id_in),
         answer: Answer {

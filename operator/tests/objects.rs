@@ -455,3 +455,33 @@ fn the_load_balancer_of_the_observers_stays_without_them() {
     assert!(has_service("services: {observers: {type: LoadBalancer}}"));
     assert!(!has_service(""));
 }
+
+#[test]
+fn no_voter_is_drained_while_another_is_ready_with_a_blocked_disk() {
+    let scene = scene("");
+    let mut observed = scene.with(&THREE);
+    observed.committed = observed.initial.clone();
+    for (id, state) in [
+        (1, State::Follower),
+        (2, State::Follower),
+        (3, State::Leader),
+    ] {
+        let member = observed.members.get_mut(&ServerId(id)).unwrap();
+        (member.instance, member.pod.ready) = (Instance::Running, Some(true));
+        member.answer = Some(Answer {
+            state,
+            zxid: 1 << 32,
+            config_version: Some(0),
+            disk_blocked: id == 2,
+        });
+    }
+    let mut least = |ready: bool| {
+        observed.members.get_mut(&ServerId(2)).unwrap().pod.ready = Some(ready);
+        let text = scene.object(&observed, Kind::PodDisruptionBudget, "demo-voters");
+        lines_with(&text, &["minAvailable"])
+    };
+    // Without member 1 or 3 nothing could be committed.
+    assert_eq!(least(true), "minAvailable: 3\n");
+    // Kubernetes no longer counts it, and its own node can be drained.
+    assert_eq!(least(false), "minAvailable: 2\n");
+}

@@ -514,12 +514,14 @@ impl<M: Members> KubernetesBackend<'_, M> {
 }
 
 /// True if the budget would still let a drain evict another voter while this one restarts. The budget counts ready
-/// pods, whatever the members say. If one is already away or lacks its vote, it allows no further eviction; then our
-/// restart, which was found to be safe, does not need its permission.
+/// pods, whatever the members say. If one is already away, lacks its vote or cannot write, it allows no further
+/// eviction; then our restart, which was found to be safe, does not need its permission.
 fn a_drain_may_take_another(observed: &Observed, id: ServerId) -> bool {
     let counts = |id: ServerId| {
         let member = observed.members.get(&id);
-        member.is_some_and(|member| member.pod.ready == Some(true)) && !observed.lacks_vote(id)
+        member
+            .is_some_and(|member| member.pod.ready == Some(true) && !member.is_ready_but_blocked())
+            && !observed.lacks_vote(id)
     };
     observed.committed.as_ref().is_some_and(|committed| {
         committed.role(id) == Some(Role::Voter) && committed.voters().all(counts)

@@ -360,6 +360,11 @@ impl Member {
         self.answer.is_none() && trouble == Some(TroubleKind::Node)
     }
 
+    /// True if its pod is ready though it acknowledges nothing, because its disk is full or hangs.
+    pub fn is_ready_but_blocked(&self) -> bool {
+        self.pod.ready == Some(true) && self.answer.as_ref().is_some_and(|it| it.disk_blocked)
+    }
+
     /// True if it says that it serves.
     pub fn serves(&self) -> bool {
         self.state().is_some_and(|state| state != State::NotServing)

@@ -307,10 +307,14 @@ impl Scope<'_> {
             false => "AlwaysAllow",
         };
         let of_voters = (enabled && voters.len() > 1).then(|| {
-            // The pod of a voter that lacks its vote is ready, but no quorum can rely on it.
+            // The pod of a voter that lacks its vote or cannot write is ready, but no quorum can rely on it.
+            let blocked = |id: ServerId| {
+                let member = observed.members.get(&id);
+                member.is_some_and(|member| member.is_ready_but_blocked())
+            };
             let lacking = voters
                 .iter()
-                .filter(|id| observed.may_lack_vote(**id))
+                .filter(|id| observed.may_lack_vote(**id) || blocked(**id))
                 .count();
             let least = i32::try_from(voters.len() - 1 + lacking).unwrap_or(i32::MAX);
             let spec = PodDisruptionBudgetSpec {

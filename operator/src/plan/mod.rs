@@ -359,7 +359,11 @@ fn start(_: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
         }
         Instance::Stopped => !left(**id),
         // A new configuration ends the pause after a failure.
-        Instance::Failed => rollout::is_outdated(desired, member) && !left(**id),
+        Instance::Failed => {
+            rollout::is_outdated(desired, member)
+                && !left(**id)
+                && !safety::may_serve_unseen(observed, **id)
+        }
         Instance::Running | Instance::Stopping => false,
     };
     let ids: Vec<ServerId> = observed

@@ -99,6 +99,18 @@ pub fn may_be_cured(observed: &Observed, id: ServerId) -> bool {
     })
 }
 
+/// True if the quorum may rely on a voter that seems to have failed: other voters serve, but too few to do so by
+/// themselves. The kubelet reports a recovery late, and an answer may be lost.
+pub(super) fn may_serve_unseen(observed: &Observed, id: ServerId) -> bool {
+    let votes = |other: &ServerId| {
+        observed.members.get(other).is_some_and(Member::serves) && !observed.lacks_vote(*other)
+    };
+    observed.known().is_some_and(|known| {
+        let serving = known.voters().filter(votes).count();
+        known.role(id) == Some(Role::Voter) && (1..known.quorum()).contains(&serving)
+    })
+}
+
 /// Checks that these voters may leave the membership. There must be a quorum to decide it. The remaining voters must form
 /// a quorum of the smaller ensemble, and either one more of them or all must be healthy.
 pub fn may_leave(observed: &Observed, ids: &[ServerId]) -> Result<(), Unsafe> {

@@ -381,3 +381,21 @@ fn voters_on_nodes_that_are_cut_off_from_the_control_plane_are_left_alone() {
     let plan = next(&cluster, &desired(&cluster), &scene.look().unwrap());
     expect!["waiting for members 1, 2 and 3 to elect a leader"].assert_eq(&plan.to_string());
 }
+
+#[test]
+fn a_failed_pod_stays_while_the_leader_could_have_no_quorum_without_it() {
+    let mut scene = three();
+    // Member 1 runs again and follows. The kubelet has not reported that yet, and its answer is lost.
+    scene.seen.pods.remove(0);
+    scene.pod(1, waiting("CrashLoopBackOff", "", Some((137, ""))));
+    scene.reports.remove(&ServerId(1));
+    let cluster = scene.cluster();
+    let plan = |scene: &Scene| next(&cluster, &desired(&cluster), &scene.look().unwrap());
+    // The pods have an older template, so the start deletes this one.
+    assert_eq!(plan(&scene).to_string(), "start member 1");
+    scene.tell(2, State::NotServing);
+    assert_eq!(plan(&scene).next, None);
+    // If it is really down, the leader soon gives up.
+    scene.tell(3, State::NotServing);
+    assert_eq!(plan(&scene).to_string(), "start member 1");
+}

@@ -399,3 +399,34 @@ fn a_failed_pod_stays_while_the_leader_could_have_no_quorum_without_it() {
     scene.tell(3, State::NotServing);
     assert_eq!(plan(&scene).to_string(), "start member 1");
 }
+
+#[test]
+fn a_leader_of_long_ago_lets_no_voter_be_restarted_that_it_does_not_know() {
+    // Member 3 led when its machine was suspended, and member 4 has replaced it. Now member 1 is dead. Members 2 and 4
+    // serve, but the answer of 2 is lost, and the node of 4 is cut off from the control plane.
+    let mut scene = scene("");
+    let voter = json!({"labels": {"zookeeper.ensemble.dev/role": "voter"}});
+    for (id, ready) in [(1, "False"), (2, "True"), (4, "False")] {
+        let status = json!({"conditions": [{"type": "Ready", "status": ready}]});
+        scene.claim(id, json!({"metadata": voter}));
+        scene.pod(id, json!({"metadata": voter, "status": status}));
+    }
+    scene.node(4, "Unknown");
+    let retired = json!({"zookeeper.ensemble.dev/retired": "replaced: its node n3 is lost"});
+    scene.claim(3, json!({"metadata": {"annotations": retired}}));
+    scene.pod(
+        3,
+        json!({"metadata": {"deletionTimestamp": "2026-01-01T00:05:00Z"}}),
+    );
+    let status = json!({"membership": {"version": "200000005", "voters": [1, 2, 4]}});
+    scene.record(status.clone());
+    scene.tell(3, State::Leader);
+    let (cluster, observed) = (scene.cluster(), scene.look().unwrap());
+    assert_eq!(next(&cluster, &desired(&cluster), &observed).next, None);
+    // The budget, the status and the members' files are made from this.
+    assert_eq!(observed.known(), observed.remembered.as_ref());
+    // After a restore from a backup a quorum has the older membership.
+    let mut restored = three();
+    restored.record(status);
+    assert!(restored.look().unwrap().committed.is_some());
+}

@@ -27,6 +27,7 @@ use crate::kubernetes::objects::pod;
 use crate::membership::{Membership, Role, Server, ServerId};
 use crate::observed::query::Report;
 use crate::observed::{Instance, Member, Observed, State};
+use crate::plan::safety::healthy_voters;
 use crate::status::Now;
 use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::Desired;
@@ -166,6 +167,7 @@ pub fn observed(
     let leader = observed.leader().and_then(|id| reports.get(&id));
     let leader = leader.filter(|report| report.answer.state == State::Leader);
     observed.committed = leader.and_then(|report| report.membership.clone());
+    drop_outdated_membership(&mut observed);
     observed.initial = observed
         .initial
         .take()
@@ -174,6 +176,16 @@ pub fn observed(
     observed.remembered = observed.remembered.take().or_else(voted);
     find_stale_files(&mut observed, cluster, seen);
     Ok(observed)
+}
+
+/// Ignores a reported membership that is older than the recorded one, since it comes from a deposed leader. It only
+/// counts if a quorum has it, as after a restore from a backup.
+fn drop_outdated_membership(observed: &mut Observed) {
+    let recorded = observed.remembered.as_ref().map_or(0, |it| it.version);
+    let healthy = healthy_voters(observed);
+    observed
+        .committed
+        .take_if(|it| it.version < recorded && healthy < it.quorum());
 }
 
 /// Marks members whose `zoo.cfg` would not lead them to the others at the next start.

@@ -16,10 +16,11 @@ use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
 use crate::backend::BackendError;
+use crate::crd::ZooKeeperEnsemble;
 use crate::membership::{Role, ServerId};
 use crate::observed::Observed;
 
-use super::api::call;
+use super::api::{ApiError, call};
 use super::backend::KubernetesBackend;
 use super::members::Members;
 use super::objects::{self, Kind, Object};
@@ -120,6 +121,9 @@ impl<M: Members> KubernetesBackend<'_, M> {
             };
             let goes = goes_with_ensemble(&self.ensemble, self.cluster, role);
             if goes != self.owns(&**claim) {
+                if goes {
+                    self.check_ensemble_is_current().await?;
+                }
                 let others = claim.metadata.owner_references.iter().flatten();
                 let others = others
                     .filter(|owner| Some(&owner.uid) != uid.as_ref())
@@ -144,6 +148,23 @@ impl<M: Members> KubernetesBackend<'_, M> {
             }
         }
         Ok(())
+    }
+
+    /// Checks that the ensemble still exists with the manifest that this pass has. An owner reference on a claim can
+    /// delete data, so it must not depend on a cache.
+    async fn check_ensemble_is_current(&self) -> Result<(), ApiError> {
+        let what = format!("reading {}", self.cluster.name);
+        let api: Api<ZooKeeperEnsemble> = self.api();
+        let live = call(&what, api.get_opt(&self.cluster.name)).await?;
+        let is_current = live.is_some_and(|live| {
+            live.uid() == self.ensemble.uid()
+                && live.metadata.generation == self.ensemble.metadata.generation
+                && live.metadata.deletion_timestamp.is_none()
+        });
+        match is_current {
+            true => Ok(()),
+            false => Err(ApiError::outdated(what, "it was changed or deleted")),
+        }
     }
 
     async fn keep<K: Shared>(&mut self, object: &K, owned: &Owned) -> Result<(), BackendError> {

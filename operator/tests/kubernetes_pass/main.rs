@@ -5,6 +5,7 @@
 
 mod api;
 mod host_names;
+mod late_caches;
 mod others;
 mod specs;
 

@@ -1,0 +1,63 @@
+//! The cache of ensembles lags behind the cache of claims.
+
+use k8s_openapi::jiff::Timestamp;
+use operator::kubernetes::context::{Context, Memory};
+use operator::kubernetes::pass::pass;
+use serde_json::json;
+
+use super::api::{Api, ENSEMBLE};
+use super::{Silent, begin, turn};
+
+/// An ensemble whose data is deleted with it, and whose status no longer changes.
+async fn owner_of_its_data() -> (Api, Context<Silent>, Memory) {
+    let (api, ctx) = begin();
+    api.edit(ENSEMBLE, |it| {
+        it["spec"]["storage"] = json!({"whenDeleted": "Delete"})
+    });
+    let mut memory = Memory::default();
+    for _ in 0..4 {
+        turn(&api, &ctx, &mut memory).await.unwrap();
+    }
+    assert!(is_owned(&api));
+    (api, ctx, memory)
+}
+
+fn is_owned(api: &Api) -> bool {
+    !api.object(CLAIM)["metadata"]["ownerReferences"][0].is_null()
+}
+
+fn now() -> Timestamp {
+    Timestamp::from_second(1_000_000).unwrap()
+}
+
+#[tokio::test]
+async fn data_that_was_orphaned_is_not_given_back_to_its_deleted_ensemble() {
+    let (api, ctx, mut memory) = owner_of_its_data().await;
+    let cached = api.ensemble();
+    // `kubectl delete --cascade=orphan`. A claim whose owner is gone would be deleted at once.
+    api.edit(CLAIM, |it| it["metadata"]["ownerReferences"] = json!([]));
+    api.lose(ENSEMBLE);
+    pass(&ctx, cached, api.view(), &mut memory, now())
+        .await
+        .unwrap();
+    assert!(!is_owned(&api));
+}
+
+#[tokio::test]
+async fn data_that_is_to_be_retained_stays_so_though_the_cache_shows_the_spec_before() {
+    let (api, ctx, mut memory) = owner_of_its_data().await;
+    let cached = api.ensemble();
+    api.edit(ENSEMBLE, |it| {
+        it["spec"]["storage"]["whenDeleted"] = json!("Retain");
+        it["metadata"]["generation"] = json!(2);
+    });
+    // Another replica of the operator has applied the change.
+    turn(&api, &ctx, &mut Memory::default()).await.unwrap();
+    assert!(!is_owned(&api));
+    pass(&ctx, cached, api.view(), &mut memory, now())
+        .await
+        .unwrap();
+    assert!(!is_owned(&api));
+}
+
+const CLAIM: &str = "persistentvolumeclaims/data-demo-1";

@@ -239,8 +239,8 @@ impl State {
     }
 
     fn free(&self) -> u64 {
-        let capacity = self.faults.capacity.unwrap_or(1 << 40);
-        capacity.saturating_sub(self.used())
+        let free = |capacity: u64| capacity.saturating_sub(self.used());
+        self.faults.capacity.map_or(1 << 40, free)
     }
 
     fn rename_names(&mut self, change: Change) {
@@ -251,7 +251,7 @@ impl State {
     fn grow(&mut self, file: u64, write: Write) -> io::Result<()> {
         self.change()?;
         let now = self.files.get(&file).map_or(0, |c| c.seen.len());
-        if write.end().saturating_sub(now) as u64 > self.free() {
+        if write.end() > now && (write.end() - now) as u64 > self.free() {
             return Err(error(rustix::io::Errno::NOSPC));
         }
         let content = self.files.entry(file).or_default();
@@ -270,7 +270,7 @@ impl State {
             return Err(error(rustix::io::Errno::IO));
         }
         content.waiting.clear();
-        content.lasting = content.seen.clone();
+        content.lasting.clone_from(&content.seen);
         Ok(())
     }
 }

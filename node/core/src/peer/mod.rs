@@ -342,6 +342,7 @@ impl Peer {
             return;
         };
         if self.local.reconfig_enabled
+            && n.config != self.local.configs.text()
             && let Ok(config) = QuorumConfig::parse(&n.config)
             && config.version > self.local.configs.committed().version
             // The sender may have got its vote while this server was down.

@@ -4,6 +4,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::sync::Arc;
 
 use zoo::server_list::{Line, Member, Role};
 
@@ -25,7 +26,7 @@ pub struct ConfigError {
 pub struct QuorumConfig {
     /// The zxid of the reconfiguration that created it; 0 if it comes only from the files.
     pub version: Zxid,
-    members: BTreeMap<ServerId, Member>,
+    members: Arc<BTreeMap<ServerId, Member>>,
     hierarchy: Option<Hierarchy>,
 }
 
@@ -35,7 +36,7 @@ impl QuorumConfig {
     pub fn new(members: BTreeMap<ServerId, Member>, version: Zxid) -> Self {
         Self {
             version,
-            members,
+            members: Arc::new(members),
             hierarchy: None,
         }
     }
@@ -53,7 +54,7 @@ impl QuorumConfig {
     #[must_use]
     pub fn at_addresses_of(&self, other: &Self) -> Self {
         let mut config = self.clone();
-        for (id, member) in &mut config.members {
+        for (id, member) in Arc::make_mut(&mut config.members) {
             if let Some(found) = other.members.get(id) {
                 let role = member.role;
                 *member = Member {
@@ -97,7 +98,7 @@ impl QuorumConfig {
         // Apache's servers ignore a `;` that nothing follows. People are told about it (`node::config`).
         match Line::parse(line.trim_end_matches(';'))? {
             Some(Line::Server(id, member)) => {
-                self.members.insert(ServerId(id), member);
+                Arc::make_mut(&mut self.members).insert(ServerId(id), member);
             }
             Some(Line::Group(group, ids)) => {
                 for id in ids {
@@ -171,7 +172,7 @@ impl QuorumConfig {
 
 impl fmt::Display for QuorumConfig {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for (id, member) in &self.members {
+        for (id, member) in self.members() {
             writeln!(f, "server.{id}={member}")?;
         }
         if let Some(hierarchy) = &self.hierarchy {

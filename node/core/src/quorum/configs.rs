@@ -25,6 +25,8 @@ pub fn is_quorum<'a>(
 #[derive(Clone, Debug)]
 pub struct Configs {
     committed: Arc<QuorumConfig>,
+    /// Its text, which goes with every vote.
+    text: String,
     /// A newer one, not known to be committed.
     proposed: Option<Arc<QuorumConfig>>,
 }
@@ -33,6 +35,7 @@ impl Configs {
     /// Starts with the configuration from a server's files, before its history is known.
     pub(crate) fn new(committed: QuorumConfig) -> Self {
         Self {
+            text: committed.to_string(),
             committed: Arc::new(committed),
             proposed: None,
         }
@@ -41,6 +44,11 @@ impl Configs {
     /// The committed configuration.
     pub(crate) fn committed(&self) -> &Arc<QuorumConfig> {
         &self.committed
+    }
+
+    /// The text of the committed configuration.
+    pub(crate) fn text(&self) -> &str {
+        &self.text
     }
 
     /// The proposed configuration, if there is one.
@@ -106,6 +114,7 @@ impl Configs {
     /// Commits a configuration, and with it any that was proposed before.
     pub(crate) fn commit(&mut self, config: Arc<QuorumConfig>) {
         self.proposed.take_if(|next| next.version <= config.version);
+        self.text = config.to_string();
         self.committed = config;
     }
 }

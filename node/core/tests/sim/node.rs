@@ -207,7 +207,8 @@ impl World {
         if !self.nodes[&id].leads {
             return;
         }
-        let zxids: Vec<Zxid> = self.nodes[&id].unapplied().collect();
+        let is_new = |zxid: &Zxid| Some(zxid) > self.checkers.zxids.last();
+        let zxids: Vec<Zxid> = self.nodes[&id].unapplied().filter(is_new).collect();
         for zxid in zxids {
             let excused = self.excused(zxid.epoch());
             self.checkers.leader_commits(id, zxid, &excused);
@@ -246,7 +247,9 @@ impl World {
                 let life = node.life;
                 self.schedule(self.now + 1, Event::EndTurn { node: id, life });
             }
-            self.carry_out_steps(id, out.steps);
+            if !out.steps.is_empty() {
+                self.carry_out_steps(id, out.steps);
+            }
         }
     }
 

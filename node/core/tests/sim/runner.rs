@@ -9,6 +9,10 @@ use crate::counts::Counts;
 use crate::scenario::Scenario;
 use crate::world::{Setup, World};
 
+/// With the system's allocator, a fifth of the time goes into allocations.
+#[global_allocator]
+static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
+
 /// The result of a run with one seed.
 pub(crate) struct Outcome {
     pub(crate) counts: Counts,

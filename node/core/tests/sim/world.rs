@@ -64,6 +64,8 @@ pub(crate) struct World {
     pub(crate) config: QuorumConfig,
     /// Future events by time, in the order in which they were scheduled.
     events: BTreeMap<u64, VecDeque<Event>>,
+    /// Emptied queues of events. Kept for their memory.
+    spare: Vec<VecDeque<Event>>,
     /// The other end of each open quorum connection.
     pub(crate) ends: BTreeMap<End, End>,
     pub(crate) net: Network,
@@ -137,6 +139,7 @@ impl World {
             secret: seed.is_multiple_of(2).then(|| Secret::new("ours")),
             config,
             events: BTreeMap::new(),
+            spare: Vec::new(),
             ends: BTreeMap::new(),
             net: Network::default(),
             lure: None,

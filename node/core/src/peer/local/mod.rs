@@ -276,7 +276,7 @@ impl Local {
             round,
             peer_epoch: vote.peer_epoch,
             version: Notification::VERSION,
-            config: self.configs.committed().to_string(),
+            config: self.configs.text().to_owned(),
         }
     }
 

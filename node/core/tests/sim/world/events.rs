@@ -78,7 +78,8 @@ pub(crate) enum Event {
 
 impl World {
     pub(crate) fn schedule(&mut self, at: u64, event: Event) {
-        self.events.entry(at).or_default().push_back(event);
+        let spare = || self.spare.pop().unwrap_or_default();
+        self.events.entry(at).or_insert_with(spare).push_back(event);
     }
 
     /// Removes and returns the next event, unless it is later than `until`.
@@ -87,7 +88,7 @@ impl World {
         self.now = *first.key();
         let event = first.get_mut().pop_front();
         if first.get().is_empty() {
-            first.remove();
+            self.spare.push(first.remove());
         }
         event
     }

@@ -452,7 +452,7 @@ fn of_a_transaction_with_many_changes_one_list_is_checked_once_for_each_watcher(
     assert_eq!((watcher.events, watcher.checks.get()), (2000, 2));
 }
 
-/// Each new quota has to count its whole subtree.
+/// Each new quota needs the size of its whole subtree.
 #[test]
 #[expect(
     clippy::disallowed_methods,
@@ -485,9 +485,6 @@ fn a_quota_that_comes_and_goes_very_often_keeps_no_server_busy() {
     let took = begin.elapsed();
     println!("{took:?}");
     assert!(took < Duration::from_secs(1), "{took:?}");
-    let (mut header, txn) = leader.prepare(session, &create("/b", 0));
-    header.time = 1000;
-    leader.replica.apply(&header, &txn);
     assert_eq!(usage(&leader), "count=100001,bytes=0");
 }
 

@@ -64,7 +64,6 @@ impl DataTree {
             ))),
             txn => self.apply_one(header, txn, &mut changes),
         };
-        self.count_new_quotas(header.time);
         Applied { result, changes }
     }
 

@@ -423,12 +423,7 @@ impl<'a> Node<'a> {
     /// The number of nodes below it.
     #[must_use]
     pub fn descendant_count(&self) -> usize {
-        let nodes = &self.tree.nodes;
-        if self.id == NodeId::ROOT {
-            return nodes.len() - 1;
-        }
-        let walk = std::iter::successors(Some(self.id), |id| nodes.next_below(self.id, *id));
-        walk.count() - 1
+        self.tree.nodes.subtree(self.id).0 as usize - 1
     }
 
     /// The whole path.

@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
+use std::ops::Bound;
 
 use super::DataTree;
 use super::slab::NodeId;
@@ -97,33 +98,31 @@ pub struct Quota {
     pub usage: StatsTrack,
 }
 
-/// How many nodes may be counted for new quotas: per millisecond on average, and in one burst. Otherwise a client that
-/// creates and removes a quota again and again could keep all servers busy, and once more whenever they replay the log.
-const COUNTED_PER_MS: i64 = 1_000;
-const COUNTED_AT_ONCE: i64 = 100_000;
-
 /// The roots of the limited subtrees.
 #[derive(Debug, Default)]
 pub(super) struct QuotaPaths {
     roots: BTreeSet<String>,
-    /// Roots whose usage has yet to be counted.
-    uncounted: BTreeSet<String>,
-    /// The nodes counted recently, less [`COUNTED_PER_MS`] for each millisecond since.
-    counted: i64,
-    /// The time of the transaction at which `counted` was last updated.
-    counted_at: i64,
 }
 
 impl QuotaPaths {
     /// The deepest root at or above `path`; the tree's own root cannot be limited.
-    fn deepest(&self, path: &str) -> Option<&str> {
-        if self.roots.is_empty() {
-            return None;
+    fn deepest(&self, mut path: &str) -> Option<&str> {
+        // Looking up each of thousands of ancestors would take too long. The last root that sorts before the path begins with
+        // every ancestor that is a root, so all longer ancestors can be skipped.
+        while path != "/" {
+            let before = (Bound::Unbounded, Bound::Included(path));
+            let root = self.roots.range::<str, _>(before).next_back()?;
+            if root == path {
+                return Some(root);
+            }
+            let common = root
+                .bytes()
+                .zip(path.bytes())
+                .take_while(|(a, b)| a == b)
+                .count();
+            path = path::ancestors(path).find(|above| above.len() <= common)?;
         }
-        let mut above = path::ancestors(path).filter(|path| *path != "/");
-        above
-            .find_map(|path| self.roots.get(path))
-            .map(String::as_str)
+        None
     }
 }
 
@@ -161,26 +160,9 @@ impl DataTree {
         if let Some(limited) = limited_subtree(path, LIMITS) {
             self.quotas.roots.insert(limited.to_owned());
         } else if let Some(limited) = limited_subtree(path, STATS) {
-            self.quotas.uncounted.insert(limited.to_owned());
+            self.recount_quota(limited);
         }
         self.quota_changed(path, 1, bytes as i64);
-    }
-
-    /// Counts the usage of new quotas after a transaction of this time. If there is too much to count, the rest waits
-    /// for later transactions.
-    pub(super) fn count_new_quotas(&mut self, time: i64) {
-        if self.quotas.uncounted.is_empty() {
-            return;
-        }
-        let passed_ms = time.saturating_sub(self.quotas.counted_at).max(0);
-        self.quotas.counted_at = time;
-        let forgotten = passed_ms.saturating_mul(COUNTED_PER_MS);
-        self.quotas.counted = self.quotas.counted.saturating_sub(forgotten).max(0);
-        while self.quotas.counted < COUNTED_AT_ONCE
-            && let Some(limited) = self.quotas.uncounted.pop_first()
-        {
-            self.quotas.counted += self.recount_quota(&limited);
-        }
     }
 
     /// Updates the quotas after a deletion.
@@ -226,21 +208,22 @@ impl DataTree {
         }
     }
 
-    /// Recounts the usage of a quota. Returns the number of nodes.
-    fn recount_quota(&mut self, limited: &str) -> i64 {
+    /// Sets the usage of a quota to the size of its subtree.
+    fn recount_quota(&mut self, limited: &str) {
         let Some(stats) = self.nodes.find(node_of(limited, STATS).as_bytes()) else {
-            return 0;
+            return;
         };
-        let mut usage = StatsTrack::parse("count=0,bytes=0");
         let top = self.nodes.find(limited.as_bytes());
-        let mut at = top;
-        while let (Some(id), Some(top)) = (at, top) {
-            usage.count += 1;
-            usage.bytes += self.nodes.data(id).unwrap_or_default().len() as i64;
-            at = self.nodes.next_below(top, id);
-        }
-        self.write_usage(stats, &usage);
-        usage.count
+        let (count, bytes) = top.map_or((0, 0), |top| self.nodes.subtree(top));
+        let others = BTreeMap::new();
+        self.write_usage(
+            stats,
+            &StatsTrack {
+                count,
+                bytes,
+                others,
+            },
+        );
     }
 
     /// Changes only the data: no version, no time, and no watch fires.
@@ -253,6 +236,24 @@ impl DataTree {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_deepest_quota_above_a_path_applies() {
+        let paths = [
+            "", "/", "/a", "/a-", "/a/b", "/a/b/c", "/a/bc", "/a/c", "/ab", "/b",
+        ];
+        for chosen in 0..1 << paths.len() {
+            let roots = (0..paths.len()).filter(|n| chosen >> n & 1 == 1);
+            let quotas = QuotaPaths {
+                roots: roots.map(|n| paths[n].to_owned()).collect(),
+            };
+            for path in &paths[1..] {
+                let expected =
+                    path::ancestors(path).find(|it| *it != "/" && quotas.roots.contains(*it));
+                assert_eq!(quotas.deepest(path), expected, "{path} in {quotas:?}");
+            }
+        }
+    }
 
     #[test]
     fn the_text_of_a_quota_is_read_and_written_as_apache_does() {

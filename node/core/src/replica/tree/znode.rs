@@ -33,6 +33,9 @@ struct Znode {
 struct Extra {
     first_child: NodeId,
     num_children: u32,
+    /// The nodes below it, and their bytes of data. Counting millions when a client asks would block the server.
+    nodes_below: i32,
+    bytes_below: i64,
     cversion: i32,
     aversion: i32,
     owner: i64,
@@ -101,7 +104,6 @@ pub(super) struct Znodes {
     extras: Slab<Extra>,
     index: Index<NodeId>,
     seed: Seed,
-    count: usize,
 }
 
 impl Znodes {
@@ -112,7 +114,6 @@ impl Znodes {
             extras: Slab::new(),
             index: Index::default(),
             seed,
-            count: 1,
         };
         let stat = StatPersisted::default();
         let root = nodes.new_slot(NodeId::NONE, b"", Some(b""), AclId::OPEN, &stat);
@@ -121,7 +122,7 @@ impl Znodes {
     }
 
     pub(super) fn len(&self) -> usize {
-        self.count
+        self.subtree(NodeId::ROOT).0 as usize
     }
 
     /// One more than the largest slot in use.
@@ -147,6 +148,8 @@ impl Znodes {
             return Extra {
                 first_child: NodeId::NONE,
                 num_children: 0,
+                nodes_below: 0,
+                bytes_below: 0,
                 cversion: 0,
                 aversion: 0,
                 owner: 0,
@@ -209,12 +212,36 @@ impl Znodes {
         if let Some(next) = next.some() {
             self.node_mut(next).prev = id;
         }
-        self.count += 1;
+        self.count_above(id, 1, self.data_len(id));
         id
+    }
+
+    /// Adds to the totals of a node's ancestors.
+    fn count_above(&mut self, mut id: NodeId, nodes: i32, bytes: i64) {
+        while let Some(parent) = self.parent(id) {
+            let extra = self.extra_mut(parent);
+            extra.nodes_below += nodes;
+            extra.bytes_below += bytes;
+            id = parent;
+        }
+    }
+
+    /// The number of nodes and the bytes of data in a subtree, including its root.
+    pub(super) fn subtree(&self, id: NodeId) -> (i64, i64) {
+        let extra = self.extra(id);
+        (
+            i64::from(extra.nodes_below) + 1,
+            extra.bytes_below + self.data_len(id),
+        )
+    }
+
+    fn data_len(&self, id: NodeId) -> i64 {
+        self.data(id).unwrap_or_default().len() as i64
     }
 
     /// Removes a node without children. The caller must release its ACL.
     pub(super) fn remove(&mut self, id: NodeId) {
+        self.count_above(id, -1, -self.data_len(id));
         let node = self.node(id);
         let (parent, next, prev, extra) = (node.parent, node.next, node.prev, node.extra);
         let hash = self.seed.of_name(parent.0, node.payload.name());
@@ -247,7 +274,6 @@ impl Znodes {
             payload: Payload(Box::default()),
         };
         self.slots.remove(id.0, vacant);
-        self.count -= 1;
     }
 
     pub(super) fn child(&self, parent: NodeId, name: &[u8]) -> Option<NodeId> {
@@ -290,6 +316,10 @@ impl Znodes {
     }
 
     pub(super) fn set_data(&mut self, id: NodeId, data: Option<&[u8]>) {
+        let grown = data.unwrap_or_default().len() as i64 - self.data_len(id);
+        if grown != 0 {
+            self.count_above(id, 0, grown);
+        }
         self.node_mut(id).payload.set_data(data);
     }
 

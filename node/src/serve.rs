@@ -342,6 +342,7 @@ fn member(config: &Config, peer: PeerConfig, recovered: Recovered, applied: Zxid
             skip_acl: config.access.skip_acl,
             extended_types: config.features.extended_types,
             enforce_quota: false,
+            ephemeral_bytes: sessions.ephemeral_bytes,
         },
         tick_ms: sessions.tick_time_ms.into(),
         min_session_timeout_ms: timeout(sessions.min_session_timeout_ms),

@@ -260,17 +260,24 @@ pub fn colliding_names(addresses: &[SocketAddr]) -> Result<String> {
     Ok("20,000 nodes created".to_owned())
 }
 
-/// Creates 200,000 ephemeral children of one node, lists them again and again, and ends their session.
+/// Creates 200,000 children of one node, as many as possible of them ephemeral. Lists them again and again, and ends their session.
 pub fn wide_tree(addresses: &[SocketAddr]) -> Result<String> {
     let mut client = client(addresses)?;
-    let all = (0..200_000).map(|n| ask_create(format!("{ROOT}/{n}"), flags::EPHEMERAL));
-    in_multis(&mut client, 1_000, all)?;
+    let mut ephemeral = 0;
+    for from in (0..200_000).step_by(1_000) {
+        let some =
+            |flags| (from..from + 1_000).map(move |n| ask_create(format!("{ROOT}/{n}"), flags));
+        match multi(&mut client, some(flags::EPHEMERAL).collect())? {
+            None => ephemeral += 1_000,
+            Some(_) => in_multis(&mut client, 1_000, some(flags::PERSISTENT))?,
+        }
+    }
     let lists: Vec<Request> = (0..50).map(|_| Request::children(ROOT)).collect();
     let lists = client.pipeline(&lists)?;
     let listed = lists.iter().filter(|reply| reply.err == 0).count();
     let ended = told(client.call(&Request::close()));
     Ok(format!(
-        "listed {listed} times; the end of the session: {ended}"
+        "{ephemeral} are ephemeral; listed {listed} times; the end of the session: {ended}"
     ))
 }
 

@@ -26,11 +26,13 @@ pub enum Limit {
     Request,
     /// [`OUTBOX_CLOSE_BYTES`]: the connection closes.
     Unread,
+    /// `ephemeralLimitInKb`: the request fails.
+    Ephemerals,
 }
 
 impl Limit {
     /// All limits.
-    pub const ALL: [Self; 9] = [
+    pub const ALL: [Self; 10] = [
         Self::Connections,
         Self::Acl,
         Self::Identities,
@@ -40,6 +42,7 @@ impl Limit {
         Self::UnknownServer,
         Self::Request,
         Self::Unread,
+        Self::Ephemerals,
     ];
 
     /// The name in the metrics.
@@ -55,6 +58,7 @@ impl Limit {
             Self::UnknownServer => "unknown_server",
             Self::Request => "request",
             Self::Unread => "unread",
+            Self::Ephemerals => "ephemerals",
         }
     }
 
@@ -73,6 +77,9 @@ impl Limit {
                 "connection closed: a request is longer than jute.maxbuffer, or the client speaks another protocol"
             }
             Self::Unread => "connection closed: the client does not read its watch events",
+            Self::Ephemerals => {
+                "create refused: the session has too many ephemeral nodes. Use more sessions, or raise ephemeralLimitInKb"
+            }
             Self::UnknownServer => {
                 "connection to a server port closed: the configuration has no such server at this address. If it is one of yours, correct its server.N line or add its address to quorum.allowFrom"
             }
@@ -261,9 +268,13 @@ pub const SNAPSHOT_PROGRESS: Duration = Duration::from_millis(500);
 /// How long to wait, after closing a quorum connection, for the other side to close it too, in ms.
 pub const LINK_CLOSE_MS: u64 = 2_000;
 
-/// Once the sessions that end in one tick have had this many ephemeral nodes, the others wait for the next tick.
+/// An ephemeral node counts towards `ephemeralLimitInKb` with its path and this many bytes. The end of a session cannot be
+/// divided, so its size must be limited.
+pub const EPHEMERAL_BYTES: usize = 100;
+
+/// Once the sessions that end in one tick have had this many ephemeral nodes, the others wait for a moment.
 /// Otherwise the leader's next ping could be so late that its followers look for another leader.
-pub const NODES_PER_TICK: usize = 20_000;
+pub const NODES_PER_TICK: usize = 2_000;
 
 /// The most containers and TTL nodes that the leader deletes at once, whatever may be deleted per minute. Deleting
 /// hundreds of thousands would keep its followers waiting for so long that they look for another leader, which would

@@ -52,6 +52,7 @@ impl Leader {
             skip_acl: false,
             extended_types: false,
             enforce_quota: false,
+            ephemeral_bytes: usize::MAX,
         };
         let options = TreeOptions {
             digest: false,

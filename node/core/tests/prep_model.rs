@@ -142,6 +142,8 @@ impl Leader {
             skip_acl: false,
             extended_types: true,
             enforce_quota: false,
+            // Room for two nodes.
+            ephemeral_bytes: 250,
         };
         let options = TreeOptions {
             extended_types: true,

@@ -34,6 +34,7 @@ const SETTINGS: MemberSettings = MemberSettings {
         skip_acl: false,
         extended_types: false,
         enforce_quota: false,
+        ephemeral_bytes: usize::MAX,
     },
     tick_ms: 2000,
     min_session_timeout_ms: 4000,

@@ -153,6 +153,8 @@ pub struct Sessions {
     pub max_connections: u32,
     /// Bytes of memory that all clients together may take up; `None` for a share of the machine's memory.
     pub client_memory: Option<u64>,
+    /// Bytes of ephemeral nodes that one session may have.
+    pub ephemeral_bytes: usize,
     /// Length of the largest request in bytes (`jute.maxbuffer`).
     pub frame_max_bytes: usize,
 }

@@ -108,6 +108,10 @@ fn sessions(values: &mut Values) -> Sessions {
             0 => None,
             mib => Some(u64::from(mib) << 20),
         },
+        ephemeral_bytes: match values.count("ephemeralLimitInKb") {
+            0 => usize::MAX,
+            kib => kib as usize * 1024,
+        },
         frame_max_bytes: values.count("jute.maxbuffer") as usize,
     }
 }

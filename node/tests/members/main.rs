@@ -8,6 +8,7 @@ mod busy;
 mod client_port;
 mod ensemble;
 mod gate;
+mod large;
 mod limits;
 mod membership;
 mod moved;

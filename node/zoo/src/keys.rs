@@ -257,6 +257,7 @@ keys! {
     "maxClientCnxns", "60", "connections", Number(0, INT), Used, "The most connections from one address (for IPv6, from one /64 network); 0 means no limit.";
     "maxCnxns", "0", "connections", Number(0, INT), Used, "The most connections in total; 0 means as many as the system lets the server open.";
     "clientMemoryLimitInMb", "0", "MiB", Number(0, INT), Used, "The most memory for all clients together: unread answers and events, unfinished requests, watches. Above it, the connection that uses the most is closed. 0 means a quarter of the server's memory. Apache's server does not know this key.";
+    "ephemeralLimitInKb", "2048", "KiB", Number(0, INT), Used, "The limit on the ephemeral nodes of one session. Each counts with the length of its path plus 100 bytes, so the default allows about 14,000 nodes with paths of 50 bytes. More are refused with `QuotaExceeded`, because all servers pause while they delete a session's nodes. 0 means no limit. The leader's value counts. Apache's server does not know this key.";
     "peerType", "participant", "", OneOf(&["participant", "observer"]), Used, "The role of this server: an observer does not vote. If the server list says otherwise, it wins.";
     "syncEnabled", "true", "", TrueFalse, Used, "If true, an observer keeps its log and snapshots on disk.";
     "observer.syncEnabled", "", "", TrueFalse, Used, "The same as syncEnabled, and overrides it.";

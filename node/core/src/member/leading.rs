@@ -24,6 +24,9 @@ use crate::zxid::{ServerId, SessionId, Time, Zxid};
 /// The pause before the next batch of containers and TTL nodes, if there are more.
 const MORE_EXPIRED_MS: u64 = 100;
 
+/// The same for expired sessions.
+const MORE_SESSIONS_MS: u64 = 20;
+
 #[derive(Debug)]
 pub(super) struct Leading {
     pub(super) sessions: SessionTracker,
@@ -34,15 +37,18 @@ pub(super) struct Leading {
     /// Syncs of Apache's learners. Those match each answer with the oldest write or sync that they have forwarded. So a
     /// sync must be answered right after the commit of this zxid, before the next commit goes out.
     apache_syncs: VecDeque<(Zxid, LinkId)>,
+    /// Set while more sessions have expired than one tick may end. Otherwise they are checked with each ping.
+    sessions_due: Option<Time>,
     containers_due: Time,
     /// Where the next scan for expired containers begins.
     containers_from: ScanPosition,
 }
 
 impl Leading {
-    /// There is none for sessions, which are checked with each ping.
     pub(super) fn next_deadline(&self) -> Time {
-        self.containers_due
+        self.sessions_due
+            .into_iter()
+            .fold(self.containers_due, Time::min)
     }
 
     /// A transaction is committed. `now` is the clock of the sessions.
@@ -82,6 +88,7 @@ impl Member {
             questions: VecDeque::new(),
             moves: SessionMoves::default(),
             apache_syncs: VecDeque::new(),
+            sessions_due: None,
             containers_due: cx.clock.now.after(self.settings.container_interval_ms),
             containers_from: ScanPosition::default(),
         };
@@ -120,6 +127,8 @@ impl Member {
         let Service::Leader(leading) = &mut self.service else {
             return;
         };
+        leading.sessions_due =
+            (nodes >= limits::NODES_PER_TICK).then(|| cx.clock.now.after(MORE_SESSIONS_MS));
         if cx.clock.now < leading.containers_due {
             return;
         }

@@ -5,7 +5,7 @@
 
 use std::collections::VecDeque;
 
-use crate::limits::Limit;
+use crate::limits::{self, Limit};
 use crate::proto::client::{ConnectResponse, EventType, OpCode, Response};
 use crate::proto::code::ErrorCode;
 use crate::proto::data::Acl;
@@ -86,6 +86,8 @@ impl Work {
             Self::Apply { entry, .. } => match &entry.txn {
                 Txn::Multi(txns) => txns.len(),
                 Txn::CloseSession { paths: Some(paths) } => paths.len(),
+                // They are too many to list.
+                Txn::CloseSession { paths: None } => limits::TURN_CHANGES,
                 _ => 1,
             },
             _ => 0,

@@ -379,6 +379,7 @@ fn settings(reconfig_enabled: bool) -> MemberSettings {
             skip_acl: false,
             extended_types: false,
             enforce_quota: false,
+            ephemeral_bytes: usize::MAX,
         },
         tick_ms: TIMING.tick_ms,
         min_session_timeout_ms: 400,

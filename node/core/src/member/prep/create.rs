@@ -35,12 +35,6 @@ impl Check<'_> {
         }
         let data_len = request.data.as_ref().map_or(0, |data| data.len());
         self.check_quota(&path, 1, data_len as i64)?;
-
-        parent.stat.cversion = parent.stat.cversion.wrapping_add(1);
-        parent.stat.pzxid = self.stamp.zxid;
-        parent.children += 1;
-        let parent_cversion = parent.stat.cversion;
-        self.put(path::parent(&path), Some(parent));
         let op = match request.op {
             OpCode::Create2 => CreateOp::Create2,
             OpCode::CreateContainer => CreateOp::Container,
@@ -48,6 +42,15 @@ impl Check<'_> {
             _ => CreateOp::Create,
         };
         let owner = Owner::of_new(self.session, op, mode.is_ephemeral());
+        if let Owner::Session(_) = owner {
+            self.add_ephemeral(&path)?;
+        }
+
+        parent.stat.cversion = parent.stat.cversion.wrapping_add(1);
+        parent.stat.pzxid = self.stamp.zxid;
+        parent.children += 1;
+        let parent_cversion = parent.stat.cversion;
+        self.put(path::parent(&path), Some(parent));
         let stat = StatPersisted {
             czxid: self.stamp.zxid,
             mzxid: self.stamp.zxid,

@@ -36,6 +36,9 @@ impl Check<'_> {
         if node.children > 0 {
             return Err(ErrorCode::NOT_EMPTY);
         }
+        if let Owner::Session(owner) = self.owner(&node) {
+            self.remove_ephemeral(owner, &path);
+        }
         self.note_delete(&path);
         Ok(Txn::Delete { path })
     }

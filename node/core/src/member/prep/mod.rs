@@ -5,6 +5,7 @@
 
 pub(crate) mod create;
 pub(crate) mod delete;
+mod ephemerals;
 pub(crate) mod multi;
 pub mod overlay;
 pub(crate) mod reconfig;
@@ -25,6 +26,7 @@ use crate::replica::Replica;
 use crate::replica::acl::{self, CheckedAcls, Refusal};
 use crate::replica::tree::ScanPosition;
 use crate::zxid::{SessionId, Time, Zxid};
+use ephemerals::Growth;
 use overlay::{Node, Overlay};
 pub use reconfig::ReconfigView;
 
@@ -37,6 +39,8 @@ pub struct PrepSettings {
     pub extended_types: bool,
     /// `enforceQuota`: writes that exceed a hard limit are refused.
     pub enforce_quota: bool,
+    /// `ephemeralLimitInKb`, in bytes.
+    pub ephemeral_bytes: usize,
 }
 
 /// A request that only a leader can answer: a write, a `sync`, or the end of a session. It is the same value from the
@@ -85,6 +89,7 @@ pub struct Stamp {
 pub struct Prep {
     settings: PrepSettings,
     overlay: Overlay,
+    growth: Growth,
     reached: Option<Limit>,
 }
 
@@ -92,6 +97,7 @@ pub struct Prep {
 pub(crate) struct Check<'a> {
     settings: PrepSettings,
     overlay: &'a mut Overlay,
+    growth: &'a mut Growth,
     replica: &'a Replica,
     stamp: Stamp,
     session: SessionId,
@@ -112,6 +118,7 @@ impl Prep {
         Self {
             settings,
             overlay: Overlay::new(seed),
+            growth: Growth::default(),
             reached: None,
         }
     }
@@ -157,12 +164,14 @@ impl Prep {
         reconfig: &ReconfigView<'_>,
     ) -> Txn {
         self.overlay.forget_applied(replica.last_zxid());
+        self.growth.forget_applied(replica.last_zxid());
         if let Some(why) = refusal(request, owner, sessions) {
             return error(why);
         }
         let mut check = Check {
             settings: self.settings,
             overlay: &mut self.overlay,
+            growth: &mut self.growth,
             replica,
             stamp,
             session: request.session,

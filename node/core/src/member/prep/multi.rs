@@ -24,6 +24,7 @@ impl Check<'_> {
         }
         if failed {
             self.overlay.roll_back(changes);
+            self.growth.roll_back(self.stamp.zxid);
         }
         Txn::Multi(txns)
     }

@@ -21,11 +21,13 @@ pub use owner::{CONTAINER_OWNER, Owner, TTL_MS_MAX};
 pub use quota::{Quota, StatsTrack};
 pub use snapshot::SnapshotId;
 
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 
 use crate::hash::Seed;
+use crate::limits::EPHEMERAL_BYTES;
 use crate::proto::data::{Acl, AclList, Id, Stat, StatPersisted, perms};
 use crate::replica::path;
 use crate::zxid::{SessionId, Zxid};
@@ -79,6 +81,8 @@ pub struct DataTree {
     acls: AclCache,
     /// Ephemeral nodes, by session.
     ephemerals: BTreeSet<(SessionId, NodeId)>,
+    /// Their size for each session that has any; see [`ephemeral_bytes`](Self::ephemeral_bytes).
+    ephemeral_bytes: BTreeMap<SessionId, usize>,
     /// Containers and TTL nodes.
     expiring: BTreeSet<NodeId>,
     quotas: QuotaPaths,
@@ -111,6 +115,7 @@ impl DataTree {
             nodes: Znodes::new(options.seed),
             acls: AclCache::new(),
             ephemerals: BTreeSet::new(),
+            ephemeral_bytes: BTreeMap::new(),
             expiring: BTreeSet::new(),
             quotas: QuotaPaths::default(),
             digest: 0,
@@ -160,7 +165,11 @@ impl DataTree {
     fn list_owner(&mut self, id: NodeId) {
         match self.owner_of(id) {
             Owner::Nobody => {}
-            Owner::Session(session) => drop(self.ephemerals.insert((session, id))),
+            Owner::Session(session) => {
+                self.ephemerals.insert((session, id));
+                *self.ephemeral_bytes.entry(session).or_default() +=
+                    EPHEMERAL_BYTES + self.nodes.path_len(id);
+            }
             Owner::Container | Owner::Ttl(_) => drop(self.expiring.insert(id)),
         }
     }
@@ -168,7 +177,16 @@ impl DataTree {
     fn unlist_owner(&mut self, id: NodeId) {
         match self.owner_of(id) {
             Owner::Nobody => {}
-            Owner::Session(session) => drop(self.ephemerals.remove(&(session, id))),
+            Owner::Session(session) => {
+                if self.ephemerals.remove(&(session, id))
+                    && let Entry::Occupied(mut bytes) = self.ephemeral_bytes.entry(session)
+                {
+                    *bytes.get_mut() -= EPHEMERAL_BYTES + self.nodes.path_len(id);
+                    if *bytes.get() == 0 {
+                        bytes.remove();
+                    }
+                }
+            }
             Owner::Container | Owner::Ttl(_) => drop(self.expiring.remove(&id)),
         }
     }
@@ -252,11 +270,13 @@ impl DataTree {
 
     /// The sessions that own ephemeral nodes.
     pub fn ephemeral_owners(&self) -> impl Iterator<Item = SessionId> {
-        let first = self.ephemerals.first().map(|(session, _)| *session);
-        std::iter::successors(first, |session| {
-            let mut later = self.ephemerals.range((*session, NodeId::NONE)..);
-            later.next().map(|(session, _)| *session)
-        })
+        self.ephemeral_bytes.keys().copied()
+    }
+
+    /// The size of a session's ephemeral nodes: their paths, and [`EPHEMERAL_BYTES`] for each.
+    #[must_use]
+    pub fn ephemeral_bytes(&self, session: SessionId) -> usize {
+        self.ephemeral_bytes.get(&session).copied().unwrap_or(0)
     }
 
     /// Iterates over the containers and TTL nodes, starting at `from`. Each comes with its path if it may be deleted by

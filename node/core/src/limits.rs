@@ -26,13 +26,15 @@ pub enum Limit {
     Request,
     /// [`OUTBOX_CLOSE_BYTES`]: the connection closes.
     Unread,
+    /// [`TRANSACTION_EVENTS`]: the connections close that would get more.
+    Events,
     /// `ephemeralLimitInKb`: the request fails.
     Ephemerals,
 }
 
 impl Limit {
     /// All limits.
-    pub const ALL: [Self; 10] = [
+    pub const ALL: [Self; 11] = [
         Self::Connections,
         Self::Acl,
         Self::Identities,
@@ -42,6 +44,7 @@ impl Limit {
         Self::UnknownServer,
         Self::Request,
         Self::Unread,
+        Self::Events,
         Self::Ephemerals,
     ];
 
@@ -58,6 +61,7 @@ impl Limit {
             Self::UnknownServer => "unknown_server",
             Self::Request => "request",
             Self::Unread => "unread",
+            Self::Events => "events",
             Self::Ephemerals => "ephemerals",
         }
     }
@@ -79,6 +83,9 @@ impl Limit {
             Self::Unread => "connection closed: the client does not read its watch events",
             Self::Ephemerals => {
                 "create refused: the session has too many ephemeral nodes. Use more sessions, or raise ephemeralLimitInKb"
+            }
+            Self::Events => {
+                "connections closed: a transaction of this session causes too many watch events. Use smaller multis"
             }
             Self::UnknownServer => {
                 "connection to a server port closed: the configuration has no such server at this address. If it is one of yours, correct its server.N line or add its address to quorum.allowFrom"
@@ -149,6 +156,10 @@ pub const WATCH_BYTES: usize = 120;
 /// A connection with this many unsent reply and event bytes is closed. Events come without a request, so pausing its
 /// requests does not limit them.
 pub const OUTBOX_CLOSE_BYTES: usize = 64 * 1024 * 1024;
+
+/// Watch events that one transaction may cause on one server. A `multi` of 30,000 changes below a thousand recursive watches would
+/// cause 30 million. The clients that miss events lose their connections, and catch up as after any other lost connection.
+pub const TRANSACTION_EVENTS: usize = 200_000;
 
 /// Unanswered requests of one connection. At this number, its socket is not read any more.
 pub const CONNECTION_OUTSTANDING: usize = 1_000;
@@ -291,5 +302,6 @@ pub const TURN_MESSAGES: usize = 512;
 /// would take this one for dead. No turn should take more than 20 ms, and its last message may need most of that.
 pub const TURN: Duration = Duration::from_millis(5);
 
-/// Maximum number of changes to the tree in a turn of the driver, unless they are of one transaction. This many take a few milliseconds.
-pub const TURN_CHANGES: usize = 5_000;
+/// Maximum number of changes to the tree under one lock, unless they are of one transaction. Then the driver looks at the clock,
+/// because each change may have thousands of watchers.
+pub const TURN_CHANGES: usize = 100;

@@ -1,7 +1,7 @@
 //! The loop that owns the server. [`Server`] decides; this passes it what happens, and carries out the steps that come
 //! back: sockets, disk, clock.
 //!
-//! A turn handles a batch of messages. Packets are sent at its end, and the work on the replica is done under one lock.
+//! A turn handles a batch of messages. Packets are sent at its end, and then the work on the replica is done.
 
 mod clients;
 mod effects;
@@ -404,10 +404,16 @@ impl Driver {
             begun = Instant::now();
         }
         self.clock = clock(self.started);
-        let mut output = std::mem::take(&mut self.output);
-        self.server
-            .end_turn(self.clock, limits::TURN_CHANGES, &mut output);
-        self.carry_out(output).await?;
+        let until = Instant::now() + 2 * limits::TURN;
+        loop {
+            let mut output = std::mem::take(&mut self.output);
+            self.server
+                .end_turn(self.clock, limits::TURN_CHANGES, &mut output);
+            self.carry_out(output).await?;
+            if self.server.work().is_empty() || Instant::now() >= until {
+                break;
+            }
+        }
         self.publish();
         self.shared.metrics.turn_took(begun.elapsed());
         Ok(())

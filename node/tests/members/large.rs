@@ -1,5 +1,8 @@
 //! Requests whose cost has no natural bound.
 
+use std::io::ErrorKind;
+
+use node_core::limits;
 use node_core::proto::client::{CreateRequest, OpCode, Request};
 use node_core::proto::code::ErrorCode;
 use node_core::proto::data::AclList;
@@ -54,4 +57,36 @@ fn a_session_has_only_so_many_ephemeral_nodes() {
     assert_eq!(client.create("/persistent").unwrap(), 0);
     assert_eq!(pipeline(&mut ensemble.client(1), &[ephemeral(11)]), [0]);
     check_reached(&ensemble, "ephemerals", 3);
+}
+
+#[test]
+fn watchers_that_miss_events_of_a_huge_transaction_lose_their_connections() {
+    let ensemble = Ensemble::start(1);
+    let watch = |path: &str| {
+        let (mut client, path) = (ensemble.client(1), path.to_owned());
+        assert_eq!(
+            pipeline(&mut client, &[Request::AddWatch { path, mode: 1 }]),
+            [0]
+        );
+        client
+    };
+    let mut writer = watch("/other");
+    assert_eq!(writer.create("/a").unwrap(), 0);
+    let watchers: Vec<_> = (0..50).map(|_| watch("/")).collect();
+    let each = limits::TRANSACTION_EVENTS / watchers.len();
+    let set = Request::SetData {
+        path: "/a".into(),
+        data: None,
+        version: -1,
+    };
+    assert_eq!(
+        pipeline(&mut writer, &[Request::Multi(vec![set; each + 1])]),
+        [0]
+    );
+    for mut watcher in watchers {
+        let end = (0..=each).find_map(|_| watcher.answer().err());
+        assert_eq!(end.map(|end| end.kind()), Some(ErrorKind::UnexpectedEof));
+    }
+    assert!(writer.exists("/a").unwrap());
+    check_reached(&ensemble, "events", 1);
 }

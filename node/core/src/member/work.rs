@@ -9,7 +9,7 @@ use crate::limits::{self, Limit};
 use crate::proto::client::{ConnectResponse, EventType, OpCode, Response};
 use crate::proto::code::ErrorCode;
 use crate::proto::data::Acl;
-use crate::proto::txn::{Txn, TxnEntry};
+use crate::proto::txn::{Txn, TxnEntry, TxnHeader};
 use crate::replica::Replica;
 use crate::replica::acl::CheckedAcls;
 use crate::replica::path;
@@ -221,20 +221,9 @@ fn apply(
     watches: &mut WatchTable,
     clients: &mut impl Clients,
 ) {
-    let zxid = entry.header.zxid;
     let applied = replica.apply(&entry.header, &entry.txn);
-    let (mut fired, mut checked) = (Vec::new(), CheckedAcls::new());
-    watches.trigger(
-        &applied.changes,
-        |connection, acl| checked.permits(connection, acl, || clients.may_read(connection, acl)),
-        &mut fired,
-    );
-    let (before, after) = match mutant!(WatchAfterReply) {
-        false => (fired, Vec::new()),
-        true => (Vec::new(), fired),
-    };
-    for event in before {
-        clients.event(&event.connections, zxid, event.event, &event.path);
+    if !mutant!(WatchAfterReply) {
+        notify(&entry.header, &applied.changes, watches, clients);
     }
     if let Some(Waiter {
         connection,
@@ -249,8 +238,41 @@ fn apply(
             (_, result) => clients.reply(connection, xid, replica, &result),
         }
     }
-    for event in after {
-        clients.event(&event.connections, zxid, event.event, &event.path);
+    if mutant!(WatchAfterReply) {
+        notify(&entry.header, &applied.changes, watches, clients);
+    }
+}
+
+/// Sends the watch events of a transaction, up to [`limits::TRANSACTION_EVENTS`].
+fn notify(
+    header: &TxnHeader,
+    changes: &[Change],
+    watches: &mut WatchTable,
+    clients: &mut impl Clients,
+) {
+    let (mut fired, mut checked) = (Vec::new(), CheckedAcls::new());
+    let (mut changes, mut events) = (changes.iter(), 0);
+    while events < limits::TRANSACTION_EVENTS
+        && let Some(change) = changes.next()
+    {
+        watches.trigger(
+            std::slice::from_ref(change),
+            |connection, acl| {
+                events += 1;
+                checked.permits(connection, acl, || clients.may_read(connection, acl))
+            },
+            &mut fired,
+        );
+        for event in fired.drain(..) {
+            clients.event(&event.connections, header.zxid, event.event, &event.path);
+        }
+    }
+    let missing = watches.abandon(changes.as_slice());
+    if !missing.is_empty() {
+        clients.reached(Limit::Events, header.session);
+    }
+    for connection in missing {
+        clients.close(connection);
     }
 }
 

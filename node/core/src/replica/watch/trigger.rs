@@ -1,5 +1,7 @@
 //! Triggers watches: by the changes of a transaction, or by those that a reconnecting client has missed.
 
+use std::collections::BTreeSet;
+
 use super::{
     CHILD, CHILD_TABLE, ConnectionId, DATA, DATA_TABLE, Fired, RECURSIVE, WatchKind, WatchTable,
 };
@@ -77,6 +79,35 @@ impl WatchTable {
             }
         }
         self.release_idle();
+    }
+
+    /// Removes every watch that these changes would trigger, without an event. Returns their connections, which must be closed.
+    pub fn abandon(&mut self, changes: &[Change]) -> BTreeSet<ConnectionId> {
+        let mut connections = BTreeSet::new();
+        for Change { kind, path, .. } in changes {
+            let (own, parents) = match kind {
+                ChangeKind::Created => (DATA_TABLE, CHILD_TABLE),
+                ChangeKind::DataChanged => (DATA_TABLE, 0),
+                ChangeKind::Deleted => (DATA_TABLE | CHILD_TABLE, CHILD_TABLE),
+            };
+            let mut places: Vec<_> = self
+                .find_ancestors(path)
+                .map(|at| (at, RECURSIVE))
+                .collect();
+            places.extend(self.find(path).map(|at| (at, own)));
+            places.extend(self.find(path::parent(path)).map(|at| (at, parents)));
+            for (at, modes) in places {
+                let watchers = self.watched[at as usize].watchers.iter().rev();
+                let slots = watchers
+                    .filter(|it| it.modes & modes != 0)
+                    .map(|it| it.connection);
+                for slot in slots.collect::<Vec<_>>() {
+                    connections.insert(self.connections[slot as usize].id);
+                    self.take_modes(at, slot, modes);
+                }
+            }
+        }
+        connections
     }
 
     fn fire_parent(

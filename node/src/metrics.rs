@@ -115,7 +115,7 @@ fn write_latency(registry: &Registry) -> Result<Histogram, prometheus::Error> {
 fn turn(registry: &Registry) -> Result<Histogram, prometheus::Error> {
     let options = HistogramOpts::new(
         "zookeeper_node_turn_seconds",
-        "How long the deciding thread was busy with one batch of messages",
+        "How long the deciding thread was busy with one batch of messages, or locked out by a long batch of one client",
     );
     let turn = Histogram::with_opts(options.buckets(TURNS_S.to_vec()))?;
     registry.register(Box::new(turn.clone()))?;

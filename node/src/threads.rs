@@ -23,7 +23,7 @@ pub fn processors() -> usize {
 
 /// How long the clients' tasks of a thread may work before everybody else on it comes first. One request can take as long
 /// as this, and there can be thousands of clients.
-const ROUND: Duration = Duration::from_millis(20);
+const ROUND: Duration = Duration::from_millis(10);
 
 thread_local! {
     /// When the clients' tasks of this thread began their round; `None` if the thread has rested since.
@@ -31,15 +31,18 @@ thread_local! {
 }
 
 /// Lets the others on this thread run first if its clients' tasks have worked for long. They take turns: the first one that
-/// comes back begins a new round, and those that do not fit into it let the others run again.
-pub async fn join_round() {
+/// comes back begins a new round, and those that do not fit into it let the others run again. Returns the time.
+pub async fn join_round() -> Instant {
     loop {
         let began = ROUND_BEGAN.get();
         let now = Instant::now();
         match began {
             Some(began) if now - began >= ROUND => {}
-            Some(_) => return,
-            None => return ROUND_BEGAN.set(Some(now)),
+            Some(_) => return now,
+            None => {
+                ROUND_BEGAN.set(Some(now));
+                return now;
+            }
         }
         // Twice, because the runtime may reverse the order of those that yield. Then the same ones would always come back first.
         tokio::task::yield_now().await;

@@ -157,6 +157,9 @@ pub const WATCH_BYTES: usize = 120;
 /// requests does not limit them.
 pub const OUTBOX_CLOSE_BYTES: usize = 64 * 1024 * 1024;
 
+/// A longer `setWatches` is carried out in parts of this size. Any longer request is the last of its batch.
+pub const LARGE_REQUEST_BYTES: usize = 64 * 1024;
+
 /// Watch events that one transaction may cause on one server. A `multi` of 30,000 changes below a thousand recursive watches would
 /// cause 30 million. The clients that miss events lose their connections, and catch up as after any other lost connection.
 pub const TRANSACTION_EVENTS: usize = 200_000;

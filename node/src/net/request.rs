@@ -115,6 +115,17 @@ impl OneRequest<'_> {
         Ok(())
     }
 
+    /// Carries out a part of a `setWatches` that is not the last, and so gets no answer.
+    pub(super) fn read_part(
+        &mut self,
+        op: OpCode,
+        frame: Bytes,
+        replica: &Replica,
+    ) -> Result<(), ()> {
+        let request = Request::decode(op, frame.slice(8..)).map_err(drop)?;
+        self.look_up(&request, replica).map(drop).map_err(drop)
+    }
+
     /// Answers from the tree and the watches. Events that a returning client has missed are sent before the answer.
     fn look_up(&mut self, request: &Request, replica: &Replica) -> Result<Response, ErrorCode> {
         let connection = self.connection;

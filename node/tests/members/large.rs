@@ -3,9 +3,10 @@
 use std::io::ErrorKind;
 
 use node_core::limits;
-use node_core::proto::client::{CreateRequest, OpCode, Request};
+use node_core::proto::client::{CreateRequest, OpCode, Request, SetWatches};
 use node_core::proto::code::ErrorCode;
 use node_core::proto::data::AclList;
+use node_core::zxid::Zxid;
 
 use crate::ensemble::{Client, Ensemble};
 
@@ -89,4 +90,37 @@ fn watchers_that_miss_events_of_a_huge_transaction_lose_their_connections() {
     }
     assert!(writer.exists("/a").unwrap());
     check_reached(&ensemble, "events", 1);
+}
+
+#[test]
+fn a_set_watches_in_several_parts_loses_no_path_and_has_one_answer() {
+    const EACH: usize = 5_000;
+    let ensemble = Ensemble::start(1);
+    let mut client = ensemble.client(1);
+    let paths = |list: &str| (0..EACH).map(|n| format!("/{list}{n}")).collect::<Vec<_>>();
+    let request = Request::SetWatches2 {
+        watches: SetWatches {
+            relative_zxid: Zxid::ZERO,
+            data: paths("data"),
+            exist: paths("exist"),
+            child: paths("child"),
+        },
+        persistent: vec![],
+        recursive: paths("recursive"),
+    };
+    for _ in 0..2 {
+        client.send(&request).unwrap();
+        let mut deleted = Vec::new();
+        while let (-1, _, mut event) = client.numbered_answer().unwrap() {
+            let _type_and_state: i64 = event.read().unwrap();
+            deleted.push(event.read::<String>().unwrap());
+        }
+        assert_eq!(deleted, [paths("data"), paths("child")].concat());
+        assert!(!client.exists("/data0").unwrap());
+        let metrics = ensemble.metrics(1);
+        assert!(
+            metrics.contains(&format!("\nwatch_count {}\n", 2 * EACH)),
+            "{metrics}"
+        );
+    }
 }

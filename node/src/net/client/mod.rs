@@ -5,6 +5,7 @@
 //! outbox holds everything in the order of the history.
 
 mod requests;
+mod set_watches;
 
 use std::pin::{Pin, pin};
 use std::sync::Arc;
@@ -79,6 +80,7 @@ pub async fn listen(
                 has_left: false,
                 unread: 0,
                 unreadable: None,
+                parts_done: 0,
             };
             task.run().await;
             task.forget_watches().await;
@@ -123,6 +125,8 @@ struct Task {
     unread: u64,
     /// The xid of a write that cannot be decoded. Its answer comes after those of earlier writes.
     unreadable: Option<i32>,
+    /// The parts of the next request that are done, if it is a large `setWatches`.
+    parts_done: usize,
 }
 
 /// Reason why no more requests are processed for now.

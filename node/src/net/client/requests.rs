@@ -12,11 +12,11 @@ use node_core::replica::Replica;
 use node_core::replica::read;
 use rustix::net::RecvFlags;
 
-use super::{Pause, State, Task};
+use super::{Pause, State, Task, set_watches};
 use crate::clients::outbox::Outbox;
 use crate::four_letter;
 use crate::inbox::Message;
-use crate::net::request::{OneRequest, while_in_time};
+use crate::net::request::{OneRequest, TURN, while_in_time};
 use crate::threads;
 
 impl Task {
@@ -92,30 +92,28 @@ impl Task {
         matches!(peek(), Ok((0, _)))
     }
 
-    /// Takes the next whole frame. Fails if its length is invalid.
-    fn frame(&mut self) -> Result<Option<Bytes>, ()> {
-        let Some(len) = self.frame_len() else {
-            return Ok(None);
-        };
-        if len > self.shared.config.sessions.frame_max_bytes {
-            return Err(());
-        }
-        if self.input.len() < 4 + len {
-            return Ok(None);
-        }
-        self.input.advance(4);
-        Ok(Some(self.input.split_to(len).freeze()))
+    /// Takes the frame that [`next_op`](Self::next_op) has found.
+    fn frame(&mut self) -> Bytes {
+        self.connection.received.fetch_add(1, Ordering::Relaxed);
+        self.shared.metrics.received(1);
+        let len = self.input.get_u32() as usize;
+        self.input.split_to(len).freeze()
     }
 
     /// Answers reads and collects writes until it must wait. Yields after each batch, so that others get a turn.
     async fn requests(&mut self) -> Pause {
         loop {
-            threads::join_round().await;
+            let began = threads::join_round().await;
             if self.shared.is_serving() && !self.shared.freshness.is_fresh() {
                 return Pause::Freshness;
             }
             let (mut writes, waited) = (Vec::new(), self.input.len());
             let outcome = self.batch(&mut writes);
+            // The driver may have waited for the lock all this time.
+            let took = began.elapsed();
+            if took >= TURN {
+                self.shared.metrics.turn_took(took);
+            }
             if self.input.len() < waited && !self.has_left {
                 // After very many requests, the client's pings are still unread behind them.
                 self.connection.touch();
@@ -172,38 +170,62 @@ impl Task {
             if is_write && !self.is_admitted(&ids, &outbox) {
                 return Ok(Some(Pause::Outbox));
             }
-            let Some(frame) = self.frame()? else {
-                return Ok(Some(Pause::Input));
-            };
-            connection.received.fetch_add(1, Ordering::Relaxed);
-            shared.metrics.received(1);
             if waits {
-                outbox.unanswered.read(frame);
+                outbox.unanswered.read(self.frame());
                 continue;
             }
-            let mut request = OneRequest {
+            let request = OneRequest {
                 connection: &connection,
                 shared: &shared,
                 outbox: &mut outbox,
                 ids: &ids,
             };
-            match op {
-                Some(op) if is_write => {
-                    self.unreadable = request.write(op, frame, writes)?;
-                }
-                Some(OpCode::Auth) => return request.auth(frame).map(|()| None),
-                Some(op) if looks_at_many(op) => {
-                    let read = request.read(op, frame, &replica);
-                    return read.map(|()| Some(Pause::Sending));
-                }
-                Some(op) if op.is_client_request() => request.read(op, frame, &replica)?,
-                _ => {
-                    request.unimplemented(frame);
-                    return Err(());
-                }
+            let may_take_long = self.body_len() + 8 >= limits::LARGE_REQUEST_BYTES
+                || op == Some(OpCode::GetEphemerals);
+            self.carry_out(request, op, &replica, writes)?;
+            if may_take_long {
+                return Ok(Some(Pause::Sending));
+            }
+            // The next request has other identities.
+            if op == Some(OpCode::Auth) {
+                break;
             }
         }
         Ok(None)
+    }
+
+    /// Carries out the request in the next whole frame, or the next part of it.
+    fn carry_out(
+        &mut self,
+        mut request: OneRequest<'_>,
+        op: Option<OpCode>,
+        replica: &Replica,
+        writes: &mut Vec<WriteRequest>,
+    ) -> Result<(), ()> {
+        let op = match op {
+            Some(OpCode::Auth) => return request.auth(self.frame()),
+            Some(op) if op.is_client_request() => op,
+            _ => {
+                request.unimplemented(self.frame());
+                return Err(());
+            }
+        };
+        if op.is_write() {
+            self.unreadable = request.write(op, self.frame(), writes)?;
+            return Ok(());
+        }
+        let whole = &self.input[4..][..8 + self.body_len()];
+        match set_watches::part(op, whole, self.parts_done) {
+            Some(part) if self.parts_done < set_watches::last_part(whole) => {
+                self.parts_done += 1;
+                request.read_part(op, part, replica)
+            }
+            last => {
+                self.parts_done = 0;
+                let whole = self.frame();
+                request.read(op, last.unwrap_or(whole), replica)
+            }
+        }
     }
 
     /// Answers a write that cannot be decoded.
@@ -263,9 +285,4 @@ impl Task {
         let len = self.input.first_chunk().copied();
         len.map(|len| u32::from_be_bytes(len) as usize)
     }
-}
-
-/// True for a read that can look at any number of nodes. It is a batch of its own: thousands can take minutes.
-fn looks_at_many(op: OpCode) -> bool {
-    matches!(op, OpCode::GetAllChildrenNumber | OpCode::GetEphemerals)
 }

@@ -63,7 +63,11 @@ pub(super) fn multi(client: &mut Client, all: Vec<Ask>) -> Result<Option<i32>> {
 }
 
 /// Carries out operations in multis of this size. All must succeed.
-fn in_multis(client: &mut Client, each: usize, all: impl Iterator<Item = Ask>) -> Result<()> {
+pub(super) fn in_multis(
+    client: &mut Client,
+    each: usize,
+    all: impl Iterator<Item = Ask>,
+) -> Result<()> {
     let mut all = all.peekable();
     while all.peek().is_some() {
         let refused = multi(client, all.by_ref().take(each).collect())?;

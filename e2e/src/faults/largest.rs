@@ -1,128 +1,196 @@
 //! Runs every operation at its largest legal size, and measures how long each one blocks the server's main loop, which
 //! serves everybody.
 
+use std::collections::BTreeMap;
 use std::io::{Read, Write};
 use std::net::{IpAddr, SocketAddr, TcpStream};
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use node_core::proto::client::Request as Ask;
+use bytes::BytesMut;
+use node_core::limits;
+use node_core::proto::client::{Request as Ask, SetWatches};
 use node_core::proto::data::Acl;
+use node_core::zxid::Zxid;
 
-use super::hostile::{METRICS_PORT, ask_create, multi};
+use super::hostile::{METRICS_PORT, ask_create, in_multis, multi};
 use crate::client::{Client, Request, flags};
 
-const SESSION_TIMEOUT: Duration = Duration::from_secs(30);
-const ROOT: &str = "/largest";
-/// Nearly the largest size of a request.
+const SESSION_TIMEOUT: Duration = Duration::from_secs(40);
+/// Nearly the largest size of a request, and of an answer that clients accept.
 const BYTES: usize = 1_000_000;
 /// Limits for long turns of the main loop, in ms. The servers' histogram has the same ones.
 const LONG_MS: [u64; 4] = [20, 50, 200, 1000];
+/// Each operation is played below each of these nodes. Its shortest time counts: a turn also gets long if the system lets
+/// another process run.
+const ROOTS: [&str; 5] = ["/a", "/b", "/c", "/d", "/e"];
 
-type Play = Box<dyn FnMut(&mut Client) -> Result<()>>;
-type Step = (&'static str, Play);
+struct Meter<'a> {
+    addresses: &'a [SocketAddr],
+    client: Client,
+    /// For each operation, the greatest of [`LONG_MS`] that it has exceeded every time; or 0.
+    exceeded: BTreeMap<&'static str, u64>,
+}
 
 /// Runs the operations one after the other. Returns a list of those that caused a turn of more than 20 ms.
 pub(super) fn operations(addresses: &[SocketAddr]) -> Result<String> {
-    let address = *addresses.last().context("the ensemble has no members")?;
-    let mut client = Client::connect(address, SESSION_TIMEOUT)?;
-    done(&mut client, &create(ROOT, 0, flags::PERSISTENT))?;
-    let mut long = Vec::new();
-    let mut steps = steps(address);
-    for (name, step) in &mut steps {
-        let before = turns(addresses)?;
-        step(&mut client).with_context(|| (*name).to_owned())?;
-        // Some effects of an operation follow a moment later.
-        std::thread::sleep(Duration::from_millis(300));
-        let after = turns(addresses)?;
-        let mut longer = LONG_MS.iter().zip(before).zip(after);
+    let mut meter = Meter {
+        addresses,
+        client: connect(addresses)?,
+        exceeded: BTreeMap::new(),
+    };
+    for root in ROOTS {
+        meter.client = connect(addresses)?;
+        done(&mut meter.client, &create(root, 0, flags::PERSISTENT))?;
+        meter.one_node(root)?;
+        meter.multis(root)?;
+        meter.many_nodes(root)?;
+        meter.watches(root)?;
+    }
+    let long = meter.exceeded.iter().filter(|(_, ms)| **ms > 0);
+    let long: Vec<_> = long
+        .map(|(name, ms)| format!(", {name} > {ms} ms"))
+        .collect();
+    let all = meter.exceeded.len();
+    Ok(format!(
+        "{} of {all} operations within 20 ms{}",
+        all - long.len(),
+        long.concat()
+    ))
+}
+
+impl Meter<'_> {
+    fn measure(
+        &mut self,
+        name: &'static str,
+        play: impl FnOnce(&mut Client) -> Result<()>,
+    ) -> Result<()> {
+        let before = turns(self.addresses)?;
+        play(&mut self.client).context(name)?;
+        let mut longer = LONG_MS.into_iter().zip(before).zip(turns(self.addresses)?);
         let most = longer.rfind(|((_, before), after)| after > before);
-        if let Some(((ms, _), _)) = most {
-            long.push(format!("{name} > {ms} ms"));
-        }
+        let ms = most.map_or(0, |((ms, _), _)| ms);
+        let least = self.exceeded.entry(name).or_insert(ms);
+        *least = ms.min(*least);
+        Ok(())
     }
-    Ok(match long.as_slice() {
-        [] => format!(
-            "{} operations, none blocked the others for more than 20 ms",
-            steps.len()
-        ),
-        long => format!(
-            "{} operations; long turns: {}",
-            steps.len(),
-            long.join(", ")
-        ),
-    })
-}
 
-fn steps(address: SocketAddr) -> Vec<Step> {
-    let data = vec![b'x'; BYTES];
-    let big = format!("{ROOT}/big");
-    let acl = (1..1_000).map(|n| entry(&format!("10.0.{}.{}", n / 250, n % 250)));
-    let acl: Vec<Acl> = acl.chain([Acl::open()]).collect();
-    let long_acl = Request::create(&format!("{ROOT}/acl"), b"", &acl, flags::PERSISTENT);
-    let mut steps = vec![
-        (
-            "a node of 1 MB",
-            one(create(&big, BYTES, flags::PERSISTENT)),
-        ),
-        ("new data of 1 MB", one(Request::set(&big, &data, -1))),
-        ("an ACL of 1,000 entries", one(long_acl)),
-        (
-            "the end of a session with 10,000 nodes",
-            Box::new(move |_: &mut Client| end_session(address)) as Play,
-        ),
-    ];
-    steps.extend(multis());
-    steps
-}
+    fn request(&mut self, name: &'static str, request: &Request) -> Result<()> {
+        self.measure(name, |client| done(client, request))
+    }
 
-/// Multis with as many operations as fit into a request.
-fn multis() -> [Step; 4] {
-    const NODES: usize = 16_500;
-    let many = |make: &dyn Fn(String) -> Ask, count: usize| -> Play {
-        let all = (0..count).map(|n| make(format!("{ROOT}/n{}", n % NODES)));
-        let all: Vec<Ask> = all.collect();
-        Box::new(move |client| {
-            let refused = multi(client, all.clone())?;
-            ensure!(refused.is_none(), "refused with {refused:?}");
-            Ok(())
-        })
-    };
-    let (data, version) = (None, -1);
-    let set = |path| Ask::SetData {
-        path,
-        data: data.clone(),
-        version,
-    };
-    [
-        (
-            "a multi of creates",
-            many(&|path| ask_create(path, flags::PERSISTENT), NODES),
-        ),
-        ("a multi of changes", many(&set, 29_000)),
-        (
+    fn multi(&mut self, name: &'static str, all: Vec<Ask>) -> Result<()> {
+        self.measure(name, |client| in_multis(client, all.len(), all.into_iter()))
+    }
+
+    fn one_node(&mut self, root: &str) -> Result<()> {
+        let path = format!("{root}/big");
+        self.request("create", &create(&path, BYTES, flags::PERSISTENT))?;
+        self.request("setData", &Request::set(&path, &vec![0; BYTES], -1))?;
+        self.request("getData", &Request::get(&path))?;
+        let acl = (1..limits::ACL_ENTRIES).map(|n| entry(&format!("10.0.{}.{}", n / 250, n % 250)));
+        let acl = acl.chain([Acl::open()]).collect();
+        self.request(
+            "setACL",
+            &Request::of(&Ask::SetAcl {
+                path: path.clone(),
+                acl,
+                version: -1,
+            }),
+        )?;
+        self.request("getACL", &Request::acl(&path))?;
+        let long = format!("{root}/{}", "x".repeat(BYTES));
+        self.request("a long name", &create(&long, 0, flags::PERSISTENT))?;
+        self.request("exists", &Request::exists(&long))?;
+        self.request("sync", &Request::sync(&long))?;
+        self.request("delete", &Request::delete(&long))
+    }
+
+    /// Multis with as many operations as fit into a request.
+    fn multis(&mut self, root: &str) -> Result<()> {
+        let full = |make: fn(String) -> Ask| -> Vec<Ask> {
+            let nth = |n| make(format!("{root}/{n:05}"));
+            let mut body = BytesMut::new();
+            nth(0).encode(&mut body);
+            (0..BYTES / (9 + body.len())).map(nth).collect()
+        };
+        let creates = full(|path| ask_create(path, flags::PERSISTENT));
+        let more = (creates.len()..50_000)
+            .map(|n| ask_create(format!("{root}/{n:05}"), flags::PERSISTENT));
+        self.multi("a multi of creates", creates)?;
+        in_multis(&mut self.client, 1_000, more)?;
+        self.multi("a multi of changes", full(set))?;
+        self.multi(
             "a multi of checks",
-            many(&|path| Ask::Check { path, version }, 32_000),
-        ),
-        (
+            full(|path| Ask::Check { path, version: -1 }),
+        )?;
+        let reads = full(|path| Ask::GetData { path, watch: false });
+        self.request("multiRead", &Request::of(&Ask::MultiRead(reads)))?;
+        self.multi(
             "a multi of deletes",
-            many(&|path| Ask::Delete { path, version }, NODES),
-        ),
-    ]
-}
-
-fn one(request: Request) -> Play {
-    Box::new(move |client| done(client, &request))
-}
-
-fn end_session(address: SocketAddr) -> Result<()> {
-    let mut client = Client::connect(address, SESSION_TIMEOUT)?;
-    let nodes = (0..10_000).map(|n| create(&format!("{ROOT}/e{n}"), 0, flags::EPHEMERAL));
-    let nodes: Vec<Request> = nodes.collect();
-    for some in nodes.chunks(500) {
-        client.pipeline(some)?;
+            full(|path| Ask::Delete { path, version: -1 }),
+        )
     }
-    Ok(client.close()?)
+
+    fn many_nodes(&mut self, root: &str) -> Result<()> {
+        let nodes = (0..BYTES / 11).map(|n| ask_create(format!("{root}/n{n}"), flags::PERSISTENT));
+        in_multis(&mut self.client, 1_000, nodes)?;
+        self.request("getChildren", &Request::children(root))?;
+        let path = root.to_owned();
+        self.request(
+            "getAllChildrenNumber",
+            &Request::of(&Ask::GetAllChildrenNumber { path }),
+        )?;
+        for from in (0..200_000).step_by(500) {
+            let nodes =
+                (from..from + 500).map(|n| ask_create(format!("{root}/e{n}"), flags::EPHEMERAL));
+            if multi(&mut self.client, nodes.collect())?.is_some() {
+                break;
+            }
+        }
+        self.request(
+            "getEphemerals",
+            &Request::of(&Ask::GetEphemerals { prefix: None }),
+        )?;
+        self.request("closeSession", &Request::close())?;
+        self.client = connect(self.addresses)?;
+        let quota = ["", "/zookeeper_limits", "/zookeeper_stats"]
+            .map(|name| ask_create(format!("/zookeeper/quota{root}{name}"), flags::PERSISTENT));
+        self.multi("a new quota", quota.into())
+    }
+
+    fn watches(&mut self, root: &str) -> Result<()> {
+        let exist = (0..BYTES / 10).map(|n| format!("/{n}")).collect();
+        let watches = SetWatches {
+            relative_zxid: Zxid::ZERO,
+            data: vec![],
+            exist,
+            child: vec![],
+        };
+        self.request("setWatches", &Request::of(&Ask::SetWatches(watches)))?;
+        let mut watchers = Vec::new();
+        for _ in 0..100 {
+            let (mut watcher, path) = (connect(self.addresses)?, root.to_owned());
+            done(&mut watcher, &Request::of(&Ask::AddWatch { path, mode: 1 }))?;
+            watchers.push(watcher);
+        }
+        let changes = limits::TRANSACTION_EVENTS / watchers.len();
+        self.multi("the most events", vec![set(root.to_owned()); changes])
+    }
+}
+
+fn connect(addresses: &[SocketAddr]) -> Result<Client> {
+    let address = *addresses.last().context("the ensemble has no members")?;
+    Client::connect(address, SESSION_TIMEOUT)
+}
+
+fn set(path: String) -> Ask {
+    let (data, version) = (None, -1);
+    Ask::SetData {
+        path,
+        data,
+        version,
+    }
 }
 
 fn entry(address: &str) -> Acl {
@@ -147,6 +215,8 @@ fn done(client: &mut Client, request: &Request) -> Result<()> {
 
 /// Number of turns on all members that were longer than each of [`LONG_MS`].
 fn turns(addresses: &[SocketAddr]) -> Result<[u64; 4]> {
+    // The other members may still be busy with the last operation.
+    std::thread::sleep(Duration::from_millis(50));
     let mut longer = [0; 4];
     for address in addresses {
         let text = metrics(address.ip())?;

@@ -4,6 +4,9 @@ use std::sync::Arc;
 
 use expect_test::expect;
 use operator::membership::ServerId;
+use operator::observed::State;
+use operator::plan::next;
+use operator::wanted::desired::desired;
 use serde_json::{Value, json};
 
 use super::scene::{scene, three, waiting};
@@ -162,4 +165,28 @@ fn volumes_grow() {
     scene.check_plan(expect![[r#"
         grow the volume of member 1
     "#]]);
+}
+
+/// Member 2 was written off with its node. Before it could be removed, member 1 lost its volume. Now the node is back, and
+/// has ended the evicted pod.
+#[test]
+fn a_voter_that_was_written_off_is_started_if_the_quorum_is_lost_before_it_has_left() {
+    let step = |phase: &str, voters: Value| {
+        let mut scene = scene("repair: {afterNodeLost: 5m}");
+        let retired = json!({"zookeeper.ensemble.dev/retired": "replaced: its node n2 is lost"});
+        let claim = json!({"metadata": {"annotations": retired}, "status": {"phase": phase}});
+        scene.claim(1, json!({"status": {"phase": "Lost"}}));
+        scene.claim(2, claim);
+        scene.claim(3, json!({}));
+        scene.pod(3, json!({}));
+        scene.tell(3, State::NotServing);
+        scene.record(json!({"membership": {"version": "100000000", "voters": voters}}));
+        let (cluster, observed) = (scene.cluster(), scene.look().unwrap());
+        let step = next(&cluster, &desired(&cluster), &observed).next;
+        step.map(|step| step.to_string())
+    };
+    let needed = step("Bound", json!([1, 2, 3]));
+    assert_eq!(needed.as_deref(), Some("start member 2"));
+    assert_eq!(step("Lost", json!([1, 2, 3])), None);
+    assert_eq!(step("Bound", json!([1, 3])), None);
 }

@@ -174,8 +174,31 @@ pub fn observed(
         .or_else(|| founders(&observed.members));
     let voted = || voters(&observed.members, &parts);
     observed.remembered = observed.remembered.take().or_else(voted);
+    recall_voters(&mut observed, cluster, &parts, seen, now);
     find_stale_files(&mut observed, cluster, seen);
     Ok(observed)
+}
+
+/// Treats a voter that was written off but has not left the membership like any other, as long as there is no leader. Its
+/// node may be back, and the quorum that must remove it may need its vote.
+fn recall_voters(
+    observed: &mut Observed,
+    cluster: &Cluster,
+    parts: &BTreeMap<ServerId, Parts<'_>>,
+    seen: &Seen,
+    now: Now,
+) {
+    let (None, Some(remembered)) = (&observed.committed, &observed.remembered) else {
+        return;
+    };
+    for id in remembered.voters() {
+        let member = observed.members.get_mut(&id).filter(|it| it.replaced);
+        let parts = parts.get(&id).filter(|parts| parts.data.is_some());
+        if let (Some(member), Some(parts)) = (member, parts) {
+            (member.retired, member.replaced) = (false, false);
+            health::condemn(cluster, member, parts, seen, now);
+        }
+    }
 }
 
 /// Ignores a reported membership that is older than the recorded one, since it comes from a deposed leader. It only

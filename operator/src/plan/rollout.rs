@@ -3,7 +3,7 @@
 //! time.
 
 use super::{Reason, Step, Verdict};
-use crate::membership::{Role, ServerId};
+use crate::membership::{Membership, Role, ServerId};
 use crate::observed::{Instance, Member, Observed, Turn};
 use crate::plan::safety;
 use crate::wanted::cluster::Cluster;
@@ -47,6 +47,12 @@ pub(super) fn concern(cluster: &Cluster, desired: &Desired, observed: &Observed)
     let Some(id) = due.min_by_key(|id| rank(observed, *id)) else {
         return Verdict::Pass;
     };
+    // A replacement has left two voters, and the third gets no volume yet. Neither can be spared until it is there.
+    let is_one_of_two =
+        |it: &Membership| it.role(id) == Some(Role::Voter) && it.voters().count() == 2;
+    if cluster.voters.replicas > 2 && observed.committed.as_ref().is_some_and(is_one_of_two) {
+        return Verdict::Pass;
+    }
     let step = Step::Restart { id };
     match safety::may_restart(observed, id, cluster.observers_at_once) {
         Ok(()) => Verdict::Do(step),

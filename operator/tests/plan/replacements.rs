@@ -197,3 +197,20 @@ fn a_voter_that_is_lost_during_a_replacement_is_replaced_too() {
         assert!(plan.at_rest(), "{voters} voters: {plan}");
     }
 }
+
+/// Member 2 was damaged during a rollout and has left. A quota refuses the claim of its replacement.
+#[test]
+fn the_two_voters_that_wait_for_a_replacement_are_not_restarted() {
+    let to = cluster("config: {tickTime: 3000}");
+    let said = |world: &Observed| next(&to, &desired(&to), world).to_string();
+    let mut world = at_rest(&cluster(""));
+    let old = member(&mut world, 2);
+    (old.retired, old.replaced) = (true, true);
+    (old.instance, old.answer) = (Instance::Stopped, None);
+    let committed = world.committed.as_mut().unwrap();
+    committed.servers.remove(&ServerId(2));
+    world.volume_refused = true;
+    assert_eq!(said(&world), "delete the data of member 2");
+    world.members.remove(&ServerId(2));
+    assert_eq!(said(&world), "create member 2 as a future voter");
+}

@@ -6,7 +6,7 @@
 
 use super::{Reason, Step, Verdict, repair, rollout};
 use crate::membership::{Membership, Role, SERVER_ID_MAX, Server, ServerId};
-use crate::observed::{Instance, Member, Observed, State};
+use crate::observed::{Instance, Member, Observed, State, TroubleKind};
 use crate::plan::safety;
 use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::Desired;
@@ -351,7 +351,8 @@ fn surplus(
 }
 
 /// The members of a role in the order in which to remove them: first those that are not in the membership, then future
-/// voters, then those that will lose their data, then those that do not serve, then the highest id, and the leader last.
+/// voters, then those that will lose their data, then those that do not serve, then those whose node is not ready, then
+/// the highest id, and the leader last.
 fn ranked(observed: &Observed, committed: &Membership, role: Role) -> Vec<ServerId> {
     let mut ids: Vec<ServerId> = members(observed, committed, role).collect();
     let leader = observed.leader();
@@ -360,11 +361,14 @@ fn ranked(observed: &Observed, committed: &Membership, role: Role) -> Vec<Server
         let full = committed.role(*id) == Some(role);
         let member = observed.members.get(id);
         let stays = member.is_some_and(|member| member.condemned.is_none());
+        let trouble = member.and_then(|member| member.trouble.as_ref());
+        let has_node = trouble.is_none_or(|trouble| trouble.kind != TroubleKind::Node);
         (
             known,
             full,
             stays,
             observed.healthy(*id),
+            has_node,
             leader == Some(*id),
             std::cmp::Reverse(*id),
         )

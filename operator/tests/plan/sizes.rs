@@ -1,10 +1,11 @@
 //! Ensembles that grow and shrink.
 
 use expect_test::expect;
-use operator::plan::carry_out;
+use operator::observed::{Trouble, TroubleKind};
+use operator::plan::{carry_out, next};
 use operator::wanted::desired::desired;
 
-use super::{at_rest, check, check_now, cluster, silence};
+use super::{at_rest, check, check_now, cluster, member, silence};
 
 #[test]
 fn voters_grow_one_by_one() {
@@ -159,4 +160,19 @@ fn future_voters_keep_their_data_though_observers_do_not() {
         assert_eq!(desired.observer.keys[key], "false");
         assert_eq!(desired.voter.keys.get(key), None);
     }
+}
+
+/// The leader's kubelet has died. Its server still answers, but Services send it no clients, and its pod will be evicted.
+#[test]
+fn the_only_copy_is_not_left_on_a_node_that_is_not_ready() {
+    let mut world = at_rest(&cluster(""));
+    let leader = member(&mut world, 3);
+    leader.pod.ready = Some(false);
+    leader.trouble = Some(Trouble {
+        kind: TroubleKind::Node,
+        words: "its node n3 is not ready".into(),
+    });
+    let to = cluster("voters: {replicas: 1}");
+    let plan = next(&to, &desired(&to), &world).to_string();
+    assert_eq!(plan, "remove members 3 and 2 from the ensemble");
 }

@@ -89,6 +89,8 @@ impl<M: Members> KubernetesBackend<'_, M> {
         let volumes = pods
             .flat_map(|pod| health::volumes_without_node(self.cluster, pod, &self.seen, self.now));
         let volumes: Vec<String> = volumes.map(str::to_owned).collect();
+        let known = &mut self.memory.volumes;
+        known.retain(|_, (read_at, _)| health::elapsed(*read_at, self.now) < VOLUME_AGE_MAX);
         for name in volumes {
             if self.memory.volumes.contains_key(&name) {
                 continue;
@@ -103,9 +105,10 @@ impl<M: Members> KubernetesBackend<'_, M> {
                     None
                 }
             };
-            self.memory.volumes.insert(name, found);
+            self.memory.volumes.insert(name, (self.now, found));
         }
-        self.seen.volumes = self.memory.volumes.values().flatten().cloned().collect();
+        let known = self.memory.volumes.values();
+        self.seen.volumes = known.filter_map(|(_, volume)| volume.clone()).collect();
     }
 
     /// Publishes events for what has changed from one status to the next.
@@ -474,5 +477,8 @@ fn with_wrong_manifest(
 
 /// How long a member must be silent before that says anything about it. Single answers may be lost.
 const SILENCE: Duration = Duration::from_secs(10);
+/// How long the result of reading a volume counts. A missing right may be granted, and a volume may be created again
+/// under its name for another node.
+const VOLUME_AGE_MAX: Duration = Duration::from_secs(60);
 /// Reason of the conditions while the manifest is invalid.
 pub(super) const INVALID_SPEC: &str = "InvalidSpec";

@@ -87,9 +87,9 @@ pub struct Memory {
     pub(super) refused: BTreeMap<ServerId, Refused>,
     /// True if the last step was refused, and needed a new or a larger volume.
     pub(super) volume_refused: bool,
-    /// PersistentVolumes that were read to find out which nodes reach them, which never changes. `None` if the volume
+    /// PersistentVolumes that were read to find out which nodes reach them, and when. `None` if the volume
     /// could not be read.
-    pub(super) volumes: BTreeMap<String, Option<Arc<PersistentVolume>>>,
+    pub(super) volumes: BTreeMap<String, (Now, Option<Arc<PersistentVolume>>)>,
     /// When lost nodes, pods without a node and running servers were first seen, see [`Seen::first_seen`].
     pub(super) first_seen: BTreeMap<Now, Now>,
     /// Since when members have not answered.

@@ -8,6 +8,7 @@ mod host_names;
 mod late_caches;
 mod others;
 mod specs;
+mod volumes;
 
 use k8s_openapi::jiff::Timestamp;
 use operator::backend::{BackendError, Class};

@@ -4,7 +4,7 @@ use std::fmt;
 
 use super::{Reason, Verdict};
 use crate::membership::{Membership, Role, ServerId};
-use crate::observed::{Instance, Member, Observed};
+use crate::observed::{Instance, Member, Observed, TroubleKind};
 
 /// Why a member must stay up for now, or why a change of the membership must wait.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -99,16 +99,25 @@ pub fn may_be_cured(observed: &Observed, id: ServerId) -> bool {
     })
 }
 
-/// True if the quorum may rely on a voter that seems to have failed: other voters serve, but too few to do so by
-/// themselves. The kubelet reports a recovery late, and an answer may be lost.
+/// True if the quorum may rely on a voter that seems to have failed: other voters may serve, but too few are known to go
+/// on by themselves. The kubelet reports a recovery late, and answers may be lost.
 pub(super) fn may_serve_unseen(observed: &Observed, id: ServerId) -> bool {
-    let votes = |other: &ServerId| {
-        observed.members.get(other).is_some_and(Member::serves) && !observed.lacks_vote(*other)
+    let Some(known) = observed.known() else {
+        return false;
     };
-    observed.known().is_some_and(|known| {
-        let serving = known.voters().filter(votes).count();
-        known.role(id) == Some(Role::Voter) && (1..known.quorum()).contains(&serving)
-    })
+    let voters = || {
+        let ids = known.voters().filter(|id| !observed.lacks_vote(*id));
+        ids.filter_map(|id| observed.members.get(&id))
+    };
+    let is_unheard = |it: &Member| it.answer.is_none() && it.pod.ready == Some(true);
+    // On a node that is not ready a pod may never end, so nothing waits for that.
+    let ends = |it: &Member| {
+        let trouble = it.trouble.as_ref().map(|trouble| trouble.kind);
+        it.instance == Instance::Stopping && trouble != Some(TroubleKind::Node)
+    };
+    known.role(id) == Some(Role::Voter)
+        && voters().any(|it| it.serves() || is_unheard(it))
+        && voters().filter(|it| it.serves() && !ends(it)).count() < known.quorum()
 }
 
 /// Checks that these voters may leave the membership. There must be a quorum to decide it. The remaining voters must form

@@ -4,6 +4,7 @@
 #![allow(clippy::unwrap_used, reason = "tests may panic")]
 
 mod adoption;
+mod failed_pods;
 mod first_members;
 #[allow(unreachable_pub)]
 mod scene;

@@ -1,0 +1,40 @@
+//! A pod that seems to have failed, though its server follows again. A start would delete it for its old template.
+
+use operator::membership::ServerId;
+use operator::observed::State;
+use operator::plan::{Step, next};
+use operator::wanted::desired::desired;
+use serde_json::json;
+
+use super::scene::{Scene, three, waiting};
+
+/// The kubelet has not reported yet that member 1 runs, and its answer is lost.
+fn recovered() -> Scene {
+    let mut scene = three();
+    scene.seen.pods.remove(0);
+    scene.pod(1, waiting("CrashLoopBackOff", "", Some((137, ""))));
+    scene.reports.remove(&ServerId(1));
+    scene
+}
+
+fn step(scene: &Scene) -> Option<Step> {
+    let cluster = scene.cluster();
+    next(&cluster, &desired(&cluster), &scene.look().unwrap()).next
+}
+
+#[test]
+fn it_stays_if_the_answer_of_its_leader_is_lost_too() {
+    let mut scene = recovered();
+    scene.tell(2, State::NotServing);
+    scene.reports.remove(&ServerId(3));
+    assert_eq!(step(&scene), None);
+}
+
+#[test]
+fn it_stays_while_the_other_follower_is_about_to_end() {
+    let mut scene = recovered();
+    scene.seen.pods.remove(0);
+    let deleted = json!({"metadata": {"deletionTimestamp": "2026-01-01T00:10:00Z"}});
+    scene.pod(2, deleted);
+    assert_eq!(step(&scene), None);
+}

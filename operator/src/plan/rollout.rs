@@ -30,11 +30,14 @@ pub(super) fn admit(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verd
         return Verdict::Pass;
     }
     let first = running(observed).min_by_key(|id| rank(observed, *id));
+    // The change needs a healthy member, and one that is not healthy now may never be.
+    let healthy = running(observed).filter(|id| observed.healthy(*id));
+    let healthy = healthy.min_by_key(|id| rank(observed, *id));
     let spare = |id: &ServerId| {
         safety::may_restart(observed, *id, cluster.observers_at_once).is_ok()
             || safety::may_be_cured(observed, *id)
     };
-    match first.filter(spare) {
+    match healthy.into_iter().chain(first).find(spare) {
         Some(id) => Verdict::Do(Step::Restart { id }),
         None => Verdict::Pass,
     }

@@ -161,3 +161,16 @@ fn the_first_voters_that_join_another_get_a_new_template_too() {
         "start members 2 and 3"
     );
 }
+
+#[test]
+fn a_new_password_goes_to_a_member_through_which_the_membership_can_change() {
+    // The Secret was lost. Observer 4 never starts because its volume cannot be attached, so it is scaled away.
+    let (mut world, to) = (at_rest(&cluster("observers: {replicas: 1}")), cluster(""));
+    for member in world.members.values_mut() {
+        member.old_password = true;
+    }
+    silence(4)(&mut world);
+    // Once a member runs with the new password, no other is restarted for it.
+    let plan = next(&to, &desired(&to), &world);
+    assert_eq!(plan.to_string(), "restart member 1");
+}

@@ -1,5 +1,6 @@
 //! A follower's clients when one of Apache's servers leads. Such a leader confirms a session at once, and writes no record
-//! of the move. The simulator has no such leader, so these tests play its part.
+//! of the move. The simulator has no such leader, so these tests play its part. They also play one of ours, where the order
+//! of its packets matters.
 
 #![expect(clippy::unwrap_used, reason = "tests may panic")]
 
@@ -9,10 +10,10 @@ use bytes::{Bytes, BytesMut};
 use node_core::member::prep::{PrepSettings, WriteRequest};
 use node_core::member::session::{SessionIds, apaches_password};
 use node_core::member::work::Work;
-use node_core::member::{Action, Clock, Event, Member, MemberSettings, Output};
+use node_core::member::{Action, Clock, Event, Member, MemberSettings, Output, config_in};
 use node_core::peer::effect::{Effect, Input, LinkId};
 use node_core::peer::{Peer, PeerConfig, Recovered, Timing};
-use node_core::proto::client::{ConnectRequest, Request};
+use node_core::proto::client::{ConnectRequest, OpCode, Request};
 use node_core::proto::code::ErrorCode;
 use node_core::proto::election::{Notification, PeerState};
 use node_core::proto::quorum::{LeaderInfo, PROTOCOL_VERSION, Packet, Proposal};
@@ -42,7 +43,7 @@ const SETTINGS: MemberSettings = MemberSettings {
     container_interval_ms: 60_000,
     containers_per_minute: 10_000,
     container_never_used_ms: 0,
-    reconfig_enabled: false,
+    reconfig_enabled: true,
     min_voters: 2,
 };
 
@@ -71,7 +72,7 @@ impl Follower {
             config: QuorumConfig::parse(&servers.collect::<String>()).unwrap(),
             timing: Timing::default(),
             last_counter: Zxid::LAST_COUNTER,
-            reconfig_enabled: false,
+            reconfig_enabled: true,
             observer: false,
             observer_keeps_disk: true,
         };
@@ -176,7 +177,11 @@ impl Follower {
     /// The leader commits the result of the client's request with this number.
     fn commit(&mut self, zxid: Zxid, xid: i32) {
         let code = ErrorCode::NO_NODE.0;
-        let data = TxnEntry::new(SESSION, xid, zxid, 0, Txn::Error { code }).encode();
+        self.commit_txn(zxid, xid, Txn::Error { code });
+    }
+
+    fn commit_txn(&mut self, zxid: Zxid, xid: i32, txn: Txn) {
+        let data = TxnEntry::new(SESSION, xid, zxid, 0, txn).encode();
         self.hear(Packet::Proposal(Proposal { zxid, data }));
         self.input(Input::Flushed(zxid));
         self.hear(Packet::Commit(zxid));
@@ -302,4 +307,69 @@ fn the_result_of_an_earlier_connection_is_not_the_answer_to_a_new_request() {
     });
     assert_eq!(answered.collect::<Vec<_>>(), [None, None, Some(second)]);
     assert_eq!(follower.member.outstanding(), 0);
+}
+
+/// The client sends a write, a read of the configuration, and a reconfiguration. The leader commits them with server 3, and is
+/// lost. Server 3's vote brings the new configuration. The read is answered together with the write before it.
+#[test]
+fn a_read_that_has_waited_does_not_see_a_later_reconfiguration() {
+    let mut follower = Follower::of(Make::Ours);
+    follower.handshake(FIRST);
+    assert!(follower.confirm(FIRST));
+    follower.write(FIRST, 1);
+    let reconfig = WriteRequest {
+        session: SESSION,
+        xid: 3,
+        op: OpCode::Reconfig,
+        body: Bytes::new(),
+        ids: Arc::default(),
+    };
+    follower.step(Event::Write(FIRST, reconfig));
+    follower.lose_leader();
+
+    let (from, zxid) = (ServerId(3), Zxid::new(Epoch(2), 2));
+    let old = follower.member.peer().config().to_string();
+    let new = QuorumConfig::parse(&format!("server.4=s4:1:2:observer\n{old}")).unwrap();
+    let new = new.with_version(zxid).to_string();
+    let notification = Notification {
+        state: PeerState::Looking,
+        leader: from,
+        zxid,
+        round: 21,
+        peer_epoch: Epoch(2),
+        version: Notification::VERSION,
+        config: new.clone(),
+    };
+    follower.input(Input::Notification { from, notification });
+    follower.join(Make::Ours, Epoch(3));
+    follower.commit(Zxid::new(Epoch(2), 1), 1);
+    let txn = Txn::Reconfig {
+        path: "/zookeeper/config".into(),
+        data: Some(new.into()),
+        version: -1,
+    };
+    follower.commit_txn(zxid, 3, txn);
+    follower.serve(Epoch(3));
+    assert_eq!(configs_at_answers(follower), [(1, Zxid::ZERO), (3, zxid)]);
+}
+
+/// The number of each write that is answered, with the version of the configuration that the reads behind it see.
+fn configs_at_answers(follower: Follower) -> Vec<(i32, Zxid)> {
+    let (mut replica, mut seen) = (follower.replica, Vec::new());
+    for work in follower.work {
+        match work {
+            Work::SetConfig {
+                text,
+                version,
+                time,
+            } => replica.set_config(&text, version, time),
+            Work::Apply { entry, waiting, .. } => {
+                replica.apply(&entry.header, &entry.txn);
+                let version = config_in(replica.tree()).unwrap().version;
+                seen.extend(waiting.map(|waiter| (waiter.xid, version)));
+            }
+            _ => {}
+        }
+    }
+    seen
 }

@@ -334,6 +334,10 @@ impl Member {
     /// Passes on an order to the world, with its consequences for clients.
     fn effect(&mut self, cx: &mut Context<'_>, effect: Effect) {
         match &effect {
+            // A vote may bring a configuration before its transaction is applied. Reads that wait behind earlier writes
+            // must not see it. The first version has no transaction.
+            Effect::SaveConfig(config)
+                if config.version > self.committed && config.version.counter() != 0 => {}
             Effect::SaveConfig(config) => cx.work(Work::SetConfig {
                 text: config.to_string(),
                 version: config.version,

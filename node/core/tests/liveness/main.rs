@@ -14,6 +14,7 @@ mod promises;
 mod promotion;
 mod reconfig;
 mod rest;
+mod unknown_candidate;
 
 use net::Net;
 use node_core::peer::effect::Input;

@@ -362,6 +362,7 @@ impl Leader {
         if info.protocol < PROTOCOL_VERSION
             || info.config_version > committed
             || is_behind
+            || observer && self.is_established() && would_miss_a_candidate(cx.local, info.id)
             || info.id == cx.local.my_id
             || accepted.0 > cx.local.accepted_epoch.0 + limits::EPOCHS_AHEAD
         {
@@ -548,6 +549,16 @@ impl Leader {
         }
         Ok(())
     }
+}
+
+/// True if this is a voter, and another server votes only in the proposed configuration.
+///
+/// A voter that connects as an observer may have lost its disk, and with it a promise to that server. It would not ask that
+/// server before it votes again, because observers get no proposals. So it must wait until the configuration is committed.
+fn would_miss_a_candidate(local: &Local, id: ServerId) -> bool {
+    let configs = &local.configs;
+    let joins = |other: ServerId| other != id && !configs.committed().is_voter(other);
+    configs.is_voter(id) && configs.voters().into_iter().any(joins)
 }
 
 fn send_epoch(epoch: Epoch, link: LinkId, effects: &mut Effects) {

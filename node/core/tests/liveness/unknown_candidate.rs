@@ -1,0 +1,76 @@
+//! A server forgets a promise to a candidate that votes only in a configuration that is not committed.
+
+use node_core::peer::standing::Standing;
+use node_core::proto::election::PeerState;
+
+use crate::net::Net;
+use crate::promises::{heal, peer, start_without_disk};
+use crate::reconfig::{observer, reconfigure, voter, write};
+use crate::{FOUR, ONE, THREE, TWO};
+
+/// Server 4 shall replace server 2. All have logged that when they lose the leader, server 3, which does not notice yet.
+/// Server 4 begins the next epoch, and is cut off before it has told anybody.
+fn a_joining_server_begins_an_epoch() -> Net {
+    let voters = [ONE, TWO, THREE];
+    let mut net = Net::reconfigurable(4, &voters.map(voter).concat());
+    voters.into_iter().for_each(|id| net.start(id));
+    assert!(net.run_until(3_000, |net| net.leader() == Some(THREE)));
+    net.start(FOUR);
+    net.run_for(5_000);
+    write(&mut net, THREE);
+    net.run_for(5_000);
+    let begun = peer(&net, THREE).current_epoch().next();
+    let members = [ONE, THREE, FOUR].map(voter).concat() + &observer(TWO);
+    let change = reconfigure(&mut net, THREE, &members);
+    net.run_for(1);
+    for id in [ONE, TWO, FOUR] {
+        assert_eq!(peer(&net, id).last_logged(), change);
+        net.block_both(id, THREE);
+        net.hangs_up(id, THREE);
+    }
+    let begins = |net: &Net| peer(net, FOUR).current_epoch() == begun;
+    assert!(net.run_until(net.now + 300, begins), "no new epoch");
+    net.block_both(ONE, FOUR);
+    net.block_both(TWO, FOUR);
+    net
+}
+
+#[test]
+fn a_forgotten_promise_to_a_joining_server_costs_no_write() {
+    let mut net = a_joining_server_begins_an_epoch();
+    // Server 1 loses its disk. Server 2 wants to follow the old leader again, but does not reach its quorum port.
+    net.kill(ONE);
+    net.refused.insert((TWO, THREE));
+    net.heal(ONE, THREE);
+    net.heal(TWO, THREE);
+    net.hangs_up(TWO, FOUR);
+    net.run_for(20);
+    assert_eq!(peer(&net, TWO).state(), PeerState::Following);
+    assert_eq!(peer(&net, TWO).leader(), Some(THREE));
+    start_without_disk(&mut net, ONE);
+    net.run_for(500);
+    let last = net.committed();
+    net.propose();
+    net.run_for(20);
+    let written = net.committed();
+
+    // Later, server 1 reaches server 4 instead of server 3. Each repair is repeated: servers may notice faults that are over.
+    net.run_for(30_000);
+    net.block_both(ONE, THREE);
+    for _ in 0..2 {
+        net.run_for(5_000);
+        net.heal(ONE, FOUR);
+    }
+    net.refused.clear();
+    for _ in 0..2 {
+        net.run_for(10_000);
+        heal(&mut net);
+    }
+    net.run_for(90_000);
+    for id in [ONE, THREE, FOUR] {
+        let has = net.servers[&id].applied.contains(&written);
+        assert!(written == last || has, "an acknowledged write is lost");
+        assert!(net.servers[&id].serving, "{id} does not serve");
+    }
+    assert_eq!(peer(&net, ONE).standing(), Standing::Whole);
+}

@@ -286,6 +286,11 @@ fn load(
     if is_ahead {
         sure.base = last;
     }
+    if known.is_none() {
+        // New marks need the epochs at once. Otherwise the epoch files would contradict them after a crash.
+        let found = EpochFiles::open(dirs.snap_dir(), last, None)?.epochs();
+        (sure.accepted, sure.current) = (found.accepted, found.current);
+    }
     let marks = create_marks(dirs, sure)?;
     let epochs = EpochFiles::open(dirs.snap_dir(), last, known.map(|_| &marks))?;
     let epochs = epochs.with_marks(&marks)?;

@@ -201,6 +201,20 @@ fn a_member_without_marks_gets_new_ones_whenever_the_power_fails() {
     starts_whole_whenever_the_power_fails(&ensemble);
 }
 
+/// The log has moved without its marks. Nothing was written in the last epoch, so only the epoch files know of it.
+#[test]
+fn new_marks_agree_with_the_epoch_files_whenever_the_power_fails() {
+    let mut ensemble = stopped();
+    MEMBERS.iter().for_each(|id| ensemble.start(*id));
+    assert!(ensemble.run(60_000, Ensemble::is_settled));
+    ensemble.stop(1, Some(Keep::All));
+    let disk = &ensemble.members[&1].disk;
+    disk.lose(&Path::new(DATA_LOG).join("version-2").join(marks::FILE));
+    let note = Path::new(DATA).join("version-2/zookeeper-node.log-place");
+    assert!(disk.rot(&note, |text| text[..4].copy_from_slice(b"/old")));
+    starts_whole_whenever_the_power_fails(&ensemble);
+}
+
 /// Starts member 1, cuts the power after each operation in turn, and starts it again.
 pub(crate) fn starts_whole_whenever_the_power_fails(ensemble: &Ensemble) {
     for points in 0.. {

@@ -125,7 +125,7 @@ struct Tracked {
     due: Time,
     /// The same, rounded up.
     expires: Time,
-    /// The server that last heard the client, if any has told this leader.
+    /// The server that has the client, if any has told this leader: the owner, or else the last one that heard it.
     heard_by: Option<Owner>,
     owner: Option<Owner>,
     /// The client waits for its session to begin, or to be moved. Until that is committed, it can say nothing.
@@ -208,7 +208,8 @@ impl SessionTracker {
         tracked.heard_by.get_or_insert(by);
         if due > tracked.due {
             tracked.due = due;
-            tracked.heard_by = Some(by);
+            // A server that the client has left may report it late.
+            tracked.heard_by = tracked.owner.or(Some(by));
             self.move_to_bucket(self.bucket(due), session);
         }
     }

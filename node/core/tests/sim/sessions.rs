@@ -507,3 +507,23 @@ fn a_client_has_time_to_leave_a_server_that_falls_silent_after_an_election() {
     delay_reports(&mut world);
     assert!(moves_in_time(&mut world, |_, _| {}));
 }
+
+/// Server 2 hangs, and its client moves to server 1. Server 2 wakes up, and reports an old ping as news. Then server 1
+/// falls silent before the client's next ping.
+#[test]
+fn late_news_from_a_former_server_cost_a_client_no_time_to_leave_its_present_one() {
+    let ping_ms = 10;
+    let mut world = story_in(Setup { ping_ms, ..THREE }, 3000);
+    rest(&mut world);
+    world.clients[0].only = Some(ServerId(2));
+    reconnect(&mut world, 3000);
+    world.pause(ServerId(2), 400);
+    world.request(0, Request::Ping);
+    world.run_for(70);
+    world.clients[0].only = Some(ONE);
+    reconnect(&mut world, 3000);
+    world.request(0, Request::Ping);
+    world.run_for(990);
+    delay_reports(&mut world);
+    assert!(moves_in_time(&mut world, |_, _| {}));
+}

@@ -527,3 +527,22 @@ fn late_news_from_a_former_server_cost_a_client_no_time_to_leave_its_present_one
     delay_reports(&mut world);
     assert!(moves_in_time(&mut world, |_, _| {}));
 }
+
+/// The network stalls in both directions. Then the leader's pings arrive, or only the first one, but the answers do not.
+#[test]
+fn a_ping_that_was_held_up_does_not_make_a_server_keep_its_clients_longer() {
+    for only_first in [false, true] {
+        let (leader, ping_ms) = (ServerId(3), 10);
+        let mut world = story_in(Setup { ping_ms, ..THREE }, 800);
+        world.run_for(500);
+        let until = world.now + 400;
+        world.net.stall(leader, ONE, Port::Quorum, until);
+        delay_reports(&mut world);
+        let is_kept = moves_in_time(&mut world, |world, ms| {
+            if only_first && ms == ping_ms {
+                world.net.block_port(leader, ONE, Port::Quorum);
+            }
+        });
+        assert!(is_kept, "only the first: {only_first}");
+    }
+}

@@ -3,6 +3,9 @@
 //! To hear the leader proves neither. So a leader's ping says for how long an answer is overdue, be it the learner's or that
 //! of a quorum. The learner dates the ping back by this much, and lets its clients go when the result gets too old.
 //!
+//! A ping may have been held up on its way. So it extends the lease only up to the time when it was due, and a later ping may
+//! shorten the lease again.
+//!
 //! The next answer is due up to a beat after the last one. Sessions have this beat to spare: a leader ends them more than a
 //! beat after their timeout.
 

@@ -304,6 +304,7 @@ impl Learner {
         if link != self.link || matches!(self.state, State::AwaitingRetry { .. }) {
             return Ok(());
         }
+        let ping_due = self.silence.last_beat().after(cx.local.timing.beat_ms());
         self.silence.heard(cx.now);
         if matches!(packet, Packet::Ping { .. }) {
             self.silence.beat(cx.now, &cx.local.timing);
@@ -316,7 +317,7 @@ impl Learner {
             return Ok(());
         };
         if self.is_broadcasting() {
-            self.renew_lease(cx, &packet);
+            self.renew_lease(cx, &packet, ping_due);
             self.restore_vote(cx)?;
         }
         match packet {
@@ -363,11 +364,11 @@ impl Learner {
     }
 
     /// Apache's leaders do not say whom they hear, so each of their packets counts.
-    fn renew_lease(&self, cx: &mut Context<'_>, packet: &Packet) {
+    fn renew_lease(&self, cx: &mut Context<'_>, packet: &Packet, ping_due: Time) {
         if !self.records_moves {
             cx.local.leader_heard_at = cx.now;
         } else if let Some(at) = lease::renewed_at(cx.now, packet) {
-            cx.local.leader_heard_at = at.max(cx.local.leader_heard_at);
+            cx.local.leader_heard_at = at.min(ping_due.max(cx.local.leader_heard_at));
         }
     }
 

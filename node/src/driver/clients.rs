@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 use bytes::BytesMut;
 use node_core::limits::Limit;
@@ -53,6 +54,17 @@ impl LocalClients {
             if has_session && outbox.unanswered.is_empty() && !outbox.closing {
                 outbox.closing = true;
                 connection.changed.notify_one();
+            }
+        }
+    }
+
+    /// Closes the connections of clients for which `waited` is a third of their session timeout, or more.
+    pub(crate) fn close_overdue(&self, waited: Duration) {
+        for connection in self.shared.connections.lock().values() {
+            let has_session = connection.session.load(Ordering::Acquire) != 0;
+            let timeout_ms = connection.timeout_ms.load(Ordering::Relaxed).unsigned_abs();
+            if has_session && waited >= Duration::from_millis(u64::from(timeout_ms) / 3) {
+                connection.close();
             }
         }
     }

@@ -1,7 +1,7 @@
 //! Disk work that must finish before the driver continues. It is retried while the disk is full. Clients are
 //! disconnected if it takes longer than they would wait.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::Context;
 use node_core::member::HOLD_MS;
@@ -13,6 +13,9 @@ use node_core::limits;
 
 /// How often to disconnect clients that have connected in the meantime.
 const DISCONNECT_EVERY: Duration = Duration::from_millis(500);
+
+/// How often to look for clients with short timeouts before that. Their pings are answered, but no leader hears of them.
+const CHECK_EVERY: Duration = Duration::from_millis(50);
 
 /// Runs `act` on a thread of its own, repeats it while the disk is full, and returns its result. Meanwhile the driver
 /// does nothing else, but the connections go on. If that takes longer than clients wait for a leader, disconnects them,
@@ -38,13 +41,17 @@ async fn wait_for<T: Send + 'static>(
         }
     });
     let served = clients.are_served();
-    let mut waits = Duration::from_millis(HOLD_MS);
+    let (begun, mut waits) = (Instant::now(), CHECK_EVERY);
     loop {
         if let Ok(outcome) = tokio::time::timeout(waits, &mut work).await {
             if served && !clients.are_served() {
                 clients.serve();
             }
             return outcome.context("the thread that writes to the disk has panicked")?;
+        }
+        if begun.elapsed() < Duration::from_millis(HOLD_MS) {
+            clients.close_overdue(begun.elapsed());
+            continue;
         }
         if waits != DISCONNECT_EVERY {
             tracing::error!(

@@ -3,7 +3,8 @@
 
 use std::time::{Duration, Instant};
 
-use node_core::proto::client::Request;
+use node_core::proto::client::{CreateRequest, OpCode, Request};
+use node_core::proto::data::AclList;
 
 use crate::ensemble::{Ensemble, SYNC_LIMIT, wait};
 use crate::turns::create;
@@ -360,4 +361,38 @@ fn a_server_whose_disk_was_full_in_an_election_and_then_hangs_lets_its_clients_g
         .set_faults(|faults| faults.hangs = false);
     assert!(took < Duration::from_secs(10), "{took:?}");
     ensemble.wait_until_serving(full);
+}
+
+/// The server cannot save the new epoch. The others go on without it, and hear nothing of its client.
+#[test]
+fn a_server_whose_disk_hangs_in_an_election_answers_no_client_whose_session_has_ended() {
+    let mut ensemble = Ensemble::start_with(5, "minSessionTimeout=400\n");
+    let leader = ensemble.leader().unwrap();
+    let followers: Vec<usize> = (1..=5).filter(|id| *id != leader).collect();
+    let mut witness = ensemble.client(followers[1]);
+    let mut client = ensemble.client_for(followers[0], 900);
+    let ephemeral = Request::Create(CreateRequest {
+        op: OpCode::Create,
+        path: "/lock".to_owned(),
+        data: None,
+        acl: AclList::open(),
+        flags: 1,
+        ttl: -1,
+    });
+    client.send(&ephemeral).unwrap();
+    assert_eq!(client.answer().unwrap(), 0);
+    let path = "/lock".to_owned();
+    witness.send(&Request::Sync { path }).unwrap();
+    assert_eq!(witness.answer().unwrap(), 0);
+    let disk = ensemble.disk(followers[0]);
+    disk.set_faults(|faults| faults.hangs = true);
+    let stopping = ensemble.tell_to_stop(leader);
+    let (begun, mut is_gone) = (Instant::now(), false);
+    while client.ping().is_ok() && client.answer().is_ok() {
+        assert!(!is_gone, "it is answered though its node is deleted");
+        assert!(begun.elapsed() < Duration::from_secs(10), "it is kept");
+        std::thread::sleep(Duration::from_millis(20));
+        is_gone = matches!(witness.exists("/lock"), Ok(false));
+    }
+    stopping.join().unwrap().unwrap();
 }

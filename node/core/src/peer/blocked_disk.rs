@@ -1,35 +1,32 @@
 //! The conduct of a peer while its disk accepts no writes.
 
-use super::{Peer, Role};
-use crate::peer::effect::{Effects, Leave};
-use crate::zxid::Time;
+use super::{Role, Roles};
+use crate::peer::effect::Leave;
+use crate::peer::local::Context;
 
-impl Peer {
+impl Roles {
     pub(super) fn disk_blocked(
         &mut self,
-        now: Time,
+        cx: &mut Context<'_>,
         blocked: bool,
-        effects: &mut Effects,
     ) -> Result<(), Leave> {
-        self.local.disk_blocked = blocked;
-        match &mut self.role {
+        cx.local.disk_blocked = blocked;
+        match &mut self.current {
             Role::Leading(leader) if leader.is_established() => {
-                leader.hand_over_if_blocked(now, &self.local)
+                leader.hand_over_if_blocked(cx.now, cx.local)
             }
-            Role::Leading(_) if self.local.waits_for_log() => {
-                Err(Leave::look("the disk is blocked"))
-            }
+            Role::Leading(_) if cx.local.waits_for_log() => Err(Leave::look("the disk is blocked")),
             Role::Following(learner) | Role::Observing(learner)
-                if !learner.is_broadcasting() && self.local.waits_for_log() =>
+                if !learner.is_broadcasting() && cx.local.waits_for_log() =>
             {
                 Err(Leave::look("the disk is blocked"))
             }
-            Role::Looking(_) if self.local.waits_for_log() => {
-                self.look(now, "the disk is blocked".into(), false, effects);
+            Role::Looking(_) if cx.local.waits_for_log() => {
+                self.look(cx, "the disk is blocked".into(), false);
                 Ok(())
             }
             Role::Settling => {
-                self.settle(now, effects);
+                self.settle(cx);
                 Ok(())
             }
             _ => Ok(()),
@@ -37,18 +34,21 @@ impl Peer {
     }
 
     /// Leaves the leader, or gives up leading, so that no more data comes until the disk has caught up.
-    pub(super) fn disk_overrun(&self) -> Result<(), Leave> {
-        let waits = matches!(self.role, Role::Looking(_) | Role::Settling | Role::Halted);
-        match self.local.disk_blocked && !waits {
+    pub(super) fn disk_overrun(&self, cx: &Context<'_>) -> Result<(), Leave> {
+        let waits = matches!(
+            self.current,
+            Role::Looking(_) | Role::Settling | Role::Halted
+        );
+        match cx.local.disk_blocked && !waits {
             true => Err(Leave::look("too much data is queued for the disk")),
             false => Ok(()),
         }
     }
 
     /// Looks for a leader again once the log has caught up.
-    pub(super) fn settle(&mut self, now: Time, effects: &mut Effects) {
-        if !self.local.waits_for_log() {
-            self.look(now, "the log has caught up".into(), false, effects);
+    pub(super) fn settle(&mut self, cx: &mut Context<'_>) {
+        if !cx.local.waits_for_log() {
+            self.look(cx, "the log has caught up".into(), false);
         }
     }
 }

@@ -50,13 +50,11 @@ enum Role {
 /// One server of an ensemble.
 pub struct Peer {
     local: Local,
-    role: Role,
-    links_dialled: u64,
+    roles: Roles,
     /// Time of the last step.
     stepped_at: Time,
     /// How long this process has been suspended in total.
     suspended_ms: u64,
-    early: EarlyLearners,
     /// Effects from the constructor, kept for the first step.
     started: Effects,
 }
@@ -68,11 +66,13 @@ impl Peer {
         let (end, last_seen_config) = (recovered.last_zxid, recovered.last_seen_config.clone());
         let mut peer = Self {
             local: Local::new(config, recovered, now),
-            role: Role::Settling,
-            links_dialled: 0,
+            roles: Roles {
+                current: Role::Settling,
+                links_dialled: 0,
+                early: EarlyLearners::default(),
+            },
             stepped_at: now,
             suspended_ms: 0,
-            early: EarlyLearners::default(),
             started: Effects::default(),
         };
         let mut effects = Effects::default();
@@ -81,7 +81,8 @@ impl Peer {
         // The proposed configuration was saved when it was proposed. Saving it again would override addresses that the
         // administrator has corrected in the files since.
         effects.retain(|output| !matches!(output, Output::Effect(Effect::SaveNextConfig(_))));
-        peer.look(now, "started".into(), false, &mut effects);
+        let cx = &mut Context::new(now, &mut peer.local, &mut effects);
+        peer.roles.look(cx, "started".into(), false);
         peer.started = effects;
         peer
     }
@@ -89,20 +90,12 @@ impl Peer {
     /// Advances the peer by one input. Never blocks and never fails.
     pub fn step(&mut self, now: Time, input: Input, effects: &mut Effects) {
         effects.extend(std::mem::take(&mut self.started));
-        if matches!(self.role, Role::Halted) {
+        if matches!(self.roles.current, Role::Halted) {
             return;
         }
         self.notice_pause(now);
-        let result = self.route(now, input, effects);
-        match result {
-            Ok(()) => {}
-            Err(Leave::Look(why)) => self.leave(now, why, false, effects),
-            Err(Leave::Resign(why)) => self.leave(now, why, true, effects),
-            Err(Leave::Halt(why)) => {
-                self.role = Role::Halted;
-                effects.push(Effect::Halt(why));
-            }
-        }
+        self.roles
+            .step(&mut Context::new(now, &mut self.local, effects), input);
     }
 
     /// The deadline for the next `Input::Tick`.
@@ -114,7 +107,7 @@ impl Peer {
         let local = &self.local;
         // Tick at least this often, or a suspension of this process would go unnoticed.
         let look = self.stepped_at.after(local.timing.beat_ms());
-        let role = match &self.role {
+        let role = match &self.roles.current {
             Role::Looking(election) => election.next_deadline(self.stepped_at, local),
             Role::Leading(leader) => leader.next_deadline(self.stepped_at, local).min(look),
             Role::Following(learner) | Role::Observing(learner) => {
@@ -122,7 +115,10 @@ impl Peer {
             }
             Role::Settling | Role::Halted => Time(u64::MAX),
         };
-        self.early.next_deadline().map_or(role, |at| at.min(role))
+        self.roles
+            .early
+            .next_deadline()
+            .map_or(role, |at| at.min(role))
     }
 
     /// If this process was suspended, does not count that time as silence of others. Inputs before the next tick see
@@ -141,7 +137,7 @@ impl Peer {
         if is_pause {
             self.suspended_ms += late_ms;
         }
-        match &mut self.role {
+        match &mut self.roles.current {
             Role::Looking(election) if is_pause => {
                 election.excuse(now, &self.local);
             }
@@ -152,54 +148,79 @@ impl Peer {
             Role::Looking(_) | Role::Settling | Role::Halted => {}
         }
     }
+}
 
-    fn route(&mut self, now: Time, input: Input, effects: &mut Effects) -> Result<(), Leave> {
+/// The current role, and the state needed to start the next. It is apart from [`Local`], which the [`Context`] borrows.
+struct Roles {
+    current: Role,
+    links_dialled: u64,
+    early: EarlyLearners,
+}
+
+impl Roles {
+    /// Passes an input to the current role, and switches roles if that one ends.
+    fn step(&mut self, cx: &mut Context<'_>, input: Input) {
+        if matches!(self.current, Role::Halted) {
+            return;
+        }
+        match self.route(cx, input) {
+            Ok(()) => {}
+            Err(Leave::Look(why)) => self.leave(cx, why, false),
+            Err(Leave::Resign(why)) => self.leave(cx, why, true),
+            Err(Leave::Halt(why)) => {
+                self.current = Role::Halted;
+                cx.effects.push(Effect::Halt(why));
+            }
+        }
+    }
+
+    fn route(&mut self, cx: &mut Context<'_>, input: Input) -> Result<(), Leave> {
         match input {
-            Input::Tick => self.tick(now, effects),
+            Input::Tick => self.tick(cx),
             Input::Notification { from, notification } => {
-                self.notification(now, from, &notification, effects);
-                match &self.role {
+                self.notification(cx, from, &notification);
+                match &self.current {
                     Role::Following(learner) => {
-                        learner.leave_if_stalled(&self.local, from, &notification)
+                        learner.leave_if_stalled(cx.local, from, &notification)
                     }
                     _ => Ok(()),
                 }
             }
             Input::ElectionLink { peer, up } => {
-                self.election_link(now, peer, up, effects);
+                self.election_link(cx, peer, up);
                 Ok(())
             }
             Input::LinkUp(link) => {
-                self.link_up(now, link, effects);
+                self.link_up(cx, link);
                 Ok(())
             }
-            Input::LinkDown(link) => self.link_down(now, link),
-            Input::Packet { link, packet } => self.packet(now, link, packet, effects),
+            Input::LinkDown(link) => self.link_down(cx, link),
+            Input::Packet { link, packet } => self.packet(cx, link, packet),
             Input::SnapshotProgress(link) => {
-                self.snapshot_progress(now, link);
+                self.snapshot_progress(cx, link);
                 Ok(())
             }
             Input::SnapshotReceived { link, zxid, config } => {
-                self.snapshot_received(now, link, (zxid, config), effects);
+                self.snapshot_received(cx, link, (zxid, config));
                 Ok(())
             }
             Input::SnapshotSaved(zxid) => {
-                self.local.history.snapshot_saved(zxid);
-                self.flushed(now, effects)
+                cx.local.history.snapshot_saved(zxid);
+                self.flushed(cx)
             }
             Input::Flushed(zxid) => {
-                self.local.history.set_flushed(zxid);
-                self.flushed(now, effects)
+                cx.local.history.set_flushed(zxid);
+                self.flushed(cx)
             }
-            Input::Truncated(zxid) => self.truncated(now, zxid, effects),
-            Input::Propose(proposal) => self.propose(now, proposal, effects),
+            Input::Truncated(zxid) => self.truncated(cx, zxid),
+            Input::Propose(proposal) => self.propose(cx, proposal),
             Input::Forward(forward) => {
-                self.forward(forward, effects);
+                self.forward(cx, forward);
                 Ok(())
             }
             Input::Answer { link, answer } => {
-                if let Role::Leading(leader) = &self.role {
-                    leader.answer(link, answer, effects);
+                if let Role::Leading(leader) = &self.current {
+                    leader.answer(link, answer, cx.effects);
                 }
                 Ok(())
             }
@@ -208,39 +229,38 @@ impl Peer {
                 zxid,
                 sessions,
             } => {
-                if let Role::Following(learner) | Role::Observing(learner) = &self.role {
-                    learner.touched(link, zxid, sessions, effects);
+                if let Role::Following(learner) | Role::Observing(learner) = &self.current {
+                    learner.touched(link, zxid, sessions, cx.effects);
                 }
                 Ok(())
             }
             Input::RequestRound => {
-                self.request_round(now, effects);
+                self.request_round(cx);
                 Ok(())
             }
-            Input::Resign => self.resign(now),
-            Input::DiskBlocked(blocked) => self.disk_blocked(now, blocked, effects),
-            Input::DiskOverrun => self.disk_overrun(),
+            Input::Resign => self.resign(cx),
+            Input::DiskBlocked(blocked) => self.disk_blocked(cx, blocked),
+            Input::DiskOverrun => self.disk_overrun(cx),
         }
     }
 
-    fn election_link(&mut self, now: Time, peer: ServerId, up: bool, effects: &mut Effects) {
-        self.local.link(peer, up);
-        match &mut self.role {
+    fn election_link(&mut self, cx: &mut Context<'_>, peer: ServerId, up: bool) {
+        cx.local.link(peer, up);
+        match &mut self.current {
             Role::Looking(election) => {
-                let cx = &mut Context::new(now, &mut self.local, effects);
                 let elected = election.link(cx, peer, up);
-                self.start_role(now, elected, effects);
+                self.start_role(cx, elected);
             }
-            Role::Leading(leader) if up => leader.hurry(now, &self.local),
+            Role::Leading(leader) if up => leader.hurry(cx.now, cx.local),
             _ => {}
         }
     }
 
-    fn snapshot_progress(&mut self, now: Time, link: LinkId) {
-        match &mut self.role {
-            Role::Leading(leader) => leader.snapshot_progress(now, &self.local, link),
+    fn snapshot_progress(&mut self, cx: &mut Context<'_>, link: LinkId) {
+        match &mut self.current {
+            Role::Leading(leader) => leader.snapshot_progress(cx.now, cx.local, link),
             Role::Following(learner) | Role::Observing(learner) => {
-                learner.snapshot_progress(now, link);
+                learner.snapshot_progress(cx.now, link);
             }
             Role::Looking(_) | Role::Settling | Role::Halted => {}
         }
@@ -248,27 +268,18 @@ impl Peer {
 
     fn snapshot_received(
         &mut self,
-        now: Time,
+        cx: &mut Context<'_>,
         link: LinkId,
         snapshot: (Zxid, Option<QuorumConfig>),
-        effects: &mut Effects,
     ) {
-        if let Role::Following(learner) | Role::Observing(learner) = &mut self.role {
-            let cx = &mut Context::new(now, &mut self.local, effects);
+        if let Role::Following(learner) | Role::Observing(learner) = &mut self.current {
             learner.snapshot_received(cx, link, snapshot);
         }
     }
 
-    fn propose(
-        &mut self,
-        now: Time,
-        proposal: Proposal,
-        effects: &mut Effects,
-    ) -> Result<(), Leave> {
-        match &mut self.role {
-            Role::Leading(leader) => {
-                leader.propose(&mut Context::new(now, &mut self.local, effects), proposal)
-            }
+    fn propose(&mut self, cx: &mut Context<'_>, proposal: Proposal) -> Result<(), Leave> {
+        match &mut self.current {
+            Role::Leading(leader) => leader.propose(cx, proposal),
             _ => Err(Leave::Halt(format!(
                 "proposal {} on a server that does not lead",
                 proposal.zxid
@@ -276,193 +287,168 @@ impl Peer {
         }
     }
 
-    fn forward(&self, forward: Forward, effects: &mut Effects) {
-        if let Role::Following(learner) | Role::Observing(learner) = &self.role {
-            learner.forward(forward, effects);
+    fn forward(&self, cx: &mut Context<'_>, forward: Forward) {
+        if let Role::Following(learner) | Role::Observing(learner) = &self.current {
+            learner.forward(forward, cx.effects);
         }
     }
 
-    fn request_round(&mut self, now: Time, effects: &mut Effects) {
-        if let Role::Leading(leader) = &mut self.role {
-            leader.request_round(&mut Context::new(now, &mut self.local, effects));
+    fn request_round(&mut self, cx: &mut Context<'_>) {
+        if let Role::Leading(leader) = &mut self.current {
+            leader.request_round(cx);
         }
     }
 
-    fn resign(&mut self, now: Time) -> Result<(), Leave> {
-        match &mut self.role {
-            Role::Leading(leader) => leader.resign(now, &self.local),
+    fn resign(&mut self, cx: &mut Context<'_>) -> Result<(), Leave> {
+        match &mut self.current {
+            Role::Leading(leader) => leader.resign(cx.now, cx.local),
             _ => Ok(()),
         }
     }
 
-    fn tick(&mut self, now: Time, effects: &mut Effects) -> Result<(), Leave> {
-        let late = self.early.overdue(now);
-        effects.extend(late.into_iter().map(Effect::CloseLink));
-        match &mut self.role {
-            Role::Looking(_) if self.local.restore_without_leader(effects) => {
-                self.look(now, "this server votes again".into(), false, effects);
+    fn tick(&mut self, cx: &mut Context<'_>) -> Result<(), Leave> {
+        let late = self.early.overdue(cx.now);
+        cx.effects.extend(late.into_iter().map(Effect::CloseLink));
+        match &mut self.current {
+            Role::Looking(_) if cx.local.restore_without_leader(cx.effects) => {
+                self.look(cx, "this server votes again".into(), false);
                 Ok(())
             }
             Role::Looking(election) => {
-                let elected = election.tick(&mut Context::new(now, &mut self.local, effects));
-                self.start_role(now, elected, effects);
+                let elected = election.tick(cx);
+                self.start_role(cx, elected);
                 Ok(())
             }
-            Role::Leading(leader) => leader.tick(&mut Context::new(now, &mut self.local, effects)),
+            Role::Leading(leader) => leader.tick(cx),
             Role::Following(learner) | Role::Observing(learner) => {
                 let link = LinkId::dialled(self.links_dialled);
                 self.links_dialled += 1;
-                learner.tick(&mut Context::new(now, &mut self.local, effects), link)
+                learner.tick(cx, link)
             }
             Role::Settling | Role::Halted => Ok(()),
         }
     }
 
     /// Handles a vote: takes part in the election, or answers with the outcome of the last one.
-    fn notification(&mut self, now: Time, from: ServerId, n: &Notification, effects: &mut Effects) {
-        if from == self.local.my_id || matches!(self.role, Role::Settling) {
+    fn notification(&mut self, cx: &mut Context<'_>, from: ServerId, n: &Notification) {
+        if from == cx.local.my_id || matches!(self.current, Role::Settling) {
             return;
         }
-        let is_first = self.local.heard_from.insert(from);
-        self.local.note_role(from, n, is_first);
-        let is_voter = self.local.configs.is_voter(from);
+        let is_first = cx.local.heard_from.insert(from);
+        cx.local.note_role(from, n, is_first);
+        let is_voter = cx.local.configs.is_voter(from);
         let state = self.state();
         // Answer only servers that are looking for a leader. Two servers that have one would answer each other forever.
         let asks = n.state == PeerState::Looking;
-        let Role::Looking(election) = &mut self.role else {
+        let Role::Looking(election) = &mut self.current else {
             if asks {
-                let notification =
-                    self.local
-                        .notification(state, self.local.round, self.local.vote);
-                effects.push(Effect::Notify {
+                let notification = cx.local.notification(state, cx.local.round, cx.local.vote);
+                cx.effects.push(Effect::Notify {
                     to: from,
                     notification,
                 });
             }
             return;
         };
-        if self.local.reconfig_enabled
-            && n.config != self.local.configs.text()
+        if cx.local.reconfig_enabled
+            && n.config != cx.local.configs.text()
             && let Ok(config) = QuorumConfig::parse(&n.config)
-            && config.version > self.local.configs.committed().version
+            && config.version > cx.local.configs.committed().version
             // The sender may have got its vote while this server was down.
             && (is_voter || config.is_voter(from))
         {
-            let differs = !config.same_members(self.local.configs.committed());
-            self.local.activate_config(config.into(), effects);
+            let differs = !config.same_members(cx.local.configs.committed());
+            cx.local.activate_config(config.into(), cx.effects);
             if differs {
-                self.look(now, "received a newer configuration".into(), false, effects);
+                self.look(cx, "received a newer configuration".into(), false);
                 return;
             }
         }
         if !is_voter {
             if asks {
-                election.answer(&mut Context::new(now, &mut self.local, effects), from);
+                election.answer(cx, from);
             }
             return;
         }
-        let cx = &mut Context::new(now, &mut self.local, effects);
         let elected = election.notification(cx, (from, is_first), n);
-        self.start_role(now, elected, effects);
+        self.start_role(cx, elected);
     }
 
     /// Starts the role that the election assigned.
-    fn start_role(&mut self, now: Time, elected: Option<Elected>, effects: &mut Effects) {
+    fn start_role(&mut self, cx: &mut Context<'_>, elected: Option<Elected>) {
         let Some(Elected { vote, round }) = elected else {
             return;
         };
-        self.local.vote = vote;
-        self.local.round = round;
+        cx.local.vote = vote;
+        cx.local.round = round;
         let early = self.early.take();
-        if vote.leader == self.local.my_id {
-            self.announce(
-                PeerState::Leading,
-                Some(vote.leader),
-                "elected".into(),
-                effects,
-            );
-            match Leader::start(&mut Context::new(now, &mut self.local, effects)) {
-                Ok(leader) => self.role = Role::Leading(leader),
+        if vote.leader == cx.local.my_id {
+            self.announce(cx, PeerState::Leading, Some(vote.leader), "elected".into());
+            match Leader::start(cx) {
+                Ok(leader) => self.current = Role::Leading(leader),
                 Err(Leave::Look(why) | Leave::Resign(why) | Leave::Halt(why)) => {
-                    return self.look(now, why, false, effects);
+                    return self.look(cx, why, false);
                 }
             }
             for (link, packet) in early {
-                self.step(now, Input::LinkUp(link), effects);
+                self.step(cx, Input::LinkUp(link));
                 if let Some(packet) = packet {
-                    self.step(now, Input::Packet { link, packet }, effects);
+                    self.step(cx, Input::Packet { link, packet });
                 }
             }
             return;
         }
-        effects.extend(early.map(|(link, _)| Effect::CloseLink(link)));
+        cx.effects
+            .extend(early.map(|(link, _)| Effect::CloseLink(link)));
         let link = LinkId::dialled(self.links_dialled);
         self.links_dialled += 1;
-        let state = if self.local.only_observes() {
+        let state = if cx.local.only_observes() {
             PeerState::Observing
         } else {
             PeerState::Following
         };
-        self.announce(state, Some(vote.leader), "elected".into(), effects);
-        let learner = Learner::start(
-            &mut Context::new(now, &mut self.local, effects),
-            vote.leader,
-            link,
-        );
-        self.role = match self.local.only_observes() {
+        self.announce(cx, state, Some(vote.leader), "elected".into());
+        let learner = Learner::start(cx, vote.leader, link);
+        self.current = match cx.local.only_observes() {
             true => Role::Observing(learner),
             false => Role::Following(learner),
         };
     }
 
-    fn link_up(&mut self, now: Time, link: LinkId, effects: &mut Effects) {
-        match &mut self.role {
-            Role::Leading(leader) if !link.is_dialled() => leader.link_up(now, &self.local, link),
+    fn link_up(&mut self, cx: &mut Context<'_>, link: LinkId) {
+        match &mut self.current {
+            Role::Leading(leader) if !link.is_dialled() => leader.link_up(cx.now, cx.local, link),
             Role::Following(learner) | Role::Observing(learner) if link.is_dialled() => {
-                learner.link_up(&mut Context::new(now, &mut self.local, effects), link);
+                learner.link_up(cx, link);
             }
             Role::Looking(_) if !link.is_dialled() => {
-                let until = now.after(self.local.timing.early_learner_ms);
+                let until = cx.now.after(cx.local.timing.early_learner_ms);
                 if !self.early.connect(link, until) {
-                    effects.push(Effect::CloseLink(link));
+                    cx.effects.push(Effect::CloseLink(link));
                 }
             }
-            _ => effects.push(Effect::CloseLink(link)),
+            _ => cx.effects.push(Effect::CloseLink(link)),
         }
     }
 
-    fn link_down(&mut self, now: Time, link: LinkId) -> Result<(), Leave> {
+    fn link_down(&mut self, cx: &mut Context<'_>, link: LinkId) -> Result<(), Leave> {
         self.early.disconnect(link);
-        match &mut self.role {
-            Role::Leading(leader) => leader.link_down(&self.local, link),
+        match &mut self.current {
+            Role::Leading(leader) => leader.link_down(cx.local, link),
             Role::Following(learner) | Role::Observing(learner) => {
-                learner.link_down(now, &self.local, link)
+                learner.link_down(cx.now, cx.local, link)
             }
             Role::Looking(_) | Role::Settling | Role::Halted => Ok(()),
         }
     }
 
-    fn packet(
-        &mut self,
-        now: Time,
-        link: LinkId,
-        packet: Packet,
-        effects: &mut Effects,
-    ) -> Result<(), Leave> {
-        match &mut self.role {
-            Role::Leading(leader) => leader.packet(
-                &mut Context::new(now, &mut self.local, effects),
-                link,
-                packet,
-            ),
-            Role::Following(learner) | Role::Observing(learner) => learner.packet(
-                &mut Context::new(now, &mut self.local, effects),
-                link,
-                packet,
-            ),
+    fn packet(&mut self, cx: &mut Context<'_>, link: LinkId, packet: Packet) -> Result<(), Leave> {
+        match &mut self.current {
+            Role::Leading(leader) => leader.packet(cx, link, packet),
+            Role::Following(learner) | Role::Observing(learner) => learner.packet(cx, link, packet),
             Role::Looking(_) => {
                 if !self.early.packet(link, packet) {
-                    effects.push(Effect::CloseLink(link));
+                    cx.effects.push(Effect::CloseLink(link));
                 }
                 Ok(())
             }
@@ -470,36 +456,30 @@ impl Peer {
         }
     }
 
-    fn flushed(&mut self, now: Time, effects: &mut Effects) -> Result<(), Leave> {
-        match &mut self.role {
-            Role::Leading(leader) => {
-                leader.flushed(&mut Context::new(now, &mut self.local, effects))
-            }
-            Role::Following(learner) | Role::Observing(learner) => {
-                learner.flushed(&mut Context::new(now, &mut self.local, effects))
-            }
+    fn flushed(&mut self, cx: &mut Context<'_>) -> Result<(), Leave> {
+        match &mut self.current {
+            Role::Leading(leader) => leader.flushed(cx),
+            Role::Following(learner) | Role::Observing(learner) => learner.flushed(cx),
             Role::Settling => {
-                self.settle(now, effects);
+                self.settle(cx);
                 Ok(())
             }
             Role::Looking(_) | Role::Halted => Ok(()),
         }
     }
 
-    fn truncated(&mut self, now: Time, zxid: Zxid, effects: &mut Effects) -> Result<(), Leave> {
-        if !self.local.history.is_truncating() {
+    fn truncated(&mut self, cx: &mut Context<'_>, zxid: Zxid) -> Result<(), Leave> {
+        if !cx.local.history.is_truncating() {
             return Err(Leave::Halt(format!(
                 "the log was truncated to {zxid} without a request"
             )));
         }
-        self.local.history.truncated(zxid);
-        self.local.forget_config_after(zxid, effects);
-        match &mut self.role {
-            Role::Following(learner) | Role::Observing(learner) => {
-                learner.truncated(&mut Context::new(now, &mut self.local, effects))
-            }
+        cx.local.history.truncated(zxid);
+        cx.local.forget_config_after(zxid, cx.effects);
+        match &mut self.current {
+            Role::Following(learner) | Role::Observing(learner) => learner.truncated(cx),
             Role::Settling => {
-                self.settle(now, effects);
+                self.settle(cx);
                 Ok(())
             }
             Role::Looking(_) | Role::Leading(_) | Role::Halted => Ok(()),
@@ -507,70 +487,67 @@ impl Peer {
     }
 
     /// Ends the current role and looks for a leader.
-    fn leave(&mut self, now: Time, why: String, resigned: bool, effects: &mut Effects) {
+    fn leave(&mut self, cx: &mut Context<'_>, why: String, resigned: bool) {
         // For a while, do not vote for the leader we are leaving. That includes this server if it led without gaining a
         // quorum.
         let leader = self
-            .leader()
-            .filter(|leader| *leader != self.local.my_id || !self.is_serving());
-        match &self.role {
-            Role::Leading(leader) => leader.close(effects),
-            Role::Following(learner) | Role::Observing(learner) => learner.close(effects),
+            .leader(cx.local)
+            .filter(|leader| *leader != cx.local.my_id || !self.is_serving());
+        match &self.current {
+            Role::Leading(leader) => leader.close(cx.effects),
+            Role::Following(learner) | Role::Observing(learner) => learner.close(cx.effects),
             Role::Looking(_) | Role::Settling | Role::Halted => {}
         }
-        let mut avoid_ms = self.local.timing.avoid_ms;
+        let mut avoid_ms = cx.local.timing.avoid_ms;
         if self.is_serving() {
-            self.local.setbacks = 0;
-            self.local.slow_attempts = 0;
+            cx.local.setbacks = 0;
+            cx.local.slow_attempts = 0;
         } else {
             // The others do not try it at the same time. If each avoided it for less time than it tries, they might never
             // agree on another.
-            if matches!(&self.role, Role::Following(l) | Role::Observing(l) if l.is_calling()) {
-                avoid_ms = avoid_ms.max(2 * self.local.connect_ms());
+            if matches!(&self.current, Role::Following(l) | Role::Observing(l) if l.is_calling()) {
+                avoid_ms = avoid_ms.max(2 * cx.local.connect_ms());
             }
-            self.local.setbacks = self.local.setbacks.saturating_add(1);
-            self.local.slow_attempts = self.local.slow_attempts.saturating_add(1);
+            cx.local.setbacks = cx.local.setbacks.saturating_add(1);
+            cx.local.slow_attempts = cx.local.slow_attempts.saturating_add(1);
         }
         if let Some(leader) = leader {
-            self.local.avoided.insert(leader, now.after(avoid_ms));
+            cx.local.avoided.insert(leader, cx.now.after(avoid_ms));
         }
         #[cfg(feature = "mutants")]
         {
-            if mutant!(Zk4712) && !matches!(self.role, Role::Leading(_)) {
-                self.local.history.forget_unflushed();
+            if mutant!(Zk4712) && !matches!(self.current, Role::Leading(_)) {
+                cx.local.history.forget_unflushed();
             }
         }
-        self.look(now, why, resigned, effects);
+        self.look(cx, why, resigned);
     }
 
-    fn look(&mut self, now: Time, why: String, resigned: bool, effects: &mut Effects) {
+    fn look(&mut self, cx: &mut Context<'_>, why: String, resigned: bool) {
         if self.is_serving() {
-            effects.push(Notice::StopServing);
+            cx.effects.push(Notice::StopServing);
         }
-        self.announce(PeerState::Looking, None, why, effects);
-        if self.local.waits_for_log() {
-            self.role = Role::Settling;
+        self.announce(cx, PeerState::Looking, None, why);
+        if cx.local.waits_for_log() {
+            self.current = Role::Settling;
             return;
         }
-        let abstain_until = resigned.then(|| now.after(self.local.timing.resign_ms));
-        let (election, elected) = Election::start(
-            &mut Context::new(now, &mut self.local, effects),
-            abstain_until,
-        );
-        self.role = Role::Looking(election);
-        self.start_role(now, elected, effects);
+        let abstain_until = resigned.then(|| cx.now.after(cx.local.timing.resign_ms));
+        let (election, elected) = Election::start(cx, abstain_until);
+        self.current = Role::Looking(election);
+        self.start_role(cx, elected);
     }
 
     fn announce(
         &self,
+        cx: &mut Context<'_>,
         state: PeerState,
         leader: Option<ServerId>,
         why: String,
-        effects: &mut Effects,
     ) {
-        effects.push(Effect::RoleChanged(RoleInfo {
+        cx.effects.push(Effect::RoleChanged(RoleInfo {
             state,
-            epoch: self.local.current_epoch,
+            epoch: cx.local.current_epoch,
             leader,
             why,
         }));

@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
-use super::{Peer, Role};
+use super::{Peer, Role, Roles};
 use crate::peer::effect::LinkId;
 use crate::peer::election::vote::Vote;
+use crate::peer::local::Local;
 use crate::peer::local::standing::Standing;
 use crate::peer::zab::leader::Leader;
 use crate::proto::election::PeerState;
@@ -16,23 +17,14 @@ impl Peer {
     /// Its role.
     #[must_use]
     pub fn state(&self) -> PeerState {
-        match &self.role {
-            Role::Looking(_) | Role::Settling | Role::Halted => PeerState::Looking,
-            Role::Leading(_) => PeerState::Leading,
-            Role::Following(_) => PeerState::Following,
-            Role::Observing(_) => PeerState::Observing,
-        }
+        self.roles.state()
     }
 
     /// True if it has the ensemble's history and takes part in broadcast. Everything in its tree is then committed, so
     /// it may serve clients and take snapshots.
     #[must_use]
     pub fn is_serving(&self) -> bool {
-        match &self.role {
-            Role::Leading(leader) => leader.is_established(),
-            Role::Following(learner) | Role::Observing(learner) => learner.is_broadcasting(),
-            Role::Looking(_) | Role::Settling | Role::Halted => false,
-        }
+        self.roles.is_serving()
     }
 
     /// True if its disk accepts no writes and does not have the whole history yet. Such a server takes part in nothing,
@@ -46,7 +38,7 @@ impl Peer {
     /// leads itself. After a suspension, this lies in the past until they are heard again.
     #[must_use]
     pub fn fresh_until(&self) -> Time {
-        match &self.role {
+        match &self.roles.current {
             Role::Leading(leader) => leader.fresh_until(&self.local),
             Role::Following(learner) | Role::Observing(learner) => learner.fresh_until(&self.local),
             Role::Looking(_) | Role::Settling | Role::Halted => Time(0),
@@ -69,7 +61,7 @@ impl Peer {
     /// On the leader: up to this time, a quorum has answered pings, each time with the sessions that were active.
     #[must_use]
     pub fn sessions_known_until(&self) -> Time {
-        if let Role::Leading(leader) = &self.role {
+        if let Role::Leading(leader) = &self.roles.current {
             leader.sessions_known_until(&self.local)
         } else {
             Time(0)
@@ -79,7 +71,7 @@ impl Peer {
     /// The zxid for the next `Input::Propose`, if this server leads and accepts proposals.
     #[must_use]
     pub fn next_zxid(&self) -> Option<Zxid> {
-        if let Role::Leading(leader) = &self.role {
+        if let Role::Leading(leader) = &self.roles.current {
             leader.next_zxid()
         } else {
             None
@@ -90,7 +82,7 @@ impl Peer {
     /// answered once a quorum has answered the round: no other server led yet when it arrived.
     #[must_use]
     pub fn next_round(&self) -> u64 {
-        if let Role::Leading(leader) = &self.role {
+        if let Role::Leading(leader) = &self.roles.current {
             leader.next_round()
         } else {
             0
@@ -100,7 +92,7 @@ impl Peer {
     /// True if this server leads and a quorum has answered this round of pings or a later one.
     #[must_use]
     pub fn is_answered(&self, round: u64) -> bool {
-        matches!(&self.role, Role::Leading(leader) if leader.is_answered(&self.local, round))
+        matches!(&self.roles.current, Role::Leading(leader) if leader.is_answered(&self.local, round))
     }
 
     /// Its id.
@@ -112,17 +104,13 @@ impl Peer {
     /// The leader it follows; itself when it leads.
     #[must_use]
     pub fn leader(&self) -> Option<ServerId> {
-        match &self.role {
-            Role::Leading(_) => Some(self.local.my_id),
-            Role::Following(learner) | Role::Observing(learner) => Some(learner.leader()),
-            Role::Looking(_) | Role::Settling | Role::Halted => None,
-        }
+        self.roles.leader(&self.local)
     }
 
     /// Its current vote.
     #[must_use]
     pub fn vote(&self) -> Vote {
-        if let Role::Looking(election) = &self.role {
+        if let Role::Looking(election) = &self.roles.current {
             election.proposal()
         } else {
             self.local.vote
@@ -191,7 +179,7 @@ impl Peer {
 
     /// On the leader: the learners in sync, each with true if it is an observer.
     pub fn active_learners(&self) -> impl Iterator<Item = (ServerId, bool)> {
-        let leader = if let Role::Leading(leader) = &self.role {
+        let leader = if let Role::Leading(leader) = &self.roles.current {
             Some(leader)
         } else {
             None
@@ -202,7 +190,7 @@ impl Peer {
     /// On the leader: the server at the other end of a connection.
     #[must_use]
     pub fn learner_of(&self, link: LinkId) -> Option<ServerId> {
-        if let Role::Leading(leader) = &self.role {
+        if let Role::Leading(leader) = &self.roles.current {
             leader.learner_of(link)
         } else {
             None
@@ -212,16 +200,43 @@ impl Peer {
     /// On the leader: true if a learner accepts the answer to a sync after later commits.
     #[must_use]
     pub fn takes_late_syncs(&self, link: LinkId) -> bool {
-        matches!(&self.role, Role::Leading(leader) if leader.takes_late_syncs(link))
+        matches!(&self.roles.current, Role::Leading(leader) if leader.takes_late_syncs(link))
     }
 
     /// On the leader: the number of proposals waiting for acks.
     #[must_use]
     pub fn outstanding(&self) -> usize {
-        if let Role::Leading(leader) = &self.role {
+        if let Role::Leading(leader) = &self.roles.current {
             leader.outstanding()
         } else {
             0
+        }
+    }
+}
+
+impl Roles {
+    pub(super) fn state(&self) -> PeerState {
+        match &self.current {
+            Role::Looking(_) | Role::Settling | Role::Halted => PeerState::Looking,
+            Role::Leading(_) => PeerState::Leading,
+            Role::Following(_) => PeerState::Following,
+            Role::Observing(_) => PeerState::Observing,
+        }
+    }
+
+    pub(super) fn is_serving(&self) -> bool {
+        match &self.current {
+            Role::Leading(leader) => leader.is_established(),
+            Role::Following(learner) | Role::Observing(learner) => learner.is_broadcasting(),
+            Role::Looking(_) | Role::Settling | Role::Halted => false,
+        }
+    }
+
+    pub(super) fn leader(&self, local: &Local) -> Option<ServerId> {
+        match &self.current {
+            Role::Leading(_) => Some(local.my_id),
+            Role::Following(learner) | Role::Observing(learner) => Some(learner.leader()),
+            Role::Looking(_) | Role::Settling | Role::Halted => None,
         }
     }
 }

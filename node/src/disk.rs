@@ -32,16 +32,25 @@ pub enum Written {
     Superseded,
 }
 
+/// The reason for writing a snapshot.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Purpose {
+    /// It shortens the next recovery. The server can go on without it.
+    Periodic,
+    /// It replaces the whole history when it is installed.
+    Replacement,
+}
+
 fn write_snapshot(
     snapshot: &ActiveSnapshot,
     dirs: &DataDirs,
     config: &Config,
-    to_install: bool,
+    purpose: Purpose,
 ) -> Result<Written, StorageError> {
     let zxid = snapshot.zxid;
-    let mut file = match to_install {
-        true => SnapshotWriter::create_new(dirs.snap_dir(), zxid)?,
-        false => SnapshotWriter::create(dirs.snap_dir(), zxid)?,
+    let mut file = match purpose {
+        Purpose::Replacement => SnapshotWriter::create_new(dirs.snap_dir(), zxid)?,
+        Purpose::Periodic => SnapshotWriter::create(dirs.snap_dir(), zxid)?,
     };
     let mut piece = Vec::new();
     loop {
@@ -66,13 +75,13 @@ fn write_until_done(
     mut snapshot: ActiveSnapshot,
     dirs: &DataDirs,
     shared: &Shared,
-    to_install: bool,
+    purpose: Purpose,
     report_full: impl Fn(bool) -> bool,
 ) -> Result<Written, StorageError> {
     loop {
-        let written = write_snapshot(&snapshot, dirs, &shared.config, to_install);
+        let written = write_snapshot(&snapshot, dirs, &shared.config, purpose);
         let is_full = matches!(&written, Err(error) if error.is_full());
-        if !report_full(to_install && is_full) {
+        if !report_full(purpose == Purpose::Replacement && is_full) {
             return written;
         }
         std::thread::sleep(limits::FULL_DISK_PAUSE);
@@ -242,7 +251,7 @@ impl Disk {
         match command {
             LogCommand::Append(Proposal { zxid, data }) => self.log.append(zxid, data),
             LogCommand::Truncate(to) => self.log.truncate(to),
-            LogCommand::Replace(_) => self.write_in_background(true),
+            LogCommand::Replace(_) => self.write_in_background(Purpose::Replacement),
         }
     }
 
@@ -254,7 +263,7 @@ impl Disk {
     /// Takes a periodic snapshot.
     pub fn take_snapshot(&mut self) {
         self.log.roll();
-        self.write_in_background(false);
+        self.write_in_background(Purpose::Periodic);
     }
 
     /// Saves the accepted epoch. It is on disk when this returns.
@@ -277,7 +286,7 @@ impl Disk {
         self.epochs_unflushed = Some(now);
     }
 
-    fn write_in_background(&mut self, to_install: bool) {
+    fn write_in_background(&mut self, purpose: Purpose) {
         let snapshot = self.shared.begin_snapshot();
         let zxid = snapshot.zxid;
         let (dirs, shared, report) = (self.dirs.clone(), self.shared.clone(), self.report.clone());
@@ -291,14 +300,14 @@ impl Disk {
         };
         tokio::task::spawn_blocking(move || {
             let begun = Instant::now();
-            let result = write_until_done(snapshot, &dirs, &shared, to_install, report_full);
+            let result = write_until_done(snapshot, &dirs, &shared, purpose, report_full);
             let ms = u64::try_from(begun.elapsed().as_millis()).unwrap_or(u64::MAX);
             if result.is_ok() {
                 tracing::info!(%zxid, ms, "snapshot written");
             }
-            report.send(match to_install {
-                true => replacement(result),
-                false => periodic(result),
+            report.send(match purpose {
+                Purpose::Replacement => replacement(result),
+                Purpose::Periodic => periodic(result),
             });
         });
     }

@@ -68,7 +68,7 @@ pub fn answer(command: Command, shared: &Shared) -> String {
     }
     match command {
         Command::Conf => conf(shared, &status),
-        Command::Cons => connections(shared, true) + "\n",
+        Command::Cons => connections(shared, session_of) + "\n",
         Command::Dirs => dirs(shared),
         Command::Dump => dump(shared),
         Command::Envi => environment(),
@@ -77,7 +77,7 @@ pub fn answer(command: Command, shared: &Shared) -> String {
         Command::Ruok => "imok".into(),
         Command::Srvr => format!("Zookeeper version: {VERSION}\n{}", summary(shared, &status)),
         Command::Stat => {
-            let clients = connections(shared, false);
+            let clients = connections(shared, |_| String::new());
             format!(
                 "Zookeeper version: {VERSION}\nClients:\n{clients}\n{}",
                 summary(shared, &status)
@@ -137,7 +137,8 @@ fn all_connections(shared: &Shared) -> Vec<std::sync::Arc<Connection>> {
     connections
 }
 
-fn connections(shared: &Shared, full: bool) -> String {
+/// A line for each connection: its counters, then its `details`.
+fn connections(shared: &Shared, details: fn(&Connection) -> String) -> String {
     let mut text = String::new();
     for connection in all_connections(shared) {
         let queued = connection.outbox.lock().unanswered.len();
@@ -149,14 +150,19 @@ fn connections(shared: &Shared, full: bool) -> String {
             " /{}[1](queued={queued},recved={received},sent={sent}",
             connection.peer
         );
-        let session = connection.session.load(Ordering::Relaxed);
-        if full && session != 0 {
-            let timeout = connection.timeout_ms.load(Ordering::Relaxed);
-            text += &format!(",sid={:#x},to={timeout}", session);
-        }
+        text += &details(&connection);
         text += ")\n";
     }
     text
+}
+
+fn session_of(connection: &Connection) -> String {
+    let session = connection.session.load(Ordering::Relaxed);
+    if session == 0 {
+        return String::new();
+    }
+    let timeout = connection.timeout_ms.load(Ordering::Relaxed);
+    format!(",sid={session:#x},to={timeout}")
 }
 
 fn conf(shared: &Shared, status: &Status) -> String {

@@ -146,7 +146,7 @@ impl Server {
 
     fn snapshot(&mut self, model: &Model) -> Result<(), StorageError> {
         self.log.roll()?;
-        store::save(&self.opened.dirs, &mut replica(&model.sure), false)
+        store::save(&self.opened.dirs, &mut replica(&model.sure))
     }
 
     fn truncate(&mut self, model: &mut Model, to: Zxid) -> Result<(), StorageError> {
@@ -161,7 +161,7 @@ impl Server {
         model.next = entries;
         model.at_once = true;
         let mut replica = replica(&model.next);
-        store::save(&self.opened.dirs, &mut replica, true)?;
+        store::save_to_install(&self.opened.dirs, &mut replica)?;
         self.log
             .install(replica.last_zxid(), self.opened.dirs.snap_dir())?;
         model.done();

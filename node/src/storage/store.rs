@@ -211,7 +211,7 @@ fn begin(dirs: DataDirs, options: &StoreOptions) -> Result<Opened, StorageError>
         return Err(StorageError::Emptied { dir });
     }
     if is_trusted || is_declared_new {
-        save(&dirs, &mut replica, false)?;
+        save(&dirs, &mut replica)?;
     }
     let marks = create_marks(&dirs, Known::default())?;
     let epochs = EpochFiles::open(dirs.snap_dir(), Zxid::ZERO, Some(&marks))?.with_marks(&marks)?;
@@ -399,14 +399,20 @@ pub fn trailer(zxid: Zxid, digest: Option<i64>, with_last_zxid: bool) -> Snapsho
     }
 }
 
-/// Writes a snapshot of a replica that nobody else changes, either in place or to be
-/// [installed](txn_log::TxnLog::install).
-pub fn save(dirs: &DataDirs, replica: &mut Replica, to_install: bool) -> Result<(), StorageError> {
+/// Writes a snapshot of a replica that nobody else changes.
+pub fn save(dirs: &DataDirs, replica: &mut Replica) -> Result<(), StorageError> {
+    let file = SnapshotWriter::create(dirs.snap_dir(), replica.last_zxid())?;
+    write_snapshot(file, replica)
+}
+
+/// Like [`save`], but the snapshot counts only when it is [installed](txn_log::TxnLog::install).
+pub fn save_to_install(dirs: &DataDirs, replica: &mut Replica) -> Result<(), StorageError> {
+    let file = SnapshotWriter::create_new(dirs.snap_dir(), replica.last_zxid())?;
+    write_snapshot(file, replica)
+}
+
+fn write_snapshot(mut file: SnapshotWriter, replica: &mut Replica) -> Result<(), StorageError> {
     let (zxid, digest) = (replica.last_zxid(), replica.tree().digest());
-    let mut file = match to_install {
-        true => SnapshotWriter::create_new(dirs.snap_dir(), zxid)?,
-        false => SnapshotWriter::create(dirs.snap_dir(), zxid)?,
-    };
     let id = replica.begin_snapshot();
     let mut piece = Vec::new();
     let written = loop {
@@ -427,7 +433,7 @@ pub fn save(dirs: &DataDirs, replica: &mut Replica, to_install: bool) -> Result<
 pub fn trust(dirs: &DataDirs, tree: TreeOptions) -> Result<(), StorageError> {
     if dirs::snapshot_files(dirs.snap_dir())?.is_empty() {
         // No leader sent a snapshot, so the log begins with the first transaction. Alone it would not be trusted.
-        save(dirs, &mut Replica::new(tree), false)?;
+        save(dirs, &mut Replica::new(tree))?;
     }
     initialize::remove(dirs, "this server has a history")?;
     log_place::complete(dirs)?;

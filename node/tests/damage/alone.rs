@@ -114,7 +114,7 @@ fn used() -> SimDisk {
     let disk = SimDisk::new();
     (0..3).for_each(|_| write_alone(&disk));
     let mut opened = open(&disk, true).unwrap();
-    store::save(&opened.dirs, &mut opened.replica, false).unwrap();
+    store::save(&opened.dirs, &mut opened.replica).unwrap();
     drop(opened);
     disk.crash(Keep::All);
     disk
@@ -128,7 +128,7 @@ fn take_over(disk: &SimDisk) -> Result<(), StorageError> {
     let mut leaders = Replica::new(TreeOptions::default());
     let last = entry(Zxid(1 << 32 | 7));
     leaders.apply(&last.header, &last.txn);
-    store::save(&opened.dirs, &mut leaders, true)?;
+    store::save_to_install(&opened.dirs, &mut leaders)?;
     let log = TxnLog::open(opened.dirs.log_dir(), LOG)?;
     let mut log = log.with_marks(opened.marks)?;
     log.install(last.header.zxid, opened.dirs.snap_dir())

@@ -87,7 +87,7 @@ fn a_history_stays_whose_successor_is_lost_or_damaged() {
         let files: Arc<dyn FileSystem> = Arc::new(disk.clone());
         let mut opened = store::open(&files, &options(true)).unwrap();
         let zxid = opened.replica.last_zxid();
-        store::save(&opened.dirs, &mut opened.replica, true).unwrap();
+        store::save_to_install(&opened.dirs, &mut opened.replica).unwrap();
         opened.marks.begin_install(zxid).unwrap();
         drop(opened);
         disk.crash(Keep::Nothing);
@@ -222,7 +222,7 @@ fn a_log_that_is_there_again_brings_back_only_what_was_set_aside_for_it() {
         store::open(&files, &options(true))
     };
     let mut opened = open().unwrap();
-    store::save(&opened.dirs, &mut opened.replica, false).unwrap();
+    store::save(&opened.dirs, &mut opened.replica).unwrap();
     drop(opened);
     disk.rot(&newest_log(&disk), |bytes| bytes[50] ^= 1);
     assert_eq!(open().unwrap().standing, Standing::Lost);

@@ -104,7 +104,7 @@ fn a_member_that_loses_its_note_during_a_repair_does_not_vote() {
     });
     let zxid = old.replica.last_zxid();
     own.epochs.save_accepted(zxid.epoch()).unwrap();
-    store::save(&own.dirs, &mut old.replica, true).unwrap();
+    store::save_to_install(&own.dirs, &mut old.replica).unwrap();
     let log = TxnLog::open(own.dirs.log_dir(), LOG).unwrap();
     let mut log = log.with_marks(own.marks.clone()).unwrap();
     log.install(zxid, own.dirs.snap_dir()).unwrap();

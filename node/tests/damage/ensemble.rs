@@ -338,7 +338,7 @@ impl Ensemble {
         if !running.log_hangs {
             running.log.roll().unwrap();
         }
-        store::save(&running.dirs, &mut running.replica, false).unwrap();
+        store::save(&running.dirs, &mut running.replica).unwrap();
         if purge {
             retention::purge(&running.dirs, 3).unwrap();
         }
@@ -496,7 +496,7 @@ impl Ensemble {
             }
             LogCommand::Replace(zxid) => {
                 assert_eq!(running.replica.last_zxid(), zxid);
-                store::save(&running.dirs, &mut running.replica, true)?;
+                store::save_to_install(&running.dirs, &mut running.replica)?;
                 running.log.install(zxid, running.dirs.snap_dir())?;
                 Input::SnapshotSaved(zxid)
             }

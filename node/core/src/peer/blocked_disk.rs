@@ -22,7 +22,7 @@ impl Roles {
                 Err(Leave::look("the disk is blocked"))
             }
             Role::Looking(_) if cx.local.waits_for_log() => {
-                self.look(cx, "the disk is blocked".into(), false);
+                self.look(cx, "the disk is blocked".into());
                 Ok(())
             }
             Role::Settling => {
@@ -48,7 +48,7 @@ impl Roles {
     /// Looks for a leader again once the log has caught up.
     pub(super) fn settle(&mut self, cx: &mut Context<'_>) {
         if !cx.local.waits_for_log() {
-            self.look(cx, "the log has caught up".into(), false);
+            self.look(cx, "the log has caught up".into());
         }
     }
 }

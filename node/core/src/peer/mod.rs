@@ -82,7 +82,7 @@ impl Peer {
         // administrator has corrected in the files since.
         effects.retain(|output| !matches!(output, Output::Effect(Effect::SaveNextConfig(_))));
         let cx = &mut Context::new(now, &mut peer.local, &mut effects);
-        peer.roles.look(cx, "started".into(), false);
+        peer.roles.look(cx, "started".into());
         peer.started = effects;
         peer
     }
@@ -165,8 +165,15 @@ impl Roles {
         }
         match self.route(cx, input) {
             Ok(()) => {}
-            Err(Leave::Look(why)) => self.leave(cx, why, false),
-            Err(Leave::Resign(why)) => self.leave(cx, why, true),
+            Err(Leave::Look(why)) => {
+                self.leave(cx);
+                self.look(cx, why);
+            }
+            Err(Leave::Resign(why)) => {
+                self.leave(cx);
+                let until = cx.now.after(cx.local.timing.resign_ms);
+                self.start_election(cx, why, Some(until));
+            }
             Err(Leave::Halt(why)) => {
                 self.current = Role::Halted;
                 cx.effects.push(Effect::Halt(why));
@@ -311,7 +318,7 @@ impl Roles {
         cx.effects.extend(late.into_iter().map(Effect::CloseLink));
         match &mut self.current {
             Role::Looking(_) if cx.local.restore_without_leader(cx.effects) => {
-                self.look(cx, "this server votes again".into(), false);
+                self.look(cx, "this server votes again".into());
                 Ok(())
             }
             Role::Looking(election) => {
@@ -360,7 +367,7 @@ impl Roles {
             let differs = !config.same_members(cx.local.configs.committed());
             cx.local.activate_config(config.into(), cx.effects);
             if differs {
-                self.look(cx, "received a newer configuration".into(), false);
+                self.look(cx, "received a newer configuration".into());
                 return;
             }
         }
@@ -387,7 +394,7 @@ impl Roles {
             match Leader::start(cx) {
                 Ok(leader) => self.current = Role::Leading(leader),
                 Err(Leave::Look(why) | Leave::Resign(why) | Leave::Halt(why)) => {
-                    return self.look(cx, why, false);
+                    return self.look(cx, why);
                 }
             }
             for (link, packet) in early {
@@ -486,8 +493,8 @@ impl Roles {
         }
     }
 
-    /// Ends the current role and looks for a leader.
-    fn leave(&mut self, cx: &mut Context<'_>, why: String, resigned: bool) {
+    /// Closes the connections of the current role and records how it went. An election must follow.
+    fn leave(&self, cx: &mut Context<'_>) {
         // For a while, do not vote for the leader we are leaving. That includes this server if it led without gaining a
         // quorum.
         let leader = self
@@ -520,10 +527,14 @@ impl Roles {
                 cx.local.history.forget_unflushed();
             }
         }
-        self.look(cx, why, resigned);
     }
 
-    fn look(&mut self, cx: &mut Context<'_>, why: String, resigned: bool) {
+    fn look(&mut self, cx: &mut Context<'_>, why: String) {
+        self.start_election(cx, why, None);
+    }
+
+    /// Looks for a leader. A server that has resigned is no candidate before `abstain_until`.
+    fn start_election(&mut self, cx: &mut Context<'_>, why: String, abstain_until: Option<Time>) {
         if self.is_serving() {
             cx.effects.push(Notice::StopServing);
         }
@@ -532,7 +543,6 @@ impl Roles {
             self.current = Role::Settling;
             return;
         }
-        let abstain_until = resigned.then(|| cx.now.after(cx.local.timing.resign_ms));
         let (election, elected) = Election::start(cx, abstain_until);
         self.current = Role::Looking(election);
         self.start_role(cx, elected);

@@ -229,7 +229,7 @@ fn a_new_history_that_may_not_be_read_is_kept() {
     let disk = SimDisk::new();
     with_data(&disk);
     let mut opened = start(&disk, &options());
-    save(&opened.dirs, &mut opened.replica, true).unwrap();
+    save_to_install(&opened.dirs, &mut opened.replica).unwrap();
     opened.marks.begin_install(Zxid(1)).unwrap();
     drop(opened);
     disk.set_faults(|faults| faults.refuses = Some(".new".to_owned()));

@@ -5,11 +5,12 @@ use std::sync::Arc;
 
 use bytes::{BufMut, Bytes, BytesMut};
 
+use super::connections::Client;
 use super::pipeline::Pending;
 use super::prep::WriteRequest;
 use super::question::Question;
 use super::work::Work;
-use super::{Client, Context, Member, Service};
+use super::{Context, Member, Service};
 use crate::peer::effect::{Forward, Input};
 use crate::proto::client::{ConnectRequest, ConnectResponse, OpCode};
 use crate::proto::data::SessionTimeout;
@@ -35,12 +36,7 @@ impl Member {
         let timeout_ms = self.settings.granted_ms(request.timeout_ms);
         let has_read_only = request.read_only.is_some();
         if request.session == SessionId(0) {
-            let client = Client {
-                session: self.ids.allocate(),
-                timeout_ms,
-                has_read_only,
-                saw_move: false,
-            };
+            let client = Client::new(self.ids.allocate(), timeout_ms, has_read_only);
             return self.begin_session(cx, connection, client);
         }
         let session = request.session;
@@ -54,21 +50,11 @@ impl Member {
             cx.work(refuse(connection, has_read_only));
             return;
         }
-        if let Some(old) = self.by_session.remove(&session) {
-            self.closed(old);
-            cx.work(Work::Close(old));
+        if let Some(old) = self.connections.established(session) {
+            self.close(cx, old);
         }
-        self.clients.insert(
-            connection,
-            Client {
-                session,
-                timeout_ms,
-                has_read_only,
-                saw_move: false,
-            },
-        );
-        if let Some(old) = self.reconnecting.insert(session, connection) {
-            self.clients.remove(&old);
+        let client = Client::new(session, timeout_ms, has_read_only);
+        if let Some(old) = self.connections.reconnect(connection, client) {
             cx.work(Work::Close(old));
         }
         self.ask_for_session(cx, connection);
@@ -76,7 +62,7 @@ impl Member {
 
     /// Asks the leader if the session of a reconnected client is alive.
     pub(super) fn ask_for_session(&mut self, cx: &mut Context<'_>, connection: ConnectionId) {
-        let Some(client) = self.clients.get(&connection) else {
+        let Some(client) = self.connections.client(connection) else {
             return;
         };
         let wanted = SessionTimeout {
@@ -88,14 +74,14 @@ impl Member {
             self.client_moved(cx.clock.now, wanted, question);
             self.run(cx);
         } else {
-            *self.revalidations.entry(wanted.session).or_default() += 1;
+            self.connections.begin_revalidation(wanted.session);
             let forward = Input::Forward(Forward::Revalidate(wanted));
             self.input(cx, forward);
         }
     }
 
     fn begin_session(&mut self, cx: &mut Context<'_>, connection: ConnectionId, client: Client) {
-        self.clients.insert(connection, client);
+        self.connections.connect(connection, client);
         let mut body = BytesMut::new();
         body.put_i32(client.timeout_ms);
         let request = WriteRequest {
@@ -109,10 +95,7 @@ impl Member {
     }
 
     pub(super) fn revalidated(&mut self, cx: &mut Context<'_>, session: SessionId, valid: bool) {
-        let revalidations = self.revalidations.remove(&session).unwrap_or_default();
-        if revalidations > 1 {
-            self.revalidations.insert(session, revalidations - 1);
-        } else if let Some(connection) = self.reconnecting.get(&session).copied() {
+        if let Some(connection) = self.connections.end_revalidation(session) {
             self.answer_connect(cx, connection, valid);
         }
     }
@@ -123,14 +106,12 @@ impl Member {
         connection: ConnectionId,
         valid: bool,
     ) {
-        let Some(client) = self.clients.get(&connection).copied() else {
+        let Some(client) = self.connections.client(connection) else {
             return;
         };
-        self.reconnecting.remove(&client.session);
         if valid {
-            if let Some(old) = self.by_session.insert(client.session, connection) {
-                self.closed(old);
-                cx.work(Work::Close(old));
+            if let Some(old) = self.connections.establish(connection) {
+                self.close(cx, old);
             }
             let response = self.accepted(client);
             cx.work(Work::Connected {
@@ -138,7 +119,7 @@ impl Member {
                 response,
             });
         } else {
-            self.clients.remove(&connection);
+            self.connections.remove(connection);
             cx.work(refuse(connection, client.has_read_only));
         }
     }
@@ -148,8 +129,8 @@ impl Member {
         if pending.request.op != OpCode::CreateSession {
             return None;
         }
-        let client = *self.clients.get(&pending.connection?)?;
-        self.by_session.insert(client.session, pending.connection?);
+        let client = self.connections.client(pending.connection?)?;
+        self.connections.establish(pending.connection?);
         Some(self.accepted(client))
     }
 

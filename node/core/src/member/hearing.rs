@@ -29,10 +29,8 @@ impl Member {
     /// Tells a new leader which clients have stayed here. Otherwise it would learn that only from their next pings, and
     /// would not wait for them if this server fell silent before.
     pub(super) fn touch_connected(&mut self, now: Time) {
-        let clients = self
-            .by_session
-            .values()
-            .filter_map(|id| self.clients.get(id));
+        let established = self.connections.all_established();
+        let clients = established.filter_map(|(_, id)| self.connections.client(id));
         let sessions = clients.map(|client| SessionTimeout {
             session: client.session,
             timeout_ms: client.timeout_ms,

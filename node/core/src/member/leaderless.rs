@@ -61,14 +61,12 @@ impl Member {
             // It was not serving yet.
             return;
         }
-        self.revalidations.clear();
+        self.connections.forget_revalidations();
         // A server whose disk is stuck will not serve again soon.
         if self.records_moves && !self.peer.is_held_up() {
             cx.work(Work::Hold);
         } else {
-            self.clients.clear();
-            self.by_session.clear();
-            self.reconnecting.clear();
+            self.connections = Default::default();
             self.pipeline = Default::default();
             cx.work(Work::CloseAll);
         }
@@ -78,24 +76,12 @@ impl Member {
             due: BTreeMap::new(),
             arrivals: BTreeMap::new(),
         };
-        for (connection, client) in &self.clients {
-            leaderless.keep(*connection, client.timeout_ms);
+        for (connection, client) in self.connections.all() {
+            leaderless.keep(connection, client.timeout_ms);
         }
         self.leaderless = Some(leaderless);
-        let saw_move = |id: &ConnectionId| self.clients.get(id).is_some_and(|c| c.saw_move);
-        let overtaken = self.reconnecting.values().copied().filter(saw_move);
-        for connection in overtaken.collect::<Vec<_>>() {
+        for connection in self.connections.overtaken() {
             self.close(cx, connection);
-        }
-    }
-
-    /// A session has moved while this server serves. If its client waits for a handshake here, only this leader may
-    /// still accept that. Suppose the leader has not heard server 2, and the client has gone on to server 1: the next
-    /// leader would give the session back to the abandoned connection.
-    pub(super) fn note_move(&mut self, session: SessionId) {
-        let waiting = self.reconnecting.get(&session);
-        if let Some(client) = waiting.and_then(|id| self.clients.get_mut(id)) {
-            client.saw_move = true;
         }
     }
 
@@ -130,7 +116,7 @@ impl Member {
         {
             let connections = due.remove();
             let here = |id: &ConnectionId| {
-                leaderless.arrivals.contains_key(id) || self.clients.contains_key(id)
+                leaderless.arrivals.contains_key(id) || self.connections.contains(*id)
             };
             let late: Vec<_> = connections.into_iter().filter(here).collect();
             for connection in late {
@@ -150,11 +136,7 @@ impl Member {
         if !is_late(self.settings.min_session_timeout_ms) {
             return;
         }
-        let late = self
-            .clients
-            .iter()
-            .filter(|(_, client)| is_late(client.timeout_ms));
-        for connection in late.map(|(id, _)| *id).collect::<Vec<_>>() {
+        for connection in self.connections.select(|client| is_late(client.timeout_ms)) {
             self.close(cx, connection);
         }
     }
@@ -165,13 +147,13 @@ impl Member {
         let shortest_ms = unheard_ms(self.settings.min_session_timeout_ms);
         let first = self.peer.leader_heard_at().after(shortest_ms);
         let again = self.unheard_checked_at.after(self.peer.beat_ms());
-        (!self.clients.is_empty()).then_some(first.max(again))
+        (!self.connections.is_empty()).then_some(first.max(again))
     }
 
     /// This server's history is replaced, or has a gap. Closes the connections of all clients with a session: what they
     /// saw, which of their requests were done, and whether they have moved is no longer known.
     pub(super) fn close_known_clients(&mut self, cx: &mut Context<'_>) {
-        for connection in self.clients.keys().copied().collect::<Vec<_>>() {
+        for connection in self.connections.select(|_| true) {
             self.close(cx, connection);
         }
         self.close_returning(cx);
@@ -185,9 +167,9 @@ impl Member {
             .flat_map(|leaderless| &leaderless.arrivals);
         let returning = arrivals.filter(|(_, request)| request.session != SessionId(0));
         let waiting = returning
-            .map(|(id, _)| id)
-            .chain(self.reconnecting.values());
-        for connection in waiting.copied().collect::<Vec<_>>() {
+            .map(|(id, _)| *id)
+            .chain(self.connections.all_reconnecting());
+        for connection in waiting.collect::<Vec<_>>() {
             self.close(cx, connection);
         }
     }
@@ -201,9 +183,9 @@ impl Member {
             .flat_map(|leaderless| &leaderless.arrivals);
         let returning = arrivals.filter(|(_, request)| request.session == session);
         let waiting = returning
-            .map(|(id, _)| id)
-            .chain(self.reconnecting.get(&session));
-        for connection in waiting.copied().collect::<Vec<_>>() {
+            .map(|(id, _)| *id)
+            .chain(self.connections.reconnecting(session));
+        for connection in waiting.collect::<Vec<_>>() {
             self.close(cx, connection);
         }
     }
@@ -226,14 +208,14 @@ impl Member {
         }
         let sessions = cx.replica.sessions();
         let gone = self
-            .by_session
-            .iter()
+            .connections
+            .all_established()
             .filter(|(s, _)| !sessions.contains_key(s));
-        for connection in gone.map(|(_, id)| *id).collect::<Vec<_>>() {
+        for connection in gone.map(|(_, id)| id).collect::<Vec<_>>() {
             self.close(cx, connection);
         }
         let unanswered = self.pipeline.take_all();
-        for connection in self.reconnecting.values().copied().collect::<Vec<_>>() {
+        for connection in self.connections.all_reconnecting() {
             self.ask_for_session(cx, connection);
         }
         // This comes before the unanswered requests: a client that has reconnected no longer waits for those of its old
@@ -248,7 +230,7 @@ impl Member {
             ..
         } in unanswered
         {
-            let Some(connection) = connection.filter(|id| self.clients.contains_key(id)) else {
+            let Some(connection) = connection.filter(|id| self.connections.contains(*id)) else {
                 continue;
             };
             if leaders < limits::LEADERS_PER_REQUEST {
@@ -258,11 +240,6 @@ impl Member {
                 self.close(cx, connection);
             }
         }
-    }
-
-    fn close(&mut self, cx: &mut Context<'_>, connection: ConnectionId) {
-        self.closed(connection);
-        cx.work(Work::Close(connection));
     }
 }
 

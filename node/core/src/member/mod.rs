@@ -5,6 +5,7 @@
 //! come out as [`Work`]. The caller performs that in order, many pieces at a time ([`work`]).
 
 mod connect;
+mod connections;
 mod hearing;
 mod leaderless;
 mod leading;
@@ -34,6 +35,7 @@ use crate::replica::path;
 use crate::replica::tree::{DataTree, Restored};
 use crate::replica::watch::ConnectionId;
 use crate::zxid::{Epoch, SessionId, Time, Zxid};
+use connections::Connections;
 pub use leaderless::HOLD_MS;
 use leaderless::Leaderless;
 use leading::Leading;
@@ -180,31 +182,13 @@ enum Service {
     Leader(Box<Leading>),
 }
 
-#[derive(Clone, Copy, Debug)]
-struct Client {
-    session: SessionId,
-    timeout_ms: i32,
-    /// True if its handshake had the read-only field; then the answer has it too.
-    has_read_only: bool,
-    /// True if a move of the session was applied while the handshake waited. The record does not name the server, so
-    /// the client may be elsewhere.
-    saw_move: bool,
-}
-
 /// One server of an ensemble: see the module.
 pub struct Member {
     settings: MemberSettings,
     peer: Peer,
     service: Service,
     ids: SessionIds,
-    clients: BTreeMap<ConnectionId, Client>,
-    /// The established connection of each session.
-    by_session: BTreeMap<SessionId, ConnectionId>,
-    /// Clients that have reconnected with their session, until the leader confirms it.
-    reconnecting: BTreeMap<SessionId, ConnectionId>,
-    /// Revalidations in flight, per session. Answers name only the session, so only the last one applies to the current
-    /// connection.
-    revalidations: BTreeMap<SessionId, usize>,
+    connections: Connections,
     /// Sessions that were active since the leader last asked: when, and their timeouts.
     touched: BTreeMap<SessionId, (Time, i32)>,
     pipeline: Pipeline,
@@ -229,10 +213,7 @@ impl Member {
             peer,
             service: Service::Stopped,
             ids,
-            clients: BTreeMap::new(),
-            by_session: BTreeMap::new(),
-            reconnecting: BTreeMap::new(),
-            revalidations: BTreeMap::new(),
+            connections: Connections::default(),
             touched: BTreeMap::new(),
             pipeline: Pipeline::default(),
             leaderless: None,
@@ -424,7 +405,7 @@ impl Member {
         syncs.into_iter().for_each(|sync| answer_sync(cx, sync));
         let moves = session_moves::is_record(&entry) && !mutant!(StaysThoughMoved);
         let ends = op == OpCode::CloseSession as i32 || moves;
-        let closing = self.by_session.get(&session).copied().filter(|_| ends);
+        let closing = self.connections.established(session).filter(|_| ends);
         let connected = waiting.as_ref().and_then(|pending| self.establish(pending));
         let session_time = self.session_time(cx.clock.now);
         if let Service::Leader(leading) = &mut self.service {
@@ -434,7 +415,7 @@ impl Member {
             self.closed(connection);
         }
         if moves && self.is_serving() {
-            self.note_move(session);
+            self.connections.note_move(session);
         } else if moves {
             self.close_handshakes(cx, session);
         }
@@ -475,8 +456,8 @@ impl Member {
 
     fn write(&mut self, cx: &mut Context<'_>, connection: ConnectionId, request: WriteRequest) {
         let known = self
-            .clients
-            .get(&connection)
+            .connections
+            .client(connection)
             .is_some_and(|client| client.session == request.session);
         if known && (self.is_serving() || self.leaderless.is_some()) {
             self.submit(cx, connection, request, 0);
@@ -546,16 +527,14 @@ impl Member {
         if let Some(leaderless) = &mut self.leaderless {
             leaderless.closed(connection);
         }
-        let Some(client) = self.clients.remove(&connection) else {
-            return;
-        };
-        if self.by_session.get(&client.session) == Some(&connection) {
-            self.by_session.remove(&client.session);
+        if let Some(client) = self.connections.remove(connection) {
+            self.pipeline.abandon(client.session, connection);
         }
-        if self.reconnecting.get(&client.session) == Some(&connection) {
-            self.reconnecting.remove(&client.session);
-        }
-        self.pipeline.abandon(client.session, connection);
+    }
+
+    fn close(&mut self, cx: &mut Context<'_>, connection: ConnectionId) {
+        self.closed(connection);
+        cx.work(Work::Close(connection));
     }
 }
 

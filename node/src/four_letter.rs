@@ -7,6 +7,7 @@ use std::sync::atomic::Ordering;
 use node_core::proto::election::PeerState;
 use node_core::replica::watch::ConnectionId;
 use node_core::zxid::SessionId;
+use zoo::answers::{MEMBERSHIP, MODE, NOT_SERVING, PROPOSED_VERSION, SERVER_ID, UNCONFIRMED, ZXID};
 use zoo::server_list::PeerAddress;
 
 use crate::clients::outbox::Connection;
@@ -21,8 +22,6 @@ pub const VERSION: &str = concat!(
     env!("CARGO_PKG_VERSION"),
     ", built on 2026-11-24 00:00 UTC"
 );
-
-const NOT_SERVING: &str = "This ZooKeeper instance is not currently serving requests\n";
 
 macro_rules! commands {
     ($($name:ident = $word:literal,)*) => {
@@ -63,7 +62,10 @@ pub fn answer(command: Command, shared: &Shared) -> String {
         Command::Ruok => return "imok".into(),
         Command::Envi => return environment(),
         Command::Isro if !shared.is_serving() => return "null".into(),
-        _ if !shared.is_serving() => return NOT_SERVING.to_owned() + &status.disk_line(),
+        _ if !shared.is_serving() => {
+            let disk = status.disk_line();
+            return format!("This ZooKeeper instance is {NOT_SERVING} requests\n{disk}");
+        }
         _ => {}
     }
     match command {
@@ -109,7 +111,7 @@ fn summary(shared: &Shared, status: &Status) -> String {
     let (received, sent) = shared.metrics.packets();
     let mut text = format!(
         "Latency min/avg/max: {}/{}/{}\nReceived: {received}\nSent: {sent}\nConnections: {}\nOutstanding: {}\n\
-         Zxid: {zxid}\nMode: {}\nNode count: {nodes}\n",
+         {ZXID} {zxid}\n{MODE} {}\nNode count: {nodes}\n",
         latency.min,
         double(latency.average_ms()),
         latency.max,
@@ -126,7 +128,7 @@ fn summary(shared: &Shared, status: &Status) -> String {
         text += &format!("Proposal sizes last/min/max: {sizes}\n");
     }
     if status.cannot_vote {
-        text += "History: unconfirmed\n";
+        text += &format!("{UNCONFIRMED}\n");
     }
     text + &status.disk_line()
 }
@@ -204,10 +206,10 @@ fn conf(shared: &Shared, status: &Status) -> String {
     );
     line("clientPortListenBacklog", "-1".into());
     let Some(quorum) = &config.quorum else {
-        line("serverId", "1".into());
+        line(SERVER_ID, "1".into());
         return text;
     };
-    line("serverId", quorum.my_id.to_string());
+    line(SERVER_ID, quorum.my_id.to_string());
     line("initLimit", quorum.init_limit.to_string());
     line("syncLimit", quorum.sync_limit.to_string());
     line("electionAlg", "3".into());
@@ -227,9 +229,9 @@ fn conf(shared: &Shared, status: &Status) -> String {
     if let [committed, last_seen] = status.configs.as_slice()
         && last_seen.version != committed.version
     {
-        line("proposedVersion", format!("{:x}", last_seen.version.0));
+        line(PROPOSED_VERSION, format!("{:x}", last_seen.version.0));
     }
-    text + "membership: \n" + &status.config
+    text + MEMBERSHIP + " \n" + &status.config
 }
 
 /// The size of the snapshots and of the log.

@@ -6,6 +6,8 @@ use std::io::{self, ErrorKind, Read, Write};
 use std::net::{TcpStream, ToSocketAddrs};
 use std::time::{Duration, Instant};
 
+use zoo::answers::Srvr;
+
 /// Maximum duration of a probe. Orchestrators wait longer, so that they show the probe's message.
 pub const TIMEOUT: Duration = Duration::from_secs(3);
 
@@ -30,9 +32,9 @@ pub fn ask(question: Question, address: &str, timeout: Duration) -> Result<Strin
     let text = exchange(address, word, timeout)
         .map_err(|error| format!("no answer from {address}: {}", in_words(&error, timeout)))?;
     match question {
-        Question::Ready => mode(&text).map_or_else(
+        Question::Ready => Srvr(&text).mode().map_or_else(
             || Err(format!("{address} does not serve: {}", in_one_line(&text))),
-            |mode| Ok(mode.to_owned()),
+            |mode| Ok(mode.word().to_owned()),
         ),
         // A server that refuses to execute the word has answered, too.
         Question::Alive if text == "imok" || text.starts_with("ruok is not executed") => {
@@ -43,14 +45,6 @@ pub fn ask(question: Question, address: &str, timeout: Duration) -> Result<Strin
             first_line(&text)
         )),
     }
-}
-
-/// The mode in which a server serves.
-fn mode(srvr: &str) -> Option<&str> {
-    let mode = srvr.lines().find_map(|line| line.strip_prefix("Mode: "))?;
-    ["leader", "follower", "observer", "standalone"]
-        .contains(&mode)
-        .then_some(mode)
 }
 
 fn exchange(address: &str, word: &str, timeout: Duration) -> io::Result<String> {

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use node_core::proto::election::PeerState;
 use node_core::quorum::config::QuorumConfig;
 use node_core::zxid::{Epoch, ServerId, Zxid};
+use zoo::answers::{DISK, Mode};
 
 use crate::storage::log_writer::DiskState;
 
@@ -89,7 +90,7 @@ impl Status {
     pub fn disk_line(&self) -> String {
         match self.disk {
             DiskState::Works => String::new(),
-            state => format!("Disk {}\n", state.word()),
+            state => format!("{DISK}{}\n", state.word()),
         }
     }
 
@@ -97,10 +98,10 @@ impl Status {
     #[must_use]
     pub fn mode(&self) -> &'static str {
         match self.state {
-            _ if self.standalone => "standalone",
-            PeerState::Leading => "leader",
-            PeerState::Following => "follower",
-            PeerState::Observing => "observer",
+            _ if self.standalone => Mode::Standalone.word(),
+            PeerState::Leading => Mode::Leader.word(),
+            PeerState::Following => Mode::Follower.word(),
+            PeerState::Observing => Mode::Observer.word(),
             PeerState::Looking => "looking",
         }
     }

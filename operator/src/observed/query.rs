@@ -8,6 +8,7 @@ use futures::future::select_ok;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
+use zoo::answers::{Conf, Mode, Srvr};
 
 use crate::membership::{Address, Membership, ServerId};
 use crate::observed::{Answer, State};
@@ -47,7 +48,7 @@ pub async fn ask(address: &str) -> Option<Report> {
     let proposes = state == State::Leader
         && conf
             .as_deref()
-            .is_some_and(|conf| conf.contains("\nproposedVersion="));
+            .is_some_and(|conf| Conf(conf).has_proposal());
     let settled = membership
         .as_ref()
         .filter(|it| !proposes || it.voters().count() > 1);
@@ -58,8 +59,7 @@ pub async fn ask(address: &str) -> Option<Report> {
             state,
             zxid,
             config_version,
-            // `Disk is full` or `Disk hangs`. Apache's servers say nothing about it.
-            disk_blocked: srvr.lines().any(|line| line.starts_with("Disk ")),
+            disk_blocked: Srvr(&srvr).is_disk_blocked(),
         },
         membership,
     })
@@ -93,39 +93,26 @@ async fn exchange(address: &str, word: &str) -> std::io::Result<Vec<u8>> {
 
 /// Mode and zxid of an answer to `srvr`. A member only counts as not serving if it says so explicitly.
 fn parse_srvr(answer: &str) -> Option<(State, u64)> {
-    if answer.contains("not currently serving") {
+    let srvr = Srvr(answer);
+    if srvr.is_not_serving() {
         return Some((State::NotServing, 0));
     }
-    let field = |name: &str| {
-        answer
-            .lines()
-            .find_map(|line| line.strip_prefix(name))
-            .map(str::trim)
+    let state = match srvr.mode()? {
+        Mode::Leader => State::Leader,
+        Mode::Follower => State::Follower,
+        Mode::Observer if srvr.is_unconfirmed() => State::Unconfirmed,
+        Mode::Observer => State::Observer,
+        Mode::Standalone => return None,
     };
-    let state = match field("Mode:")? {
-        "leader" => State::Leader,
-        "follower" => State::Follower,
-        "observer" if field("History:") == Some("unconfirmed") => State::Unconfirmed,
-        "observer" => State::Observer,
-        _ => return None,
-    };
-    let zxid = u64::from_str_radix(field("Zxid:")?.strip_prefix("0x")?, 16).ok()?;
-    Some((state, zxid))
+    Some((state, srvr.zxid()?))
 }
 
-/// The server's own id in an answer to `conf`.
 fn id_in(answer: &str) -> Option<ServerId> {
-    let mut lines = answer.lines();
-    let id = lines.find_map(|line| line.strip_prefix("serverId="))?;
-    id.trim().parse().ok().map(ServerId)
+    Conf(answer).server_id().map(ServerId)
 }
 
-/// The membership at the end of an answer to `conf`. The version is its last line; if that is missing, the answer was
-/// cut short and servers may be missing too.
 fn membership_in(answer: &str) -> Option<Membership> {
-    let (_, text) = answer.split_once("membership:")?;
-    let whole = text.lines().next_back()?.trim().starts_with("version=");
-    Membership::parse(text).ok().filter(|_| whole)
+    Membership::parse(Conf(answer).membership()?).ok()
 }
 
 const ANSWER_TIMEOUT: Duration = Duration::from_millis(800);

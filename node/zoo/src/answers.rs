@@ -1,0 +1,125 @@
+//! The parts of the answers to `srvr` and `conf` that the server writes, and that probes and the operator read
+//! (docs/protocol.md §8.1). Lines that none of them reads are known only to the server.
+
+/// The mode of a server that serves clients.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Mode {
+    /// It leads an ensemble.
+    Leader,
+    /// It follows a leader.
+    Follower,
+    /// It learns from a leader without voting.
+    Observer,
+    /// It has no ensemble.
+    Standalone,
+}
+
+impl Mode {
+    /// The word after [`MODE`].
+    #[must_use]
+    pub fn word(self) -> &'static str {
+        match self {
+            Self::Leader => "leader",
+            Self::Follower => "follower",
+            Self::Observer => "observer",
+            Self::Standalone => "standalone",
+        }
+    }
+}
+
+/// An answer to `srvr`. It may have been cut short.
+#[derive(Clone, Copy, Debug)]
+pub struct Srvr<'a>(pub &'a str);
+
+impl Srvr<'_> {
+    /// True if the server says explicitly that it does not serve clients.
+    #[must_use]
+    pub fn is_not_serving(self) -> bool {
+        self.0.contains(NOT_SERVING)
+    }
+
+    /// The mode in which it serves.
+    #[must_use]
+    pub fn mode(self) -> Option<Mode> {
+        let word = field(self.0, MODE)?;
+        let modes = [
+            Mode::Leader,
+            Mode::Follower,
+            Mode::Observer,
+            Mode::Standalone,
+        ];
+        modes.into_iter().find(|mode| mode.word() == word)
+    }
+
+    /// Its last zxid.
+    #[must_use]
+    pub fn zxid(self) -> Option<u64> {
+        u64::from_str_radix(field(self.0, ZXID)?.strip_prefix("0x")?, 16).ok()
+    }
+
+    /// True if its history does not count as whole, so that it could not vote.
+    #[must_use]
+    pub fn is_unconfirmed(self) -> bool {
+        field(self.0, UNCONFIRMED) == Some("")
+    }
+
+    /// True if its disk is full or hangs.
+    #[must_use]
+    pub fn is_disk_blocked(self) -> bool {
+        field(self.0, DISK).is_some()
+    }
+}
+
+/// An answer to `conf`. It may have been cut short.
+#[derive(Clone, Copy, Debug)]
+pub struct Conf<'a>(pub &'a str);
+
+impl<'a> Conf<'a> {
+    /// The server's own id.
+    #[must_use]
+    pub fn server_id(self) -> Option<u32> {
+        self.value(SERVER_ID)?.parse().ok()
+    }
+
+    /// True if the server knows of a membership that is proposed and not yet committed.
+    #[must_use]
+    pub fn has_proposal(self) -> bool {
+        self.value(PROPOSED_VERSION).is_some()
+    }
+
+    /// The [list of servers](crate::server_list) at the end. The version is its last line; if that is missing, servers may
+    /// be missing too, and the result is `None`.
+    #[must_use]
+    pub fn membership(self) -> Option<&'a str> {
+        let (_, text) = self.0.split_once(MEMBERSHIP)?;
+        let whole = text.lines().next_back()?.trim().starts_with("version=");
+        whole.then_some(text)
+    }
+
+    fn value(self, key: &str) -> Option<&'a str> {
+        field(self.0, &format!("{key}="))
+    }
+}
+
+/// The rest of the first line that begins with `label`.
+fn field<'a>(answer: &'a str, label: &str) -> Option<&'a str> {
+    let rest = answer.lines().find_map(|line| line.strip_prefix(label));
+    rest.map(str::trim)
+}
+
+/// The words by which the answer of a server without a leader is recognized.
+pub const NOT_SERVING: &str = "not currently serving";
+/// In `srvr`: the label of the [`Mode`].
+pub const MODE: &str = "Mode:";
+/// In `srvr`: the label of the last zxid.
+pub const ZXID: &str = "Zxid:";
+/// In `srvr`: the line of a server that could not vote. Apache's servers do not have it.
+pub const UNCONFIRMED: &str = "History: unconfirmed";
+/// In `srvr`: the start of `Disk is full` and `Disk hangs`. Apache's servers do not have it.
+pub const DISK: &str = "Disk ";
+/// In `conf`: the key of the server's own id.
+pub const SERVER_ID: &str = "serverId";
+/// In `conf`: the key of the version of a proposed membership. Apache's servers do not have it.
+pub const PROPOSED_VERSION: &str = "proposedVersion";
+/// In `conf`: the heading of the list of servers.
+pub const MEMBERSHIP: &str = "membership:";

@@ -289,13 +289,6 @@ impl Histogram {
     }
 }
 
-fn random(state: &mut u64) -> usize {
-    *state ^= *state << 13;
-    *state ^= *state >> 7;
-    *state ^= *state << 17;
-    (*state >> 20) as usize % NODES
-}
-
 fn read_loop(
     shared: &dyn Shared,
     frames: &Frames,
@@ -303,13 +296,13 @@ fn read_loop(
     seed: u64,
     stop: &AtomicBool,
 ) -> (u64, Histogram) {
-    let mut state = seed * 0x9e37_79b9_7f4a_7c15 + 1;
+    let mut random = fastrand::Rng::with_seed(seed);
     let mut latencies = Histogram([0; 512]);
     let mut reads = 0;
     let mut out = BytesMut::with_capacity(1 << 16);
     let mut batch = vec![0; size];
     while !stop.load(Ordering::Relaxed) {
-        batch.iter_mut().for_each(|i| *i = random(&mut state));
+        batch.iter_mut().for_each(|i| *i = random.usize(..NODES));
         out.clear();
         let before = Instant::now();
         shared.read(&batch, frames, &mut out);
@@ -321,7 +314,7 @@ fn read_loop(
 
 /// Writes at a rate, or rests; returns how many writes it managed.
 fn write_loop(shared: &dyn Shared, rate: usize, size: usize, stop: &AtomicBool) -> u64 {
-    let mut state = 77;
+    let mut random = fastrand::Rng::with_seed(77);
     let mut writes = 0;
     let start = Instant::now();
     while !stop.load(Ordering::Relaxed) {
@@ -330,7 +323,7 @@ fn write_loop(shared: &dyn Shared, rate: usize, size: usize, stop: &AtomicBool) 
             thread::sleep(Duration::from_micros(20));
             continue;
         }
-        let batch: Vec<usize> = (0..size).map(|_| random(&mut state)).collect();
+        let batch: Vec<usize> = (0..size).map(|_| random.usize(..NODES)).collect();
         shared.write(&batch, 10_000_000 + writes as i64);
         writes += size as u64;
     }
@@ -456,13 +449,13 @@ fn costs() {
         start.elapsed().as_nanos() as f64 / NODES as f64
     );
     let mut replica = slab.0.into_inner();
-    let mut state = 5;
+    let mut random = fastrand::Rng::with_seed(5);
     let mut out = BytesMut::with_capacity(1 << 20);
     let get = nanos_each(NODES, |_| {
         if out.len() > 1 << 19 {
             out.clear();
         }
-        read_plainly(&replica, &[], frames.frame(random(&mut state)), &mut out);
+        read_plainly(&replica, &[], frames.frame(random.usize(..NODES)), &mut out);
     });
     eprintln!("getData, any node: {get:.0} ns");
     let get = nanos_each(NODES, |n| {
@@ -472,7 +465,9 @@ fn costs() {
         read_plainly(&replica, &[], frames.frame(n % 1000), &mut out);
     });
     eprintln!("getData, 1000 hot nodes: {get:.0} ns");
-    let txns: Vec<Txn> = (0..100_000).map(|_| set_data(random(&mut state))).collect();
+    let txns: Vec<Txn> = (0..100_000)
+        .map(|_| set_data(random.usize(..NODES)))
+        .collect();
     let set = nanos_each(txns.len(), |n| {
         let applied = replica.apply(&header(10_000_000 + n as i64, &txns[n]), &txns[n]);
         assert!(applied.result.is_ok());

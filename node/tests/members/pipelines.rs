@@ -14,18 +14,6 @@ use node_core::proto::data::Stat;
 use crate::ensemble::{Client, Ensemble};
 use crate::turns::create;
 
-/// A small generator of random numbers.
-struct Random(u64);
-
-impl Random {
-    fn below(&mut self, end: u64) -> u64 {
-        self.0 ^= self.0 << 13;
-        self.0 ^= self.0 >> 7;
-        self.0 ^= self.0 << 17;
-        self.0 % end
-    }
-}
-
 /// The next thing that a client must read.
 #[derive(Debug, PartialEq)]
 enum Expected {
@@ -50,13 +38,13 @@ fn encoded(request: &Request) -> (OpCode, Bytes) {
 }
 
 impl Model {
-    fn step(&mut self, random: &mut Random) -> ((OpCode, Bytes), Vec<Expected>) {
-        let path = format!("{}/{}", self.root, random.below(5));
+    fn step(&mut self, random: &mut fastrand::Rng) -> ((OpCode, Bytes), Vec<Expected>) {
+        let path = format!("{}/{}", self.root, random.u32(..5));
         let len = [100_000, 9_000, 0, 10]
-            .get(random.below(40) as usize)
+            .get(random.usize(..40))
             .unwrap_or(&100);
-        let data = Some(Bytes::from(vec![random.below(256) as u8; *len]));
-        let (request, answer) = match random.below(20) {
+        let data = Some(Bytes::from(vec![random.u8(..); *len]));
+        let (request, answer) = match random.u32(..20) {
             0..3 => (create(path.clone(), data.clone()), self.create(&path, data)),
             3..7 => {
                 let request = Request::SetData {
@@ -157,7 +145,7 @@ fn found(op: OpCode, code: i32, mut body: Reader) -> String {
 
 /// Works until `ended`, or until the connection is closed. Returns the number of answers.
 fn work(client: &mut Client, root: String, seed: u64, ended: &AtomicBool) -> usize {
-    let mut random = Random(seed);
+    let mut random = fastrand::Rng::with_seed(seed);
     let mut model = Model {
         root: root.clone(),
         ..Model::default()
@@ -171,7 +159,7 @@ fn work(client: &mut Client, root: String, seed: u64, ended: &AtomicBool) -> usi
         if !ended.load(Ordering::Relaxed) && waiting.len() < 300 {
             let mut requests = Vec::new();
             let mut expected = Vec::new();
-            for n in 0..1 + random.below(40) as i32 {
+            for n in 0..random.i32(1..=40) {
                 let (request, next) = model.step(&mut random);
                 expected.extend(next.into_iter().map(|next| (n, request.0, next)));
                 requests.push(request);
@@ -184,7 +172,7 @@ fn work(client: &mut Client, root: String, seed: u64, ended: &AtomicBool) -> usi
                 next => (op, next),
             }));
         }
-        for _ in 0..random.below(60) {
+        for _ in 0..random.u32(..60) {
             if waiting.is_empty() {
                 break;
             }

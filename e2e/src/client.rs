@@ -279,6 +279,34 @@ pub fn connect_frame(session: Option<&Session>, timeout: Duration) -> BytesMut {
     out
 }
 
+/// Reads the answer to the [`connect_frame`] for `session`: the granted session, and its timeout.
+pub(crate) fn granted_session(
+    frame: Bytes,
+    session: Option<&Session>,
+) -> Result<(Session, Duration), ConnectError> {
+    let mut reader = Reader::new(frame);
+    let mut read = || -> Result<_, node_core::jute::DecodeError> {
+        let _protocol: i32 = reader.read()?;
+        Ok((
+            reader.read::<i32>()?,
+            reader.read::<i64>()?,
+            reader.read::<Bytes>()?,
+        ))
+    };
+    let (granted, id, password) = read().map_err(io::Error::other)?;
+    if granted <= 0 {
+        return Err(ConnectError::Expired);
+    }
+    let last_zxid = session.map_or(0, |session| session.last_zxid);
+    let timeout = Duration::from_millis(granted as u64);
+    let session = Session {
+        id,
+        password,
+        last_zxid,
+    };
+    Ok((session, timeout))
+}
+
 impl Client {
     /// Connects and creates a new session.
     pub fn connect(address: SocketAddr, timeout: Duration) -> Result<Self> {
@@ -310,28 +338,10 @@ impl Client {
         stream
             .get_mut()
             .write_all(&connect_frame(session, timeout))?;
-        let mut reader = Reader::new(read_frame(&mut stream)?);
-        let mut read = || -> Result<_, node_core::jute::DecodeError> {
-            let _protocol: i32 = reader.read()?;
-            Ok((
-                reader.read::<i32>()?,
-                reader.read::<i64>()?,
-                reader.read::<Bytes>()?,
-            ))
-        };
-        let (granted, id, password) = read().map_err(io::Error::other)?;
-        if granted <= 0 {
-            return Err(ConnectError::Expired);
-        }
-        let last_zxid = session.map_or(0, |session| session.last_zxid);
-        let timeout = Duration::from_millis(granted as u64);
+        let (session, timeout) = granted_session(read_frame(&mut stream)?, session)?;
         Ok(Self {
             stream,
-            session: Session {
-                id,
-                password,
-                last_zxid,
-            },
+            session,
             timeout,
             xid: 0,
             events: Vec::new(),

@@ -15,7 +15,9 @@ use mio::{Events, Interest, Poll, Token};
 use node_core::proto::data::Acl;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
-use crate::client::{Client, Request, Session, code, connect_frame, flags};
+use crate::client::{
+    Client, ConnectError, Request, Session, code, connect_frame, flags, granted_session,
+};
 use crate::report::millis;
 use crate::servers::wait_for;
 
@@ -265,17 +267,18 @@ impl Crowd {
         let filled = guest.fill();
         while let Some(frame) = guest.frame() {
             if matches!(guest.state, State::Hello(_)) {
-                match greeted(frame, guest) {
-                    Some(true) => {
+                match granted_session(frame, guest.session.as_ref()) {
+                    Ok((session, _)) => {
+                        guest.session = Some(session);
                         guest.state = State::Open(Instant::now() + PING);
                         self.counts.connected.fetch_add(1, Ordering::Relaxed);
                     }
-                    Some(false) => {
+                    Err(ConnectError::Expired) => {
                         self.counts.expired.fetch_add(1, Ordering::Relaxed);
                         guest.session = None;
                         break;
                     }
-                    None => break,
+                    Err(ConnectError::Io(_)) => break,
                 }
             }
         }
@@ -283,27 +286,6 @@ impl Crowd {
             self.lose(number);
         }
     }
-}
-
-/// Reads the answer to a handshake. Returns true if the server granted a session, false if the session has expired, and
-/// `None` if the answer is invalid.
-fn greeted(mut frame: Bytes, guest: &mut Guest) -> Option<bool> {
-    if frame.len() < 20 {
-        return None;
-    }
-    let _protocol = frame.get_i32();
-    let granted = frame.get_i32();
-    let id = frame.get_i64();
-    let len = usize::try_from(frame.get_i32()).ok()?;
-    if granted <= 0 || frame.len() < len {
-        return Some(false);
-    }
-    guest.session = Some(Session {
-        id,
-        password: frame.split_to(len),
-        last_zxid: 0,
-    });
-    Some(true)
 }
 
 /// Connections with many requests, on which nothing is read.

@@ -323,16 +323,16 @@ impl Client {
         Self::open_within(timeout, address, timeout, session)
     }
 
-    /// Like [`Client::open`], for a server that may not answer: waits at most `patience` for the handshake.
+    /// Like [`Client::open`], for a server that may not answer: waits at most `max_wait` for the handshake.
     pub fn open_within(
-        patience: Duration,
+        max_wait: Duration,
         address: SocketAddr,
         timeout: Duration,
         session: Option<&Session>,
     ) -> Result<Self, ConnectError> {
-        let stream = TcpStream::connect_timeout(&address, patience.min(CONNECT))?;
+        let stream = TcpStream::connect_timeout(&address, max_wait.min(CONNECT))?;
         stream.set_nodelay(true)?;
-        stream.set_read_timeout(Some(patience))?;
+        stream.set_read_timeout(Some(max_wait))?;
         stream.set_write_timeout(Some(timeout))?;
         let mut stream = BufReader::with_capacity(64 << 10, stream);
         stream
@@ -349,8 +349,8 @@ impl Client {
     }
 
     /// Sets the timeout for a reply.
-    pub fn set_patience(&self, patience: Duration) -> io::Result<()> {
-        self.stream.get_ref().set_read_timeout(Some(patience))
+    pub fn set_max_wait(&self, max_wait: Duration) -> io::Result<()> {
+        self.stream.get_ref().set_read_timeout(Some(max_wait))
     }
 
     /// The session, so that another connection can resume it.

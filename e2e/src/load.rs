@@ -253,10 +253,10 @@ pub fn run(
     );
     let mut events = Events::with_capacity(load.connections);
     while run.outstanding > 0 {
-        poll.poll(&mut events, Some(PATIENCE))?;
+        poll.poll(&mut events, Some(MAX_WAIT))?;
         ensure!(
             !events.is_empty(),
-            "no reply for {PATIENCE:?} with {} requests in flight",
+            "no reply for {MAX_WAIT:?} with {} requests in flight",
             run.outstanding
         );
         let now = run.now();
@@ -278,7 +278,7 @@ pub fn run(
 }
 
 /// Timeout for any reply from the servers.
-const PATIENCE: Duration = Duration::from_secs(10);
+const MAX_WAIT: Duration = Duration::from_secs(10);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Phase {

@@ -13,7 +13,7 @@ use zoo::server_list::Role as MemberRole;
 use crate::check::{CONFIG, SUPER, SUPER_DIGEST};
 use crate::client::{Client, Request};
 use crate::config::{self, Role};
-use crate::servers::{Ensemble, PATIENCE, Server, Spec, wait_for};
+use crate::servers::{Ensemble, MAX_WAIT, Server, Spec, wait_for};
 
 const SESSION_TIMEOUT: Duration = Duration::from_secs(10);
 /// Timeout for a reply. A server that loses the lead in the meantime may never send one.
@@ -37,7 +37,7 @@ impl Ensemble {
         let running = self.servers.iter().filter(|server| server.pid().is_some());
         let mut running = running.cycle();
         let mut last = Ok(());
-        let done = wait_for("a reconfiguration", PATIENCE, || {
+        let done = wait_for("a reconfiguration", MAX_WAIT, || {
             let server = running.next().context("no member is running")?;
             last = self.ask_for(server, roles);
             Ok(last.is_ok().then_some(()))

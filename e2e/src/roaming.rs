@@ -45,7 +45,7 @@ impl Roaming {
             self.session = None;
         }
         let client = opened?;
-        client.set_patience(REPLY)?;
+        client.set_max_wait(REPLY)?;
         Ok(client)
     }
 

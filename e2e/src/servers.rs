@@ -18,7 +18,7 @@ use crate::report::say;
 use crate::tools;
 
 /// Timeout for a server to start serving, for an election, and so on. It is far longer than any of them should take.
-pub const PATIENCE: Duration = Duration::from_secs(60);
+pub const MAX_WAIT: Duration = Duration::from_secs(60);
 const POLL: Duration = Duration::from_millis(10);
 
 /// Implementation of a server.
@@ -241,11 +241,11 @@ impl Server {
         Ok(())
     }
 
-    /// Sends SIGTERM and returns the exit code. Fails if the process still exists after `patience`.
-    pub fn terminate(&mut self, patience: Duration) -> Result<Option<i32>> {
+    /// Sends SIGTERM and returns the exit code. Fails if the process still exists after `max_wait`.
+    pub fn terminate(&mut self, max_wait: Duration) -> Result<Option<i32>> {
         self.signal(Signal::TERM)?;
         let mut child = self.child.take().context("the server has no process")?;
-        let deadline = Instant::now() + patience;
+        let deadline = Instant::now() + max_wait;
         loop {
             if let Some(status) = child.try_wait()? {
                 return Ok(status.code());
@@ -253,7 +253,7 @@ impl Server {
             if Instant::now() > deadline {
                 self.child = Some(child);
                 bail!(
-                    "server {} is still running {patience:?} after SIGTERM",
+                    "server {} is still running {max_wait:?} after SIGTERM",
                     self.id
                 );
             }
@@ -384,10 +384,10 @@ pub fn four_letter_word(address: SocketAddr, word: &str) -> Result<String> {
     Ok(text)
 }
 
-/// Calls `probe` until it returns a value. Fails after `patience`, with `what` in the message.
+/// Calls `probe` until it returns a value. Fails after `max_wait`, with `what` in the message.
 pub fn wait_for<T>(
     what: &str,
-    patience: Duration,
+    max_wait: Duration,
     mut probe: impl FnMut() -> Result<Option<T>>,
 ) -> Result<T> {
     let start = Instant::now();
@@ -396,8 +396,8 @@ pub fn wait_for<T>(
             return Ok(found);
         }
         ensure!(
-            start.elapsed() < patience,
-            "waited {patience:?} for {what}, then gave up"
+            start.elapsed() < max_wait,
+            "waited {max_wait:?} for {what}, then gave up"
         );
         std::thread::sleep(POLL);
     }
@@ -513,7 +513,7 @@ impl Ensemble {
 
     /// Waits until member `id` serves clients.
     pub fn wait_server(&mut self, id: u32) -> Result<Srvr> {
-        wait_for(&format!("server {id} to serve"), PATIENCE, || {
+        wait_for(&format!("server {id} to serve"), MAX_WAIT, || {
             let server = self.server(id);
             server.check_alive()?;
             Ok(server.srvr())
@@ -537,7 +537,7 @@ impl Ensemble {
 
     /// Waits until there is a leader, and returns its id.
     pub fn wait_leader(&self) -> Result<u32> {
-        wait_for("a leader", PATIENCE, || Ok(self.leader()))
+        wait_for("a leader", MAX_WAIT, || Ok(self.leader()))
     }
 
     /// Kills all members at once with `kill -9`.

@@ -72,9 +72,9 @@ impl Writers {
     }
 
     /// Waits until `count` more batches are acknowledged.
-    pub fn wait_progress(&self, count: usize, patience: Duration) -> Result<()> {
+    pub fn wait_progress(&self, count: usize, max_wait: Duration) -> Result<()> {
         let goal = self.shared.acknowledged.count() + count;
-        crate::servers::wait_for("writes to continue", patience, || {
+        crate::servers::wait_for("writes to continue", max_wait, || {
             ensure!(
                 !self.threads.iter().any(JoinHandle::is_finished),
                 "a writer stopped unexpectedly"

@@ -13,7 +13,7 @@ use super::storm::{self, Storm};
 use super::{impostors, largest};
 use crate::check::SUPER_DIGEST;
 use crate::config::Role;
-use crate::servers::PATIENCE;
+use crate::servers::MAX_WAIT;
 
 /// How long to wait for writes during a fault before the row continues without them.
 const STALLED: Duration = Duration::from_secs(30);
@@ -576,13 +576,13 @@ fn memory(stage: &mut Stage<'_>) -> Result<u64> {
 fn session_storm(stage: &mut Stage<'_>, count: usize) -> Result<()> {
     let addresses = stage.servers().addresses();
     let mut storm = Storm::start(&addresses, count)?;
-    let opened = storm.settle(PATIENCE)?;
+    let opened = storm.settle(MAX_WAIT)?;
     let leader = stage.leader()?;
     stage.strike();
     storm.mark();
     stage.servers().server(leader).kill()?;
     stage.expect_writes(STALLED)?;
-    let again = storm.settle(PATIENCE)?;
+    let again = storm.settle(MAX_WAIT)?;
     stage.note(format!(
         "{count} sessions connected in {opened}; after the leader was killed, they reconnected in {again}"
     ));
@@ -610,7 +610,7 @@ fn lagging(stage: &mut Stage<'_>, damage: Damage) -> Result<()> {
     let behind = stage.follower()?;
     stage.servers().server(behind).kill()?;
     ensure!(
-        stage.writes_go_on(PATIENCE)?,
+        stage.writes_go_on(MAX_WAIT)?,
         "two of three members do not acknowledge writes"
     );
     stage.watch(Duration::from_secs(6))?;

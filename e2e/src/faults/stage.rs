@@ -16,7 +16,7 @@ use super::recorder::Recorder;
 use super::verdict::{self, Verdict};
 use crate::config::Role;
 use crate::report::millis;
-use crate::servers::{Ensemble, Kind, PATIENCE, Server, Spec, wait_for};
+use crate::servers::{Ensemble, Kind, MAX_WAIT, Server, Spec, wait_for};
 use crate::writers::Writers;
 
 const POLL: Duration = Duration::from_millis(20);
@@ -146,7 +146,7 @@ impl<'a> Stage<'a> {
             writers,
             recorder,
         });
-        ensure!(stage.writes_go_on(PATIENCE)?, "the load does not start");
+        ensure!(stage.writes_go_on(MAX_WAIT)?, "the load does not start");
         Ok(stage)
     }
 
@@ -232,7 +232,7 @@ impl<'a> Stage<'a> {
         let mut equal_since = None;
         wait_for(
             "all members to have the same last transaction",
-            PATIENCE,
+            MAX_WAIT,
             || {
                 let servers = &self.servers().servers;
                 let zxids: Vec<_> = servers
@@ -259,12 +259,12 @@ impl<'a> Stage<'a> {
         self.load().recorder.hush(false);
     }
 
-    /// Waits until writes are acknowledged continuously. Returns false if that does not happen within `patience`.
-    pub fn writes_go_on(&mut self, patience: Duration) -> Result<bool> {
+    /// Waits until writes are acknowledged continuously. Returns false if that does not happen within `max_wait`.
+    pub fn writes_go_on(&mut self, max_wait: Duration) -> Result<bool> {
         let acknowledged = self.load().writers.acknowledged();
         let (start, goal) = (Instant::now(), acknowledged.count() + GOES_ON);
         while acknowledged.count() < goal {
-            if start.elapsed() > patience {
+            if start.elapsed() > max_wait {
                 return Ok(false);
             }
             self.supervise()?;
@@ -274,11 +274,11 @@ impl<'a> Stage<'a> {
     }
 
     /// Like [`Self::writes_go_on`], but adds a note if there are no writes.
-    pub fn expect_writes(&mut self, patience: Duration) -> Result<()> {
-        if !self.writes_go_on(patience)? {
+    pub fn expect_writes(&mut self, max_wait: Duration) -> Result<()> {
+        if !self.writes_go_on(max_wait)? {
             self.note(format!(
                 "no writes for {} s during the fault",
-                patience.as_secs()
+                max_wait.as_secs()
             ));
         }
         Ok(())
@@ -326,15 +326,15 @@ impl<'a> Stage<'a> {
     }
 
     /// Waits until all members have served under one leader for a while, and writes continue. Returns the time that
-    /// this took since the end of the fault, or `None` if it takes longer than `patience`.
-    pub fn recover(&mut self, patience: Duration) -> Result<Option<Duration>> {
+    /// this took since the end of the fault, or `None` if it takes longer than `max_wait`.
+    pub fn recover(&mut self, max_wait: Duration) -> Result<Option<Duration>> {
         let start = *self.healed.get_or_insert_with(Instant::now);
         let mut well_since = None;
-        while start.elapsed() < patience {
+        while start.elapsed() < max_wait {
             self.supervise()?;
             if self.is_well() {
                 let since = *well_since.get_or_insert_with(Instant::now);
-                if since.elapsed() > STABLE && self.writes_go_on(PATIENCE)? {
+                if since.elapsed() > STABLE && self.writes_go_on(MAX_WAIT)? {
                     return Ok(Some(since.saturating_duration_since(start)));
                 }
             } else {
@@ -361,13 +361,13 @@ impl<'a> Stage<'a> {
 
     /// Waits until each voter votes. A voter that has lost its history takes part without a vote for a while. If
     /// another disk were damaged in that time, there might be no quorum left that has all data.
-    pub fn wait_votes(&mut self, patience: Duration) -> Result<bool> {
+    pub fn wait_votes(&mut self, max_wait: Duration) -> Result<bool> {
         let start = Instant::now();
         let votes = |server: &Server| {
             let mode = server.srvr().map(|srvr| srvr.mode);
             server.role != Role::Voter || mode.is_some_and(|mode| mode != "observer")
         };
-        while start.elapsed() < patience {
+        while start.elapsed() < max_wait {
             self.supervise()?;
             if self.is_well() && self.servers().servers.iter().all(votes) {
                 return Ok(true);
@@ -443,7 +443,7 @@ impl<'a> Stage<'a> {
                 server.start()?;
             }
             // Members that still do not serve are left out, and the table says so.
-            let all = wait_for("members to serve", PATIENCE / 2, || {
+            let all = wait_for("members to serve", MAX_WAIT / 2, || {
                 let servers = &mut self.servers().servers;
                 Ok(servers
                     .iter()

@@ -82,7 +82,7 @@ impl Storm {
     }
 
     /// Waits until 99 % of the sessions are connected. Returns the time since the last mark as text.
-    pub fn settle(&mut self, patience: Duration) -> Result<String> {
+    pub fn settle(&mut self, max_wait: Duration) -> Result<String> {
         let needed = self.count * ALL[0] / ALL[1];
         let connected = || self.counts.connected.load(Ordering::Relaxed);
         let marked = *self
@@ -91,14 +91,14 @@ impl Storm {
             .lock()
             .expect("no holder of this lock panics");
         let start = marked.context("the storm has not started")?;
-        let all = wait_for("the sessions to connect", patience, || {
+        let all = wait_for("the sessions to connect", max_wait, || {
             ensure!(!self.thread.is_finished(), "the storm stopped unexpectedly");
             Ok((connected() >= needed).then_some(()))
         });
         let load = |count: &AtomicUsize| count.load(Ordering::Relaxed);
         let told = match all {
             Ok(()) => millis(start.elapsed()),
-            Err(_) => format!("{} s, but only {} of them", patience.as_secs(), connected()),
+            Err(_) => format!("{} s, but only {} of them", max_wait.as_secs(), connected()),
         };
         Ok(format!(
             "{told} ({} connections lost, {} sessions expired)",

@@ -216,7 +216,7 @@ impl Cluster {
     pub fn wait<T>(
         &self,
         what: &str,
-        patience: Duration,
+        max_wait: Duration,
         mut probe: impl FnMut() -> Result<Option<T>>,
     ) -> Result<T> {
         let start = Instant::now();
@@ -228,8 +228,8 @@ impl Cluster {
                 Err(error) if unanswered(&error) && last_answer.elapsed() < API_PAUSE => {}
                 Err(error) => return Err(error.context(format!("while waiting for {what}"))),
             }
-            if start.elapsed() > patience {
-                bail!("waited {patience:?} for {what}, then gave up");
+            if start.elapsed() > max_wait {
+                bail!("waited {max_wait:?} for {what}, then gave up");
             }
             std::thread::sleep(POLL);
         }

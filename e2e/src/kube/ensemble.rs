@@ -186,19 +186,19 @@ impl<'a> Ensemble<'a> {
     pub fn wait<T>(
         &self,
         what: &str,
-        patience: Duration,
+        max_wait: Duration,
         mut probe: impl FnMut(&Seen) -> Option<T>,
     ) -> Result<T> {
         self.namespace
-            .wait(what, [KIND, &self.name], patience, |object| {
+            .wait(what, [KIND, &self.name], max_wait, |object| {
                 probe(&Seen(object.clone()))
             })
     }
 
     /// Waits until the ensemble matches its spec and there is nothing left to do.
-    pub fn wait_at_rest(&self, patience: Duration) -> Result<Seen> {
+    pub fn wait_at_rest(&self, max_wait: Duration) -> Result<Seen> {
         let what = format!("ensemble {} to be at rest", self.name);
-        self.wait(&what, patience, |seen| {
+        self.wait(&what, max_wait, |seen| {
             seen.is_at_rest().then(|| seen.clone())
         })
     }

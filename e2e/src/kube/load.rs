@@ -106,27 +106,27 @@ impl<'a> Load<'a> {
     }
 
     /// Waits until `batches` more batches are acknowledged.
-    pub fn wait_progress(&self, batches: usize, patience: Duration) -> Result<()> {
+    pub fn wait_progress(&self, batches: usize, max_wait: Duration) -> Result<()> {
         let goal = self.progress()?.acknowledged + batches;
-        self.wait_until("writes to continue", goal, patience)
+        self.wait_until("writes to continue", goal, max_wait)
     }
 
-    fn wait_until(&self, what: &str, goal: usize, patience: Duration) -> Result<()> {
+    fn wait_until(&self, what: &str, goal: usize, max_wait: Duration) -> Result<()> {
         let begin = Instant::now();
         loop {
             match self.progress() {
                 Ok(progress) if progress.acknowledged >= goal => return Ok(()),
-                Err(error) if begin.elapsed() > patience => {
+                Err(error) if begin.elapsed() > max_wait => {
                     return Err(
-                        error.context(format!("waited {patience:?} for {what}, then gave up"))
+                        error.context(format!("waited {max_wait:?} for {what}, then gave up"))
                     );
                 }
                 // The load answers questions only after it has found a member that serves.
                 Ok(_) | Err(_) => {}
             }
             ensure!(
-                begin.elapsed() < patience,
-                "waited {patience:?} for {what}, then gave up; log of the load:\n{}",
+                begin.elapsed() < max_wait,
+                "waited {max_wait:?} for {what}, then gave up; log of the load:\n{}",
                 self.namespace.kubectl(&["logs", &self.pod, "--tail=20"])?
             );
             std::thread::sleep(Duration::from_millis(200));

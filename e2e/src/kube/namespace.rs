@@ -78,11 +78,11 @@ impl<'a> Namespace<'a> {
         &self,
         what: &str,
         [kind, name]: [&str; 2],
-        patience: Duration,
+        max_wait: Duration,
         mut probe: impl FnMut(&Value) -> Option<T>,
     ) -> Result<T> {
         let mut last = None;
-        let found = self.cluster.wait(what, patience, || {
+        let found = self.cluster.wait(what, max_wait, || {
             last = self.get(kind, name)?;
             Ok(last.as_ref().and_then(&mut probe))
         });
@@ -101,16 +101,16 @@ impl<'a> Namespace<'a> {
     }
 
     /// Runs a pod with one container until it ends, and returns its log. If the pod fails, the error contains the log.
-    pub fn run_to_end(&self, manifest: &str, pod: &str, patience: Duration) -> Result<String> {
+    pub fn run_to_end(&self, manifest: &str, pod: &str, max_wait: Duration) -> Result<String> {
         self.apply(manifest)?;
-        self.wait_end(pod, patience)
+        self.wait_end(pod, max_wait)
     }
 
     /// Waits until a pod with one container has ended, deletes it and returns its log. If the pod failed, the error
     /// contains the log.
-    pub fn wait_end(&self, pod: &str, patience: Duration) -> Result<String> {
+    pub fn wait_end(&self, pod: &str, max_wait: Duration) -> Result<String> {
         let what = format!("pod {pod} to end");
-        let phase = self.wait(&what, ["pod", pod], patience, |object| {
+        let phase = self.wait(&what, ["pod", pod], max_wait, |object| {
             let phase = object["status"]["phase"].as_str()?;
             ["Succeeded", "Failed"]
                 .contains(&phase)

@@ -22,7 +22,7 @@ const ALONE: &str = "e2e-alone";
 const PORT: u16 = 8080;
 const REPLICAS: u32 = 2;
 /// Timeout for the operator's pods to become ready, or for another one to take over.
-const PATIENCE: Duration = Duration::from_secs(90);
+const MAX_WAIT: Duration = Duration::from_secs(90);
 
 /// The installed operator.
 #[derive(Clone, Copy, Debug)]
@@ -150,7 +150,7 @@ impl Operator {
         let count = format!("--replicas={replicas}");
         self.kubectl(&["scale", "deployment", NAME, &count])?;
         self.cluster
-            .wait("the operator's replicas to be ready", PATIENCE, || {
+            .wait("the operator's replicas to be ready", MAX_WAIT, || {
                 let pods = self.pods()?;
                 let ready = pods.iter().filter(|pod| condition(pod, "Ready")).count();
                 Ok((pods.len() == replicas as usize && ready == pods.len()).then_some(()))
@@ -186,7 +186,7 @@ impl Operator {
     /// Waits until a pod other than `before` holds the lease, and returns its name.
     pub fn wait_acting_other_than(self, before: &str) -> Result<String> {
         self.cluster
-            .wait("an operator to become active", PATIENCE, || {
+            .wait("an operator to become active", MAX_WAIT, || {
                 let Some(holder) = self.lease_holder()?.filter(|holder| holder != before) else {
                     return Ok(None);
                 };
@@ -281,9 +281,9 @@ impl Operator {
     }
 
     /// Waits until an operator of [`Self::start_alone`] has ended, and returns its exit code.
-    pub fn wait_end(self, pod: &str, patience: Duration) -> Result<i64> {
+    pub fn wait_end(self, pod: &str, max_wait: Duration) -> Result<i64> {
         let what = format!("operator {pod} to end");
-        let code = self.cluster.wait(&what, patience, || {
+        let code = self.cluster.wait(&what, max_wait, || {
             let found = self
                 .cluster
                 .get(&["--namespace", NAMESPACE, "pod", pod])?

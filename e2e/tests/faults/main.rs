@@ -9,7 +9,7 @@ use e2e::faults::campaign::{self, Campaign};
 use e2e::faults::row::{self, Outcome};
 use e2e::faults::rows;
 use e2e::report::say;
-use e2e::servers::{Kind, PATIENCE, wait_for};
+use e2e::servers::{Kind, MAX_WAIT, wait_for};
 use rustix::process::{Pid, Signal, kill_process};
 
 /// Waits for the previous test. Tests run one at a time, because each uses all cores and measures times.
@@ -137,7 +137,7 @@ fn begun() -> Result<Child> {
         .stdout(Stdio::null())
         .spawn()?;
     let pid = run.id();
-    wait_for("a disk to be mounted", PATIENCE, || {
+    wait_for("a disk to be mounted", MAX_WAIT, || {
         ensure!(run.try_wait()?.is_none(), "the run ended too early");
         let left = left_behind(pid)?;
         Ok(left.iter().any(|line| line.contains("ext4")).then_some(()))
@@ -153,7 +153,7 @@ fn whatever_ends_a_run_nothing_is_left_behind() -> Result<()> {
         let pid = run.id();
         kill_process(Pid::from_child(&run), signal)?;
         run.wait()?;
-        wait_for("everything to be removed", PATIENCE, || {
+        wait_for("everything to be removed", MAX_WAIT, || {
             Ok(left_behind(pid)?.is_empty().then_some(()))
         })?;
     }

@@ -13,7 +13,7 @@ use crate::{AT_REST, Stage};
 
 /// Exit code of an operator that crashes on purpose.
 const CRASHED: i64 = 70;
-const PATIENCE: Duration = Duration::from_secs(120);
+const MAX_WAIT: Duration = Duration::from_secs(120);
 /// Name of a storage class that allows volume expansion.
 const GROWING: &str = "zk-e2e-growing";
 
@@ -31,7 +31,7 @@ impl Crashes {
                 let pod = self.start(&[(point, step)])?;
                 let code = self
                     .operator
-                    .wait_end(&pod, PATIENCE)
+                    .wait_end(&pod, MAX_WAIT)
                     .with_context(|| format!("{point} {step}"))?;
                 ensure!(code == CRASHED, "{point} {step}: exit code {code}");
                 self.operator.remove_alone(&pod)?;

@@ -16,7 +16,7 @@ use e2e::python::Program;
 use e2e::report::{millis, say};
 
 const MEMBERS: u32 = 3;
-const PATIENCE: Duration = Duration::from_secs(60);
+const MAX_WAIT: Duration = Duration::from_secs(60);
 const SERVICE: &str = "apiVersion: v1\nkind: Service\nmetadata: {name: by-hand}\nspec: {clusterIP: None, \
                        publishNotReadyAddresses: true, selector: {part: member}, ports: [{name: client, port: 2181}]}\n";
 
@@ -88,7 +88,7 @@ fn mode(namespace: &Namespace<'_>, id: u32) -> Option<String> {
 fn leader_of_all(namespace: &Namespace<'_>) -> Result<u32> {
     namespace
         .cluster
-        .wait("all members to serve", PATIENCE, || {
+        .wait("all members to serve", MAX_WAIT, || {
             let modes: Vec<_> = (1..=MEMBERS).map(|id| mode(namespace, id)).collect();
             let leads = |mode: &Option<String>| mode.as_deref() == Some("leader");
             let leader = modes.iter().position(leads);
@@ -101,7 +101,7 @@ fn leader_of_all(namespace: &Namespace<'_>) -> Result<u32> {
 fn measure(load: &Load<'_>, what: &str, act: impl FnOnce() -> Result<()>) -> Result<()> {
     let from = load.now_ms()?;
     act()?;
-    load.wait_progress(20, PATIENCE)?;
+    load.wait_progress(20, MAX_WAIT)?;
     let gap = load.gap(from, load.now_ms()?)?;
     say(format!("{what}: no writes for {}", millis(gap)));
     Ok(())
@@ -156,7 +156,7 @@ fn a_load_in_a_pod_outlives_every_fault_of_three_servers_by_hand() -> Result<()>
     if let Some(faults) = cluster.faults() {
         break_things(faults, &namespace, &load)?;
     }
-    load.wait_progress(50, PATIENCE)?;
+    load.wait_progress(50, MAX_WAIT)?;
     leader_of_all(&namespace)?;
     let members: Vec<String> = (1..=MEMBERS)
         .map(|id| format!("{}:{CLIENT_PORT}", name(&namespace, id)))

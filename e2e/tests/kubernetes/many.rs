@@ -14,7 +14,7 @@ use serde_json::Value;
 use crate::Stage;
 
 const ENSEMBLES: usize = 50;
-const PATIENCE: Duration = Duration::from_secs(900);
+const MAX_WAIT: Duration = Duration::from_secs(900);
 /// Duration of the measurement at rest.
 const REST: Duration = Duration::from_secs(120);
 /// Maximum number of API calls per minute at rest. More would mean that the operator polls something.
@@ -43,7 +43,7 @@ fn fifty_ensembles_cost_next_to_nothing_at_rest() -> Result<()> {
     stage
         .operator
         .cluster
-        .wait("all ensembles to be ready", PATIENCE, || {
+        .wait("all ensembles to be ready", MAX_WAIT, || {
             let all = stage.namespace().list(KIND, "")?;
             let ready = all
                 .into_iter()

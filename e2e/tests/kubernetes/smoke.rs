@@ -25,8 +25,8 @@ fn peer(image: &str) -> String {
 }
 
 fn wait_running(namespace: &Namespace<'_>, name: &str) -> Result<()> {
-    let patience = Duration::from_secs(60);
-    namespace.wait("a running pod", ["pod", name], patience, |pod| {
+    let max_wait = Duration::from_secs(60);
+    namespace.wait("a running pod", ["pod", name], max_wait, |pod| {
         (pod["status"]["phase"] == "Running").then_some(())
     })
 }

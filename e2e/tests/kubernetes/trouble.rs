@@ -98,11 +98,11 @@ fn restart_count(pod: &Value) -> i64 {
 }
 
 fn wait_restarts(ensemble: &Ensemble<'_>, pod: &str, count: i64) -> Result<()> {
-    let patience = Duration::from_secs(60);
+    let max_wait = Duration::from_secs(60);
     ensemble.namespace.wait(
         "the container to restart",
         ["pod", pod],
-        patience,
+        max_wait,
         |object| (restart_count(object) >= count).then_some(()),
     )
 }

@@ -5,7 +5,7 @@ use std::time::Instant;
 use anyhow::{Context, Result, ensure};
 use e2e::outage::Gaps;
 use e2e::report::{millis, say};
-use e2e::servers::{Ensemble, Kind, PATIENCE, Spec, wait_for};
+use e2e::servers::{Ensemble, Kind, MAX_WAIT, Spec, wait_for};
 use e2e::writers::{Writers, stop_and_check};
 
 const LEADER_KILLS: usize = 20;
@@ -21,18 +21,18 @@ fn no_acknowledged_write_is_lost_when_the_leader_is_killed_twenty_times() -> Res
     let mut kills = Vec::new();
     for round in 1..=LEADER_KILLS {
         writers
-            .wait_progress(20, PATIENCE)
+            .wait_progress(20, MAX_WAIT)
             .with_context(|| format!("round {round}"))?;
         let leader = ensemble.wait_leader()?;
         kills.push(Instant::now());
         ensemble.server(leader).kill()?;
         writers
-            .wait_progress(20, PATIENCE)
+            .wait_progress(20, MAX_WAIT)
             .with_context(|| format!("round {round}, while server {leader} is down"))?;
         ensemble.server(leader).start()?;
         ensemble.wait_serving()?;
     }
-    writers.wait_progress(20, PATIENCE)?;
+    writers.wait_progress(20, MAX_WAIT)?;
     let acknowledged = writers.acknowledged();
     let (end, _) = stop_and_check(writers, &ensemble.addresses())?;
     let gaps = Gaps::after(&kills, end, &acknowledged);
@@ -50,13 +50,13 @@ fn no_acknowledged_write_is_lost_when_the_whole_ensemble_is_killed_five_times() 
     let mut kills = Vec::new();
     for round in 1..=ENSEMBLE_KILLS {
         writers
-            .wait_progress(200, PATIENCE)
+            .wait_progress(200, MAX_WAIT)
             .with_context(|| format!("round {round}"))?;
         kills.push(Instant::now());
         ensemble.kill_all()?;
         ensemble.start_all()?;
     }
-    writers.wait_progress(20, PATIENCE)?;
+    writers.wait_progress(20, MAX_WAIT)?;
     let acknowledged = writers.acknowledged();
     let (end, logs) = stop_and_check(writers, &ensemble.addresses())?;
     let gaps = Gaps::after(&kills, end, &acknowledged);
@@ -78,17 +78,17 @@ fn nothing_is_lost_when_the_leader_is_paused_and_goes_on_as_if_it_still_led() ->
     let mut pauses = Vec::new();
     for round in 1..=PAUSES {
         writers
-            .wait_progress(20, PATIENCE)
+            .wait_progress(20, MAX_WAIT)
             .with_context(|| format!("round {round}"))?;
         let leader = ensemble.wait_leader()?;
         pauses.push(Instant::now());
         ensemble.server(leader).pause()?;
         let elected = writers
-            .wait_progress(20, PATIENCE)
+            .wait_progress(20, MAX_WAIT)
             .with_context(|| format!("round {round}, while the leader is suspended"));
         ensemble.server(leader).resume()?;
         elected?;
-        wait_for("the old leader to step down", PATIENCE, || {
+        wait_for("the old leader to step down", MAX_WAIT, || {
             let leaders = ensemble.leaders();
             Ok((leaders.len() == 1 && leaders != [leader]).then_some(()))
         })?;
@@ -111,18 +111,18 @@ fn nothing_is_lost_when_every_member_is_stopped_and_started_in_turn() -> Result<
     let writers = Writers::start(&ensemble.addresses(), SESSIONS)?;
     let mut stops = Vec::new();
     for id in 1..=ensemble.servers.len() as u32 {
-        writers.wait_progress(20, PATIENCE)?;
+        writers.wait_progress(20, MAX_WAIT)?;
         let stop = Instant::now();
         stops.push(stop);
         let led = ensemble.leader() == Some(id);
-        let code = ensemble.server(id).terminate(PATIENCE)?;
+        let code = ensemble.server(id).terminate(MAX_WAIT)?;
         ensure!(
             kind == Kind::Apache || code == Some(0),
             "server {id} exited with code {code:?}"
         );
         let ended = stop.elapsed();
         writers
-            .wait_progress(20, PATIENCE)
+            .wait_progress(20, MAX_WAIT)
             .with_context(|| format!("while server {id} is down"))?;
         if led {
             let gap = writers.acknowledged().longest_gap(stop, Instant::now());

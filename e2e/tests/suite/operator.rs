@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use e2e::operator::{Manifest, Operator, Status};
 use e2e::report::{millis, say};
-use e2e::servers::{Kind, PATIENCE, srvr, wait_for};
+use e2e::servers::{Kind, MAX_WAIT, srvr, wait_for};
 use e2e::writers::{Writers, stop_and_check};
 
 const SESSIONS: usize = 6;
@@ -28,7 +28,7 @@ fn the_manifest_to_start_from_serves_within_five_seconds() -> Result<()> {
     let mut operator = Operator::start_text(&manifest, kind)?;
     let status = wait_for(
         "one leader, two followers and two observers",
-        PATIENCE,
+        MAX_WAIT,
         || {
             let right = |status: &Status| {
                 ["leader", "follower", "observer"].map(|state| status.count(state)) == [1, 2, 2]
@@ -111,7 +111,7 @@ struct Edits<'a> {
 impl Edits<'_> {
     /// Makes an edit, waits until it is carried out, and prints how long that took and how long writes paused.
     fn make(&mut self, manifest: &Manifest, name: &str) -> Result<Status> {
-        self.writers.wait_progress(20, PATIENCE)?;
+        self.writers.wait_progress(20, MAX_WAIT)?;
         let start = Instant::now();
         self.operator.edit(manifest)?;
         let follow = |status: &Status| {
@@ -126,7 +126,7 @@ impl Edits<'_> {
             .with_context(|| name.to_owned())?;
         let took = start.elapsed();
         self.writers
-            .wait_progress(20, PATIENCE)
+            .wait_progress(20, MAX_WAIT)
             .with_context(|| format!("after {name}"))?;
         let pause = self
             .writers

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use e2e::client::{Client, Request, flags};
 use e2e::report::say;
-use e2e::servers::{Ensemble, Kind, PATIENCE, Spec};
+use e2e::servers::{Ensemble, Kind, MAX_WAIT, Spec};
 use node_core::proto::data::Acl;
 
 const BIG: &str = "/big";
@@ -106,7 +106,7 @@ fn who_reads_nothing_costs_little_and_is_gone_after_its_session() -> Result<()> 
         most = most.max(server.rss()?);
         left = connections()?.saturating_sub(others);
         ensure!(
-            start.elapsed() < PATIENCE,
+            start.elapsed() < MAX_WAIT,
             "{left} connections are still open"
         );
         std::thread::sleep(Duration::from_millis(200));

@@ -10,7 +10,7 @@ use anyhow::{Context, Result, ensure};
 use e2e::client::{Client, ConnectError, Request, code, flags};
 use e2e::faults::damage::Damage;
 use e2e::relay::{Relay, Way};
-use e2e::servers::{Ensemble, Kind, PATIENCE, Spec, four_letter_word, srvr, wait_for};
+use e2e::servers::{Ensemble, Kind, MAX_WAIT, Spec, four_letter_word, srvr, wait_for};
 use node_core::proto::client::Request as CoreRequest;
 use node_core::proto::code::ErrorCode;
 use node_core::proto::data::Acl;
@@ -46,7 +46,7 @@ fn start_alone(ensemble: &mut Ensemble, id: u32) -> Result<()> {
     ensemble.server(id).start()?;
     let address = ensemble.server(id).address();
     let answers = || Ok(four_letter_word(address, "ruok").ok());
-    wait_for("a server to answer", PATIENCE, answers).map(drop)
+    wait_for("a server to answer", MAX_WAIT, answers).map(drop)
 }
 
 fn write(address: SocketAddr, paths: &[String]) -> Result<()> {
@@ -79,7 +79,7 @@ fn nothing_is_lost(ensemble: &mut Ensemble, paths: &[String]) -> Result<()> {
     for address in ensemble.addresses() {
         let answer = || Ok(missing(address, paths).ok());
         let (lost, all) = (
-            wait_for("a server to answer", PATIENCE, answer)?,
+            wait_for("a server to answer", MAX_WAIT, answer)?,
             paths.len(),
         );
         ensure!(lost == 0, "{lost} of {all} acknowledged writes are lost");
@@ -193,7 +193,7 @@ fn who_has_lost_its_disk_does_not_take_old_votes_for_news() -> Result<()> {
 fn keep(address: SocketAddr, path: &str, done: &AtomicBool) -> Result<()> {
     let timeout = Duration::from_secs(2);
     let mut client = Client::connect(address, timeout)?;
-    client.set_patience(TIMEOUT)?;
+    client.set_max_wait(TIMEOUT)?;
     let create = Request::create(path, b"", &[Acl::open()], flags::EPHEMERAL);
     client.call(&create)?.created()?;
     while !done.load(Ordering::Relaxed) {
@@ -260,7 +260,7 @@ fn no_reconfiguration_costs_the_leader_its_quorum() -> Result<()> {
         let address = ensemble.server(leader).address();
         wait_for(
             "the leader to notice that its follower is gone",
-            PATIENCE,
+            MAX_WAIT,
             || {
                 let told = four_letter_word(address, "mntr")?;
                 Ok(told.contains("zk_synced_followers\t1\n").then_some(()))

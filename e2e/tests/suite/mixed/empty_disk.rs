@@ -5,7 +5,7 @@ use std::time::Duration;
 use anyhow::{Result, bail};
 use e2e::config::Role;
 use e2e::relay::Way;
-use e2e::servers::{Ensemble, Kind, PATIENCE, Spec, wait_for};
+use e2e::servers::{Ensemble, Kind, MAX_WAIT, Spec, wait_for};
 use e2e::writers::{Writers, stop_and_check};
 
 use super::SESSIONS;
@@ -30,16 +30,16 @@ fn an_emptied_server_does_not_take_old_votes_for_a_new_ensemble() -> Result<()> 
     let (one, two) = (ensemble.relay(1, port)?, ensemble.relay(2, port)?);
     super::start_under_server_3(&mut ensemble)?;
     let writers = Writers::start(&[ensemble.server(3).address()], SESSIONS)?;
-    writers.wait_progress(20, PATIENCE)?;
+    writers.wait_progress(20, MAX_WAIT)?;
 
     two.set(Way::Mute);
-    writers.wait_progress(20, PATIENCE)?;
+    writers.wait_progress(20, MAX_WAIT)?;
     one.set(Way::Mute);
     ensemble.server(1).kill()?;
     super::lose_data(&mut ensemble, 1)?;
     let calls = one.calls();
     ensemble.server(1).start()?;
-    wait_for("server 1 to learn that server 3 leads", PATIENCE, || {
+    wait_for("server 1 to learn that server 3 leads", MAX_WAIT, || {
         Ok((one.calls() > calls).then_some(()))
     })?;
     ensemble.server(3).kill()?;
@@ -51,9 +51,9 @@ fn an_emptied_server_does_not_take_old_votes_for_a_new_ensemble() -> Result<()> 
     two.set(Way::Open);
     ensemble.server(3).start()?;
     writers.set_addresses(&ensemble.addresses());
-    writers.wait_progress(20, PATIENCE)?;
+    writers.wait_progress(20, MAX_WAIT)?;
     ensemble.wait_serving()?;
-    wait_for("server 1 to vote again", PATIENCE, || {
+    wait_for("server 1 to vote again", MAX_WAIT, || {
         let srvr = ensemble.server(1).srvr();
         Ok(srvr.filter(|srvr| srvr.mode != "observer").map(drop))
     })?;

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use e2e::config::Role;
 use e2e::report::{millis, say};
-use e2e::servers::{Ensemble, Kind, PATIENCE, Spec, wait_for};
+use e2e::servers::{Ensemble, Kind, MAX_WAIT, Spec, wait_for};
 use e2e::writers::{Writers, stop_and_check};
 
 use super::SESSIONS;
@@ -75,20 +75,20 @@ fn pass_on(ensemble: &mut Ensemble, writers: &Writers, leader: u32, end: End) ->
         ensemble.leader() == Some(leader),
         "the leader changed during the reconfigurations"
     );
-    writers.wait_progress(20, PATIENCE)?;
+    writers.wait_progress(20, MAX_WAIT)?;
 
     let start = Instant::now();
     match end {
-        End::Stopped => drop(ensemble.server(leader).terminate(PATIENCE)?),
+        End::Stopped => drop(ensemble.server(leader).terminate(MAX_WAIT)?),
         End::Removed => ensemble.reconfigure(&[(leader, None)])?,
     }
-    let next = wait_for("a leader of the other kind", PATIENCE, || {
+    let next = wait_for("a leader of the other kind", MAX_WAIT, || {
         Ok(ensemble
             .leaders()
             .into_iter()
             .find(|id| others.contains(id)))
     })?;
-    writers.wait_progress(20, PATIENCE)?;
+    writers.wait_progress(20, MAX_WAIT)?;
     let gap = writers.acknowledged().longest_gap(start, Instant::now());
     say(format!(
         "two reconfigurations at once took {}; server {leader} {end:?}, server {next} leads, no writes for {}",
@@ -101,5 +101,5 @@ fn pass_on(ensemble: &mut Ensemble, writers: &Writers, leader: u32, end: End) ->
         End::Removed => ensemble.reconfigure(&[(leader, Some(Role::Voter))])?,
     }
     ensemble.wait_serving()?;
-    writers.wait_progress(20, PATIENCE)
+    writers.wait_progress(20, MAX_WAIT)
 }

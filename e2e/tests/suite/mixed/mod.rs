@@ -10,7 +10,7 @@ use anyhow::{Context, Result, ensure};
 use e2e::client::{Client, Request};
 use e2e::config::Role;
 use e2e::report::say;
-use e2e::servers::{Ensemble, Kind, PATIENCE, Spec};
+use e2e::servers::{Ensemble, Kind, MAX_WAIT, Spec};
 use e2e::writers::{Writers, stop_and_check};
 
 const SESSIONS: usize = 4;
@@ -42,7 +42,7 @@ fn follow(leading: Kind, following: Kind) -> Result<()> {
     let mut ensemble = Ensemble::prepare(&Spec::mixed(members).setting("snapshotSizeFactor=-1"))?;
     start_under_server_3(&mut ensemble)?;
     let writers = Writers::start(&ensemble.addresses(), SESSIONS)?;
-    writers.wait_progress(20, PATIENCE)?;
+    writers.wait_progress(20, MAX_WAIT)?;
 
     sync_while_others_write(&mut ensemble, &writers).context("sync through server 2")?;
     back_after_few_writes(&mut ensemble, &writers)
@@ -77,20 +77,20 @@ fn sync_while_others_write(ensemble: &mut Ensemble, writers: &Writers) -> Result
         client.call(&Request::sync("/"))?.read::<String>()?;
     }
     client.close()?;
-    writers.wait_progress(20, PATIENCE)
+    writers.wait_progress(20, MAX_WAIT)
 }
 
 fn back_after_few_writes(ensemble: &mut Ensemble, writers: &Writers) -> Result<()> {
     ensemble.server(2).kill()?;
-    writers.wait_progress(10, PATIENCE)?;
+    writers.wait_progress(10, MAX_WAIT)?;
     ensemble.server(2).start()?;
     ensemble.wait_server(2)?;
     ensure!(ensemble.leader() == Some(3), "the leader changed");
-    writers.wait_progress(20, PATIENCE)
+    writers.wait_progress(20, MAX_WAIT)
 }
 
 fn back_without_data(ensemble: &mut Ensemble, writers: &Writers) -> Result<()> {
-    writers.wait_progress(MANY, PATIENCE)?;
+    writers.wait_progress(MANY, MAX_WAIT)?;
     for id in [2, 4] {
         ensemble.server(id).kill()?;
         come_back_empty(ensemble, id)?;
@@ -106,7 +106,7 @@ fn back_without_data(ensemble: &mut Ensemble, writers: &Writers) -> Result<()> {
             || log.contains("Getting a snapshot from leader"),
         "no snapshot was sent"
     );
-    writers.wait_progress(20, PATIENCE)
+    writers.wait_progress(20, MAX_WAIT)
 }
 
 /// Deletes the data of a member that is not running.
@@ -129,8 +129,8 @@ fn leadership_passes(ensemble: &mut Ensemble, writers: &Writers) -> Result<()> {
         "server 3 was killed, now server {leader} ({:?}) leads",
         ensemble.server(leader).kind
     ));
-    writers.wait_progress(20, PATIENCE)?;
+    writers.wait_progress(20, MAX_WAIT)?;
     ensemble.server(3).start()?;
     ensemble.wait_serving()?;
-    writers.wait_progress(20, PATIENCE)
+    writers.wait_progress(20, MAX_WAIT)
 }

@@ -96,7 +96,7 @@ impl Client {
 
     /// True if it was answered so recently that its session must still be alive.
     fn is_answered(&self, now: u64) -> bool {
-        self.is_open && now - self.answered_at < patience_ms(self.timeout_ms)
+        self.is_open && now - self.answered_at < max_wait_ms(self.timeout_ms)
     }
 
     pub(crate) fn is_open(&self) -> bool {
@@ -130,7 +130,7 @@ impl Client {
 
 /// How long a client waits for an answer. Like real clients, it keeps a third of the timeout for finding another
 /// server.
-fn patience_ms(timeout_ms: i32) -> u64 {
+fn max_wait_ms(timeout_ms: i32) -> u64 {
     timeout_ms as u64 * 2 / 3
 }
 
@@ -173,9 +173,9 @@ impl World {
             }
             return;
         }
-        let patience = patience_ms(client.timeout_ms);
+        let max_wait = max_wait_ms(client.timeout_ms);
         let oldest = client.in_flight.front();
-        if let Some(sent) = oldest.filter(|s| s.at + patience < now) {
+        if let Some(sent) = oldest.filter(|s| s.at + max_wait < now) {
             let in_peace = self.peace_since.is_some_and(|since| since <= sent.at);
             assert!(!in_peace, "{:?} is not answered", sent.request);
             let quietly = self.rng.one_in(2);

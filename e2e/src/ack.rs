@@ -341,7 +341,7 @@ mod tests {
         }
     }
 
-    fn told(path: &str, zxid: i64, version: i32) -> Outcome {
+    fn acknowledged(path: &str, zxid: i64, version: i32) -> Outcome {
         Outcome::Acknowledged {
             path: path.to_owned(),
             zxid,
@@ -354,10 +354,18 @@ mod tests {
     fn kept() -> (Log, Tree) {
         let gone = "/acks/w0/n-1".to_owned();
         let writes = [
-            (1, Write::Create, told("/acks/w0/n-0", 10, 0)),
-            (1, Write::Create, told(&gone, 11, 0)),
-            (1, Write::Set { counter: 0 }, told(&counter(0, 0), 12, 1)),
-            (1, Write::Delete { path: gone }, told("/acks/w0/n-1", 13, 0)),
+            (1, Write::Create, acknowledged("/acks/w0/n-0", 10, 0)),
+            (1, Write::Create, acknowledged(&gone, 11, 0)),
+            (
+                1,
+                Write::Set { counter: 0 },
+                acknowledged(&counter(0, 0), 12, 1),
+            ),
+            (
+                1,
+                Write::Delete { path: gone },
+                acknowledged("/acks/w0/n-1", 13, 0),
+            ),
             (2, Write::Create, Outcome::Unknown),
             (2, Write::Create, Outcome::Unknown),
             (2, Write::Set { counter: 0 }, Outcome::Unknown),
@@ -457,7 +465,7 @@ mod tests {
         };
         refused(later_only, "an earlier one of its batch did not");
         refused(
-            |log, _| log.entries[1].outcome = told("/acks/w0/n-1", 9, 0),
+            |log, _| log.entries[1].outcome = acknowledged("/acks/w0/n-1", 9, 0),
             "after",
         );
     }

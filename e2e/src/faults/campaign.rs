@@ -174,7 +174,7 @@ impl Log {
 /// Injects faults until the time is over. Returns false if the ensemble does not recover from one.
 fn rounds(stage: &mut Stage<'_>, random: &mut Rng, time: Duration, log: &mut Log) -> Result<bool> {
     let start = Instant::now();
-    let mut told = start;
+    let mut reported_at = start;
     while start.elapsed() < time {
         // Files are damaged only while all other members are intact and up to date, and never together with other
         // faults.
@@ -199,8 +199,8 @@ fn rounds(stage: &mut Stage<'_>, random: &mut Rng, time: Duration, log: &mut Log
         for (id, (times, how)) in stage.take_ends() {
             log.line(&format!("server {id} exited, {times} times: {how}"))?;
         }
-        if told.elapsed() > PROGRESS {
-            told = Instant::now();
+        if reported_at.elapsed() > PROGRESS {
+            reported_at = Instant::now();
             let (events, batches) = stage.progress();
             let faults: usize = log.counts.values().sum();
             let load = load_average();

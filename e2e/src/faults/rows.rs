@@ -536,11 +536,12 @@ fn attack(stage: &mut Stage<'_>, attack: Attack) -> Result<()> {
         stage.watch(Duration::from_millis(100))?;
         most = most.max(memory(stage)?);
     }
-    let told = attacker.join().expect("an attacker does not panic");
-    let told = told.unwrap_or_else(|error| format!("the attack failed: {error:#}"));
+    let attack_report = attacker.join().expect("an attacker does not panic");
+    let attack_report =
+        attack_report.unwrap_or_else(|error| format!("the attack failed: {error:#}"));
     stage.watch(AFTER)?;
     stage.note(format!(
-        "{told}; the largest server grew from {before} to {most} MiB"
+        "{attack_report}; the largest server grew from {before} to {most} MiB"
     ));
     Ok(())
 }

@@ -96,12 +96,12 @@ impl Storm {
             Ok((connected() >= needed).then_some(()))
         });
         let load = |count: &AtomicUsize| count.load(Ordering::Relaxed);
-        let told = match all {
+        let took = match all {
             Ok(()) => millis(start.elapsed()),
             Err(_) => format!("{} s, but only {} of them", max_wait.as_secs(), connected()),
         };
         Ok(format!(
-            "{told} ({} connections lost, {} sessions expired)",
+            "{took} ({} connections lost, {} sessions expired)",
             load(&self.counts.lost),
             load(&self.counts.expired)
         ))

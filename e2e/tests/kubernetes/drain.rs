@@ -161,13 +161,14 @@ fn while_away(stage: &Stage, ensemble: &Ensemble<'_>, id: u32, next: &str) -> Re
     let own = stage.operator.cluster.is_own();
     if own {
         let what = format!("the status to report that member {id} cannot be scheduled");
-        let told = ensemble.wait(&what, Duration::from_secs(60), |seen| {
+        let reported = ensemble.wait(&what, Duration::from_secs(60), |seen| {
             let blocked = seen.0["status"]["plan"]["blockedBy"].to_string();
-            let told = blocked.contains(&format!("member {id}: its pod cannot be scheduled"));
+            let names_cause =
+                blocked.contains(&format!("member {id}: its pod cannot be scheduled"));
             let serves = seen.condition("Available")?["status"] == "True";
-            (told && serves).then(|| seen.clone())
+            (names_cause && serves).then(|| seen.clone())
         })?;
-        say(format!("status: {}", told.summary()));
+        say(format!("status: {}", reported.summary()));
         let second = drain(stage, next, "4s");
         ensure!(
             second.is_err(),

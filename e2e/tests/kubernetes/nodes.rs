@@ -133,9 +133,10 @@ fn wait_noticed(ensemble: &Ensemble<'_>, id: u32, node: &str) -> Result<()> {
     let what = format!("the status to report that node {node} is not ready");
     let seen = ensemble.wait(&what, NOTICED, |seen| {
         let blocked = seen.0["status"]["plan"]["blockedBy"].to_string();
-        let told = blocked.contains(&format!("its node {node} is not ready"));
+        let names_cause = blocked.contains(&format!("its node {node} is not ready"));
         let led = seen.leader().is_some_and(|leader| leader != id);
-        (told && led && seen.condition("Available")?["status"] == "True").then(|| seen.clone())
+        (names_cause && led && seen.condition("Available")?["status"] == "True")
+            .then(|| seen.clone())
     })?;
     say(format!("status: {}", seen.summary()));
     Ok(())

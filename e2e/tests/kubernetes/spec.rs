@@ -13,7 +13,7 @@ use crate::served::{HAND_OVER, Served};
 use crate::{AT_REST, Stage};
 
 /// Time limit until the status says what is wrong with a spec.
-const TOLD: Duration = Duration::from_secs(90);
+const STATUS_TIMEOUT: Duration = Duration::from_secs(90);
 
 /// A mistake in a spec that the schema cannot detect.
 struct Wrong {
@@ -61,12 +61,12 @@ fn a_wrong_spec_costs_a_running_ensemble_one_member_and_the_right_one_gives_it_b
         served.through(case.what, HAND_OVER, || {
             let begin = Instant::now();
             ensemble.patch(&case.wrong)?;
-            let told = wait_told(&ensemble, &case)?;
+            let reported = wait_until_stalled(&ensemble, &case)?;
             say(format!(
                 "{}: reported after {:.1} s: {}",
                 case.what,
                 begin.elapsed().as_secs_f64(),
-                told.summary()
+                reported.summary()
             ));
             let after = pods::look(stage.namespace(), "demo")?;
             let touched = pods::reborn(&before, &after);
@@ -98,11 +98,11 @@ fn a_wrong_spec_costs_a_running_ensemble_one_member_and_the_right_one_gives_it_b
 fn refuse_setting(stage: &Stage, ensemble: &Ensemble<'_>) -> Result<()> {
     let before = pods::look(stage.namespace(), "demo")?;
     ensemble.patch(&json!({"config": {"quorum.auth.enableSasl": "true"}}))?;
-    let told = ensemble.wait("the status to reject the setting", TOLD, |seen| {
+    let reported = ensemble.wait("the status to reject the setting", STATUS_TIMEOUT, |seen| {
         let stalled = seen.condition("Stalled")?;
         (stalled["status"] == "True" && stalled["reason"] == "InvalidSpec").then(|| stalled.clone())
     })?;
-    let words = told["message"].to_string();
+    let words = reported["message"].to_string();
     ensure!(
         words.contains("spec.config.quorum.auth.enableSasl: the servers do not support it yet"),
         "{words}"
@@ -125,12 +125,12 @@ fn an_ensemble_that_was_made_with_a_wrong_spec_comes_up_with_the_right_one() -> 
         let name = format!("demo-{}", char::from(b'a' + place as u8));
         let ensemble = Ensemble::create(stage.namespace(), &name, &with(&case.wrong)?)?;
         let begin = Instant::now();
-        let told = wait_told(&ensemble, case)?;
+        let reported = wait_until_stalled(&ensemble, case)?;
         say(format!(
             "{}: reported after {:.1} s: {}",
             case.what,
             begin.elapsed().as_secs_f64(),
-            told.summary()
+            reported.summary()
         ));
         let begin = Instant::now();
         ensemble.patch(&case.right)?;
@@ -153,12 +153,12 @@ fn with(more: &Value) -> Result<Wanted> {
 }
 
 /// Waits until the status says what is wrong, and that waiting does not help.
-fn wait_told(ensemble: &Ensemble<'_>, case: &Wrong) -> Result<Seen> {
+fn wait_until_stalled(ensemble: &Ensemble<'_>, case: &Wrong) -> Result<Seen> {
     let what = format!("the status to report {}", case.what);
-    ensemble.wait(&what, TOLD, |seen| {
+    ensemble.wait(&what, STATUS_TIMEOUT, |seen| {
         let blocked = seen.0["status"]["plan"]["blockedBy"].to_string();
         let stalled = seen.condition("Stalled")?;
-        let told = stalled["status"] == "True" && stalled["reason"] == case.reason;
-        (seen.is_current() && blocked.contains(case.words) && told).then(|| seen.clone())
+        let is_stalled = stalled["status"] == "True" && stalled["reason"] == case.reason;
+        (seen.is_current() && blocked.contains(case.words) && is_stalled).then(|| seen.clone())
     })
 }

@@ -262,8 +262,8 @@ fn no_reconfiguration_costs_the_leader_its_quorum() -> Result<()> {
             "the leader to notice that its follower is gone",
             MAX_WAIT,
             || {
-                let told = four_letter_word(address, "mntr")?;
-                Ok(told.contains("zk_synced_followers\t1\n").then_some(()))
+                let mntr = four_letter_word(address, "mntr")?;
+                Ok(mntr.contains("zk_synced_followers\t1\n").then_some(()))
             },
         )?;
 

@@ -76,12 +76,12 @@ impl Naive {
         };
         let who: BTreeSet<u64> = self.0.iter().filter(hears).map(|entry| entry.2).collect();
         for id in who {
-            let told = heard.entry(id).or_default();
-            let is_told = event == EventType::NodeDeleted
+            let received = heard.entry(id).or_default();
+            let is_duplicate = event == EventType::NodeDeleted
                 && table == Table::Child
-                && told.last() == Some(&(event, path.to_owned()));
-            if !is_told {
-                told.push((event, path.to_owned()));
+                && received.last() == Some(&(event, path.to_owned()));
+            if !is_duplicate {
+                received.push((event, path.to_owned()));
             }
         }
         self.0

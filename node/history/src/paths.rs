@@ -495,10 +495,10 @@ impl<'a> Check<'a, '_> {
 
     /// Checks that no node was seen after its session had ended.
     fn nothing_outlives(&mut self, history: &[Event]) {
-        let mut told = BTreeMap::new();
+        let mut expiries = BTreeMap::new();
         for (at, event) in history.iter().enumerate() {
             if let Event::Expired { session } = event {
-                told.insert(*session, at);
+                expiries.insert(*session, at);
             }
         }
         for (session, (seen, reader)) in std::mem::take(&mut self.last_seen) {
@@ -512,9 +512,9 @@ impl<'a> Check<'a, '_> {
                 let why = format!(
                     "a node of session {session:#x} exists at {seen:#x}, but the session had ended by {gone:#x}"
                 );
-                let told = told.get(&session).copied();
+                let expiry = expiries.get(&session).copied();
                 let ops = [reader, by].map(|id| &self.ops[&id]);
-                let places = ops.into_iter().flat_map(Op::places).chain(told);
+                let places = ops.into_iter().flat_map(Op::places).chain(expiry);
                 self.found.add(Rule::EphemeralOutlives, why, places);
             }
         }

@@ -38,8 +38,8 @@ fn a_sole_survivor_can_be_made_leader_and_take_in_others() {
     let mut ensemble = Ensemble::start(3);
     assert_eq!(ensemble.reconfigure(1).unwrap(), 0);
     assert_eq!(ensemble.client(3).create("/a").unwrap(), 0);
-    let told = ensemble.ask(3, "srvr");
-    let zxid = told.lines().find_map(|line| line.strip_prefix("Zxid: 0x"));
+    let srvr = ensemble.ask(3, "srvr");
+    let zxid = srvr.lines().find_map(|line| line.strip_prefix("Zxid: 0x"));
     (1..=3).for_each(|id| ensemble.stop(id));
     (1..=2).for_each(|id| ensemble.disk(id).wipe());
     ensemble.list(3, &[3], zxid.unwrap());

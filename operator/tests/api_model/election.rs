@@ -58,8 +58,8 @@ impl World {
                 continue;
             }
             let known = server.view.voters().filter_map(|id| self.server(id));
-            let told = known.filter(|it| !matches!(it.mode, Mode::Starting(_)));
-            let newest = told.map(|it| &it.view).max_by_key(|view| view.version);
+            let answering = known.filter(|it| !matches!(it.mode, Mode::Starting(_)));
+            let newest = answering.map(|it| &it.view).max_by_key(|view| view.version);
             let Some(view) = newest
                 .filter(|view| view.version > server.view.version)
                 .cloned()

@@ -209,10 +209,12 @@ fn a_claim_in_use_outlives_its_deletion_and_a_pod_stops_gracefully() {
         .await
         .unwrap();
         (0..12).for_each(|_| world.lock().tick());
-        let told = world
+        let report = world
             .lock()
             .ask("demo-1.demo-headless.ns.svc.cluster.local:2181");
-        assert!(told.is_some_and(|told| told.answer.state == operator::observed::State::Leader));
+        assert!(
+            report.is_some_and(|report| report.answer.state == operator::observed::State::Leader)
+        );
         let spec = claims.get("data").await.unwrap().spec.unwrap();
         let size = spec.resources.unwrap().requests.unwrap();
         assert_eq!(

@@ -39,17 +39,17 @@ impl Tally {
         for failure in &self.failures {
             println!("FAILED {}", failure.lines().next().unwrap_or_default());
         }
-        let told = self
+        let shown = self
             .failures
             .iter()
-            .take(FAILURES_TOLD)
+            .take(FAILURES_SHOWN)
             .cloned()
             .collect::<Vec<_>>();
         assert!(
-            told.is_empty(),
+            shown.is_empty(),
             "{} failures, the first ones:\n{}",
             self.failures.len(),
-            told.join("\n\n")
+            shown.join("\n\n")
         );
         assert!(self.counts.passes > 0, "something was done");
     }
@@ -81,4 +81,4 @@ pub fn in_parallel<T: Sync>(name: &str, items: &[T], work: impl Fn(&T) -> Tally 
 /// Nested futures are large in unoptimized builds.
 const STACK_BYTES: usize = 64 << 20;
 const WORKERS: usize = 2;
-const FAILURES_TOLD: usize = 3;
+const FAILURES_SHOWN: usize = 3;

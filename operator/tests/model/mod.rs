@@ -40,7 +40,7 @@ pub struct Node {
     pub silent: u32,
     pub hash: Option<String>,
     /// The voters in its file.
-    pub told_voters: Vec<ServerId>,
+    pub voters_in_file: Vec<ServerId>,
     pub config_version: u64,
 }
 
@@ -108,7 +108,7 @@ impl World {
     /// True if a member's file lists a majority of the voters.
     fn leads_to_others(&self, node: &Node) -> bool {
         let voters = self.committed.voters();
-        voters.filter(|id| node.told_voters.contains(id)).count() >= self.committed.quorum()
+        voters.filter(|id| node.voters_in_file.contains(id)).count() >= self.committed.quorum()
     }
 
     /// The state as the planner observes it.
@@ -218,7 +218,7 @@ impl World {
             Step::GrowVolume { id } => self.members.get_mut(id).unwrap().undersized = false,
             Step::Render { ids } => ids.iter().for_each(|id| {
                 let voters = self.committed.voters().collect();
-                self.members.get_mut(id).unwrap().told_voters = voters;
+                self.members.get_mut(id).unwrap().voters_in_file = voters;
             }),
         }
         self.elect();
@@ -251,7 +251,7 @@ impl World {
             warm_up: 0,
             silent: 0,
             hash: None,
-            told_voters: Vec::new(),
+            voters_in_file: Vec::new(),
             config_version: 0,
         };
         assert!(
@@ -275,7 +275,7 @@ impl World {
         };
         (node.running, node.started, node.warm_up) = (true, true, warm_up);
         node.hash = Some(desired.template(node.role).hash.clone());
-        node.told_voters = voters;
+        node.voters_in_file = voters;
     }
 
     /// Kills or stops a member.

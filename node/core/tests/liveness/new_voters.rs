@@ -17,7 +17,7 @@ const NEW: ServerId = ServerId(6);
 
 /// The candidate is elected, and collects promises. Its configuration gives server 6 a vote, which is not committed yet. Returns
 /// the epoch that it wants to begin.
-fn is_told_of_an_epoch(loses_disk: bool) -> (Net, Epoch) {
+fn hears_of_an_epoch(loses_disk: bool) -> (Net, Epoch) {
     let voters = [LOSER, OTHER, LOYAL, LEADER, CANDIDATE];
     let mut net = Net::reconfigurable(6, &(voters.map(voter).concat() + &observer(NEW)));
     net.observers_keep_disks = loses_disk;
@@ -58,7 +58,7 @@ fn is_told_of_an_epoch(loses_disk: bool) -> (Net, Epoch) {
 /// Server 6 shall replace server 1. As an observer it promises the candidate to follow the next epoch, and forgets that. Soon
 /// after, it gets its vote, and acknowledges writes of the old leader.
 fn forgets_a_promise_before_it_gets_a_vote(loses_disk: bool) {
-    let (mut net, begun) = is_told_of_an_epoch(loses_disk);
+    let (mut net, begun) = hears_of_an_epoch(loses_disk);
     // Server 6 connects, and promises to follow the new epoch. Then its power fails.
     let there = [LOSER, OTHER, CANDIDATE];
     there.iter().for_each(|id| net.heal(NEW, *id));

@@ -38,7 +38,7 @@ pub(crate) struct Network {
     /// How often each election connection was cut. Votes in flight are then lost.
     cuts: BTreeMap<(ServerId, ServerId), u64>,
     /// The last second in which a server sent another votes, and how many.
-    votes_told: BTreeMap<(ServerId, ServerId), (u64, u32)>,
+    votes_sent: BTreeMap<(ServerId, ServerId), (u64, u32)>,
     /// The last vote that a server sent another, and in which of its lives.
     last_votes: BTreeMap<(ServerId, ServerId), (u64, Notification)>,
 }
@@ -92,7 +92,7 @@ impl World {
     /// True if votes arrive: there is a connection, or the server with the greater id can open one.
     fn hears(&self, from: ServerId, to: ServerId) -> bool {
         let call = (from.max(to), from.min(to), Port::Election);
-        let knows = |a: ServerId, b: ServerId| self.nodes[&a].told_up.contains(&b);
+        let knows = |a: ServerId, b: ServerId| self.nodes[&a].reported_up.contains(&b);
         self.connected(from, to, Port::Election)
             && (!self.net.refused.contains(&call) || knows(from, to) && knows(to, from))
     }
@@ -106,14 +106,14 @@ impl World {
                 }
                 // A connection needs both directions.
                 let up = self.hears(a, b) && self.hears(b, a);
-                if up == self.nodes[&a].told_up.contains(&b) {
+                if up == self.nodes[&a].reported_up.contains(&b) {
                     continue;
                 }
                 let node = self.nodes.get_mut(&a).unwrap();
                 if up {
-                    node.told_up.insert(b);
+                    node.reported_up.insert(b);
                 } else {
-                    node.told_up.remove(&b);
+                    node.reported_up.remove(&b);
                 }
                 let life = node.life;
                 let at = self.arrival(b, a, Port::Election);
@@ -136,7 +136,7 @@ impl World {
     pub(crate) fn cut_election(&mut self, a: ServerId, b: ServerId) {
         for (at, peer) in [(a, b), (b, a)] {
             let node = self.nodes.get_mut(&at).unwrap();
-            if node.told_up.remove(&peer) {
+            if node.reported_up.remove(&peer) {
                 let life = node.life;
                 let input = Input::ElectionLink { peer, up: false };
                 let event = Event::Input {
@@ -248,7 +248,7 @@ impl World {
     /// Sends a vote. Fails if one server sends another too many in a second.
     pub(crate) fn vote(&mut self, from: ServerId, to: ServerId, notification: Notification) {
         let now = self.now;
-        let count = self.net.votes_told.entry((from, to)).or_default();
+        let count = self.net.votes_sent.entry((from, to)).or_default();
         if count.0 != now / 1000 {
             *count = (now / 1000, 0);
         }

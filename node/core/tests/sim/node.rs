@@ -72,7 +72,7 @@ pub(crate) struct Node {
     pub(crate) replacement: Option<Image>,
     /// The writers of snapshots whose tree was replaced report this at their next chunk.
     pub(crate) superseded: Vec<DiskReport>,
-    pub(crate) told_up: BTreeSet<ServerId>,
+    pub(crate) reported_up: BTreeSet<ServerId>,
     /// True while it serves clients.
     pub(crate) serving: bool,
     /// The offset of its wall clock.
@@ -108,7 +108,7 @@ impl Node {
             snapshots: Vec::new(),
             replacement: None,
             superseded: Vec::new(),
-            told_up: BTreeSet::new(),
+            reported_up: BTreeSet::new(),
             serving: false,
             skew_ms,
             clock: LocalClock {
@@ -138,7 +138,7 @@ impl Node {
         self.snapshots.clear();
         self.replacement = None;
         self.superseded.clear();
-        self.told_up.clear();
+        self.reported_up.clear();
         self.is_paused = false;
         self.deferred.clear();
         self.leads = false;

@@ -42,7 +42,7 @@ impl Owed {
         packet: &Packet,
         recounting: &BTreeSet<SessionId>,
     ) {
-        let told = match packet {
+        let answered = match packet {
             Packet::Request(request) => {
                 let is_sync = request.op == OpCode::Sync as i32;
                 if !is_sync || self.of_apache.contains(&from.0) {
@@ -61,13 +61,13 @@ impl Owed {
             _ => return,
         };
         let asked = self.asked.entry(to).or_default();
-        if asked.front() == Some(&told) {
+        if asked.front() == Some(&answered) {
             asked.pop_front();
-        } else if told.is_none_or(|(session, _)| !recounting.contains(&session)) {
+        } else if answered.is_none_or(|(session, _)| !recounting.contains(&session)) {
             let (id, oldest) = (to.0, asked.front());
             assert!(
-                !asked.contains(&told),
-                "{id} hears of {told:?} before {oldest:?}"
+                !asked.contains(&answered),
+                "{id} hears of {answered:?} before {oldest:?}"
             );
         }
     }

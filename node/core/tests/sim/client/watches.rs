@@ -58,9 +58,9 @@ impl Client {
     ) {
         let waits = |w: &Watch| w.path == path && w.hears(event) && (zxid.0 < 0 || w.since < zxid);
         // After a reconnect, each kind of watch reports a deletion separately.
-        let told_twice = zxid.0 < 0 && event == EventType::NodeDeleted;
+        let may_be_repeated = zxid.0 < 0 && event == EventType::NodeDeleted;
         assert!(
-            self.watches.iter().any(waits) || told_twice,
+            self.watches.iter().any(waits) || may_be_repeated,
             "{event:?} {path} at {zxid} for {:?}, which waits for {:?}",
             self.session,
             self.watches

@@ -5,6 +5,7 @@
 //! with. An id becomes free only when its home is gone, so a new member never finds the data of an old one.
 
 use super::{Reason, Step, Verdict, repair, rollout};
+use crate::crd::spec::Retention;
 use crate::membership::{Membership, Role, SERVER_ID_MAX, Server, ServerId};
 use crate::observed::{Instance, Member, Observed, State, TroubleKind};
 use crate::plan::safety;
@@ -18,6 +19,7 @@ pub(super) fn concern(cluster: &Cluster, desired: &Desired, observed: &Observed)
     let concerns = [
         rename,
         leave,
+        set_copies_aside,
         forget,
         promote,
         shrink_voters,
@@ -88,6 +90,21 @@ fn leave(
     };
     let data = cluster.role(member.role).storage.when_scaled_down;
     Verdict::Do(Step::Retire { id, data })
+}
+
+/// Retires former voters that were restored from a backup, and keeps their data. It has an old membership, in which they
+/// might form a quorum, so new members join instead.
+fn set_copies_aside(_: &Target<'_>, observed: &Observed, committed: &Membership) -> Verdict {
+    let is_copy = |member: &Member| member.restored && member.instance == Instance::Stopped;
+    let copy = observed
+        .with_role(Role::Voter)
+        .filter(|id| committed.role(*id).is_none())
+        .find(|id| observed.members.get(id).is_some_and(is_copy));
+    let Some(id) = copy else {
+        return Verdict::Pass;
+    };
+    let data = Retention::Retain;
+    safety::unsettled(observed, committed).unwrap_or(Verdict::Do(Step::Retire { id, data }))
 }
 
 /// Removes a server from the membership if its home is gone, with its data. A new member will replace it. Those that

@@ -1,7 +1,7 @@
 //! Ensembles that grow and shrink.
 
 use expect_test::expect;
-use operator::observed::{Trouble, TroubleKind};
+use operator::observed::{Instance, Trouble, TroubleKind};
 use operator::plan::{carry_out, next};
 use operator::wanted::desired::desired;
 
@@ -175,4 +175,23 @@ fn the_only_copy_is_not_left_on_a_node_that_is_not_ready() {
     let to = cluster("voters: {replicas: 1}");
     let plan = next(&to, &desired(&to), &world).to_string();
     assert_eq!(plan, "remove members 3 and 2 from the ensemble");
+}
+
+/// The claims of members 1 and 2 come back from a backup of the time when there were three voters. In the membership on
+/// their disks they are a quorum. If member 3 died as they start, they would go on without all writes since the backup.
+#[test]
+fn copies_of_former_voters_do_not_join_a_single_voter() {
+    let (three, one) = (cluster(""), cluster("voters: {replicas: 1}"));
+    let mut world = at_rest(&three);
+    let backup = world.members.clone();
+    carry_out(&one, &desired(&one), &mut world);
+    for (id, mut copy) in backup.into_iter().take(2) {
+        (copy.instance, copy.answer, copy.restored) = (Instance::Stopped, None, true);
+        world.members.insert(id, copy);
+    }
+    carry_out(&three, &desired(&three), &mut world);
+    for id in [1, 2] {
+        assert_eq!(member(&mut world, id).instance, Instance::Stopped);
+    }
+    assert!(next(&three, &desired(&three), &world).at_rest());
 }

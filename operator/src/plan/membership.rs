@@ -32,7 +32,11 @@ pub(super) fn concern(cluster: &Cluster, desired: &Desired, observed: &Observed)
     for concern in concerns {
         match concern(&target, observed, committed) {
             Verdict::Pass => {}
-            verdict => return verdict,
+            Verdict::Do(step) => return Verdict::Do(step),
+            Verdict::Wait(reason) => {
+                let cure = rollout::cure_lag(cluster, desired, observed);
+                return cure.map_or(Verdict::Wait(reason), Verdict::Do);
+            }
         }
     }
     Verdict::Pass

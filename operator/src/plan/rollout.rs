@@ -4,7 +4,7 @@
 
 use super::{Reason, Step, Verdict};
 use crate::membership::{Membership, Role, ServerId};
-use crate::observed::{Instance, Member, Observed, Turn};
+use crate::observed::{Instance, LAG_MAX, Member, Observed, Turn};
 use crate::plan::safety;
 use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::Desired;
@@ -18,6 +18,17 @@ pub(super) fn cure(_: &Cluster, desired: &Desired, observed: &Observed) -> Verdi
     let mut curable = outdated(desired, observed).chain(stale).filter(idle);
     let id = curable.find(|id| safety::may_be_cured(observed, *id));
     id.map_or(Verdict::Pass, |id| Verdict::Do(Step::Restart { id }))
+}
+
+/// The restart of a member that cannot keep up with its old template, if the quorum can spare it. A change of the
+/// membership comes before the rollout, and would wait for such a member for ever.
+pub(super) fn cure_lag(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Option<Step> {
+    safety::confirmed(observed).ok()?;
+    outdated(desired, observed)
+        .filter(|id| observed.members.get(id).is_some_and(Member::serves))
+        .filter(|id| observed.lag(*id).is_some_and(|lag| lag > LAG_MAX))
+        .find(|id| safety::may_restart(observed, *id, cluster.observers_at_once).is_ok())
+        .map(|id| Step::Restart { id })
 }
 
 /// Restarts one member if none knows the current superuser password, as after the Secret was lost and created again.

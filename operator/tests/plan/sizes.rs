@@ -1,6 +1,7 @@
 //! Ensembles that grow and shrink.
 
 use expect_test::expect;
+use operator::membership::Role;
 use operator::observed::{Instance, Trouble, TroubleKind};
 use operator::plan::{carry_out, next};
 use operator::wanted::desired::desired;
@@ -194,4 +195,23 @@ fn copies_of_former_voters_do_not_join_a_single_voter() {
         assert_eq!(member(&mut world, id).instance, Instance::Stopped);
     }
     assert!(next(&three, &desired(&three), &world).at_rest());
+}
+
+/// A member has too little CPU to keep up, and the manifest now gives it more. Member 4 is a future voter.
+#[test]
+fn a_new_template_reaches_the_lagging_member_that_growth_waits_for() {
+    let to = cluster("voters: {replicas: 5}, config: {tickTime: 3000}");
+    for (future, slow) in [(0, 1), (1, 1), (1, 4)] {
+        let mut world = at_rest(&cluster(&format!("observers: {{replicas: {future}}}")));
+        for (id, member) in &mut world.members {
+            member.role = Role::Voter;
+            if id.0 != slow {
+                member.answer.as_mut().unwrap().zxid += 20_000;
+            }
+        }
+        let plan = next(&to, &desired(&to), &world);
+        assert_eq!(plan.to_string(), format!("restart member {slow}"));
+        silence(2)(&mut world);
+        assert_eq!(next(&to, &desired(&to), &world).next, None);
+    }
 }

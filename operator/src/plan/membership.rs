@@ -113,11 +113,29 @@ fn set_copies_aside(_: &Target<'_>, observed: &Observed, committed: &Membership)
 
 /// Removes a server from the membership if its home is gone, with its data. A new member will replace it. Those that
 /// still serve go last, because the quorum may need them until then.
-fn forget(_: &Target<'_>, observed: &Observed, committed: &Membership) -> Verdict {
+///
+/// While voters are missing, one that serves stays until new ones have copied its data. But it leaves if the only other
+/// voter keeps its data: that one could never lead again if this one ended.
+fn forget(
+    Target { cluster, .. }: &Target<'_>,
+    observed: &Observed,
+    committed: &Membership,
+) -> Verdict {
+    let keeps_data = |id: ServerId| {
+        let member = observed.members.get(&id);
+        member.is_some_and(|member| !member.retired && member.condemned.is_none())
+    };
+    let voters = committed.voters().count();
+    let is_safer_alone = voters == 2 && committed.voters().any(keeps_data);
+    let grows_first = voters < cluster.voters.replicas && !is_safer_alone;
+    let stays = |id: ServerId| {
+        grows_first && committed.role(id) == Some(Role::Voter) && observed.healthy(id)
+    };
     let lost = committed
         .servers
         .keys()
         .filter(|id| observed.members.get(id).is_none_or(|member| member.retired))
+        .filter(|id| !stays(**id))
         .min_by_key(|id| observed.healthy(**id));
     match lost {
         Some(id) => remove(observed, committed, vec![*id]),

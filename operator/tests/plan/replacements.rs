@@ -214,3 +214,18 @@ fn the_two_voters_that_wait_for_a_replacement_are_not_restarted() {
     world.members.remove(&ServerId(2));
     assert_eq!(said(&world), "create member 2 as a future voter");
 }
+
+/// All claims were deleted by force. The pods still serve, and each takes its copy of the data with it when it ends.
+#[test]
+fn voters_without_claims_hand_their_data_to_new_ones() {
+    let to = cluster("");
+    for from in ["voters: {replicas: 3}", "voters: {replicas: 1}"] {
+        let mut world = at_rest(&cluster(from));
+        for member in world.members.values_mut() {
+            (member.retired, member.replaced) = (true, true);
+        }
+        carry_out(&to, &desired(&to), &mut world);
+        let plan = next(&to, &desired(&to), &world);
+        assert!(plan.at_rest(), "{from}: {plan}");
+    }
+}

@@ -180,6 +180,12 @@ impl Follower {
         self.commit_txn(zxid, xid, Txn::Error { code });
     }
 
+    /// One of our leaders commits the record of a move.
+    fn commit_move(&mut self, zxid: Zxid) {
+        let timeout_ms = TIMEOUT_MS;
+        self.commit_txn(zxid, i32::MIN, Txn::CreateSession { timeout_ms });
+    }
+
     fn commit_txn(&mut self, zxid: Zxid, xid: i32, txn: Txn) {
         let data = TxnEntry::new(SESSION, xid, zxid, 0, txn).encode();
         self.hear(Packet::Proposal(Proposal { zxid, data }));
@@ -233,6 +239,11 @@ fn stays_given_up(mut follower: Follower, moved: Epoch, make: Make, epoch: Epoch
     follower.join(make, epoch);
     follower.commit(Zxid::new(moved, 1), 2);
     follower.serve(epoch);
+    is_given_up(follower);
+}
+
+/// Checks that the first connection is closed, and that the request behind its handshake does not reach the leader.
+fn is_given_up(mut follower: Follower) {
     if follower.confirm(FIRST) {
         follower.write(FIRST, 1);
     }
@@ -282,7 +293,26 @@ fn a_handshake_goes_on_if_every_move_was_recorded() {
         let mut follower = called_without_leader(Make::Ours);
         follower.join(Make::Ours, epoch);
         follower.serve(epoch);
+        follower.commit_move(Zxid::new(epoch, 1));
         assert!(follower.confirm(FIRST));
+    }
+}
+
+/// The client has given up its handshake here, with request 1 behind it, and waits at another server. Both servers begin to
+/// serve at the same time, but the other one is quicker to ask for the session, and passes on request 2.
+#[test]
+fn a_held_handshake_is_not_accepted_after_a_later_one_has_overtaken_it() {
+    let mut called_before = Follower::of(Make::Ours);
+    called_before.handshake(FIRST);
+    called_before.lose_leader();
+    for mut follower in [called_before, called_without_leader(Make::Ours)] {
+        let epoch = Epoch(3);
+        follower.join(Make::Ours, epoch);
+        follower.serve(epoch);
+        follower.commit_move(Zxid::new(epoch, 1));
+        follower.commit(Zxid::new(epoch, 2), 2);
+        follower.commit_move(Zxid::new(epoch, 3));
+        is_given_up(follower);
     }
 }
 

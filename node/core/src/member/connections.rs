@@ -82,10 +82,22 @@ impl Connections {
     /// A session has moved while this server serves. If its client waits for a handshake here, only this leader may
     /// still accept that. Suppose the leader has not heard server 2, and the client has gone on to server 1: the next
     /// leader would give the session back to the abandoned connection.
-    pub(super) fn note_move(&mut self, session: SessionId) {
+    ///
+    /// Returns true if the handshake must be closed now. Those that were held reach the leader in any order, so they are only
+    /// accepted if the session has made no move but their own.
+    pub(super) fn note_move(&mut self, session: SessionId) -> bool {
         let waiting = self.reconnecting.get(&session);
-        if let Some(client) = waiting.and_then(|id| self.clients.get_mut(id)) {
-            client.saw_move = true;
+        let client = waiting.and_then(|id| self.clients.get_mut(id));
+        client
+            .is_some_and(|client| std::mem::replace(&mut client.saw_move, true) && client.was_held)
+    }
+
+    /// Notes that the clients that are reconnecting have had to wait for a leader.
+    pub(super) fn note_held(&mut self) {
+        for connection in self.reconnecting.values() {
+            if let Some(client) = self.clients.get_mut(connection) {
+                client.was_held = true;
+            }
         }
     }
 
@@ -146,6 +158,8 @@ pub(super) struct Client {
     /// True if a move of the session was applied while the handshake waited. The record does not name the server, so
     /// the client may be elsewhere.
     saw_move: bool,
+    /// True if it came back with its session, and the handshake had to wait for a leader.
+    was_held: bool,
 }
 
 impl Client {
@@ -155,6 +169,7 @@ impl Client {
             timeout_ms,
             has_read_only,
             saw_move: false,
+            was_held: false,
         }
     }
 }

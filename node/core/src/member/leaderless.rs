@@ -223,6 +223,7 @@ impl Member {
         for (connection, request) in leaderless.arrivals {
             self.connect(cx, connection, request);
         }
+        self.connections.note_held();
         for Pending {
             connection,
             request,

@@ -414,9 +414,7 @@ impl Member {
         if let Some(connection) = closing {
             self.closed(connection);
         }
-        if moves && self.is_serving() {
-            self.connections.note_move(session);
-        } else if moves {
+        if moves && (!self.is_serving() || self.connections.note_move(session)) {
             self.close_handshakes(cx, session);
         }
         cx.work(Work::Apply {

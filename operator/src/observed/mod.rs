@@ -223,9 +223,15 @@ impl Observed {
             .map(Member::zxid)
     }
 
+    /// True if a member is [in sync](Self::in_sync) and was not told to stop.
+    pub fn healthy(&self, id: ServerId) -> bool {
+        let member = self.members.get(&id);
+        self.in_sync(id) && member.is_some_and(|member| member.instance == Instance::Running)
+    }
+
     /// True if a member serves in the role that it has in the committed membership, has caught up, has that membership,
     /// and can write to its disk.
-    pub fn healthy(&self, id: ServerId) -> bool {
+    pub fn in_sync(&self, id: ServerId) -> bool {
         let (Some(member), Some(committed)) = (self.members.get(&id), &self.committed) else {
             return false;
         };
@@ -240,8 +246,7 @@ impl Observed {
         };
         // Only the epoch shows that a member follows a deposed leader.
         let follows = self.deposed().is_none_or(|old| epoch(answer.zxid) > old);
-        member.instance == Instance::Running
-            && in_role
+        in_role
             && follows
             && !answer.disk_blocked
             && answer.config_version == Some(committed.version)

@@ -105,10 +105,11 @@ pub(super) fn may_serve_unseen(observed: &Observed, id: ServerId) -> bool {
     let Some(known) = observed.known() else {
         return false;
     };
-    let voters = || {
-        let ids = known.voters().filter(|id| !observed.lacks_vote(*id));
-        ids.filter_map(|id| observed.members.get(&id))
-    };
+    let member = |id: ServerId| observed.members.get(&id);
+    let voting = known.voters().filter(|id| !observed.lacks_vote(*id));
+    // A leader counts even if its disk is blocked. It would have handed over if the others were a quorum without it.
+    let counts = |id: &ServerId| observed.in_sync(*id) || observed.leader() == Some(*id);
+    let in_sync = known.voters().filter(counts);
     let is_unheard = |it: &Member| it.answer.is_none() && it.pod.ready == Some(true);
     // On a node that is not ready a pod may never end, so nothing waits for that.
     let ends = |it: &Member| {
@@ -116,8 +117,10 @@ pub(super) fn may_serve_unseen(observed: &Observed, id: ServerId) -> bool {
         it.instance == Instance::Stopping && trouble != Some(TroubleKind::Node)
     };
     known.role(id) == Some(Role::Voter)
-        && voters().any(|it| it.serves() || is_unheard(it))
-        && voters().filter(|it| it.serves() && !ends(it)).count() < known.quorum()
+        && voting
+            .filter_map(member)
+            .any(|it| it.serves() || is_unheard(it))
+        && in_sync.filter_map(member).filter(|it| !ends(it)).count() < known.quorum()
 }
 
 /// Checks that these voters may leave the membership. There must be a quorum to decide it. The remaining voters must form

@@ -38,3 +38,29 @@ fn it_stays_while_the_other_follower_is_about_to_end() {
     scene.pod(2, deleted);
     assert_eq!(step(&scene), None);
 }
+
+#[test]
+fn it_stays_while_the_other_follower_cannot_write() {
+    let mut scene = recovered();
+    let other = scene.reports.get_mut(&ServerId(2)).unwrap();
+    other.answer.disk_blocked = true;
+    assert_eq!(step(&scene), None);
+}
+
+#[test]
+fn it_stays_if_the_third_voter_is_a_deposed_leader() {
+    let mut scene = recovered();
+    // Member 3 is cut off from the others and has not noticed. Member 2 was elected with the vote of member 1.
+    scene.tell(2, State::Leader);
+    scene.reports.get_mut(&ServerId(2)).unwrap().answer.zxid = 2 << 32;
+    assert_eq!(step(&scene), None);
+}
+
+#[test]
+fn it_is_started_if_a_leader_that_cannot_write_does_not_hand_over() {
+    let mut scene = recovered();
+    let leader = scene.reports.get_mut(&ServerId(3)).unwrap();
+    leader.answer.disk_blocked = true;
+    let ids = vec![ServerId(1)];
+    assert_eq!(step(&scene), Some(Step::Start { ids }));
+}

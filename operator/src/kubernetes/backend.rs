@@ -230,6 +230,8 @@ impl<M: Members> Backend for KubernetesBackend<'_, M> {
                 member.old_password = pod.is_some_and(|uid| denied.pods.contains(uid));
             }
         }
+        let is_overdue = |since: Now| health::elapsed(since, self.now) >= PASSWORD_WAIT;
+        observed.password_overdue = self.memory.denied_since.is_some_and(is_overdue);
         observed.volume_refused = self.memory.volume_refused;
         observed.turn = self.ctx.turns.of(self.cluster, self.desired, &observed);
         self.observed = Some(observed.clone());
@@ -271,6 +273,10 @@ impl<M: Members> Backend for KubernetesBackend<'_, M> {
         let taken = self.take(observed, step).await;
         let refused = |error: &BackendError| error.class() == Class::Refused;
         self.memory.volume_refused = step.needs_volume() && taken.as_ref().is_err_and(refused);
+        if matches!(step, Step::Restart { .. }) {
+            // Even after an error the pod may be ending.
+            self.memory.denied_since = None;
+        }
         taken?;
         self.ctx.crash.after(step.kind());
         Ok(())
@@ -477,6 +483,8 @@ fn with_wrong_manifest(
 
 /// How long a member must be silent before that says anything about it. Single answers may be lost.
 const SILENCE: Duration = Duration::from_secs(10);
+/// How long a member that knows the superuser password may take to become healthy, before another one is restarted.
+const PASSWORD_WAIT: Duration = Duration::from_secs(300);
 /// How long the result of reading a volume counts. A missing right may be granted, and a volume may be created again
 /// under its name for another node.
 const VOLUME_AGE_MAX: Duration = Duration::from_secs(60);

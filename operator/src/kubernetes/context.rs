@@ -96,6 +96,8 @@ pub struct Memory {
     pub(super) silent: BTreeMap<ServerId, Now>,
     /// A superuser password that the members have rejected.
     pub(super) denied: Option<Denied>,
+    /// When they first rejected it after the last restart or change of the membership.
+    pub(super) denied_since: Option<Now>,
 }
 
 /// The members have rejected the superuser password. Members started later know it, so restarting one is worth a single

@@ -326,11 +326,16 @@ impl<M: Members> KubernetesBackend<'_, M> {
                      one of them is restarted with it as soon as the others can form a quorum"
                 )))
             }
-            outcome => Ok(outcome?),
+            outcome => {
+                outcome?;
+                self.memory.denied_since = None;
+                Ok(())
+            }
         }
     }
 
     fn note_denied(&mut self, password: String) {
+        self.memory.denied_since.get_or_insert(self.now);
         let before = self.memory.denied.as_ref();
         if before.is_none_or(|before| before.password != password) {
             let pods = self.seen.pods.iter().filter_map(|pod| pod.uid());

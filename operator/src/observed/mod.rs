@@ -25,6 +25,9 @@ pub struct Observed {
     /// True if the cluster has just refused to create or to expand a volume, for example because of a quota. Other steps
     /// then come first; one of them may even help.
     pub volume_refused: bool,
+    /// True if the superuser password has been rejected for minutes, without a restart in that time. Members that know it
+    /// but are not healthy are then no longer waited for.
+    pub password_overdue: bool,
 }
 
 /// An ensemble's turn to be updated to the operator's new release.

@@ -37,10 +37,14 @@ pub(super) fn cure_lag(cluster: &Cluster, desired: &Desired, observed: &Observed
 /// concerns go on, since somebody may still restore the old password.
 pub(super) fn admit(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
     let member = |id: &ServerId| observed.members.get(id);
-    if running(observed).any(|id| member(&id).is_some_and(|member| !member.old_password)) {
+    let is_old = |id: &ServerId| member(id).is_some_and(|member| member.old_password);
+    let may_help = |id: ServerId| observed.healthy(id) || !observed.password_overdue;
+    if running(observed).any(|id| !is_old(&id) && may_help(id)) {
         return Verdict::Pass;
     }
-    let first = running(observed).min_by_key(|id| rank(observed, *id));
+    let first = running(observed)
+        .filter(is_old)
+        .min_by_key(|id| rank(observed, *id));
     // The change needs a healthy member, and one that is not healthy now may never be.
     let healthy = running(observed).filter(|id| observed.healthy(*id));
     let healthy = healthy.min_by_key(|id| rank(observed, *id));

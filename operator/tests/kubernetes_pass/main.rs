@@ -7,6 +7,7 @@ mod api;
 mod host_names;
 mod late_caches;
 mod others;
+mod passwords;
 mod specs;
 mod volumes;
 

@@ -1,0 +1,85 @@
+//! The members reject the superuser password, because its Secret was lost and created again.
+
+use k8s_openapi::jiff::Timestamp;
+use operator::kubernetes::context::{Context, Memory};
+use operator::kubernetes::members::Members;
+use operator::kubernetes::pass::pass;
+use operator::membership::{Membership, ServerId};
+use operator::observed::query::Report;
+use operator::observed::{Answer, State};
+use operator::plan::Step;
+use operator::reconfigure::{Change, ReconfigError};
+use serde_json::json;
+
+use super::api::ENSEMBLE;
+use super::{begin, step, turn};
+
+/// Three healthy voters that know another password. Their membership also has observer 4.
+struct Denying;
+
+impl Members for Denying {
+    async fn ask(&self, address: &str) -> Option<Report> {
+        let id = (1..=3).find(|id| address == format!("10.0.0.{id}:2181"))?;
+        let line = |id: u32| {
+            let role = if id == 4 { "observer" } else { "participant" };
+            let host = format!("demo-{id}.demo-headless.ns.svc.cluster.local");
+            format!("server.{id}={host}:2888:3888:{role};2181\n")
+        };
+        let lines = (1..=4).map(line).collect::<String>() + "version=100000000";
+        Some(Report {
+            id: Some(ServerId(id)),
+            answer: Answer {
+                state: if id == 3 {
+                    State::Leader
+                } else {
+                    State::Follower
+                },
+                zxid: 1 << 32,
+                config_version: Some(1 << 32),
+                disk_blocked: false,
+            },
+            membership: Some(Membership::parse(&lines).unwrap()),
+        })
+    }
+
+    async fn reconfigure(&self, _: &[String], _: &str, _: &Change) -> Result<(), ReconfigError> {
+        Err(ReconfigError::Refused(zookeeper_client::Error::NoAuth))
+    }
+}
+
+#[tokio::test]
+async fn a_new_pod_that_never_serves_does_not_keep_the_password_from_the_others() {
+    let (api, ctx) = begin();
+    api.edit(ENSEMBLE, |it| {
+        it["spec"] = json!({"voters": {"replicas": 3}, "observers": {"replicas": 1}});
+    });
+    let mut memory = Memory::default();
+    step(&api, &ctx, &mut memory).await;
+    step(&api, &ctx, &mut memory).await;
+    for id in 1..=3 {
+        api.edit(&format!("pods/demo-{id}"), |it| {
+            let ready = json!([{"type": "Ready", "status": "True"}]);
+            it["metadata"]["uid"] = json!(format!("pod-{id}"));
+            it["status"] = json!({"podIP": format!("10.0.0.{id}"), "conditions": ready});
+        });
+    }
+    // The volume of observer 4 cannot be attached, so it is scaled away.
+    api.edit("pods/demo-4", |it| it["metadata"]["uid"] = json!("first"));
+    api.edit(ENSEMBLE, |it| {
+        it["spec"]["observers"]["replicas"] = json!(0)
+    });
+    let ctx = Context::new(api.client(), Denying, ctx.settings.clone());
+    let mut next = turn(&api, &ctx, &mut memory).await.unwrap().plan.next;
+    if matches!(next, Some(Step::Render { .. })) {
+        next = turn(&api, &ctx, &mut memory).await.unwrap().plan.next;
+    }
+    assert!(matches!(next, Some(Step::Remove { .. })), "{next:?}");
+
+    // Its pod is created again, with the new password. For a while it may still come up.
+    api.edit("pods/demo-4", |it| it["metadata"]["uid"] = json!("second"));
+    assert_eq!(turn(&api, &ctx, &mut memory).await.unwrap().plan.next, next);
+    let later = Timestamp::from_second(1_003_600).unwrap();
+    let outcome = pass(&ctx, api.ensemble(), api.view(), &mut memory, later).await;
+    let restart = Step::Restart { id: ServerId(1) };
+    assert_eq!(outcome.unwrap().plan.next, Some(restart));
+}

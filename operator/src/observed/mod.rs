@@ -368,6 +368,12 @@ impl Member {
         self.answer.is_none() && trouble == Some(TroubleKind::Node)
     }
 
+    /// True if it is about to end. On a node that is not ready a pod may never end, so nothing waits for that.
+    pub fn ends_soon(&self) -> bool {
+        let trouble = self.trouble.as_ref().map(|trouble| trouble.kind);
+        self.instance == Instance::Stopping && trouble != Some(TroubleKind::Node)
+    }
+
     /// True if its pod is ready though it acknowledges nothing, because its disk is full or hangs.
     pub fn is_ready_but_blocked(&self) -> bool {
         self.pod.ready == Some(true) && self.answer.as_ref().is_some_and(|it| it.disk_blocked)

@@ -42,6 +42,11 @@ pub(super) fn admit(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verd
     if running(observed).any(|id| !is_old(&id) && may_help(id)) {
         return Verdict::Pass;
     }
+    // A member that is ending comes back with the password.
+    let returns = |it: &Member| it.ends_soon() && !it.retired && it.condemned.is_none();
+    if !observed.password_overdue && observed.members.values().any(returns) {
+        return Verdict::Pass;
+    }
     let first = running(observed)
         .filter(is_old)
         .min_by_key(|id| rank(observed, *id));

@@ -4,7 +4,7 @@ use std::fmt;
 
 use super::{Reason, Verdict};
 use crate::membership::{Membership, Role, ServerId};
-use crate::observed::{Instance, Member, Observed, TroubleKind};
+use crate::observed::{Instance, Member, Observed};
 
 /// Why a member must stay up for now, or why a change of the membership must wait.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -111,16 +111,15 @@ pub(super) fn may_serve_unseen(observed: &Observed, id: ServerId) -> bool {
     let counts = |id: &ServerId| observed.in_sync(*id) || observed.leader() == Some(*id);
     let in_sync = known.voters().filter(counts);
     let is_unheard = |it: &Member| it.answer.is_none() && it.pod.ready == Some(true);
-    // On a node that is not ready a pod may never end, so nothing waits for that.
-    let ends = |it: &Member| {
-        let trouble = it.trouble.as_ref().map(|trouble| trouble.kind);
-        it.instance == Instance::Stopping && trouble != Some(TroubleKind::Node)
-    };
     known.role(id) == Some(Role::Voter)
         && voting
             .filter_map(member)
             .any(|it| it.serves() || is_unheard(it))
-        && in_sync.filter_map(member).filter(|it| !ends(it)).count() < known.quorum()
+        && in_sync
+            .filter_map(member)
+            .filter(|it| !it.ends_soon())
+            .count()
+            < known.quorum()
 }
 
 /// Checks that these voters may leave the membership. There must be a quorum to decide it. The remaining voters must form

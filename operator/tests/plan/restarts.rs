@@ -174,3 +174,21 @@ fn a_new_password_goes_to_a_member_through_which_the_membership_can_change() {
     let plan = next(&to, &desired(&to), &world);
     assert_eq!(plan.to_string(), "restart member 1");
 }
+
+#[test]
+fn a_new_password_restarts_nobody_else_while_the_first_member_ends() {
+    for (spec, first) in [
+        ("voters: {replicas: 5}", 1),
+        ("observers: {replicas: 2}", 4),
+    ] {
+        let to = cluster(spec);
+        let mut world = at_rest(&to);
+        for member in world.members.values_mut() {
+            member.old_password = true;
+        }
+        let plan = next(&to, &desired(&to), &world);
+        assert_eq!(plan.to_string(), format!("restart member {first}"));
+        member(&mut world, first).instance = Instance::Stopping;
+        assert_eq!(next(&to, &desired(&to), &world).next, None);
+    }
+}

@@ -1,12 +1,13 @@
-//! A server forgets a promise to a candidate that votes only in a configuration that is not committed.
+//! A server forgets a promise to a candidate that has no vote in the committed configuration.
 
+use node_core::peer::effect::Input;
 use node_core::peer::standing::Standing;
 use node_core::proto::election::PeerState;
 
 use crate::net::Net;
 use crate::promises::{heal, peer, start_without_disk};
 use crate::reconfig::{observer, reconfigure, voter, write};
-use crate::{FOUR, ONE, THREE, TWO};
+use crate::{FIVE, FOUR, ONE, THREE, TWO};
 
 /// Server 4 shall replace server 2. All have logged that when they lose the leader, server 3, which does not notice yet.
 /// Server 4 begins the next epoch, and is cut off before it has told anybody.
@@ -70,6 +71,87 @@ fn a_forgotten_promise_to_a_joining_server_costs_no_write() {
     for id in [ONE, THREE, FOUR] {
         let has = net.servers[&id].applied.contains(&written);
         assert!(written == last || has, "an acknowledged write is lost");
+        assert!(net.servers[&id].serving, "{id} does not serve");
+    }
+    assert_eq!(peer(&net, ONE).standing(), Standing::Whole);
+}
+
+/// Servers 4 and 5 shall lose their votes. All have logged that when they lose the leader, server 3, which does not notice yet
+/// and waits only for its own disk. Server 5 begins the next epoch, and only server 4 hears of that.
+fn a_leaving_server_begins_an_epoch() -> Net {
+    let (stay, leave) = ([ONE, TWO, THREE], [FOUR, FIVE]);
+    let voters = stay.map(voter).concat();
+    let mut net = Net::reconfigurable(5, &(voters.clone() + &leave.map(voter).concat()));
+    stay.into_iter().for_each(|id| net.start(id));
+    assert!(net.run_until(3_000, |net| net.leader() == Some(THREE)));
+    leave.into_iter().for_each(|id| net.start(id));
+    net.run_for(5_000);
+    write(&mut net, THREE);
+    net.run_for(5_000);
+    let begun = peer(&net, THREE).current_epoch().next();
+    net.block_disk(THREE, 1_000_000);
+    let change = reconfigure(&mut net, THREE, &(voters + &leave.map(observer).concat()));
+    net.run_for(1);
+    net.block_both(ONE, THREE);
+    net.run_for(1);
+    for id in [ONE, TWO, FOUR, FIVE] {
+        assert_eq!(peer(&net, id).last_logged(), change);
+        net.block_both(id, THREE);
+        net.hangs_up(id, THREE);
+    }
+    let begins = |net: &Net| peer(net, FIVE).current_epoch() == begun;
+    assert!(net.run_until(net.now + 300, begins), "no new epoch");
+    net.block_both(ONE, FIVE);
+    net.block_both(TWO, FIVE);
+    net
+}
+
+#[test]
+fn a_forgotten_promise_to_a_leaving_server_costs_no_write() {
+    let mut net = a_leaving_server_begins_an_epoch();
+    let begun = peer(&net, FIVE).current_epoch();
+    // Server 1 loses its disk. Server 2 wants to follow the old leader again, but does not reach its quorum port.
+    net.kill(ONE);
+    net.refused.insert((TWO, THREE));
+    net.heal(ONE, THREE);
+    net.heal(TWO, THREE);
+    net.hangs_up(TWO, FIVE);
+    net.run_for(20);
+    assert_eq!(peer(&net, TWO).leader(), Some(THREE));
+    // So it does not hear that the new configuration is committed.
+    net.free_disk(THREE);
+    let last = net.committed();
+    assert_eq!(peer(&net, THREE).config().version, last);
+    start_without_disk(&mut net, ONE);
+    net.run_for(400);
+    write(&mut net, THREE);
+    net.run_for(20);
+    let written = net.committed();
+
+    // Server 2 finds server 5 again, and takes over its epoch.
+    for peer in [ONE, THREE] {
+        net.block_both(TWO, peer);
+        net.step(TWO, Input::ElectionLink { peer, up: false });
+    }
+    net.heal(TWO, FIVE);
+    let begins = |net: &Net| peer(net, TWO).current_epoch() == begun;
+    assert!(net.run_until(net.now + 1_000, begins), "not taken over");
+
+    // Later, server 1 reaches server 2 instead of server 3. Each repair is repeated: servers may notice faults that are over.
+    net.block_both(ONE, THREE);
+    for _ in 0..2 {
+        net.run_for(5_000);
+        net.heal(ONE, TWO);
+    }
+    net.refused.clear();
+    for _ in 0..2 {
+        net.run_for(10_000);
+        heal(&mut net);
+    }
+    net.run_for(90_000);
+    for id in [ONE, TWO, THREE] {
+        let has = net.servers[&id].applied.contains(&written);
+        assert!(has, "an acknowledged write is lost");
         assert!(net.servers[&id].serving, "{id} does not serve");
     }
     assert_eq!(peer(&net, ONE).standing(), Standing::Whole);

@@ -9,7 +9,7 @@ use zoo::server_list::Role;
 
 use crate::peer::effect::{Effect, Effects, LogCommand};
 use crate::peer::election::vote::Vote;
-use crate::peer::local::standing::{Recovered, Standing};
+use crate::peer::local::standing::{Recovered, Standing, Word};
 use crate::peer::timing::Timing;
 use crate::peer::zab::history::History;
 use crate::proto::election::{Notification, PeerState};
@@ -105,9 +105,8 @@ pub(crate) struct Local {
     pub(crate) heard_from: BTreeSet<ServerId>,
     /// From this time on, no leader can still rely on a promise that this server made before it restarted.
     pub(crate) votes_from: Time,
-    /// Servers that have said since this one started that they do not lead, each with the epoch of its history and the leader that
-    /// it follows.
-    pub(crate) not_leading: BTreeMap<ServerId, (Epoch, Option<ServerId>)>,
+    /// Servers that have said since this one started that they do not lead.
+    pub(crate) not_leading: BTreeMap<ServerId, Word>,
     /// Voters that have said since then that they have lost their own disks.
     pub(crate) forgetful: BTreeSet<ServerId>,
     /// When this server last asked the others for that.

@@ -58,6 +58,17 @@ pub(crate) enum HistoryNews {
     NothingNew,
 }
 
+/// The statement of a server that does not lead.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Word {
+    /// The epoch of its history.
+    epoch: Epoch,
+    /// The leader that it follows.
+    follows: Option<ServerId>,
+    /// The version of its committed configuration.
+    config: Zxid,
+}
+
 /// The zxid that Apache's servers send while they have no history. Such votes do not count.
 pub(crate) const NO_HISTORY: Zxid = Zxid(-1);
 
@@ -81,7 +92,7 @@ impl Local {
         let follows = |id: ServerId| {
             let word = self.not_leading.get(&id);
             leader.is_some()
-                && (leader == Some(id) || word.is_some_and(|(_, follows)| *follows == leader))
+                && (leader == Some(id) || word.is_some_and(|word| word.follows == leader))
         };
         let mut others = voters.iter().filter(|id| **id != self.my_id);
         others.all(|id| self.needs_no_promise(*id, leader) || forgets(id))
@@ -90,9 +101,16 @@ impl Local {
 
     /// True if this voter is `leader`, or has said that it neither leads nor has a later epoch. If it follows another leader, it
     /// may still begin that one's epoch, even if that leader is dead.
+    ///
+    /// It must also know that the last reconfiguration is committed. Otherwise it may still follow a candidate that has lost its
+    /// vote by that, and is not asked.
     fn needs_no_promise(&self, id: ServerId, leader: Option<ServerId>) -> bool {
-        let is_bound = |(epoch, follows): &(Epoch, Option<ServerId>)| {
-            *epoch <= self.current_epoch && (follows.is_none() || *follows == leader)
+        let version = self.configs.committed().version;
+        let was_reconfigured = self.reconfig_enabled && version.counter() != 0;
+        let is_bound = |word: &Word| {
+            word.epoch <= self.current_epoch
+                && (word.follows.is_none() || word.follows == leader)
+                && (!was_reconfigured || word.config >= version)
         };
         leader == Some(id) || self.not_leading.get(&id).is_some_and(is_bound)
     }
@@ -114,8 +132,16 @@ impl Local {
         }
         self.forgetful.remove(&from);
         if n.state != PeerState::Leading {
-            let follows = (n.state == PeerState::Following).then_some(n.leader);
-            self.not_leading.insert(from, (n.peer_epoch, follows));
+            let config = match n.config == self.configs.text() {
+                true => self.configs.committed().version,
+                false => QuorumConfig::parse(&n.config).map_or(Zxid::ZERO, |c| c.version),
+            };
+            let word = Word {
+                epoch: n.peer_epoch,
+                follows: (n.state == PeerState::Following).then_some(n.leader),
+                config,
+            };
+            self.not_leading.insert(from, word);
         }
     }
 

@@ -156,3 +156,22 @@ fn a_forgotten_promise_to_a_leaving_server_costs_no_write() {
     }
     assert_eq!(peer(&net, ONE).standing(), Standing::Whole);
 }
+
+/// The disk of server 2 is full, so the new configuration cannot be committed without server 1.
+#[test]
+fn a_server_is_repaired_if_a_proposed_configuration_needs_its_vote() {
+    let voters = [ONE, TWO, THREE];
+    let mut net = Net::reconfigurable(4, &voters.map(voter).concat());
+    voters.into_iter().for_each(|id| net.start(id));
+    assert!(net.run_until(3_000, |net| net.leader() == Some(THREE)));
+    net.start(FOUR);
+    net.run_for(5_000);
+    net.block_disk(TWO, 3_000);
+    let members = [ONE, TWO, THREE, FOUR].map(voter).concat();
+    let change = reconfigure(&mut net, THREE, &members);
+    net.kill(ONE);
+    net.run_for(100);
+    start_without_disk(&mut net, ONE);
+    let commits = |net: &Net| net.committed() >= change;
+    assert!(net.run_until(net.now + 120_000, commits), "no recovery");
+}

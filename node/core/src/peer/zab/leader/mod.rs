@@ -20,6 +20,7 @@ use crate::proto::quorum::{LeaderInfo, LearnerInfo, PROTOCOL_VERSION, Packet};
 use crate::proto::txn::TxnHeader;
 use crate::zxid::{Epoch, ServerId, Time, Zxid};
 
+mod admission;
 mod broadcast;
 mod establish;
 mod rounds;
@@ -45,6 +46,8 @@ pub(crate) struct Leader {
     /// Connections that have not introduced themselves, each with its deadline to do so.
     unidentified: BTreeMap<LinkId, Time>,
     learners: BTreeMap<LinkId, LearnerLink>,
+    /// Voters that have lost their disks and are not taken in yet.
+    turned_away: BTreeMap<ServerId, admission::Wait>,
     /// The deadline for a quorum to connect, and after that for the leader to be established.
     establish_by: Time,
     /// Since when it has had too few learners to be established.
@@ -64,6 +67,7 @@ impl Leader {
             phase: Phase::Discovery,
             unidentified: BTreeMap::new(),
             learners: BTreeMap::new(),
+            turned_away: BTreeMap::new(),
             establish_by: cx.now.after(cx.local.discovery_ms()),
             deserted_since: None,
             ping_at: cx.now,
@@ -362,7 +366,7 @@ impl Leader {
         if info.protocol < PROTOCOL_VERSION
             || info.config_version > committed
             || is_behind
-            || observer && self.is_established() && would_miss_a_candidate(cx.local, info.id)
+            || self.must_wait(cx, info.id, observer)
             || info.id == cx.local.my_id
             || accepted.0 > cx.local.accepted_epoch.0 + limits::EPOCHS_AHEAD
         {
@@ -549,16 +553,6 @@ impl Leader {
         }
         Ok(())
     }
-}
-
-/// True if this is a voter, and another server votes only in the proposed configuration.
-///
-/// A voter that connects as an observer may have lost its disk, and with it a promise to that server. It would not ask that
-/// server before it votes again, because observers get no proposals. So it must wait until the configuration is committed.
-fn would_miss_a_candidate(local: &Local, id: ServerId) -> bool {
-    let configs = &local.configs;
-    let joins = |other: ServerId| other != id && !configs.committed().is_voter(other);
-    configs.is_voter(id) && configs.voters().into_iter().any(joins)
 }
 
 fn send_epoch(epoch: Epoch, link: LinkId, effects: &mut Effects) {

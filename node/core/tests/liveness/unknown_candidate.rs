@@ -175,3 +175,43 @@ fn a_server_is_repaired_if_a_proposed_configuration_needs_its_vote() {
     let commits = |net: &Net| net.committed() >= change;
     assert!(net.run_until(net.now + 120_000, commits), "no recovery");
 }
+
+/// Server 2 knows of the commit. But it never tells the leader of its promise, and server 5 gets its vote.
+#[test]
+fn a_forgotten_promise_to_a_server_that_leaves_and_returns_costs_no_write() {
+    let mut net = a_leaving_server_begins_an_epoch();
+    net.free_disk(THREE);
+    let last = net.committed();
+    net.kill(ONE);
+    net.refused.insert((TWO, THREE));
+    net.heal(ONE, THREE);
+    net.heal(TWO, THREE);
+    net.hangs_up(TWO, FIVE);
+    net.run_for(20);
+    assert_eq!(peer(&net, TWO).leader(), Some(THREE));
+    start_without_disk(&mut net, ONE);
+    net.run_for(400);
+    write(&mut net, THREE);
+    net.run_for(20);
+    let written = net.committed();
+    if written > last {
+        reconfigure(&mut net, THREE, &[ONE, THREE, FIVE].map(voter).concat());
+        net.run_for(20);
+    }
+
+    net.block_both(ONE, THREE);
+    for _ in 0..2 {
+        net.run_for(5_000);
+        net.heal(ONE, FIVE);
+    }
+    net.run_for(5_000);
+    net.refused.clear();
+    for _ in 0..2 {
+        net.run_for(10_000);
+        heal(&mut net);
+    }
+    net.run_for(90_000);
+    let has = net.servers[&ONE].applied.contains(&written);
+    assert!(has, "an acknowledged write is lost");
+    assert_eq!(peer(&net, ONE).standing(), Standing::Whole);
+}

@@ -106,13 +106,17 @@ impl Local {
     /// vote by that, and is not asked.
     fn needs_no_promise(&self, id: ServerId, leader: Option<ServerId>) -> bool {
         let version = self.configs.committed().version;
-        let was_reconfigured = self.reconfig_enabled && version.counter() != 0;
         let is_bound = |word: &Word| {
             word.epoch <= self.current_epoch
                 && (word.follows.is_none() || word.follows == leader)
-                && (!was_reconfigured || word.config >= version)
+                && (!self.was_reconfigured() || word.config >= version)
         };
         leader == Some(id) || self.not_leading.get(&id).is_some_and(is_bound)
+    }
+
+    /// True if there may be former voters. One of them may have begun a later epoch, and may get a vote again.
+    fn was_reconfigured(&self) -> bool {
+        self.reconfig_enabled && self.configs.committed().version.counter() != 0
     }
 
     /// Notes what a server says about its role. `is_first` is true for the first message on a connection, which may be old.
@@ -228,7 +232,12 @@ impl Local {
         (leader, has_quorum): (ServerId, bool),
         effects: &mut Effects,
     ) {
-        if self.is_restored && (self.is_free(Some(leader)) || has_quorum) {
+        let is_free = self.is_restored && self.is_free(Some(leader));
+        if is_free {
+            // A former voter gets no more promises. Only the leader's quorum shows that it has too few.
+            self.votes_from = self.votes_from.min(now);
+        }
+        if is_free && !self.was_reconfigured() || self.is_restored && has_quorum {
             self.mark_whole(effects);
         }
         self.ask_for_roles(now, leader, effects);
@@ -237,7 +246,9 @@ impl Local {
     /// Restores the vote of a server that has lost its leader, if the others have said in the meantime that no forgotten promise
     /// matters. Returns true if the vote was restored just now.
     pub(crate) fn restore_without_leader(&mut self, effects: &mut Effects) -> bool {
-        let becomes = !self.is_whole() && self.is_restored && self.is_free(None);
+        // They cannot speak for former voters. So if they can elect a leader by themselves, wait for its proof.
+        let waits = self.was_reconfigured() && self.configs.is_quorum(|id| id != self.my_id);
+        let becomes = !self.is_whole() && self.is_restored && !waits && self.is_free(None);
         if becomes {
             self.mark_whole(effects);
         }

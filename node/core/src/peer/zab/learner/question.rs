@@ -44,8 +44,10 @@ impl Learner {
                 .restore_by_leader(cx.now, (self.leader, has_quorum), cx.effects);
         }
         if cx.local.is_whole() {
-            self.check_role(cx.local)?;
+            return self.check_role(cx.local);
         }
+        // The words of the others may have made the question due.
+        self.ask(cx);
         Ok(())
     }
 

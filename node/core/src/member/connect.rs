@@ -36,7 +36,12 @@ impl Member {
         let timeout_ms = self.settings.granted_ms(request.timeout_ms);
         let has_read_only = request.read_only.is_some();
         if request.session == SessionId(0) {
-            let client = Client::new(self.ids.allocate(), timeout_ms, has_read_only);
+            let client = Client::new(
+                self.ids.allocate(),
+                timeout_ms,
+                has_read_only,
+                self.served_from,
+            );
             return self.begin_session(cx, connection, client);
         }
         let session = request.session;
@@ -53,7 +58,7 @@ impl Member {
         if let Some(old) = self.connections.established(session) {
             self.close(cx, old);
         }
-        let client = Client::new(session, timeout_ms, has_read_only);
+        let client = Client::new(session, timeout_ms, has_read_only, self.served_from);
         if let Some(old) = self.connections.reconnect(connection, client) {
             cx.work(Work::Close(old));
         }

@@ -11,7 +11,7 @@
 use std::collections::BTreeMap;
 
 use crate::replica::watch::ConnectionId;
-use crate::zxid::SessionId;
+use crate::zxid::{SessionId, Time};
 
 /// The connections; see the module. Every connection that is listed under a session is in `clients`.
 #[derive(Debug, Default)]
@@ -160,16 +160,24 @@ pub(super) struct Client {
     saw_move: bool,
     /// True if it came back with its session, and the handshake had to wait for a leader.
     was_held: bool,
+    /// When this server began to serve, as of the handshake. That renews the session, so earlier silence does not count.
+    pub(super) served_from: Time,
 }
 
 impl Client {
-    pub(super) fn new(session: SessionId, timeout_ms: i32, has_read_only: bool) -> Self {
+    pub(super) fn new(
+        session: SessionId,
+        timeout_ms: i32,
+        has_read_only: bool,
+        served_from: Time,
+    ) -> Self {
         Self {
             session,
             timeout_ms,
             has_read_only,
             saw_move: false,
             was_held: false,
+            served_from,
         }
     }
 }

@@ -131,12 +131,15 @@ impl Member {
     pub(super) fn close_unheard(&mut self, cx: &mut Context<'_>) {
         self.unheard_checked_at = cx.clock.now;
         let heard_at = self.peer.leader_heard_at();
-        let silent_ms = cx.clock.now.0.saturating_sub(heard_at.0);
-        let is_late = |timeout_ms: i32| silent_ms >= unheard_ms(timeout_ms);
-        if !is_late(self.settings.min_session_timeout_ms) {
+        let now = cx.clock.now;
+        let is_late = |since: Time, timeout_ms: i32| since.after(unheard_ms(timeout_ms)) <= now;
+        if !is_late(heard_at, self.settings.min_session_timeout_ms) {
             return;
         }
-        for connection in self.connections.select(|client| is_late(client.timeout_ms)) {
+        let late = self
+            .connections
+            .select(|c| is_late(heard_at.max(c.served_from), c.timeout_ms));
+        for connection in late {
             self.close(cx, connection);
         }
     }
@@ -146,7 +149,9 @@ impl Member {
     pub(super) fn unheard_deadline(&self) -> Option<Time> {
         let shortest_ms = unheard_ms(self.settings.min_session_timeout_ms);
         let first = self.peer.leader_heard_at().after(shortest_ms);
-        let again = self.unheard_checked_at.after(self.peer.beat_ms());
+        let again = self
+            .unheard_checked_at
+            .after(self.peer.beat_ms().div_ceil(4));
         (!self.connections.is_empty()).then_some(first.max(again))
     }
 

@@ -198,7 +198,9 @@ pub struct Member {
     unheard_checked_at: Time,
     /// The last epoch in which clients were served.
     served_epoch: Epoch,
-    /// True if the leader of that epoch recorded the moves of sessions in the history.
+    /// When this server last began to serve.
+    served_from: Time,
+    /// True if its leader at that time recorded the moves of sessions in the history.
     records_moves: bool,
     /// The last transaction that was passed on as work.
     committed: Zxid,
@@ -219,6 +221,7 @@ impl Member {
             leaderless: None,
             unheard_checked_at: Time(0),
             served_epoch: Epoch(0),
+            served_from: Time(0),
             records_moves: false,
             committed: applied,
         }
@@ -434,6 +437,7 @@ impl Member {
         };
         self.records_moves = records_moves;
         self.served_epoch = self.peer.current_epoch();
+        self.served_from = cx.clock.now;
         let config = self.peer.config();
         cx.work(Work::SetConfig {
             text: config.to_string(),

@@ -172,7 +172,7 @@ pub enum Packet {
     Ping {
         /// The leader's last proposed zxid, repeated in the answer.
         zxid: Zxid,
-        /// Sessions that were active since the last answer. From our leaders: a delay, see `peer/zab/lease`.
+        /// Sessions that were active since the last answer. From our leaders: a lease, see `peer/zab/lease`.
         sessions: Option<Vec<SessionTimeout>>,
     },
     /// learner → leader: is this session still alive?

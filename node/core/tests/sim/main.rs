@@ -13,6 +13,7 @@ mod counts;
 mod disk;
 mod failover;
 mod faults;
+mod leases;
 mod log;
 mod model;
 mod moves;

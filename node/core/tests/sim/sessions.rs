@@ -27,7 +27,7 @@ fn story(voters: i64, timeout_ms: i32) -> World {
     story_in(setup, timeout_ms)
 }
 
-fn story_in(setup: Setup, timeout_ms: i32) -> World {
+pub(crate) fn story_in(setup: Setup, timeout_ms: i32) -> World {
     let voters = setup.voters;
     let setup = Setup {
         clients: 1,
@@ -45,13 +45,13 @@ fn story_in(setup: Setup, timeout_ms: i32) -> World {
 }
 
 /// From now on, the client does nothing by itself.
-fn rest(world: &mut World) {
+pub(crate) fn rest(world: &mut World) {
     let until = world.now + 1_000_000;
     world.clients[0].rest(until);
 }
 
 /// The client reconnects and requests this timeout.
-fn reconnect(world: &mut World, timeout_ms: i32) {
+pub(crate) fn reconnect(world: &mut World, timeout_ms: i32) {
     world.leave(0, false);
     world.clients[0].asks_ms = Some(timeout_ms);
     world.connect(0, false);
@@ -389,7 +389,7 @@ fn a_leader_that_is_cut_off_costs_its_clients_no_session() {
 
 /// Runs for three timeouts, and calls `meanwhile` with each millisecond. The client pings after a third of its timeout. When
 /// its server lets it go, it needs a quarter to find server 2. Returns true if it still has its session.
-fn moves_in_time(world: &mut World, mut meanwhile: impl FnMut(&mut World, u64)) -> bool {
+pub(crate) fn moves_in_time(world: &mut World, mut meanwhile: impl FnMut(&mut World, u64)) -> bool {
     rest(world);
     world.clients[0].only = Some(ServerId(2));
     let timeout_ms = world.clients[0].timeout_ms();
@@ -443,7 +443,7 @@ fn a_server_that_calls_its_leader_in_vain_lets_its_clients_go_in_time() {
 }
 
 /// Server 1 still hears the leader, but its own packets do not arrive for a long time.
-fn delay_reports(world: &mut World) {
+pub(crate) fn delay_reports(world: &mut World) {
     let (leader, until) = (world.leader().unwrap(), world.now + 10_000);
     world.net.stall(ONE, leader, Port::Quorum, until);
 }

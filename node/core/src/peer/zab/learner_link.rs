@@ -2,9 +2,10 @@
 
 use std::collections::VecDeque;
 
+use super::lease;
 use crate::peer::local::Local;
 use crate::peer::timing::{Silence, Timing};
-use crate::proto::quorum::LearnerInfo;
+use crate::proto::quorum::{LearnerInfo, Packet};
 use crate::zxid::{Epoch, ServerId, Time, Zxid};
 
 /// The state of one learner, named for what must happen next.
@@ -41,9 +42,15 @@ pub(crate) struct LearnerLink {
     /// Watches its answers to pings, once it serves.
     pub(crate) silence: Silence,
     /// The rounds of pings that it has not answered yet, in order, each with the time of its ping.
-    pub(crate) pings: VecDeque<(u64, Time)>,
+    pings: VecDeque<(u64, Time)>,
     /// The last round that it has answered.
     pub(crate) round: u64,
+    /// When the last ping that it has answered was sent; before that, when it connected. It followed at this time or later.
+    pub(crate) asked_at: Time,
+    /// When that answer arrived.
+    answered_at: Time,
+    /// The number of answers to come, up to the first that it sends while it serves.
+    until_first_report: usize,
     /// Its oldest proposal without an ack and a later one, each with the deadline for the ack.
     unacked: [Option<(Zxid, Time)>; 2],
 }
@@ -66,6 +73,9 @@ impl LearnerLink {
             silence: Silence::new(now),
             pings: VecDeque::new(),
             round: 0,
+            asked_at: now,
+            answered_at: now,
+            until_first_report: 0,
             unacked: [None, None],
         }
     }
@@ -78,6 +88,7 @@ impl LearnerLink {
         if self.late_syncs {
             // It has answered pings from the beginning.
             self.silence.expect(now, timing.beat_ms());
+            self.until_first_report = self.pings.len() + 1;
         }
         for (_, at) in self.unacked.iter_mut().flatten() {
             *at = self.silent_at;
@@ -87,20 +98,35 @@ impl LearnerLink {
     /// Records its answer to the oldest open ping. It answers all of them in order.
     pub(crate) fn answered_ping(&mut self, now: Time, timing: &Timing) {
         self.silence.beat(now, timing);
-        self.round = self
-            .pings
-            .pop_front()
-            .map_or(self.round, |(round, _)| round);
+        self.until_first_report = self.until_first_report.saturating_sub(1);
+        if let Some((round, asked_at)) = self.pings.pop_front() {
+            self.round = round;
+            self.asked_at = asked_at;
+            self.answered_at = now;
+        }
     }
 
-    /// The delay to name in its next ping: the age of its oldest open ping, or how late the quorum is, if that is more.
-    /// Apache's learners have no use for it, nor have those that do not serve.
-    pub(crate) fn overdue_ms(&self, now: Time, quorum_due: Time) -> u64 {
-        if !self.late_syncs || self.state != LearnerState::Active {
-            return 0;
-        }
-        let due = self.pings.front().map_or(now, |(_, at)| *at);
-        now.0.saturating_sub(due.min(quorum_due).0)
+    /// True if its next answer names the clients that have stayed with it during an election.
+    pub(crate) fn is_first_report_next(&self) -> bool {
+        self.until_first_report == 1
+    }
+
+    /// Its next ping, with a lease. A quorum still followed at `followed_at`. Apache's learners have no use for a lease, nor
+    /// have those that do not serve.
+    pub(crate) fn ping(
+        &mut self,
+        now: Time,
+        timing: &Timing,
+        (round, zxid): (u64, Zxid),
+        followed_at: Time,
+    ) -> Packet {
+        let own = self.answered_at.after(timing.beat_ms());
+        let start = followed_at.after(2 * timing.beat_ms()).min(own).min(now);
+        let grant = lease::grant(self.pings.len(), self.answered_at, start);
+        self.pings.push_back((round, now));
+        let has_lease = self.late_syncs && self.state == LearnerState::Active;
+        let sessions = has_lease.then(|| vec![grant]);
+        Packet::Ping { zxid, sessions }
     }
 
     /// True if new proposals are sent to it.
@@ -147,12 +173,6 @@ impl LearnerLink {
     pub(crate) fn excuse(&mut self, now: Time, ms: u64, local: &Local) {
         self.silent_at = self.silent_at.after(ms);
         self.silence.excuse(now, ms, &local.timing);
-        // The clock of the sessions stops only for such a long suspension.
-        if ms >= local.timing.beat_ms() {
-            for (_, at) in &mut self.pings {
-                *at = at.after(ms);
-            }
-        }
         for (_, at) in self.unacked.iter_mut().flatten() {
             *at = at.after(ms);
         }

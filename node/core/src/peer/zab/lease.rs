@@ -1,34 +1,43 @@
 //! A learner's lease: the evidence that its leader hears it, and that a quorum follows that leader.
 //!
-//! To hear the leader proves neither. So a leader's ping says for how long an answer is overdue, be it the learner's or that
-//! of a quorum. The learner dates the ping back by this much, and lets its clients go when the result gets too old.
+//! The arrival of a packet proves neither, because it may have been held up. So a lease dates from when a server sent
+//! something that the other side has confirmed. A leader's ping names the last answer that it has got, and gives the start of
+//! the lease relative to the arrival of that answer. The learner counts from when it sent the answer, which was no later.
 //!
-//! A ping may have been held up on its way. So it extends the lease only up to the time when it was due, and a later ping may
-//! shorten the lease again.
-//!
-//! The next answer is due up to a beat after the last one. Sessions have this beat to spare: a leader ends them more than a
-//! beat after their timeout.
+//! Evidence is a beat old before the next is due, and two beats if the leader passes it on from its quorum. That age is not
+//! held against the lease. Sessions have it to spare: see "Sessions" in docs/architecture.md.
+
+use std::collections::VecDeque;
 
 use crate::proto::data::SessionTimeout;
-use crate::proto::quorum::Packet;
-use crate::zxid::{SessionId, Time, Zxid};
+use crate::zxid::{SessionId, Time};
 
-/// A leader's ping. The delay has the form of a session's entry, which all learners can decode.
-pub(super) fn ping(zxid: Zxid, overdue_ms: u64) -> Packet {
-    let entry = SessionTimeout {
-        session: SessionId(0),
-        timeout_ms: i32::try_from(overdue_ms).unwrap_or(i32::MAX),
-    };
-    let sessions = (overdue_ms > 0).then(|| vec![entry]);
-    Packet::Ping { zxid, sessions }
+/// The times at which a serving learner has answered pings: the last confirmed answer, and all later ones. Answers from
+/// before it served do not count, because they did not name all of its clients.
+#[derive(Debug, Default)]
+pub(super) struct Answers(VecDeque<Time>);
+
+impl Answers {
+    /// Notes that a ping is answered now. Returns the start of the lease that it grants, if any.
+    pub(super) fn answer(&mut self, now: Time, entries: &[SessionTimeout]) -> Option<Time> {
+        let earlier = self.0.len();
+        self.0.push_back(now);
+        let (open, offset_ms) = entries
+            .first()
+            .map_or((0, 0), |grant| (grant.session.0, grant.timeout_ms));
+        let confirmed = earlier.checked_sub(usize::try_from(open).ok()?)?;
+        self.0.drain(..confirmed.checked_sub(1)?);
+        let sent_at = self.0.front()?;
+        Some(Time(sent_at.0.saturating_add_signed(i64::from(offset_ms))).min(now))
+    }
 }
 
-/// The time from which a leader's packet renews the lease. `None` if it is no ping.
-pub(super) fn renewed_at(now: Time, packet: &Packet) -> Option<Time> {
-    let Packet::Ping { sessions, .. } = packet else {
-        return None;
-    };
-    let entry = sessions.iter().flatten().next();
-    let overdue_ms = entry.map_or(0, |entry| u64::try_from(entry.timeout_ms).unwrap_or(0));
-    Some(Time(now.0.saturating_sub(overdue_ms)))
+/// Grants a lease from `start` on. The learner's last answer arrived at `answered_at`, and `open` earlier pings have none.
+/// This has the form of a session's entry, which all learners can decode.
+pub(super) fn grant(open: usize, answered_at: Time, start: Time) -> SessionTimeout {
+    let offset_ms = i128::from(start.0) - i128::from(answered_at.0);
+    SessionTimeout {
+        session: SessionId(i64::try_from(open).unwrap_or(i64::MAX)),
+        timeout_ms: i32::try_from(offset_ms).unwrap_or(i32::MIN),
+    }
 }

@@ -215,7 +215,7 @@ impl Leader {
 
     pub(crate) fn tick(&mut self, cx: &mut Context<'_>) -> Result<(), Leave> {
         if self.is_established() {
-            let heard_at = self.by_quorum(cx.local, |l| l.silence.heard_at());
+            let heard_at = self.followed_at(cx.local).after(cx.local.timing.beat_ms());
             let known = &mut cx.local.leader_heard_at;
             *known = heard_at.min(cx.now).max(*known);
         }
@@ -287,6 +287,7 @@ impl Leader {
             return Ok(());
         };
         learner.silent_at = cx.now.after(learner.limit_ms(cx.local));
+        let is_first_report = learner.is_first_report_next();
         match packet {
             Packet::Ping { .. } => learner.answered_ping(cx.now, &cx.local.timing),
             _ => learner.silence.heard(cx.now),
@@ -303,6 +304,10 @@ impl Leader {
             Packet::Ack(zxid) => self.ack(cx, link, zxid),
             Packet::Ping { sessions, .. } => {
                 let sessions = sessions.unwrap_or_default();
+                // The lease for these clients dates from before the election, so renew it at once.
+                if is_first_report && !sessions.is_empty() {
+                    self.ping_some(cx, |other| other == link);
+                }
                 cx.effects.push(Notice::LearnerTouched { link, sessions });
                 self.ping_if_requested(cx);
                 Ok(())
@@ -507,6 +512,10 @@ impl Leader {
                 link,
                 packet: Packet::UpToDate,
             });
+            // Ask at once which clients it has kept.
+            if learner.late_syncs {
+                self.ping_some(cx, |other| other == link);
+            }
         }
     }
 

@@ -5,9 +5,9 @@
 //! from what it knows.
 
 use super::{Leader, Phase};
-use crate::peer::effect::Effect;
+use crate::peer::effect::{Effect, LinkId};
 use crate::peer::local::{Context, Local};
-use crate::peer::zab::lease;
+use crate::zxid::Time;
 
 impl Leader {
     /// The number of the next round.
@@ -37,24 +37,31 @@ impl Leader {
     /// Starts a round. It includes learners that are still synchronizing, unless they are Apache's, which do not expect
     /// pings then. So they notice soon if this server hangs.
     pub(super) fn ping(&mut self, cx: &mut Context<'_>) {
+        // Nobody asks anything before this leader is established, so it needs no new round until then.
+        if self.is_established() {
+            self.round += 1;
+        }
+        self.is_round_requested = false;
+        self.ping_some(cx, |_| true);
+    }
+
+    /// Pings the chosen learners as part of the current round.
+    pub(super) fn ping_some(&mut self, cx: &mut Context<'_>, is_chosen: impl Fn(LinkId) -> bool) {
         let zxid = match &self.phase {
-            Phase::Broadcast(proposals) => {
-                self.round += 1;
-                proposals.last_proposed()
-            }
-            // Nobody asks anything yet, so this is no new round.
+            Phase::Broadcast(proposals) => proposals.last_proposed(),
             _ => cx.local.history.last(),
         };
-        self.is_round_requested = false;
-        let heard_at = self.by_quorum(cx.local, |l| l.silence.heard_at());
-        let quorum_due = heard_at.min(cx.now).after(cx.local.timing.beat_ms());
-        let learners = self.learners.iter_mut();
-        for (link, learner) in learners.filter(|(_, l)| l.expects_pings()) {
-            learner.pings.push_back((self.round, cx.now));
-            cx.effects.push(Effect::Send {
-                link: *link,
-                packet: lease::ping(zxid, learner.overdue_ms(cx.now, quorum_due)),
-            });
+        let (round, followed_at) = (self.round, self.followed_at(cx.local));
+        for (&link, learner) in &mut self.learners {
+            if is_chosen(link) && learner.expects_pings() {
+                let packet = learner.ping(cx.now, &cx.local.timing, (round, zxid), followed_at);
+                cx.effects.push(Effect::Send { link, packet });
+            }
         }
+    }
+
+    /// Up to this time, no later leader was established: a quorum has answered pings that were sent then or later.
+    pub(super) fn followed_at(&self, local: &Local) -> Time {
+        self.by_quorum(local, |l| l.asked_at)
     }
 }

@@ -13,7 +13,7 @@ use question::Question;
 use stall::Stall;
 
 use super::history::History;
-use super::lease;
+use super::lease::Answers;
 use crate::peer::effect::{Effect, Effects, Forward, Leave, LinkId, LogCommand, Notice};
 use crate::peer::local::{Context, Local};
 use crate::peer::timing::Silence;
@@ -68,6 +68,7 @@ pub(crate) struct Learner {
     answers_by: Time,
     /// Watches the leader once it has answered.
     silence: Silence,
+    answers: Answers,
     /// Only asked by a server that has lost its disk.
     question: Question,
     /// The history is committed up to here, but perhaps not applied yet.
@@ -100,6 +101,7 @@ impl Learner {
             calls_until: cx.now.after(cx.local.connect_ms()),
             answers_by: cx.now.after(cx.local.connect_ms()),
             silence: Silence::new(cx.now),
+            answers: Answers::default(),
             question: Question::None,
             committed: Zxid::ZERO,
             acked: Zxid::ZERO,
@@ -304,7 +306,6 @@ impl Learner {
         if link != self.link || matches!(self.state, State::AwaitingRetry { .. }) {
             return Ok(());
         }
-        let ping_due = self.silence.last_beat().after(cx.local.timing.beat_ms());
         self.silence.heard(cx.now);
         if matches!(packet, Packet::Ping { .. }) {
             self.silence.beat(cx.now, &cx.local.timing);
@@ -317,7 +318,7 @@ impl Learner {
             return Ok(());
         };
         if self.is_broadcasting() {
-            self.renew_lease(cx, &packet, ping_due);
+            self.renew_lease(cx, &packet);
             self.restore_vote(cx)?;
         }
         match packet {
@@ -364,11 +365,13 @@ impl Learner {
     }
 
     /// Apache's leaders do not say whom they hear, so each of their packets counts.
-    fn renew_lease(&self, cx: &mut Context<'_>, packet: &Packet, ping_due: Time) {
+    fn renew_lease(&mut self, cx: &mut Context<'_>, packet: &Packet) {
         if !self.records_moves {
             cx.local.leader_heard_at = cx.now;
-        } else if let Some(at) = lease::renewed_at(cx.now, packet) {
-            cx.local.leader_heard_at = at.min(ping_due.max(cx.local.leader_heard_at));
+        } else if let Packet::Ping { sessions, .. } = packet {
+            let entries = sessions.as_deref().unwrap_or_default();
+            let start = self.answers.answer(cx.now, entries).unwrap_or_default();
+            cx.local.leader_heard_at = start.max(cx.local.leader_heard_at);
         }
     }
 

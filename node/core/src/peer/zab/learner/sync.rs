@@ -265,7 +265,7 @@ impl Learner {
             leader: Some(self.leader),
             why: "in sync with the leader".into(),
         }));
-        cx.local.leader_heard_at = cx.now;
+        self.renew_lease(cx, &Packet::UpToDate);
         cx.effects.push(Notice::Serve {
             records_moves: self.records_moves,
         });

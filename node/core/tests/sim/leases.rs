@@ -1,0 +1,80 @@
+//! Tests that packets which arrive late cost a client no time to find another server.
+
+use node_core::zxid::ServerId;
+
+use crate::THREE;
+use crate::network::Port;
+use crate::sessions::{delay_reports, moves_in_time, reconnect, story_in};
+use crate::world::{Setup, World};
+
+const ONE: ServerId = ServerId(1);
+const TWO: ServerId = ServerId(2);
+
+/// Pings are frequent, so that sessions have little time to spare.
+const PING_MS: u64 = 10;
+
+/// An ensemble led by the last server, with a client of the first one.
+fn story(voters: i64, timeout_ms: i32) -> World {
+    let setup = Setup {
+        voters,
+        ping_ms: PING_MS,
+        ..THREE
+    };
+    let mut world = story_in(setup, timeout_ms);
+    world.run_for(500);
+    world
+}
+
+/// Packets that are sent from now on arrive in `ms`.
+fn stall(world: &mut World, from: ServerId, to: ServerId, ms: u64) {
+    let until = world.now + ms;
+    world.net.stall(from, to, Port::Quorum, until);
+}
+
+#[test]
+fn part_of_a_backlog_of_pings_extends_no_lease() {
+    let (mut world, leader) = (story(3, 800), ServerId(3));
+    stall(&mut world, leader, ONE, 400);
+    delay_reports(&mut world);
+    assert!(moves_in_time(&mut world, |world, ms| {
+        if ms == 3 * PING_MS {
+            stall(world, leader, ONE, 10_000);
+        }
+    }));
+}
+
+/// The followers have long had another leader when their last answers arrive.
+#[test]
+fn late_answers_do_not_extend_the_lease_of_a_leader() {
+    let (mut world, leader) = (story(3, 800), ServerId(3));
+    world.clients[0].only = Some(leader);
+    reconnect(&mut world, 800);
+    world.run_for(100);
+    for other in [ONE, TWO] {
+        stall(&mut world, other, leader, 420);
+    }
+    world.run_for(2 * PING_MS);
+    for other in [ONE, TWO] {
+        world.net.block_both(leader, other);
+        world.cut(other, leader);
+    }
+    world.update_election_links();
+    assert!(moves_in_time(&mut world, |_, _| {}));
+}
+
+/// The client stays connected during the election. The new leader never learns where it is.
+#[test]
+fn a_late_end_of_synchronization_extends_no_lease() {
+    let mut world = story(5, 1500);
+    let (epoch, by) = (world.peer(ONE).current_epoch(), world.now + 1000);
+    world.crash(ServerId(5));
+    assert!(world.run_until(by, |w| w.peer(ONE).current_epoch() > epoch));
+    let leader = world.peer(ONE).leader().unwrap();
+    stall(&mut world, leader, ONE, 420);
+    stall(&mut world, ONE, leader, 10_000);
+    assert!(moves_in_time(&mut world, |world, ms| {
+        if ms == 5 {
+            stall(world, leader, ONE, 10_000);
+        }
+    }));
+}

@@ -42,8 +42,9 @@ impl Member {
     /// On the leader: a learner has reported which clients it has heard.
     pub(super) fn learner_touched(&mut self, now: Time, link: LinkId, sessions: &[SessionTimeout]) {
         let session_time = self.session_time(now);
+        let asked_at = self.session_time(self.peer.asked_at(link));
         if let Service::Leader(leading) = &mut self.service {
-            leading.sessions.reported(session_time, link);
+            leading.sessions.reported(session_time, link, asked_at);
         }
         if !mutant!(UntouchedSessions) {
             self.touched(now, sessions, Owner::Learner(link));

@@ -133,6 +133,13 @@ struct Tracked {
     closing: bool,
 }
 
+#[derive(Clone, Copy, Debug)]
+struct Report {
+    /// When the leader asked for it. It may say nothing about the time since.
+    asked_at: Time,
+    arrived_at: Time,
+}
+
 /// The leader's list of all sessions. A session expires in the first step after its timeout, never earlier.
 ///
 /// Its clock stops while the leader's process is suspended. What clients sent in that time is still unread, or the
@@ -143,8 +150,8 @@ struct Tracked {
 #[derive(Clone, Debug)]
 pub struct SessionTracker {
     step_ms: u64,
-    /// When each learner last reported which clients it has heard.
-    reports: BTreeMap<LinkId, Time>,
+    /// The last report of each learner on which clients it has heard.
+    reports: BTreeMap<LinkId, Report>,
     sessions: BTreeMap<SessionId, Tracked>,
     buckets: BTreeMap<Time, BTreeSet<SessionId>>,
 }
@@ -188,10 +195,15 @@ impl SessionTracker {
     }
 
     /// Notes that a learner has reported which clients it has heard. Call [`touch`](Self::touch) for each of them.
-    pub fn reported(&mut self, now: Time, by: LinkId) {
-        self.reports.insert(by, now);
+    pub fn reported(&mut self, now: Time, by: LinkId, asked_at: Time) {
+        let report = Report {
+            asked_at,
+            arrived_at: now,
+        };
+        self.reports.insert(by, report);
         // A learner that reconnects has another link.
-        self.reports.retain(|_, at| at.after(REPORTS_KEPT_MS) > now);
+        self.reports
+            .retain(|_, report| report.arrived_at.after(REPORTS_KEPT_MS) > now);
     }
 
     /// Extends a session's life, because its client was heard from. `heard` says what is left of its timeout.
@@ -315,12 +327,14 @@ impl SessionTracker {
 
     /// True if the client's server has not reported on the whole timeout, and may still have the client.
     fn may_be_heard(&self, now: Time, uncollected_ms: u64, tracked: &Tracked) -> bool {
+        let leaves_doubt = |report: &Report| {
+            let is_silent = report.asked_at >= tracked.due.after(uncollected_ms);
+            !is_silent && now < after(report.arrived_at, tracked.timeout_ms)
+        };
         let Some(Owner::Learner(link)) = tracked.heard_by else {
             return false;
         };
-        let reported = self.reports.get(&link).copied().unwrap_or(Time(0));
-        let is_silent = reported >= tracked.due.after(uncollected_ms);
-        !is_silent && now < after(reported, tracked.timeout_ms)
+        self.reports.get(&link).is_some_and(leaves_doubt)
     }
 
     /// The number of sessions.

@@ -68,6 +68,15 @@ impl Peer {
         }
     }
 
+    /// On the leader: when it sent the last ping that a learner has answered.
+    pub(crate) fn asked_at(&self, link: LinkId) -> Time {
+        if let Role::Leading(leader) = &self.roles.current {
+            leader.asked_at(link)
+        } else {
+            Time(0)
+        }
+    }
+
     /// The zxid for the next `Input::Propose`, if this server leads and accepts proposals.
     #[must_use]
     pub fn next_zxid(&self) -> Option<Zxid> {

@@ -1,10 +1,11 @@
 //! Tests that packets which arrive late cost a client no time to find another server.
 
+use node_core::proto::client::Request;
 use node_core::zxid::ServerId;
 
 use crate::THREE;
 use crate::network::Port;
-use crate::sessions::{delay_reports, moves_in_time, reconnect, story_in};
+use crate::sessions::{delay_reports, moves_in_time, reconnect, rest, story_in};
 use crate::world::{Setup, World};
 
 const ONE: ServerId = ServerId(1);
@@ -77,4 +78,23 @@ fn a_late_end_of_synchronization_extends_no_lease() {
             stall(world, leader, ONE, 10_000);
         }
     }));
+}
+
+/// A report from just before the client's next ping arrives after the timeout, while the client looks for another server.
+#[test]
+fn a_late_report_does_not_prove_that_a_client_was_silent() {
+    for phase in 0..5 {
+        let (mut world, leader) = (story(3, 1100), ServerId(3));
+        rest(&mut world);
+        world.run_for(20 * phase);
+        world.request(0, Request::Ping);
+        world.run_for(360);
+        stall(&mut world, ONE, leader, 960);
+        let is_kept = moves_in_time(&mut world, |world, ms| {
+            if ms == PING_MS {
+                delay_reports(world);
+            }
+        });
+        assert!(is_kept, "phase {phase}");
+    }
 }

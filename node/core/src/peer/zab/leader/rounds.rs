@@ -22,6 +22,11 @@ impl Leader {
         local.configs.is_quorum(|id| id == me || has(id))
     }
 
+    /// When the last ping that a learner has answered was sent.
+    pub(crate) fn asked_at(&self, link: LinkId) -> Time {
+        self.learners.get(&link).map_or(Time(0), |l| l.asked_at)
+    }
+
     /// Asks for a new round soon. It starts when the current one is answered, so that many requests share one.
     pub(crate) fn request_round(&mut self, cx: &mut Context<'_>) {
         self.is_round_requested = true;

@@ -127,6 +127,8 @@ struct Tracked {
     expires: Time,
     /// The server that has the client, if any has told this leader: the owner, or else the last one that heard it.
     heard_by: Option<Owner>,
+    /// True if several servers have reported the client while it had no owner. Then any server may have it.
+    is_disputed: bool,
     owner: Option<Owner>,
     /// The client waits for its session to begin, or to be moved. Until that is committed, it can say nothing.
     waits: bool,
@@ -184,6 +186,7 @@ impl SessionTracker {
             due,
             expires,
             heard_by: None,
+            is_disputed: false,
             owner: None,
             waits: false,
             closing: false,
@@ -217,7 +220,8 @@ impl SessionTracker {
             return;
         };
         let due = after(now, timeout_ms.min(tracked.timeout_ms));
-        tracked.heard_by.get_or_insert(by);
+        let is_other = *tracked.heard_by.get_or_insert(by) != by;
+        tracked.is_disputed |= is_other && tracked.owner.is_none();
         if due > tracked.due {
             tracked.due = due;
             // A server that the client has left may report it late.
@@ -272,6 +276,7 @@ impl SessionTracker {
         tracked.waits = true;
         tracked.due = after(now, timeout_ms);
         tracked.heard_by = Some(owner);
+        tracked.is_disputed = false;
         let expires = tracked.due;
         self.move_to_bucket(self.bucket(expires), session);
         true
@@ -331,6 +336,9 @@ impl SessionTracker {
             let is_silent = report.asked_at >= tracked.due.after(uncollected_ms);
             !is_silent && now < after(report.arrived_at, tracked.timeout_ms)
         };
+        if tracked.is_disputed {
+            return self.reports.values().any(leaves_doubt);
+        }
         let Some(Owner::Learner(link)) = tracked.heard_by else {
             return false;
         };

@@ -1,6 +1,8 @@
 //! Tests that packets which arrive late cost a client no time to find another server.
 
+use node_core::member::Event;
 use node_core::proto::client::Request;
+use node_core::proto::data::SessionTimeout;
 use node_core::zxid::ServerId;
 
 use crate::THREE;
@@ -97,4 +99,25 @@ fn a_late_report_does_not_prove_that_a_client_was_silent() {
         });
         assert!(is_kept, "phase {phase}");
     }
+}
+
+/// Server 2 reports an old ping as news, as it does after a suspension. The new leader has seen no handshake of the client.
+#[test]
+fn late_news_from_a_former_server_do_not_mislead_a_new_leader() {
+    let timeout_ms = 3000;
+    let mut world = story(5, timeout_ms);
+    let session = world.clients[0].session.unwrap();
+    rest(&mut world);
+    world.crash(ServerId(5));
+    world.run_for(700);
+    world.request(0, Request::Ping);
+    world.run_for(200);
+    let heard = SessionTimeout {
+        session,
+        timeout_ms,
+    };
+    world.event(TWO, Event::Touched(vec![heard]));
+    world.run_for(790);
+    delay_reports(&mut world);
+    assert!(moves_in_time(&mut world, |_, _| {}));
 }

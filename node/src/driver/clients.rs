@@ -58,12 +58,13 @@ impl LocalClients {
         }
     }
 
-    /// Closes the connections of clients for which `waited` is a third of their session timeout, or more.
-    pub(crate) fn close_overdue(&self, waited: Duration) {
+    /// Closes the connections of clients for which `waited` is a third of their session timeout, or `unheard` two thirds.
+    pub(crate) fn close_overdue(&self, waited: Duration, unheard: Duration) {
         for connection in self.shared.connections.lock().values() {
             let has_session = connection.session.load(Ordering::Acquire) != 0;
             let timeout_ms = connection.timeout_ms.load(Ordering::Relaxed).unsigned_abs();
-            if has_session && waited >= Duration::from_millis(u64::from(timeout_ms) / 3) {
+            let third = Duration::from_millis(u64::from(timeout_ms) / 3);
+            if has_session && (waited >= third || unheard >= 2 * third) {
                 connection.close();
             }
         }

@@ -78,7 +78,9 @@ impl Driver {
         &mut self,
         act: impl FnMut() -> anyhow::Result<T> + Send + 'static,
     ) -> anyhow::Result<T> {
-        let done = persist::until_done(&mut self.clients, act).await;
+        let lease_ms = self.server.member().peer().leader_heard_at().0;
+        let heard_at = self.started + std::time::Duration::from_millis(lease_ms);
+        let done = persist::until_done(&mut self.clients, heard_at, act).await;
         self.clock = super::clock(self.started);
         done
     }

@@ -19,17 +19,20 @@ const CHECK_EVERY: Duration = Duration::from_millis(50);
 
 /// Runs `act` on a thread of its own, repeats it while the disk is full, and returns its result. Meanwhile the driver
 /// does nothing else, but the connections go on. If that takes longer than clients wait for a leader, disconnects them,
-/// because other servers may serve them. Serves clients again afterwards if it did before.
+/// because other servers may serve them. Serves clients again afterwards if it did before. `heard_at` is the start of
+/// this server's lease.
 pub(crate) async fn until_done<T: Send + 'static>(
     clients: &mut LocalClients,
+    heard_at: Instant,
     act: impl FnMut() -> anyhow::Result<T> + Send + 'static,
 ) -> anyhow::Result<T> {
     // Boxed, because it is rare, and every step of the driver would have to make room for it.
-    Box::pin(wait_for(clients, act)).await
+    Box::pin(wait_for(clients, heard_at, act)).await
 }
 
 async fn wait_for<T: Send + 'static>(
     clients: &mut LocalClients,
+    heard_at: Instant,
     mut act: impl FnMut() -> anyhow::Result<T> + Send + 'static,
 ) -> anyhow::Result<T> {
     let mut work = tokio::task::spawn_blocking(move || {
@@ -50,7 +53,7 @@ async fn wait_for<T: Send + 'static>(
             return outcome.context("the thread that writes to the disk has panicked")?;
         }
         if begun.elapsed() < Duration::from_millis(HOLD_MS) {
-            clients.close_overdue(begun.elapsed());
+            clients.close_overdue(begun.elapsed(), heard_at.elapsed());
             continue;
         }
         if waits != DISCONNECT_EVERY {

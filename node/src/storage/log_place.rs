@@ -93,11 +93,15 @@ pub(crate) fn remove(dirs: &DataDirs) -> Result<(), StorageError> {
     Ok(())
 }
 
-/// Resets the count in the note, because the marks are gone and new ones start from zero.
+/// Resets the count in the note, because the marks are gone and new ones start from zero. Until they exist, the note names
+/// no directory: after a crash, they would count as lost there.
 pub(crate) fn forget_turns(dirs: &DataDirs) -> Result<(), StorageError> {
     let dir = dirs.snap_dir();
     match Note::read(dir, FILE)? {
-        Some(note) => dir.replace(&dir.join(FILE), &text(dirs, Note { turns: 0, ..note })),
+        Some(note) => {
+            let text = format!("{PAIR}{}\n", Note { turns: 0, ..note }.sealed());
+            dir.replace(&dir.join(FILE), text.as_bytes())
+        }
         None => Ok(()),
     }
 }

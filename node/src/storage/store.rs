@@ -84,6 +84,9 @@ pub fn open(files: &Arc<dyn FileSystem>, options: &StoreOptions) -> Result<Opene
         &options.data_log_dir,
         options.autocreate,
     )?;
+    // A process that was killed may have left names that a power failure would still take away.
+    dirs.snap_dir().sync()?;
+    dirs.log_dir().sync()?;
     let mut note = not_voting::read(&dirs)?;
     // This check comes first, because a backup can have the same origin as the files that were set aside.
     if matches!(note, Some(NotVoting::Empty | NotVoting::Lost)) && log_place::is_restored(&dirs)? {
@@ -262,12 +265,14 @@ fn load(
         }
     }
     if let Some(known) = &mut known
-        && let Some(zxid) = known.installing.take()
+        && let Some(zxid) = known.installing
     {
         let mut body = Body(Some(ImageReader::new(options.tree)));
         snapshot::check_new(dirs.snap_dir(), zxid, &mut body)?;
+        // The process may have been killed before it flushed this mark.
+        Marks::create(dirs.log_dir(), *known)?;
         txn_log::finish_install(dirs.log_dir(), dirs.snap_dir(), zxid)?;
-        known.base = zxid;
+        (known.base, known.installing) = (zxid, None);
     }
     snapshot::remove_new(dirs.snap_dir())?;
     let recovered = recover(dirs, known, options)?;

@@ -9,5 +9,6 @@ mod backups;
 mod cases;
 mod coincidences;
 mod ensemble;
+mod killed;
 mod mounts;
 mod stories;

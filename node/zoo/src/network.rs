@@ -5,6 +5,9 @@ use std::net::IpAddr;
 /// Stands for a server's id in the host names of `quorum.allowFrom`.
 pub const ID: &str = "{id}";
 
+/// The longest text of a network. Leading zeros could make it a megabyte, which each check of an ACL would parse.
+const TEXT_BYTES: usize = 64;
+
 /// A range of IP addresses, such as `10.0.0.0/8`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Network {
@@ -17,6 +20,9 @@ impl Network {
     /// Parses `ADDRESS` or `ADDRESS/BITS`.
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
+        if text.len() > TEXT_BYTES {
+            return None;
+        }
         let (address, bits) = match text.split_once('/') {
             Some((address, bits)) => (address, Some(bits)),
             None => (text, None),

@@ -15,7 +15,7 @@ use crate::proto::data::{Acl, AclList, Id};
 /// The name of the super user, who passes every check.
 pub const SUPER: &str = "super";
 
-/// Up to this number of identities, each is compared with each entry of an ACL. Hardly any client has more.
+/// Up to this number of identities, or of entries in an ACL, each is compared with each. Hardly any client has more.
 const FEW_IDENTITIES: usize = 4;
 
 /// True if a caller with `ids` has one of the permission bits in `wanted` on a node with this ACL.
@@ -25,7 +25,7 @@ pub fn permits(acl: &[Acl], wanted: i32, ids: &[Id]) -> bool {
         return true;
     }
     let mut entries = acl.iter().filter(|entry| entry.perms & wanted != 0);
-    if ids.len() <= FEW_IDENTITIES {
+    if ids.len().min(acl.len()) <= FEW_IDENTITIES {
         return entries
             .any(|entry| is_world(&entry.id) || ids.iter().any(|id| matches(&entry.id, id)));
     }

@@ -1,0 +1,111 @@
+//! Small requests that meet something large: a long ACL, many watchers, a deep tree. The work must not be the product of both.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use bytes::BytesMut;
+use node_core::member::prep::{Prep, PrepSettings, ReconfigView, Stamp, WriteRequest};
+use node_core::member::session::SessionTracker;
+use node_core::proto::client::{CreateRequest, OpCode, Request};
+use node_core::proto::code::ErrorCode;
+use node_core::proto::data::{Acl, AclList, Id};
+use node_core::proto::txn::{Txn, TxnEntry};
+use node_core::quorum::config::QuorumConfig;
+use node_core::replica::Replica;
+use node_core::replica::tree::TreeOptions;
+use node_core::zxid::{SessionId, Time, Zxid};
+
+const SESSION: SessionId = SessionId(1);
+
+/// A leader's checks, and the replica that their transactions are applied to.
+struct Leader {
+    prep: Prep,
+    replica: Replica,
+    zxid: Zxid,
+}
+
+impl Leader {
+    fn new() -> Self {
+        let settings = PrepSettings {
+            skip_acl: false,
+            extended_types: false,
+            enforce_quota: false,
+            ephemeral_bytes: 2 << 20,
+        };
+        let options = TreeOptions {
+            digest: false,
+            ..TreeOptions::default()
+        };
+        Self {
+            prep: Prep::new(settings, options.seed),
+            replica: Replica::new(options),
+            zxid: Zxid::ZERO,
+        }
+    }
+
+    fn prepare(&mut self, request: &Request) -> TxnEntry {
+        let mut body = BytesMut::new();
+        request.encode(&mut body);
+        self.zxid = Zxid(self.zxid.0 + 1);
+        let stamp = Stamp {
+            zxid: self.zxid,
+            time: 0,
+            now: Time(0),
+        };
+        let write = WriteRequest {
+            session: SESSION,
+            xid: 0,
+            op: request.op(),
+            body: body.freeze(),
+            ids: vec![ip("::1").id].into(),
+        };
+        let reconfig = ReconfigView {
+            enabled: false,
+            current: &QuorumConfig::new(BTreeMap::new(), Zxid::ZERO),
+            in_progress: false,
+            synced: &BTreeSet::new(),
+            min_voters: 1,
+        };
+        let mut sessions = SessionTracker::new(Time(0), 100, std::iter::once((SESSION, 1000)));
+        let txn = self
+            .prep
+            .prepare(stamp, &write, None, &self.replica, &mut sessions, &reconfig);
+        TxnEntry::new(SESSION, 0, self.zxid, 0, txn)
+    }
+
+    fn write(&mut self, request: &Request) {
+        let entry = self.prepare(request);
+        assert!(self.replica.apply(&entry.header, &entry.txn).result.is_ok());
+    }
+}
+
+fn ip(network: &str) -> Acl {
+    let id = Id {
+        scheme: "ip".into(),
+        id: network.into(),
+    };
+    Acl { id, ..Acl::open() }
+}
+
+fn create_with(path: &str, acl: AclList, flags: i32) -> Request {
+    Request::Create(CreateRequest {
+        op: OpCode::Create,
+        path: path.into(),
+        data: None,
+        acl,
+        flags,
+        ttl: -1,
+    })
+}
+
+/// Each of the 50,000 checks of a multi would parse it.
+#[test]
+fn an_address_with_a_million_leading_zeros_is_refused() {
+    let mut leader = Leader::new();
+    let padded = |zeros: usize| {
+        let acl = vec![ip(&format!("::/{}", "0".repeat(zeros)))];
+        create_with(&format!("/{zeros}"), acl.into(), 0)
+    };
+    leader.write(&padded(3));
+    let txn = leader.prepare(&padded(1_000_000)).txn;
+    assert!(matches!(txn, Txn::Error { code } if code == ErrorCode::INVALID_ACL.0));
+}

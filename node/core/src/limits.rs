@@ -8,7 +8,7 @@ use std::time::Duration;
 /// A limit that clients can reach. Each time is counted and logged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Limit {
-    /// [`ACL_ENTRIES`] or [`ACL_ADDED_BYTES`]: the request fails.
+    /// [`ACL_ENTRIES`], [`ACL_ADDED_BYTES`] or [`ACL_CHECKED_ENTRIES`]: the request fails.
     Acl,
     /// [`IDENTITIES`] or [`CREDENTIAL_BYTES`]: authentication fails.
     Identities,
@@ -70,7 +70,7 @@ impl Limit {
     #[must_use]
     pub fn meaning(self) -> &'static str {
         match self {
-            Self::Acl => "request refused: its ACL is too long",
+            Self::Acl => "request refused: its ACL is too long, or those of its nodes are",
             Self::Identities => "connection closed: too many or too long identities",
             Self::LostLeaders => {
                 "connection closed: two leaders were lost while they had its request, which is not sent again"
@@ -122,6 +122,10 @@ pub const ACL_ENTRIES: usize = 1_000;
 /// Bytes that expanding `auth` may add to one request. Without this limit, a short `multi` from a client with many
 /// identities could become a transaction that no server accepts.
 pub const ACL_ADDED_BYTES: usize = 512 * 1024;
+
+/// ACL entries that are checked for one request, or for the events of one transaction. Each of thousands of nodes can have a
+/// long ACL of its own. Further operations fail with `ThrottledOp`, and further watchers lose their connections.
+pub const ACL_CHECKED_ENTRIES: usize = 500_000;
 
 /// Identities of one connection. Each of its requests is checked against all of them.
 pub const IDENTITIES: usize = 64;

@@ -5,13 +5,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::BytesMut;
 use node_core::member::prep::{Prep, PrepSettings, ReconfigView, Stamp, WriteRequest};
 use node_core::member::session::SessionTracker;
-use node_core::proto::client::{CreateRequest, OpCode, Request};
+use node_core::proto::client::multi::MultiResult;
+use node_core::proto::client::{CreateRequest, OpCode, Request, Response};
 use node_core::proto::code::ErrorCode;
 use node_core::proto::data::{Acl, AclList, Id};
 use node_core::proto::txn::{Txn, TxnEntry};
 use node_core::quorum::config::QuorumConfig;
 use node_core::replica::Replica;
+use node_core::replica::read::{self, Caller};
 use node_core::replica::tree::TreeOptions;
+use node_core::replica::watch::{ConnectionId, WatchTable};
 use node_core::zxid::{SessionId, Time, Zxid};
 
 const SESSION: SessionId = SessionId(1);
@@ -108,4 +111,69 @@ fn an_address_with_a_million_leading_zeros_is_refused() {
     leader.write(&padded(3));
     let txn = leader.prepare(&padded(1_000_000)).txn;
     assert!(matches!(txn, Txn::Error { code } if code == ErrorCode::INVALID_ACL.0));
+}
+
+fn set(path: &str) -> Request {
+    Request::SetData {
+        path: path.into(),
+        data: None,
+        version: -1,
+    }
+}
+
+/// Creates nodes with different ACLs of a thousand entries, of which only the last one matches.
+fn with_long_acls(leader: &mut Leader, count: usize) -> Vec<String> {
+    let rest: Vec<Acl> = (0..998)
+        .map(|n| Acl {
+            perms: n << 5,
+            ..Acl::open()
+        })
+        .collect();
+    let create = |n: usize| {
+        let acl = [
+            vec![ip(&format!("1::{n}"))],
+            rest.clone(),
+            vec![Acl::open()],
+        ];
+        let path = format!("/{n}");
+        leader.write(&create_with(&path, acl.concat().into(), 0));
+        path
+    };
+    (0..count).map(create).collect()
+}
+
+fn multi_read(leader: &Leader, reads: Vec<Request>) -> Vec<MultiResult> {
+    let caller = Caller {
+        connection: ConnectionId(1),
+        session: SESSION,
+        ids: &[],
+        answer_bytes: 1000,
+    };
+    let (request, mut watches) = (Request::MultiRead(reads), WatchTable::new());
+    match read::read(
+        &leader.replica,
+        &mut watches,
+        &caller,
+        &request,
+        &mut vec![],
+    ) {
+        Ok(Response::Multi(results)) => results,
+        other => panic!("{other:?}"),
+    }
+}
+
+#[test]
+fn one_request_checks_only_so_many_long_acls() {
+    let mut leader = Leader::new();
+    let paths = with_long_acls(&mut leader, 520);
+    let sets = paths.iter().map(|path| set(path)).collect();
+    let txn = leader.prepare(&Request::Multi(sets)).txn;
+    let refused = Txn::Error {
+        code: ErrorCode::THROTTLED_OP.0,
+    };
+    assert!(matches!(txn, Txn::Multi(txns) if txns.contains(&refused)));
+    let get = |path| Request::GetData { path, watch: false };
+    let results = multi_read(&leader, paths.into_iter().map(get).collect());
+    assert!(matches!(results[0], MultiResult::GetData(..)));
+    assert_eq!(results[519], MultiResult::Error(ErrorCode::THROTTLED_OP));
 }

@@ -41,14 +41,26 @@ pub fn permits(acl: &[Acl], wanted: i32, ids: &[Id]) -> bool {
 /// Remembers the checks made for one request, by caller and ACL. A request can ask tens of thousands of times about the
 /// same ACL, an ACL can have a thousand entries, and a caller can have many identities.
 #[derive(Debug)]
-pub(crate) struct CheckedAcls<W>(BTreeMap<(W, usize), Answer>);
+pub(crate) struct CheckedAcls<W> {
+    answers: BTreeMap<(W, usize), Answer>,
+    /// The work so far, in entries.
+    entries: usize,
+}
 
 /// Keeps the ACL alive, because its address is the key and must not be reused.
 type Answer = (AclList, bool);
 
 impl<W: Ord> CheckedAcls<W> {
     pub(crate) fn new() -> Self {
-        Self(BTreeMap::new())
+        Self {
+            answers: BTreeMap::new(),
+            entries: 0,
+        }
+    }
+
+    /// True if the request may cause no more checks.
+    pub(crate) fn is_at_limit(&self) -> bool {
+        self.entries >= limits::ACL_CHECKED_ENTRIES
     }
 
     /// Returns the result of `check`, and remembers it. With a single entry, checking again is faster than remembering.
@@ -56,8 +68,13 @@ impl<W: Ord> CheckedAcls<W> {
         if acl.len() == 1 {
             return check();
         }
-        let checked = self.0.entry((who, acl.as_ptr().addr()));
-        checked.or_insert_with(|| (acl.clone(), check())).1
+        let checked = self.answers.entry((who, acl.as_ptr().addr()));
+        let answer = checked.or_insert_with(|| {
+            // A caller with many identities costs as much as some more entries.
+            self.entries += acl.len() + (3 * acl.len()).min(32);
+            (acl.clone(), check())
+        });
+        answer.1
     }
 }
 

@@ -157,6 +157,9 @@ fn readable_cached<'a>(
     path: &str,
     checked: &mut CheckedAcls<()>,
 ) -> Result<Node<'a>, ErrorCode> {
+    if checked.is_at_limit() {
+        return Err(ErrorCode::THROTTLED_OP);
+    }
     let node = replica.tree().get(path).ok_or(ErrorCode::NO_NODE)?;
     if checked.permits((), node.acl(), || node.permits(perms::READ, caller.ids)) {
         Ok(node)

@@ -181,7 +181,7 @@ impl Task {
                 ids: &ids,
             };
             let may_take_long = self.body_len() + 8 >= limits::LARGE_REQUEST_BYTES
-                || op == Some(OpCode::GetEphemerals);
+                || matches!(op, Some(OpCode::GetEphemerals | OpCode::MultiRead));
             self.carry_out(request, op, &replica, writes)?;
             if may_take_long {
                 return Ok(Some(Pause::Sending));

@@ -304,6 +304,10 @@ impl Check<'_> {
         if self.settings.skip_acl {
             return Ok(());
         }
+        if self.checked.is_at_limit() {
+            *self.reached = Some(Limit::Acl);
+            return Err(ErrorCode::THROTTLED_OP);
+        }
         let check = || acl::permits(&node.acl, perms, self.ids);
         if self.checked.permits(perms, &node.acl, check) {
             Ok(())

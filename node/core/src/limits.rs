@@ -168,6 +168,12 @@ pub const LARGE_REQUEST_BYTES: usize = 64 * 1024;
 /// cause 30 million. The clients that miss events lose their connections, and catch up as after any other lost connection.
 pub const TRANSACTION_EVENTS: usize = 200_000;
 
+/// The same for the bytes of the paths in these events.
+pub const TRANSACTION_EVENT_BYTES: usize = 128 * 1024 * 1024;
+
+/// The same for the watches that are examined to find these events. Many may be of another kind, or of the same connection.
+pub const TRANSACTION_WATCHES: u64 = 10_000_000;
+
 /// Unanswered requests of one connection. At this number, its socket is not read any more.
 pub const CONNECTION_OUTSTANDING: usize = 1_000;
 

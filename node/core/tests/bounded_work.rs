@@ -1,12 +1,18 @@
 //! Small requests that meet something large: a long ACL, many watchers, a deep tree. The work must not be the product of both.
 
+use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::{Duration, Instant};
 
 use bytes::BytesMut;
+use node_core::limits::Limit;
 use node_core::member::prep::{Prep, PrepSettings, ReconfigView, Stamp, WriteRequest};
 use node_core::member::session::SessionTracker;
+use node_core::member::work::{self, Clients, Work};
 use node_core::proto::client::multi::MultiResult;
-use node_core::proto::client::{CreateRequest, OpCode, Request, Response};
+use node_core::proto::client::{
+    ConnectResponse, CreateRequest, EventType, OpCode, Request, Response,
+};
 use node_core::proto::code::ErrorCode;
 use node_core::proto::data::{Acl, AclList, Id};
 use node_core::proto::txn::{Txn, TxnEntry};
@@ -14,7 +20,7 @@ use node_core::quorum::config::QuorumConfig;
 use node_core::replica::Replica;
 use node_core::replica::read::{self, Caller};
 use node_core::replica::tree::TreeOptions;
-use node_core::replica::watch::{ConnectionId, WatchTable};
+use node_core::replica::watch::{ConnectionId, WatchKind, WatchTable};
 use node_core::zxid::{SessionId, Time, Zxid};
 
 const SESSION: SessionId = SessionId(1);
@@ -176,4 +182,89 @@ fn one_request_checks_only_so_many_long_acls() {
     let results = multi_read(&leader, paths.into_iter().map(get).collect());
     assert!(matches!(results[0], MultiResult::GetData(..)));
     assert_eq!(results[519], MultiResult::Error(ErrorCode::THROTTLED_OP));
+}
+
+fn create(path: &str) -> Request {
+    create_with(path, AclList::open(), 0)
+}
+
+#[expect(
+    clippy::disallowed_methods,
+    reason = "how long it takes is the question"
+)]
+fn time<T>(work: impl FnOnce() -> T) -> Duration {
+    let begin = Instant::now();
+    work();
+    begin.elapsed()
+}
+
+/// Counts the work for the watchers.
+#[derive(Default)]
+struct Watchers {
+    entries: Cell<usize>,
+    bytes: usize,
+    events: usize,
+    closed: usize,
+}
+
+impl Clients for Watchers {
+    fn may_read(&self, _: ConnectionId, acl: &[Acl]) -> bool {
+        self.entries.set(self.entries.get() + acl.len());
+        true
+    }
+    fn event(&mut self, to: &[ConnectionId], _: Zxid, _: EventType, path: &str) {
+        self.events += to.len();
+        self.bytes += to.len() * path.len();
+    }
+    fn close(&mut self, _: ConnectionId) {
+        self.closed += 1;
+    }
+    fn reply(&mut self, _: ConnectionId, _: i32, _: &Replica, _: &Result<Response, ErrorCode>) {}
+    fn connected(&mut self, _: ConnectionId, _: &ConnectResponse) {}
+    fn reached(&mut self, _: Limit, _: SessionId) {}
+    fn hold(&mut self) {}
+    fn close_all(&mut self) {}
+    fn serve(&mut self) {}
+}
+
+/// Carries out a multi while `count` connections watch the root.
+fn watched(leader: &mut Leader, count: u64, kind: WatchKind, ops: Vec<Request>) -> Watchers {
+    let (mut watches, mut watchers) = (WatchTable::new(), Watchers::default());
+    (0..count).for_each(|id| watches.add(ConnectionId(id), "/", kind));
+    let apply = Work::Apply {
+        entry: leader.prepare(&Request::Multi(ops)),
+        waiting: None,
+        connected: None,
+        closing: None,
+    };
+    work::perform(apply, &mut leader.replica, &mut watches, &mut watchers);
+    watchers
+}
+
+#[test]
+fn events_check_only_so_many_long_acls() {
+    let mut leader = Leader::new();
+    let paths = with_long_acls(&mut leader, 200);
+    let sets = paths.iter().map(|path| set(path)).collect();
+    let watchers = watched(&mut leader, 59, WatchKind::Recursive, sets);
+    assert!(watchers.entries.get() < 1_000_000, "{:?}", watchers.entries);
+    assert_eq!(watchers.closed, 59);
+}
+
+#[test]
+fn events_have_only_so_many_bytes() {
+    let long = create(&format!("/{}", "x".repeat(1_000_000)));
+    let watchers = watched(&mut Leader::new(), 5_000, WatchKind::Recursive, vec![long]);
+    assert!(watchers.bytes < 200_000_000, "{}", watchers.bytes);
+    assert_eq!(watchers.events + watchers.closed, 5_000);
+}
+
+#[test]
+fn events_do_not_look_at_other_watchers_for_each_change() {
+    let took = time(|| {
+        let sets = vec![set("/"); 40_000];
+        let watchers = watched(&mut Leader::new(), 20_000, WatchKind::Child, sets);
+        assert_eq!((watchers.events, watchers.closed), (0, 0));
+    });
+    assert!(took < Duration::from_secs(2), "{took:?}");
 }

@@ -3,7 +3,7 @@
 //! The caller has exclusive access to the replica and the watches while it performs work. So no reader can see a change
 //! before the watch event for it is in the queue of the reader's connection.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 
 use crate::limits::{self, Limit};
 use crate::proto::client::{ConnectResponse, EventType, OpCode, Response};
@@ -243,7 +243,8 @@ fn apply(
     }
 }
 
-/// Sends the watch events of a transaction, up to [`limits::TRANSACTION_EVENTS`].
+/// Sends the watch events of a transaction, up to [`limits::TRANSACTION_EVENTS`] and the related limits. Closes the connections
+/// that miss any.
 fn notify(
     header: &TxnHeader,
     changes: &[Change],
@@ -251,14 +252,24 @@ fn notify(
     clients: &mut impl Clients,
 ) {
     let (mut fired, mut checked) = (Vec::new(), CheckedAcls::new());
-    let (mut changes, mut events) = (changes.iter(), 0);
-    while events < limits::TRANSACTION_EVENTS
+    let (mut changes, mut events, mut bytes) = (changes.iter(), 0, 0);
+    let (mut missing, examined) = (BTreeSet::new(), watches.examined());
+    while missing.is_empty()
+        && watches.examined() - examined < limits::TRANSACTION_WATCHES
         && let Some(change) = changes.next()
     {
         watches.trigger(
             std::slice::from_ref(change),
             |connection, acl| {
                 events += 1;
+                bytes += change.path.len();
+                if events > limits::TRANSACTION_EVENTS
+                    || bytes > limits::TRANSACTION_EVENT_BYTES
+                    || checked.is_at_limit()
+                {
+                    missing.insert(connection);
+                    return false;
+                }
                 checked.permits(connection, acl, || clients.may_read(connection, acl))
             },
             &mut fired,
@@ -267,7 +278,7 @@ fn notify(
             clients.event(&event.connections, header.zxid, event.event, &event.path);
         }
     }
-    let missing = watches.abandon(changes.as_slice());
+    missing.extend(watches.abandon(changes.as_slice()));
     if !missing.is_empty() {
         clients.reached(Limit::Events, header.session);
     }

@@ -20,7 +20,7 @@ pub(super) struct Watcher {
 /// A watched path. Vacant when nobody watches it.
 #[derive(Debug, Default)]
 pub(super) struct Watched {
-    path: Box<str>,
+    pub(super) path: Box<str>,
     /// Sorted by connection.
     pub(super) watchers: Vec<Watcher>,
 }
@@ -64,6 +64,8 @@ pub struct WatchTable {
     pub(super) child: usize,
     /// Connections that a trigger has left without watches.
     pub(super) idle: Vec<u32>,
+    /// See [`examined`](Self::examined).
+    pub(super) examined: u64,
 }
 
 impl WatchTable {
@@ -140,18 +142,25 @@ impl WatchTable {
     }
 
     pub(super) fn find(&self, path: &str) -> Option<u32> {
-        self.find_hashed(path, self.seed.of_path(path))
+        self.find_hashed(path, self.seed.of_path(path), |_| true)
     }
 
-    fn find_hashed(&self, path: &str, hash: u64) -> Option<u32> {
-        let is_it = |at: u32| *self.watched[at as usize].path == *path;
+    fn find_hashed(&self, path: &str, hash: u64, wanted: impl Fn(u32) -> bool) -> Option<u32> {
+        let is_it = |at: u32| wanted(at) && *self.watched[at as usize].path == *path;
         self.by_path.find(hash, is_it)
     }
 
-    /// The watched ones among `path` and its ancestors.
-    pub(super) fn find_ancestors(&self, path: &str) -> impl Iterator<Item = u32> {
+    /// The watched ones among `path` and its ancestors. The paths of those that are not wanted are not even compared.
+    pub(super) fn find_ancestors(&self, path: &str, wanted: impl Fn(u32) -> bool) -> Vec<u32> {
         let ancestors = self.seed.of_ancestors(path).into_iter();
-        ancestors.filter_map(|(path, hash)| self.find_hashed(path, hash))
+        ancestors
+            .filter_map(|(path, hash)| self.find_hashed(path, hash, &wanted))
+            .collect()
+    }
+
+    /// The work of all triggers so far, in watches. A long path counts like several.
+    pub(crate) fn examined(&self) -> u64 {
+        self.examined
     }
 
     fn connection_slot(&mut self, id: ConnectionId) -> u32 {

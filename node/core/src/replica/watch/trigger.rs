@@ -83,7 +83,7 @@ impl WatchTable {
 
     /// Removes every watch that these changes would trigger, without an event. Returns their connections, which must be closed.
     pub fn abandon(&mut self, changes: &[Change]) -> BTreeSet<ConnectionId> {
-        let mut connections = BTreeSet::new();
+        let (mut connections, mut done) = (BTreeSet::new(), BTreeSet::<(u32, u8)>::new());
         for Change { kind, path, .. } in changes {
             let (own, parents) = match kind {
                 ChangeKind::Created => (DATA_TABLE, CHILD_TABLE),
@@ -91,11 +91,13 @@ impl WatchTable {
                 ChangeKind::Deleted => (DATA_TABLE | CHILD_TABLE, CHILD_TABLE),
             };
             let mut places: Vec<_> = self
-                .find_ancestors(path)
+                .find_ancestors(path, |at| !done.contains(&(at, RECURSIVE)))
+                .into_iter()
                 .map(|at| (at, RECURSIVE))
                 .collect();
             places.extend(self.find(path).map(|at| (at, own)));
             places.extend(self.find(path::parent(path)).map(|at| (at, parents)));
+            places.retain(|place| done.insert(*place));
             for (at, modes) in places {
                 let watchers = self.watched[at as usize].watchers.iter().rev();
                 let slots = watchers
@@ -157,6 +159,7 @@ impl WatchTable {
         let mut heard = Vec::new();
         if let Some(at) = self.find(path) {
             let mut watchers = std::mem::take(&mut self.watched[at as usize].watchers);
+            self.examined += watchers.len() as u64;
             watchers.retain_mut(|watcher| {
                 let before = watcher.modes;
                 if before & table != 0 {
@@ -177,8 +180,10 @@ impl WatchTable {
             self.forget_path_if_unwatched(at);
         }
         if table == DATA_TABLE && self.recursive > 0 && path != "/" {
-            for at in self.find_ancestors(path::parent(path)) {
-                let watchers = self.watched[at as usize].watchers.iter();
+            for at in self.find_ancestors(path::parent(path), |_| true) {
+                let watched = &self.watched[at as usize];
+                self.examined += (watched.watchers.len() + watched.path.len() / 64) as u64;
+                let watchers = watched.watchers.iter();
                 let recursive = watchers.filter(|watcher| watcher.modes & RECURSIVE != 0);
                 heard.extend(recursive.map(|watcher| watcher.connection));
             }

@@ -268,3 +268,20 @@ fn events_do_not_look_at_other_watchers_for_each_change() {
     });
     assert!(took < Duration::from_secs(2), "{took:?}");
 }
+
+/// More than a million changes can wait for their commits.
+#[test]
+fn the_end_of_a_session_does_not_examine_all_proposals() {
+    let mut leader = Leader::new();
+    for n in 0..1001 {
+        leader.write(&create_with(&format!("/e{n}"), AclList::open(), 1));
+    }
+    let proposing = time(|| {
+        for multi in 0..50 {
+            let creates = (0..10_000).map(|n| create(&format!("/{n}-{multi}")));
+            leader.prepare(&Request::Multi(creates.collect()));
+        }
+    });
+    let ending = time(|| leader.prepare(&Request::CloseSession));
+    assert!(ending < proposing / 10, "{ending:?}, {proposing:?}");
+}

@@ -13,7 +13,8 @@ use crate::replica::tree::Owner;
 /// between servers: Apache's default limit is 1 MiB.
 const LISTED_BYTES: usize = 512 * 1024;
 
-/// The longest list of a closing session's nodes. Recording hundreds of thousands one by one takes longer than
+/// The longest list of a closing session's nodes, unless more changes are pending.
+/// Recording hundreds of thousands one by one takes longer than
 /// followers wait for the leader's next ping. They would look for another leader, which would start all over.
 pub(crate) const LISTED_NODES: usize = 1000;
 
@@ -62,7 +63,9 @@ impl Check<'_> {
     /// is no list, every server finds the same nodes by their owner.
     pub(super) fn close_session(&mut self) -> Txn {
         let tree = self.replica.tree();
-        if tree.count_ephemerals(self.session, LISTED_NODES + 1) > LISTED_NODES {
+        // Without a list, all pending changes are examined. They can be far more than the session's nodes.
+        let most = LISTED_NODES.max(self.overlay.len());
+        if tree.count_ephemerals(self.session, most + 1) > most {
             self.note_end_of_session();
             return Txn::CloseSession { paths: None };
         }

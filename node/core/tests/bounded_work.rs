@@ -285,3 +285,23 @@ fn the_end_of_a_session_does_not_examine_all_proposals() {
     let ending = time(|| leader.prepare(&Request::CloseSession));
     assert!(ending < proposing / 10, "{ending:?}, {proposing:?}");
 }
+
+#[test]
+fn a_multi_read_does_not_collect_children_that_it_cannot_answer() {
+    let mut leader = Leader::new();
+    for multi in 0..10 {
+        let creates = (0..10_000).map(|n| create(&format!("/{n}-{multi}")));
+        leader.write(&Request::Multi(creates.collect()));
+    }
+    let list = Request::GetChildren {
+        path: "/".into(),
+        watch: false,
+    };
+    let took = time(|| {
+        for _ in 0..500 {
+            let results = multi_read(&leader, vec![list.clone()]);
+            assert_eq!(results, [MultiResult::Error(ErrorCode::THROTTLED_OP)]);
+        }
+    });
+    assert!(took < Duration::from_secs(1), "{took:?}");
+}

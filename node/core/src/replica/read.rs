@@ -196,6 +196,17 @@ fn names(node: &Node<'_>) -> Vec<String> {
     node.children().map(str::to_owned).collect()
 }
 
+/// The names of the children, up to the first one that does not fit into `most` bytes of a reply.
+fn names_until(node: &Node<'_>, most: usize) -> Vec<String> {
+    let mut bytes = 0;
+    let names = node.children().take_while(|name| {
+        let had_room = bytes <= most;
+        bytes += 4 + name.len();
+        had_room
+    });
+    names.map(str::to_owned).collect()
+}
+
 /// Unlike other reads, `exists` can set a watch on a node that does not exist yet.
 fn exists(
     replica: &Replica,
@@ -238,9 +249,8 @@ fn multi_read(replica: &Replica, caller: &Caller<'_>, ops: &[Request]) -> Vec<Mu
         Request::GetData { path, .. } => {
             readable(path).map(|node| MultiResult::GetData(node.data_bytes(), node.stat()))
         }
-        Request::GetChildren { path, .. } => {
-            readable(path).map(|node| MultiResult::GetChildren(names(&node)))
-        }
+        Request::GetChildren { path, .. } => readable(path)
+            .map(|node| MultiResult::GetChildren(names_until(&node, caller.answer_bytes))),
         _ => Err(ErrorCode::UNIMPLEMENTED),
     };
     let bytes = |result: &MultiResult| match result {

@@ -305,3 +305,45 @@ fn a_multi_read_does_not_collect_children_that_it_cannot_answer() {
     });
     assert!(took < Duration::from_secs(1), "{took:?}");
 }
+
+/// The quotas beside the path sort just before each of its ancestors.
+#[test]
+fn quotas_beside_a_deep_path_do_not_slow_its_changes() {
+    const DEPTH: usize = 600;
+    let mut leader = Leader::new();
+    let path = |depth: usize| "/aaaaaaaaaaaaaaa".repeat(depth);
+    for depth in 1..=DEPTH {
+        leader.write(&create(&path(depth)));
+    }
+    let multi = Request::Multi(vec![set(&path(DEPTH)); 100]);
+    let without = time(|| leader.write(&multi));
+    for depth in 1..=DEPTH {
+        for rest in ["", "/0", "/0/zookeeper_limits"] {
+            leader.write(&create(&format!("/zookeeper/quota{}{rest}", path(depth))));
+        }
+    }
+    let with = (0..3).map(|_| time(|| leader.write(&multi))).min().unwrap();
+    assert!(with < 5 * without, "{with:?}, {without:?}");
+}
+
+#[test]
+fn the_deepest_quota_above_a_path_applies() {
+    let paths = ["/a", "/a-", "/a/b", "/a/b/c", "/a/bc", "/ab"];
+    for chosen in 0..1 << paths.len() {
+        let (mut leader, mut roots) = (Leader::new(), Vec::new());
+        for (n, path) in paths.into_iter().enumerate() {
+            let top = format!("/zookeeper/quota{path}");
+            leader.write(&create(&top));
+            leader.write(&create(&format!("{top}/zookeeper_stats")));
+            if chosen >> n & 1 == 1 {
+                leader.write(&create(&format!("{top}/zookeeper_limits")));
+                roots.push(path);
+            }
+        }
+        for path in paths.into_iter().chain(["/", "/a/x/b"]) {
+            let expected = node_core::replica::path::ancestors(path).find(|it| roots.contains(it));
+            let found = leader.replica.tree().quota(path).map(|quota| quota.path);
+            assert_eq!(found.as_deref(), expected, "{path} in {roots:?}");
+        }
+    }
+}

@@ -248,7 +248,7 @@ impl DataTree {
         self.data_size -= (path.chars().count() + bytes) as i64;
         self.nodes.remove(id);
         self.content_hashes.remove(&id);
-        self.quota_deleted(path, bytes);
+        self.quota_changed(path, -1, -(bytes as i64));
     }
 
     fn set_data(

@@ -32,7 +32,6 @@ use crate::proto::data::{Acl, AclList, Id, Stat, StatPersisted, perms};
 use crate::replica::path;
 use crate::zxid::{SessionId, Zxid};
 use acls::AclCache;
-use quota::QuotaPaths;
 use slab::NodeId;
 use snapshot::Snapshots;
 use znode::Znodes;
@@ -85,7 +84,8 @@ pub struct DataTree {
     ephemeral_bytes: BTreeMap<SessionId, usize>,
     /// Containers and TTL nodes.
     expiring: BTreeSet<NodeId>,
-    quotas: QuotaPaths,
+    /// True if a change must look for its quota.
+    has_had_quotas: bool,
     digest: i64,
     /// Cached hashes of path and data, for changed nodes with much data. Each new or deleted child changes its parent's
     /// digest, but not this part of it.
@@ -117,7 +117,7 @@ impl DataTree {
             ephemerals: BTreeSet::new(),
             ephemeral_bytes: BTreeMap::new(),
             expiring: BTreeSet::new(),
-            quotas: QuotaPaths::default(),
+            has_had_quotas: false,
             digest: 0,
             content_hashes: BTreeMap::new(),
             data_size: 1,

@@ -3,7 +3,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
-use std::ops::Bound;
 
 use super::DataTree;
 use super::slab::NodeId;
@@ -98,34 +97,6 @@ pub struct Quota {
     pub usage: StatsTrack,
 }
 
-/// The roots of the limited subtrees.
-#[derive(Debug, Default)]
-pub(super) struct QuotaPaths {
-    roots: BTreeSet<String>,
-}
-
-impl QuotaPaths {
-    /// The deepest root at or above `path`; the tree's own root cannot be limited.
-    fn deepest(&self, mut path: &str) -> Option<&str> {
-        // Looking up each of thousands of ancestors would take too long. The last root that sorts before the path begins with
-        // every ancestor that is a root, so all longer ancestors can be skipped.
-        while path != "/" {
-            let before = (Bound::Unbounded, Bound::Included(path));
-            let root = self.roots.range::<str, _>(before).next_back()?;
-            if root == path {
-                return Some(root);
-            }
-            let common = root
-                .bytes()
-                .zip(path.bytes())
-                .take_while(|(a, b)| a == b)
-                .count();
-            path = path::ancestors(path).find(|above| above.len() <= common)?;
-        }
-        None
-    }
-}
-
 /// The subtree that a limits or stats node applies to, if `path` is such a node with the given name.
 fn limited_subtree<'a>(path: &'a str, name: &str) -> Option<&'a str> {
     let inner = path.strip_prefix(path::QUOTA)?;
@@ -140,7 +111,7 @@ impl DataTree {
     /// The quota that applies to `path`: the deepest one.
     #[must_use]
     pub fn quota(&self, path: &str) -> Option<Quota> {
-        let limited = self.quotas.deepest(path)?;
+        let limited = self.deepest_limited(path)?;
         let read = |name| {
             let data = self
                 .get(&node_of(limited, name))?
@@ -155,27 +126,39 @@ impl DataTree {
         })
     }
 
+    /// The deepest limited subtree that contains `path`; the tree's own root cannot be limited.
+    fn deepest_limited<'a>(&self, path: &'a str) -> Option<&'a str> {
+        if !self.has_had_quotas {
+            return None;
+        }
+        let mut id = self.nodes.find(path::QUOTA.as_bytes())?;
+        let (mut end, mut deepest) = (0, None);
+        for name in path.strip_prefix('/')?.split('/') {
+            let Some(child) = self.nodes.child(id, name.as_bytes()) else {
+                break;
+            };
+            id = child;
+            end += 1 + name.len();
+            if self.nodes.child(id, LIMITS.as_bytes()).is_some() {
+                deepest = Some(&path[..end]);
+            }
+        }
+        deepest
+    }
+
     /// Updates the quotas after a creation.
     pub(super) fn quota_created(&mut self, path: &str, bytes: usize) {
-        if let Some(limited) = limited_subtree(path, LIMITS) {
-            self.quotas.roots.insert(limited.to_owned());
+        if limited_subtree(path, LIMITS).is_some() {
+            self.has_had_quotas = true;
         } else if let Some(limited) = limited_subtree(path, STATS) {
             self.recount_quota(limited);
         }
         self.quota_changed(path, 1, bytes as i64);
     }
 
-    /// Updates the quotas after a deletion.
-    pub(super) fn quota_deleted(&mut self, path: &str, bytes: usize) {
-        if let Some(limited) = limited_subtree(path, LIMITS) {
-            self.quotas.roots.remove(limited);
-        }
-        self.quota_changed(path, -1, -(bytes as i64));
-    }
-
     /// Adds to the usage of the quota that applies to `path`.
     pub(super) fn quota_changed(&mut self, path: &str, count: i64, bytes: i64) {
-        let Some(limited) = self.quotas.deepest(path) else {
+        let Some(limited) = self.deepest_limited(path) else {
             return;
         };
         let Some(id) = self.nodes.find(node_of(limited, STATS).as_bytes()) else {
@@ -183,14 +166,15 @@ impl DataTree {
         };
         let data = self.nodes.data(id).unwrap_or_default();
         let mut usage = StatsTrack::parse(&String::from_utf8_lossy(data));
-        usage.count += count;
-        usage.bytes += bytes;
+        // A client can write any number there.
+        usage.count = usage.count.wrapping_add(count);
+        usage.bytes = usage.bytes.wrapping_add(bytes);
         self.write_usage(id, &usage);
     }
 
     /// Finds all quotas and counts their usage, after a snapshot was loaded.
     pub(super) fn rebuild_quotas(&mut self) {
-        self.quotas = QuotaPaths::default();
+        let mut roots = BTreeSet::new();
         let Some(top) = self.nodes.find(path::QUOTA.as_bytes()) else {
             return;
         };
@@ -199,11 +183,12 @@ impl DataTree {
             if self.nodes.name(id) == LIMITS.as_bytes()
                 && let Some(limited) = limited_subtree(&self.path_of(id), LIMITS)
             {
-                self.quotas.roots.insert(limited.to_owned());
+                roots.insert(limited.to_owned());
             }
             at = self.nodes.next_below(top, id);
         }
-        for limited in self.quotas.roots.clone() {
+        self.has_had_quotas = !roots.is_empty();
+        for limited in roots {
             self.recount_quota(&limited);
         }
     }
@@ -236,24 +221,6 @@ impl DataTree {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn the_deepest_quota_above_a_path_applies() {
-        let paths = [
-            "", "/", "/a", "/a-", "/a/b", "/a/b/c", "/a/bc", "/a/c", "/ab", "/b",
-        ];
-        for chosen in 0..1 << paths.len() {
-            let roots = (0..paths.len()).filter(|n| chosen >> n & 1 == 1);
-            let quotas = QuotaPaths {
-                roots: roots.map(|n| paths[n].to_owned()).collect(),
-            };
-            for path in &paths[1..] {
-                let expected =
-                    path::ancestors(path).find(|it| *it != "/" && quotas.roots.contains(*it));
-                assert_eq!(quotas.deepest(path), expected, "{path} in {quotas:?}");
-            }
-        }
-    }
 
     #[test]
     fn the_text_of_a_quota_is_read_and_written_as_apache_does() {

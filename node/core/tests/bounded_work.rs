@@ -347,3 +347,33 @@ fn the_deepest_quota_above_a_path_applies() {
         }
     }
 }
+
+/// A snapshot has the whole path of each node, so a tiny tree can take gigabytes there.
+#[test]
+fn a_change_during_a_snapshot_does_not_write_all_ancestors_at_once() {
+    let mut leader = Leader::new();
+    let mut path = format!("/{}", "x".repeat(50_000));
+    leader.write(&create(&path));
+    for _ in 0..200 {
+        path += "/a";
+        leader.write(&create(&path));
+    }
+    let chunks = |replica: &mut Replica, id| {
+        let mut chunks = vec![Vec::new()];
+        while !replica.snapshot_chunk(id, 256, chunks.last_mut().unwrap()) {
+            chunks.push(Vec::new());
+        }
+        replica.end_snapshot(id);
+        chunks
+    };
+    let id = leader.replica.begin_snapshot();
+    let undisturbed = chunks(&mut leader.replica, id).concat();
+    let id = leader.replica.begin_snapshot();
+    let again = create(&path);
+    leader.write(&Request::Delete { path, version: -1 });
+    leader.write(&again);
+    let disturbed = chunks(&mut leader.replica, id);
+    let largest = disturbed.iter().map(Vec::len).max().unwrap();
+    assert!(largest < 2_000_000, "{largest}");
+    assert!(disturbed.concat() == undisturbed);
+}

@@ -4,6 +4,11 @@
 //! is about to change or to be deleted before its turn, it is written first, as it was. A node that is created after
 //! the snapshot began counts as written. So only nodes that change in the meantime are copied, and several snapshots
 //! can be in progress.
+//!
+//! If the parent of such a node is not written yet, the copy waits for its turn. Each record has a whole path, so the
+//! ancestors of one node can take gigabytes.
+
+use std::collections::BTreeMap;
 
 use bytes::BufMut;
 
@@ -38,6 +43,10 @@ struct Snapshot {
     written: Vec<u64>,
     /// Bytes that are written but not yet handed out.
     pending: Vec<u8>,
+    /// The copies that wait for their turn, each with its parent. Their slots may be vacant or used again.
+    saved: BTreeMap<NodeId, (NodeId, Vec<u8>)>,
+    /// The node at the cursor and its ancestors, as far as they were not written. The last one is next.
+    due: Vec<NodeId>,
 }
 
 impl Snapshot {
@@ -51,22 +60,53 @@ impl Snapshot {
         }
     }
 
-    /// Writes a node, after those of its ancestors that are not written yet.
-    fn write(&mut self, nodes: &Znodes, acls: &AclCache, id: NodeId) {
-        let missing = |id: &NodeId| nodes.parent(*id).filter(|parent| !self.is_written(*parent));
-        let top_down: Vec<NodeId> =
-            std::iter::successors(nodes.parent(id).filter(|p| !self.is_written(*p)), missing)
-                .collect();
-        for ancestor in top_down.into_iter().rev() {
-            self.mark(ancestor);
-            write_node(nodes, acls, ancestor, &mut self.pending);
-        }
-        self.mark(id);
-        write_node(nodes, acls, id, &mut self.pending);
+    /// The parent that a node had when the snapshot began, unless that is written.
+    fn unwritten_parent(&self, nodes: &Znodes, id: NodeId) -> Option<NodeId> {
+        let saved = self.saved.get(&id).map(|(parent, _)| *parent);
+        saved
+            .or_else(|| nodes.parent(id))
+            .filter(|parent| !self.is_written(*parent))
     }
 
-    /// The next slot that is in use and not written.
+    /// Writes a node whose parent is written.
+    fn write(&mut self, nodes: &Znodes, acls: &AclCache, id: NodeId) {
+        self.mark(id);
+        match self.saved.remove(&id) {
+            Some((_, record)) => self.pending.extend_from_slice(&record),
+            None => write_node(nodes, acls, id, &mut self.pending),
+        }
+    }
+
+    /// Keeps a node as it is now, if it is still needed.
+    fn save(&mut self, nodes: &Znodes, acls: &AclCache, id: NodeId) {
+        if self.is_written(id) || self.saved.contains_key(&id) {
+            return;
+        }
+        let Some(parent) = self.unwritten_parent(nodes, id) else {
+            return self.write(nodes, acls, id);
+        };
+        let mut record = Vec::new();
+        write_node(nodes, acls, id, &mut record);
+        self.saved.insert(id, (parent, record));
+    }
+
+    /// The next node to write.
     fn next(&mut self, nodes: &Znodes) -> Option<NodeId> {
+        while let Some(id) = self.due.pop() {
+            if !self.is_written(id) {
+                return Some(id);
+            }
+        }
+        let mut id = self.next_slot(nodes)?;
+        while let Some(parent) = self.unwritten_parent(nodes, id) {
+            self.due.push(id);
+            id = parent;
+        }
+        Some(id)
+    }
+
+    /// The next slot that was in use and is not written.
+    fn next_slot(&mut self, nodes: &Znodes) -> Option<NodeId> {
         while self.cursor < self.end {
             let ahead = !self.written[self.cursor as usize / 64] >> (self.cursor % 64);
             if ahead == 0 {
@@ -79,7 +119,7 @@ impl Snapshot {
             }
             let id = NodeId(self.cursor);
             self.cursor += 1;
-            if !nodes.is_vacant(id) {
+            if !nodes.is_vacant(id) || self.saved.contains_key(&id) {
                 return Some(id);
             }
         }
@@ -90,15 +130,15 @@ impl Snapshot {
 impl Snapshots {
     pub(super) fn created(&mut self, id: NodeId) {
         for snapshot in &mut self.active {
-            snapshot.mark(id);
+            if !snapshot.saved.contains_key(&id) {
+                snapshot.mark(id);
+            }
         }
     }
 
     pub(super) fn before_change(&mut self, nodes: &Znodes, acls: &AclCache, id: NodeId) {
         for snapshot in &mut self.active {
-            if !snapshot.is_written(id) {
-                snapshot.write(nodes, acls, id);
-            }
+            snapshot.save(nodes, acls, id);
         }
     }
 }
@@ -171,6 +211,8 @@ impl DataTree {
             end,
             written,
             pending,
+            saved: BTreeMap::new(),
+            due: Vec::new(),
         });
         id
     }
@@ -196,14 +238,17 @@ impl DataTree {
         false
     }
 
-    /// Bytes that a snapshot buffers because their nodes have changed or were deleted since it began. The next chunk
-    /// contains them. A caller that takes chunks too slowly can see it here, and give up.
+    /// Bytes that a snapshot buffers because their nodes have changed or were deleted since it began. Later chunks
+    /// contain them. A caller that takes chunks too slowly can see it here, and give up.
     #[must_use]
     pub fn snapshot_pending(&self, id: SnapshotId) -> usize {
         let active = self.snapshots.active.iter();
         active
             .filter(|snapshot| snapshot.id == id)
-            .map(|snapshot| snapshot.pending.len())
+            .flat_map(|snapshot| {
+                let saved = snapshot.saved.values().map(|(_, record)| record.len());
+                saved.chain([snapshot.pending.len()])
+            })
             .sum()
     }
 

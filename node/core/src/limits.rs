@@ -315,6 +315,6 @@ pub const TURN_MESSAGES: usize = 512;
 /// would take this one for dead. No turn should take more than 20 ms, and its last message may need most of that.
 pub const TURN: Duration = Duration::from_millis(5);
 
-/// Maximum number of changes to the tree under one lock, unless they are of one transaction. Then the driver looks at the clock,
-/// because each change may have thousands of watchers.
+/// Maximum number of changes to the tree under one lock, unless they are of one transaction. The driver also looks at the clock
+/// after each transaction, because it may have thousands of watchers.
 pub const TURN_CHANGES: usize = 100;

@@ -219,16 +219,23 @@ impl Driver {
     ) -> anyhow::Result<Instant> {
         let mut begun = Instant::now();
         for message in messages {
-            self.message(message).await?;
-            if begun.elapsed() >= limits::TURN {
-                self.end_turn(begun).await?;
-                begun = Instant::now();
-            }
+            self.message(message, &mut begun).await?;
+            self.end_turn_if_long(&mut begun).await?;
         }
         Ok(begun)
     }
 
-    async fn message(&mut self, message: Message) -> anyhow::Result<()> {
+    async fn end_turn_if_long(&mut self, begun: &mut Instant) -> anyhow::Result<()> {
+        if begun.elapsed() >= limits::TURN {
+            self.end_turn(*begun).await?;
+            *begun = Instant::now();
+            self.clock = clock(self.started);
+        }
+        Ok(())
+    }
+
+    /// Handles a message. It can hold hundreds of requests, and so take several turns.
+    async fn message(&mut self, message: Message, begun: &mut Instant) -> anyhow::Result<()> {
         self.clock = clock(self.started);
         match message {
             Message::Peer(input) => {
@@ -244,6 +251,7 @@ impl Driver {
             Message::Packets(link, packets) => {
                 for packet in packets {
                     self.input(Input::Packet { link, packet }).await?;
+                    self.end_turn_if_long(begun).await?;
                 }
                 Ok(())
             }
@@ -265,6 +273,7 @@ impl Driver {
             Message::Writes(connection, writes) => {
                 for write in writes {
                     self.event(MemberEvent::Write(connection, write)).await?;
+                    self.end_turn_if_long(begun).await?;
                 }
                 Ok(())
             }
@@ -378,7 +387,7 @@ impl Driver {
         self.proposal_sizes = Some((size, min.min(size), max.max(size)));
     }
 
-    fn perform(&mut self, work: Vec<Work>) {
+    fn perform(&mut self, work: impl IntoIterator<Item = Work>) {
         {
             let mut replica = self.shared.replica.write();
             let mut watches = self.shared.watches.lock();
@@ -391,6 +400,14 @@ impl Driver {
             }
         }
         self.clients.wake();
+    }
+
+    /// Performs at least one piece, and leaves what is not done in time for the next turn.
+    fn perform_until(&mut self, until: Instant, work: Vec<Work>) {
+        let mut work = work.into_iter();
+        let in_time = (0..work.len()).take_while(|n| *n == 0 || Instant::now() < until);
+        self.perform(in_time.map_while(|_| work.next()));
+        self.server.put_back(work);
     }
 
     async fn end_turn(&mut self, mut begun: Instant) -> anyhow::Result<()> {
@@ -409,7 +426,13 @@ impl Driver {
             let mut output = std::mem::take(&mut self.output);
             self.server
                 .end_turn(self.clock, limits::TURN_CHANGES, &mut output);
-            self.carry_out(output).await?;
+            for step in output.steps.drain(..) {
+                match step {
+                    Step::Perform(work) => self.perform_until(until, work),
+                    step => self.step(step).await?,
+                }
+            }
+            self.output = output;
             if self.server.work().is_empty() || Instant::now() >= until {
                 break;
             }

@@ -159,3 +159,40 @@ fn clients_that_set_many_watches_again_and_again_do_not_cost_a_server_its_ensemb
     });
     assert_eq!(ensemble.leader(), Some(leader));
 }
+
+/// Each write checks a long ACL for each watcher.
+#[test]
+fn small_writes_with_costly_events_do_not_block_others() {
+    let ensemble = Ensemble::start_with(1, "skipACL=no\n");
+    let (mut modest, mut writer) = (ensemble.client(1), ensemble.client(1));
+    assert_eq!(modest.create("/a").unwrap(), 0);
+    assert_eq!(writer.create("/b").unwrap(), 0);
+    let entry = |n: usize| {
+        let (scheme, id) = ("ip".into(), format!("10.0.{}.{}", n / 250, n % 250));
+        let (perms, id) = (perms::READ, Id { scheme, id });
+        Acl { perms, id }
+    };
+    let acl = (1..limits::ACL_ENTRIES)
+        .map(entry)
+        .chain([Acl::open()])
+        .collect();
+    let (path, version) = ("/b".into(), -1);
+    writer
+        .send(&Request::SetAcl { path, acl, version })
+        .unwrap();
+    assert_eq!(writer.answer().unwrap(), 0);
+    let mut watchers: Vec<Client> = (0..30).map(|_| ensemble.client(1)).collect();
+    for watcher in &mut watchers {
+        let path = "/b".into();
+        watcher.send(&Request::AddWatch { path, mode: 0 }).unwrap();
+        assert_eq!(watcher.answer().unwrap(), 0);
+    }
+    let set = Request::SetData {
+        path: "/b".into(),
+        data: None,
+        version,
+    };
+    writer.send_often(&set, 300).unwrap();
+    let slowest = slowest_answer(&mut modest, Duration::from_secs(2));
+    assert!(slowest < Duration::from_secs(1), "{slowest:?}");
+}

@@ -220,6 +220,11 @@ impl Server {
         }
     }
 
+    /// Takes back the end of the work from [`end_turn`](Self::end_turn), for which there was no time.
+    pub fn put_back(&mut self, rest: impl DoubleEndedIterator<Item = Work>) {
+        rest.rev().for_each(|work| self.work.push_front(work));
+    }
+
     fn perform(&mut self, out: &mut Output) {
         if !self.work.is_empty() {
             let all = std::mem::take(&mut self.work);

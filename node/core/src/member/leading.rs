@@ -118,10 +118,8 @@ impl Member {
             && let Service::Leader(leading) = &mut self.service
             && let Some(session) = leading.sessions.next_expired(session_time, uncollected_ms)
         {
-            nodes += 1 + cx
-                .replica
-                .tree()
-                .count_ephemerals(session, limits::NODES_PER_TICK);
+            // A node with a long path counts like many.
+            nodes += 1 + cx.replica.tree().ephemeral_bytes(session) / limits::EPHEMERAL_BYTES;
             self.close_session(cx, session);
         }
         let Service::Leader(leading) = &mut self.service else {

@@ -26,7 +26,7 @@ pub enum Limit {
     Request,
     /// [`OUTBOX_CLOSE_BYTES`]: the connection closes.
     Unread,
-    /// [`TRANSACTION_EVENTS`]: the connections close that would get more.
+    /// [`TRANSACTION_EVENTS`] or [`BACKLOG`]: the connections close that would get more.
     Events,
     /// `ephemeralLimitInKb`: the request fails.
     Ephemerals,
@@ -85,7 +85,7 @@ impl Limit {
                 "create refused: the session has too many ephemeral nodes. Use more sessions, or raise ephemeralLimitInKb"
             }
             Self::Events => {
-                "connections closed: a transaction of this session causes too many watch events. Use smaller multis"
+                "connections closed: watch events take too much work. Use smaller multis, fewer watches or shorter ACLs"
             }
             Self::UnknownServer => {
                 "connection to a server port closed: the configuration has no such server at this address. If it is one of yours, correct its server.N line or add its address to quorum.allowFrom"
@@ -173,6 +173,10 @@ pub const TRANSACTION_EVENT_BYTES: usize = 128 * 1024 * 1024;
 
 /// The same for the watches that are examined to find these events. Many may be of another kind, or of the same connection.
 pub const TRANSACTION_WATCHES: u64 = 10_000_000;
+
+/// How long it may take to apply the committed transactions that wait at one moment. Then the connections with watches are
+/// closed. The other servers do not have to send these events, so they would commit more until this one runs out of memory.
+pub const BACKLOG: Duration = Duration::from_secs(2);
 
 /// Unanswered requests of one connection. At this number, its socket is not read any more.
 pub const CONNECTION_OUTSTANDING: usize = 1_000;

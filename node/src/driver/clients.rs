@@ -70,6 +70,16 @@ impl LocalClients {
         }
     }
 
+    /// Closes the connections that have watches.
+    pub(crate) fn close_watchers(&self) {
+        let mut all: Vec<_> = self.shared.connections.lock().values().cloned().collect();
+        all.retain(|connection| self.shared.watches.lock().bytes(connection.id) > 0);
+        for connection in all {
+            self.shared.metrics.reached(Limit::Events, &connection.peer);
+            connection.close();
+        }
+    }
+
     fn open(&self, id: ConnectionId) -> Option<Arc<Connection>> {
         self.shared.connections.lock().get(&id).cloned()
     }

@@ -71,6 +71,8 @@ pub struct Driver {
     output: Output,
     /// Lets the other tasks of this thread run while there is always another message.
     on_thread: threads::Turn,
+    /// The pieces that are left of the work that waited at some moment, and the time spent on that work.
+    backlog: (usize, Duration),
 }
 
 impl Driver {
@@ -97,6 +99,7 @@ impl Driver {
             proposal_sizes: None,
             output: Output::default(),
             on_thread: threads::Turn::new(limits::TURN),
+            backlog: (0, Duration::ZERO),
             shared,
             report,
         }
@@ -404,10 +407,24 @@ impl Driver {
 
     /// Performs at least one piece, and leaves what is not done in time for the next turn.
     fn perform_until(&mut self, until: Instant, work: Vec<Work>) {
-        let mut work = work.into_iter();
-        let in_time = (0..work.len()).take_while(|n| *n == 0 || Instant::now() < until);
+        let (begun, all, mut work) = (Instant::now(), work.len(), work.into_iter());
+        let in_time = (0..all).take_while(|n| *n == 0 || Instant::now() < until);
         self.perform(in_time.map_while(|_| work.next()));
+        let done = all - work.len();
         self.server.put_back(work);
+        self.limit_backlog(done, begun.elapsed());
+    }
+
+    /// Counts work that is done, and enforces [`limits::BACKLOG`].
+    fn limit_backlog(&mut self, done: usize, took: Duration) {
+        let ((left, spent), waiting) = (self.backlog, self.server.work().len());
+        let (left, spent) = (left.saturating_sub(done).min(waiting), spent + took);
+        self.backlog = (waiting, Duration::ZERO);
+        match left {
+            0 => {}
+            _ if spent < limits::BACKLOG => self.backlog = (left, spent),
+            _ => self.clients.close_watchers(),
+        }
     }
 
     async fn end_turn(&mut self, mut begun: Instant) -> anyhow::Result<()> {

@@ -160,12 +160,9 @@ fn clients_that_set_many_watches_again_and_again_do_not_cost_a_server_its_ensemb
     assert_eq!(ensemble.leader(), Some(leader));
 }
 
-/// Each write checks a long ACL for each watcher.
-#[test]
-fn small_writes_with_costly_events_do_not_block_others() {
-    let ensemble = Ensemble::start_with(1, "skipACL=no\n");
-    let (mut modest, mut writer) = (ensemble.client(1), ensemble.client(1));
-    assert_eq!(modest.create("/a").unwrap(), 0);
+/// Sends writes that each check a long ACL for each watcher. Returns the writer and the watchers.
+fn costly_writes(ensemble: &Ensemble) -> (Client, Vec<Client>) {
+    let mut writer = ensemble.client(1);
     assert_eq!(writer.create("/b").unwrap(), 0);
     let entry = |n: usize| {
         let (scheme, id) = ("ip".into(), format!("10.0.{}.{}", n / 250, n % 250));
@@ -192,7 +189,28 @@ fn small_writes_with_costly_events_do_not_block_others() {
         data: None,
         version,
     };
-    writer.send_often(&set, 300).unwrap();
+    writer.send_often(&set, 1_000).unwrap();
+    (writer, watchers)
+}
+
+#[test]
+fn small_writes_with_costly_events_do_not_block_others() {
+    let ensemble = Ensemble::start_with(1, "skipACL=no\n");
+    let mut modest = ensemble.client(1);
+    assert_eq!(modest.create("/a").unwrap(), 0);
+    let _clients = costly_writes(&ensemble);
     let slowest = slowest_answer(&mut modest, Duration::from_secs(2));
     assert!(slowest < Duration::from_secs(1), "{slowest:?}");
+}
+
+/// Clients of other servers would go on writing, and all of that would wait in this server's memory.
+#[test]
+fn watchers_do_not_keep_a_server_far_behind_its_commits() {
+    let ensemble = Ensemble::start_with(1, "skipACL=no\n");
+    let (mut writer, _watchers) = costly_writes(&ensemble);
+    let begin = Instant::now();
+    for applied in 0..1_000 {
+        assert_eq!(writer.answer().unwrap(), 0);
+        assert!(begin.elapsed() < Duration::from_secs(8), "{applied}");
+    }
 }

@@ -109,7 +109,7 @@ impl Member {
         // propose its end while the network stalls, and that would take effect when the network recovers.
         let sessions_known_until = match mutant!(PauseEndsSessions) {
             true => cx.clock.now,
-            false => self.sessions_known_until().min(cx.clock.now),
+            false => self.sessions_known_until(cx.clock.now),
         };
         let session_time = self.session_time(sessions_known_until);
         let uncollected_ms = self.uncollected_ms();
@@ -151,10 +151,12 @@ impl Member {
         }
     }
 
-    /// Up to this time, a quorum has reported which clients it heard from.
-    fn sessions_known_until(&self) -> Time {
+    /// Up to this time, a quorum has reported which clients it heard from. That is at least two beats ago, even if this
+    /// server is a quorum by itself, because leases are dated that far ahead.
+    fn sessions_known_until(&self, now: Time) -> Time {
         let answered = self.peer.sessions_known_until();
-        Time(answered.0.saturating_sub(self.uncollected_ms()))
+        let reported = answered.0.saturating_sub(self.uncollected_ms());
+        Time(reported.min(now.0.saturating_sub(2 * self.peer.beat_ms())))
     }
 
     /// A learner collects the clients that it has heard only now and then. So its answer to a ping may lack those of the

@@ -121,3 +121,23 @@ fn late_news_from_a_former_server_do_not_mislead_a_new_leader() {
     delay_reports(&mut world);
     assert!(moves_in_time(&mut world, |_, _| {}));
 }
+
+/// The leader is a quorum by itself, so it waits for nobody's report. Its leases are dated ahead all the same.
+#[test]
+fn a_client_has_time_to_leave_an_observer_of_the_only_voter() {
+    let (observer, timeout_ms) = (ServerId(3), 590);
+    let setup = Setup {
+        voters: 1,
+        observers: 2,
+        ..THREE
+    };
+    let mut world = story_in(setup, timeout_ms);
+    assert!(world.run_until(world.now + 5000, World::is_healthy));
+    world.run_for(500);
+    rest(&mut world);
+    world.clients[0].only = Some(observer);
+    reconnect(&mut world, timeout_ms);
+    world.run_for(250);
+    stall(&mut world, observer, ONE, 10_000);
+    assert!(moves_in_time(&mut world, |_, _| {}));
+}

@@ -125,9 +125,10 @@ struct Tracked {
     due: Time,
     /// The same, rounded up.
     expires: Time,
-    /// The server that has the client, if any has told this leader: the owner, or else the last one that heard it.
+    /// The first server that reported the client. It only counts while there is no owner: a server that the client has
+    /// left may report it late.
     heard_by: Option<Owner>,
-    /// True if several servers have reported the client while it had no owner. Then any server may have it.
+    /// True if several servers have reported the client. Then any server may have it, unless there is an owner.
     is_disputed: bool,
     owner: Option<Owner>,
     /// The client waits for its session to begin, or to be moved. Until that is committed, it can say nothing.
@@ -220,12 +221,9 @@ impl SessionTracker {
             return;
         };
         let due = after(now, timeout_ms.min(tracked.timeout_ms));
-        let is_other = *tracked.heard_by.get_or_insert(by) != by;
-        tracked.is_disputed |= is_other && tracked.owner.is_none();
+        tracked.is_disputed |= *tracked.heard_by.get_or_insert(by) != by;
         if due > tracked.due {
             tracked.due = due;
-            // A server that the client has left may report it late.
-            tracked.heard_by = tracked.owner.or(Some(by));
             self.move_to_bucket(self.bucket(due), session);
         }
     }
@@ -275,8 +273,6 @@ impl SessionTracker {
         tracked.timeout_ms = timeout_ms;
         tracked.waits = true;
         tracked.due = after(now, timeout_ms);
-        tracked.heard_by = Some(owner);
-        tracked.is_disputed = false;
         let expires = tracked.due;
         self.move_to_bucket(self.bucket(expires), session);
         true
@@ -336,10 +332,10 @@ impl SessionTracker {
             let is_silent = report.asked_at >= tracked.due.after(uncollected_ms);
             !is_silent && now < after(report.arrived_at, tracked.timeout_ms)
         };
-        if tracked.is_disputed {
+        if tracked.is_disputed && tracked.owner.is_none() {
             return self.reports.values().any(leaves_doubt);
         }
-        let Some(Owner::Learner(link)) = tracked.heard_by else {
+        let Some(Owner::Learner(link)) = tracked.owner.or(tracked.heard_by) else {
             return false;
         };
         self.reports.get(&link).is_some_and(leaves_doubt)

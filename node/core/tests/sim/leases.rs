@@ -1,9 +1,11 @@
 //! Tests that packets which arrive late cost a client no time to find another server.
 
 use node_core::member::Event;
+use node_core::member::session::{Owner, SessionCheck, SessionTracker};
+use node_core::peer::effect::LinkId;
 use node_core::proto::client::Request;
 use node_core::proto::data::SessionTimeout;
-use node_core::zxid::ServerId;
+use node_core::zxid::{ServerId, SessionId, Time};
 
 use crate::THREE;
 use crate::network::Port;
@@ -140,4 +142,25 @@ fn a_client_has_time_to_leave_an_observer_of_the_only_voter() {
     world.run_for(250);
     stall(&mut world, observer, ONE, 10_000);
     assert!(moves_in_time(&mut world, |_, _| {}));
+}
+
+/// After an election, server 2 reports an old ping as news. Server 1 has the client, and sends its unanswered write again, which
+/// comes before its first report. Server 1 falls silent just before the client's next ping, with a lease from 1000 on.
+#[test]
+fn a_new_leader_waits_for_the_server_through_which_a_client_writes() {
+    let (session, timeout_ms) = (SessionId(7), 3000);
+    let heard = SessionTimeout {
+        session,
+        timeout_ms,
+    };
+    let [present, former] = [1, 2].map(LinkId::accepted);
+    let mut tracker = SessionTracker::new(Time(0), PING_MS, [(session, timeout_ms)]);
+    tracker.touch(Time(2), heard, Owner::Learner(former));
+    let check = tracker.check(session, Owner::Learner(present));
+    assert_eq!(check, SessionCheck::Alive);
+    tracker.touch(Time(2), heard, Owner::Learner(present));
+    tracker.reported(Time(1000), present, Time(998));
+    tracker.reported(Time(3500), former, Time(3498));
+    assert_eq!(tracker.next_expired(Time(3500), 110), None);
+    assert_eq!(tracker.next_expired(Time(4000), 110), Some(session));
 }

@@ -302,7 +302,7 @@ fn copies_from_a_backup_do_not_start_on_the_word_of_a_leader_without_a_quorum() 
     };
     let mut world = at_rest("");
     restore(&mut world, 1);
-    check(&world, "", expect!["start member 1"]);
+    check(&world, "", expect!["remove member 1 from the ensemble"]);
     // Member 3 has not noticed yet that it is alone. The copies could elect one of themselves, without the latest writes.
     restore(&mut world, 2);
     let to = cluster("");

@@ -80,8 +80,8 @@ pub struct Member {
     pub trouble: Option<Trouble>,
     /// Why it can never come back with its data. Another member must replace it.
     pub condemned: Option<Condemned>,
-    /// True if its volume was restored from a backup. The latest acknowledged writes may be missing, so it must not
-    /// start before there is a leader to learn them from.
+    /// True if its volume was restored from a backup. The latest acknowledged writes may be missing, so an observer must
+    /// not start before there is a leader to learn them from. For voters see [`Self::is_copy_of_voter`].
     pub restored: bool,
     /// True if its pod is being evicted, for example by a drain.
     pub evicted: bool,
@@ -348,6 +348,12 @@ impl Member {
         self.condemned
             .as_ref()
             .is_some_and(|why| lost.contains(why))
+    }
+
+    /// True if it is a voter that would start from a backup. It would use the membership of that time, in which it might
+    /// be a quorum, alone or with other copies. So a new member takes its place.
+    pub fn is_copy_of_voter(&self) -> bool {
+        self.restored && self.role == Role::Voter && self.instance == Instance::Stopped
     }
 
     /// True if it has served nobody for a while: it says that it does not serve, or is silent, and the kubelet has

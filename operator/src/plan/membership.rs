@@ -99,11 +99,15 @@ fn leave(
 /// Retires former voters that were restored from a backup, and keeps their data. It has an old membership, in which they
 /// might form a quorum, so new members join instead.
 fn set_copies_aside(_: &Target<'_>, observed: &Observed, committed: &Membership) -> Verdict {
-    let is_copy = |member: &Member| member.restored && member.instance == Instance::Stopped;
     let copy = observed
         .with_role(Role::Voter)
         .filter(|id| committed.role(*id).is_none())
-        .find(|id| observed.members.get(id).is_some_and(is_copy));
+        .find(|id| {
+            observed
+                .members
+                .get(id)
+                .is_some_and(Member::is_copy_of_voter)
+        });
     let Some(id) = copy else {
         return Verdict::Pass;
     };
@@ -111,8 +115,8 @@ fn set_copies_aside(_: &Target<'_>, observed: &Observed, committed: &Membership)
     safety::unsettled(observed, committed).unwrap_or(Verdict::Do(Step::Retire { id, data }))
 }
 
-/// Removes a server from the membership if its home is gone, with its data. A new member will replace it. Those that
-/// still serve go last, because the quorum may need them until then.
+/// Removes a server from the membership if its data is gone, or is a voter's copy from a backup. A new member will
+/// replace it. Those that still serve go last, because the quorum may need them until then.
 ///
 /// While voters are missing, one that serves stays until new ones have copied its data. But it leaves if the only other
 /// voter keeps its data: that one could never lead again if this one ended.
@@ -131,10 +135,11 @@ fn forget(
     let stays = |id: ServerId| {
         grows_first && committed.role(id) == Some(Role::Voter) && observed.healthy(id)
     };
+    let is_lost = |member: &Member| member.retired || member.is_copy_of_voter();
     let lost = committed
         .servers
         .keys()
-        .filter(|id| observed.members.get(id).is_none_or(|member| member.retired))
+        .filter(|id| observed.members.get(id).is_none_or(is_lost))
         .filter(|id| !stays(**id))
         .min_by_key(|id| observed.healthy(**id));
     match lost {

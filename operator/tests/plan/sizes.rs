@@ -215,3 +215,23 @@ fn a_new_template_reaches_the_lagging_member_that_growth_waits_for() {
         assert_eq!(next(&to, &desired(&to), &world).next, None);
     }
 }
+
+/// The ensemble has grown since the backup, and a minority of its voters get their old disks back. In the membership on
+/// those disks they are a quorum. They would elect a second leader, without all writes since the backup.
+#[test]
+fn copies_from_before_the_ensemble_grew_are_not_started() {
+    for (from, to, copies) in [(1, 3, 1), (3, 5, 2)] {
+        let mut world = at_rest(&cluster(&format!("voters: {{replicas: {from}}}")));
+        let to = cluster(&format!("voters: {{replicas: {to}}}"));
+        carry_out(&to, &desired(&to), &mut world);
+        for id in 1..=copies {
+            let copy = member(&mut world, id);
+            (copy.instance, copy.answer, copy.restored) = (Instance::Stopped, None, true);
+        }
+        carry_out(&to, &desired(&to), &mut world);
+        for id in 1..=copies {
+            assert_eq!(member(&mut world, id).instance, Instance::Stopped);
+        }
+        assert!(next(&to, &desired(&to), &world).at_rest());
+    }
+}

@@ -85,8 +85,8 @@ pub(crate) fn note_copy(
     };
     let uid = claim.labels().get(names::ENSEMBLE_UID);
     let words = format!(
-        "its volume claim {} is a copy from a backup and may lack the latest acknowledged writes; it starts once a quorum is healthy, or \
-         if spec.repair.adoptClaimsOf is {}",
+        "its volume claim {} is a copy from a backup and may lack the latest acknowledged writes; a healthy quorum of the others repairs \
+         that; to start from the copy, set spec.repair.adoptClaimsOf to {}",
         claim.name_any(),
         uid.map_or("", String::as_str)
     );

@@ -7,7 +7,7 @@
 use super::{Reason, Step, Verdict, repair, rollout};
 use crate::crd::spec::Retention;
 use crate::membership::{Membership, Role, SERVER_ID_MAX, Server, ServerId};
-use crate::observed::{Instance, Member, Observed, State, TroubleKind};
+use crate::observed::{Instance, Member, Observed, PodFacts, State, TroubleKind};
 use crate::plan::safety;
 use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::Desired;
@@ -396,7 +396,7 @@ fn surplus(
 
 /// The members of a role in the order in which to remove them: first those that are not in the membership, then future
 /// voters, then those that will lose their data, then those that do not serve, then those whose node is not ready, then
-/// the highest id, and the leader last.
+/// voters that share their zone or node with the most others, then the highest id, and the leader last.
 fn ranked(observed: &Observed, committed: &Membership, role: Role) -> Vec<ServerId> {
     let mut ids: Vec<ServerId> = members(observed, committed, role).collect();
     let leader = observed.leader();
@@ -414,8 +414,25 @@ fn ranked(observed: &Observed, committed: &Membership, role: Role) -> Vec<Server
             observed.healthy(*id),
             has_node,
             leader == Some(*id),
-            std::cmp::Reverse(*id),
+            std::cmp::Reverse((voters_beside(observed, committed, *id), *id)),
         )
     });
     ids
+}
+
+/// How many other voters are known to share a voter's zone, and how many its node. They may all fail at once.
+fn voters_beside(observed: &Observed, committed: &Membership, id: ServerId) -> (usize, usize) {
+    let pod = |id: ServerId| observed.members.get(&id).map(|member| &member.pod);
+    let Some(own) = pod(id).filter(|_| committed.role(id) == Some(Role::Voter)) else {
+        return (0, 0);
+    };
+    let others = committed.voters().filter(|other| *other != id);
+    let others: Vec<&PodFacts> = others.filter_map(pod).collect();
+    let in_zone = others
+        .iter()
+        .filter(|it| it.zone.is_some() && it.zone == own.zone);
+    let on_node = others
+        .iter()
+        .filter(|it| it.node.is_some() && it.node == own.node);
+    (in_zone.count(), on_node.count())
 }

@@ -235,3 +235,24 @@ fn copies_from_before_the_ensemble_grew_are_not_started() {
         assert!(next(&to, &desired(&to), &world).at_rest());
     }
 }
+
+/// Five voters in three places survive the loss of any place. So must the three that stay.
+#[test]
+fn the_voters_that_stay_do_not_share_a_node_or_a_zone() {
+    let place = |id: u32| ["a", "b", "c", "a", "b"][id as usize - 1];
+    for has_zones in [false, true] {
+        let mut world = at_rest(&cluster("voters: {replicas: 5}"));
+        for (id, member) in &mut world.members {
+            let place = Some(place(id.0).to_owned());
+            (member.pod.zone, member.pod.node) = match has_zones {
+                true => (place, Some(format!("n{id}"))),
+                false => (None, place),
+            };
+        }
+        let to = cluster("");
+        carry_out(&to, &desired(&to), &mut world);
+        let mut places: Vec<&str> = world.members.keys().map(|id| place(id.0)).collect();
+        places.sort_unstable();
+        assert_eq!(places, ["a", "b", "c"]);
+    }
+}

@@ -96,7 +96,7 @@ pub struct Memory {
     pub(super) silent: BTreeMap<ServerId, Now>,
     /// A superuser password that the members have rejected.
     pub(super) denied: Option<Denied>,
-    /// When they first rejected it after the last restart or change of the membership.
+    /// Since when they have rejected it at every attempt, without a restart in between.
     pub(super) denied_since: Option<Now>,
 }
 

@@ -327,9 +327,9 @@ impl<M: Members> KubernetesBackend<'_, M> {
                 )))
             }
             outcome => {
-                outcome?;
+                // The password may have been accepted even if the answer was lost.
                 self.memory.denied_since = None;
-                Ok(())
+                Ok(outcome?)
             }
         }
     }

@@ -57,7 +57,10 @@ pub(super) fn admit(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verd
         safety::may_restart(observed, *id, cluster.observers_at_once).is_ok()
             || safety::may_be_cured(observed, *id)
     };
-    match healthy.into_iter().chain(first).find(spare) {
+    // The restart of one of two voters stops the service, and the password may be accepted by now.
+    let is_due =
+        |id: &ServerId| observed.password_overdue || !waits_for_third_voter(cluster, observed, *id);
+    match healthy.into_iter().chain(first).filter(is_due).find(spare) {
         Some(id) => Verdict::Do(Step::Restart { id }),
         None => Verdict::Pass,
     }
@@ -70,10 +73,7 @@ pub(super) fn concern(cluster: &Cluster, desired: &Desired, observed: &Observed)
     let Some(id) = due.min_by_key(|id| rank(observed, *id)) else {
         return Verdict::Pass;
     };
-    // A replacement has left two voters, and the third gets no volume yet. Neither can be spared until it is there.
-    let is_one_of_two =
-        |it: &Membership| it.role(id) == Some(Role::Voter) && it.voters().count() == 2;
-    if cluster.voters.replicas > 2 && observed.committed.as_ref().is_some_and(is_one_of_two) {
+    if waits_for_third_voter(cluster, observed, id) {
         return Verdict::Pass;
     }
     let step = Step::Restart { id };
@@ -121,6 +121,13 @@ fn is_release_update(desired: &Desired, observed: &Observed, id: ServerId) -> bo
         let same = |made: &String| *made == desired.template(member.role).manifest_hash;
         observed.ready(id) && made.is_none_or(same)
     })
+}
+
+/// True if a member is one of two voters that a replacement has left. Neither can be spared until the third is there.
+fn waits_for_third_voter(cluster: &Cluster, observed: &Observed, id: ServerId) -> bool {
+    let is_one_of_two =
+        |it: &Membership| it.role(id) == Some(Role::Voter) && it.voters().count() == 2;
+    cluster.voters.replicas > 2 && observed.committed.as_ref().is_some_and(is_one_of_two)
 }
 
 /// Members that run with an old template.

@@ -192,3 +192,21 @@ fn a_new_password_restarts_nobody_else_while_the_first_member_ends() {
         assert_eq!(next(&to, &desired(&to), &world).next, None);
     }
 }
+
+/// Member 2 was lost, and its removal was rejected until somebody restored the Secret. Now it has left.
+#[test]
+fn a_password_that_was_rejected_earlier_restarts_neither_of_two_voters() {
+    let to = cluster("");
+    let said = |world: &Observed| next(&to, &desired(&to), world).to_string();
+    let mut world = at_rest(&to);
+    world.members.remove(&ServerId(2));
+    let committed = world.committed.as_mut().unwrap();
+    committed.servers.remove(&ServerId(2));
+    for member in world.members.values_mut() {
+        member.old_password = true;
+    }
+    assert_eq!(said(&world), "create member 2 as a future voter");
+    // If the rejections go on, there is no other way to a third voter.
+    world.password_overdue = true;
+    assert_eq!(said(&world), "restart member 1");
+}

@@ -100,12 +100,15 @@ pub(crate) fn condemn(
     };
     if let Some(why) = &member.condemned {
         let (why, known) = (why.to_string(), member.trouble.as_ref());
+        // The planner must still see that the node is not ready.
+        let of_node = known.filter(|known| known.kind == TroubleKind::Node);
+        let kind = of_node.map_or(TroubleKind::Volume, |known| known.kind);
         let words = match known.map(ToString::to_string) {
             Some(known) if known.starts_with(&why) => known,
             Some(known) => format!("{why} ({known})"),
             None => why,
         };
-        member.trouble = Some(trouble::trouble(TroubleKind::Volume, words));
+        member.trouble = Some(trouble::trouble(kind, words));
     }
 }
 

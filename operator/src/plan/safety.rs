@@ -110,11 +110,15 @@ pub(super) fn may_serve_unseen(observed: &Observed, id: ServerId) -> bool {
     // A leader counts even if its disk is blocked. It would have handed over if the others were a quorum without it.
     let counts = |id: &ServerId| observed.in_sync(*id) || observed.leader() == Some(*id);
     let in_sync = known.voters().filter(counts);
-    let is_unheard = |it: &Member| it.answer.is_none() && it.pod.ready == Some(true);
+    let is_unheard = |it: &Member| {
+        let joins = it.instance == Instance::Running && it.pod.is_joining;
+        it.answer.is_none() && (it.pod.ready == Some(true) || joins)
+    };
+    let may_serve = |it: &Member| it.serves() || is_unheard(it);
+    // A node that is cut off reports no recovery, and would not end the pod before it is back.
+    let is_cut_off = member(id).is_some_and(Member::is_cut_off);
     known.role(id) == Some(Role::Voter)
-        && voting
-            .filter_map(member)
-            .any(|it| it.serves() || is_unheard(it))
+        && (is_cut_off || voting.filter_map(member).any(may_serve))
         && in_sync
             .filter_map(member)
             .filter(|it| !it.ends_soon())

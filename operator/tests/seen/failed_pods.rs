@@ -78,3 +78,33 @@ fn it_does_not_wait_for_a_condemned_voter_that_cannot_end() {
     let ids = vec![ServerId(1)];
     assert_eq!(step(&scene), Some(Step::Start { ids }));
 }
+
+/// Member 2 is dead. Member 3 leads with the vote of member 1, but it is not heard and its pod is not called ready.
+fn unheard() -> Scene {
+    let mut scene = recovered();
+    scene.seen.pods.drain(..2);
+    scene.reports.clear();
+    for id in 2..=3 {
+        scene.pod(id, json!({"status": {"conditions": []}}));
+    }
+    scene
+}
+
+#[test]
+fn it_stays_while_the_nodes_are_cut_off_from_the_control_plane() {
+    let mut scene = unheard();
+    (1..=3).for_each(|id| scene.node(id, "Unknown"));
+    assert_eq!(step(&scene), None);
+    scene.ensemble.spec.repair.after_node_lost = Some("5m".into());
+    assert_eq!(step(&scene), None);
+}
+
+#[test]
+fn it_stays_if_one_answer_is_lost_before_its_new_leader_is_ready() {
+    let scene = unheard();
+    let (cluster, mut observed) = (scene.cluster(), scene.look().unwrap());
+    // A pass notes this of a member that has only just fallen silent.
+    let leader = observed.members.get_mut(&ServerId(3)).unwrap();
+    leader.pod.is_joining = true;
+    assert_eq!(next(&cluster, &desired(&cluster), &observed).next, None);
+}

@@ -104,6 +104,9 @@ pub struct PodFacts {
     pub restarts: i32,
     /// True if the kubelet's readiness probe succeeds; `None` if there is no probe.
     pub ready: Option<bool>,
+    /// True if the kubelet's last word is that the server's container is ready. The pod may still be called not ready,
+    /// because its node is not heard or because of another container.
+    pub server_ready: bool,
     /// True if its server has started so recently that it may still be looking for the others, or waiting for its vote. Or
     /// its node has come back, or its last answer came, so recently that it may serve though nobody says so.
     pub is_joining: bool,
@@ -368,10 +371,12 @@ impl Member {
         }
     }
 
-    /// True if neither it nor its node is heard. The cluster then calls its pod not ready without knowing.
+    /// True if neither it nor its node is heard. The cluster then calls its pod not ready without knowing. Nodes come
+    /// from a cache, so it is enough that the pod is called not ready against the kubelet's last word about the server.
     pub fn is_cut_off(&self) -> bool {
         let trouble = self.trouble.as_ref().map(|trouble| trouble.kind);
-        self.answer.is_none() && trouble == Some(TroubleKind::Node)
+        let is_overruled = self.pod.server_ready && self.pod.ready == Some(false);
+        self.answer.is_none() && (trouble == Some(TroubleKind::Node) || is_overruled)
     }
 
     /// True if it is about to end. On a node that is not ready a pod may never end, so nothing waits for that.

@@ -431,3 +431,18 @@ fn a_leader_of_long_ago_lets_no_voter_be_restarted_that_it_does_not_know() {
     restored.record(status);
     assert!(restored.look().unwrap().committed.is_some());
 }
+
+/// The control plane has lost the nodes, and calls their pods not ready. Pods are read live, but nodes are not.
+#[test]
+fn voters_that_are_cut_off_are_left_alone_though_the_cache_of_nodes_is_late() {
+    let mut scene = three();
+    scene.reports.clear();
+    scene.seen.pods.clear();
+    for id in 1..=3 {
+        let unready = json!([{"type": "Ready", "status": "False"}]);
+        scene.pod(id, json!({"status": {"conditions": unready}}));
+    }
+    scene.record(json!({"membership": {"version": "5", "voters": [1, 2, 3]}}));
+    let (cluster, observed) = (scene.cluster(), scene.look().unwrap());
+    assert_eq!(next(&cluster, &desired(&cluster), &observed).next, None);
+}

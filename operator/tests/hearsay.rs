@@ -8,7 +8,7 @@ mod demo;
 use expect_test::{Expect, expect};
 use operator::membership::{Role, ServerId};
 use operator::observed::query::ask;
-use operator::observed::{Condemned, Instance, Member, Observed, State};
+use operator::observed::{Condemned, Instance, Member, Observed, State, Trouble, TroubleKind};
 use operator::plan::{next, plan};
 use operator::wanted::desired::desired;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -330,4 +330,25 @@ fn a_leader_of_long_ago_lets_no_voter_be_written_off() {
     away.condemned = Some(Condemned::NodeLost("its node n4".into()));
     let to = cluster("repair: {afterNodeLost: 10m}");
     assert_eq!(next(&to, &desired(&to), &world).next, None);
+}
+
+#[test]
+fn a_voter_whose_promotion_was_not_heard_is_not_taken_for_an_observer() {
+    // Member 3 proposed to promote member 4 and was suspended. The others have committed that, and each is needed. Now
+    // their nodes are cut off from the control plane, and member 3 wakes up.
+    let mut world = at_rest("observers: {replicas: 1}");
+    for id in [1, 2, 4] {
+        dies(&mut world, id);
+        let away = member(&mut world, id);
+        away.role = Role::Voter;
+        away.trouble = Some(Trouble {
+            kind: TroubleKind::Node,
+            words: "its node is not ready".into(),
+        });
+    }
+    let to = cluster("voters: {replicas: 5}, config: {tickTime: 3000}");
+    for instance in [Instance::Running, Instance::Failed] {
+        member(&mut world, 4).instance = instance;
+        assert_eq!(next(&to, &desired(&to), &world).next, None);
+    }
 }

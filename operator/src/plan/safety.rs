@@ -83,14 +83,15 @@ pub fn may_restart(
 /// True if a member that serves nobody may be restarted even though others do not serve either. It has nothing to lose,
 /// unless a quorum is about to form with it.
 pub fn may_be_cured(observed: &Observed, id: ServerId) -> bool {
+    // If the nodes have lost the control plane but not each other, their members still serve. A leader without a quorum
+    // may not know which of them vote.
+    if observed.members.get(&id).is_none_or(Member::is_cut_off) && confirmed(observed).is_err() {
+        return false;
+    }
     if let Ok(committed) = led_membership(observed) {
         let others = committed.voters().filter(|other| *other != id);
         let healthy = others.filter(|other| observed.healthy(*other)).count();
         return committed.role(id) != Some(Role::Voter) || healthy >= committed.quorum();
-    }
-    // If the nodes have lost the control plane but not each other, their members still serve.
-    if observed.members.get(&id).is_none_or(Member::is_cut_off) {
-        return false;
     }
     // A member that serves has a leader that did not answer, and a silent member may be that leader.
     let mut members = observed.members.values();
@@ -117,7 +118,10 @@ pub(super) fn may_serve_unseen(observed: &Observed, id: ServerId) -> bool {
     let may_serve = |it: &Member| it.serves() || is_unheard(it);
     // A node that is cut off reports no recovery, and would not end the pod before it is back.
     let is_cut_off = member(id).is_some_and(Member::is_cut_off);
-    known.role(id) == Some(Role::Voter)
+    // A future voter may have been promoted since the membership was last heard.
+    let may_vote =
+        known.role(id) == Some(Role::Voter) || member(id).is_some_and(|it| it.role == Role::Voter);
+    may_vote
         && (is_cut_off || voting.filter_map(member).any(may_serve))
         && in_sync
             .filter_map(member)

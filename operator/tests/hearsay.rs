@@ -352,3 +352,17 @@ fn a_voter_whose_promotion_was_not_heard_is_not_taken_for_an_observer() {
         assert_eq!(next(&to, &desired(&to), &world).next, None);
     }
 }
+
+#[test]
+fn a_follower_of_a_silent_deposed_leader_is_no_spare_voter() {
+    // Members 4 and 5 are cut off from the others, which have elected member 3. The answer of member 5 is lost.
+    let mut world = at_rest("voters: {replicas: 5}");
+    for id in 1..=3 {
+        member(&mut world, id).answer.as_mut().unwrap().zxid = (2 << 32) + 100;
+    }
+    member(&mut world, 3).answer.as_mut().unwrap().state = State::Leader;
+    member(&mut world, 5).answer = None;
+    // A new password needs one restart. The quorum needs members 1, 2 and 3.
+    (1..=5).for_each(|id| member(&mut world, id).old_password = true);
+    check(&world, "voters: {replicas: 5}", expect!["restart member 4"]);
+}

@@ -252,11 +252,14 @@ impl Observed {
         };
         // Only the epoch shows that a member follows a deposed leader.
         let follows = self.deposed().is_none_or(|old| epoch(answer.zxid) > old);
+        // That leader may be silent. So once something is written in the current epoch, a member must have some of it.
+        let is_in_epoch = self.leader_zxid().map(epoch) == Some(epoch(answer.zxid));
+        let lag_max = if is_in_epoch { LAG_MAX } else { 0 };
         in_role
             && follows
             && !answer.disk_blocked
             && answer.config_version == Some(committed.version)
-            && self.lag(id).is_some_and(|lag| lag <= LAG_MAX)
+            && self.lag(id).is_some_and(|lag| lag <= lag_max)
     }
 
     /// True if a member is healthy and Services send clients to it, because the kubelet finds it ready.

@@ -366,3 +366,14 @@ fn a_follower_of_a_silent_deposed_leader_is_no_spare_voter() {
     (1..=5).for_each(|id| member(&mut world, id).old_password = true);
     check(&world, "voters: {replicas: 5}", expect!["restart member 4"]);
 }
+
+#[test]
+fn a_member_that_is_never_ready_does_not_keep_the_template_from_one_that_lags() {
+    // Member 1 serves, but a wrong probe says that it does not. Member 2 has too little CPU. The manifest corrects both.
+    let mut world = at_rest("");
+    member(&mut world, 1).pod.ready = Some(false);
+    for id in [1, 3] {
+        member(&mut world, id).answer.as_mut().unwrap().zxid += 20_000;
+    }
+    check(&world, CHANGED, expect!["restart member 2"]);
+}

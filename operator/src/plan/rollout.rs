@@ -21,7 +21,8 @@ pub(super) fn cure(_: &Cluster, desired: &Desired, observed: &Observed) -> Verdi
 }
 
 /// The restart of a member that cannot keep up with its old template, if the quorum can spare it. A change of the
-/// membership comes before the rollout, and would wait for such a member for ever.
+/// membership comes before the rollout, and would wait for such a member for ever. So would the restart of a
+/// healthy member that is not ready.
 pub(super) fn cure_lag(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Option<Step> {
     safety::confirmed(observed).ok()?;
     outdated(desired, observed)
@@ -79,10 +80,11 @@ pub(super) fn concern(cluster: &Cluster, desired: &Desired, observed: &Observed)
     let step = Step::Restart { id };
     match safety::may_restart(observed, id, cluster.observers_at_once) {
         Ok(()) => Verdict::Do(step),
-        Err(why) => Verdict::Wait(Reason::Unsafe {
-            step: step.to_string(),
-            why,
-        }),
+        Err(why) => {
+            let step = step.to_string();
+            let wait = Verdict::Wait(Reason::Unsafe { step, why });
+            cure_lag(cluster, desired, observed).map_or(wait, Verdict::Do)
+        }
     }
 }
 

@@ -377,3 +377,17 @@ fn a_member_that_is_never_ready_does_not_keep_the_template_from_one_that_lags() 
     }
     check(&world, CHANGED, expect!["restart member 2"]);
 }
+
+#[test]
+fn copies_from_a_backup_wait_for_a_quorum_though_their_pods_were_refused() {
+    // The cluster refused the pods of members 1 and 2, and their volumes were restored. Now the template is corrected.
+    let mut world = at_rest("");
+    for id in 1..=2 {
+        dies(&mut world, id);
+        let copy = member(&mut world, id);
+        (copy.instance, copy.restored) = (Instance::Failed, true);
+    }
+    looks_for_a_leader(&mut world, 3, false);
+    world.remembered = world.committed.take();
+    check(&world, CHANGED, expect!["restart member 3"]);
+}

@@ -358,6 +358,8 @@ fn start(_: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
             !member.is_copy_of_voter() && belongs(**id) && safety::confirmed(observed).is_ok()
         }
         Instance::Stopped => !left(**id),
+        // Its pod was refused. After the pause it counts as stopped again.
+        Instance::Failed if member.restored && member.pod.name.is_none() => false,
         // A new configuration ends the pause after a failure.
         Instance::Failed => {
             rollout::is_outdated(desired, member)

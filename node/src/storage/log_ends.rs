@@ -8,6 +8,7 @@ use node_core::zxid::Zxid;
 use super::StorageError;
 use super::dirs::{self, LOG};
 use super::files::Dir;
+use super::log_file::{LogFileReader, Next};
 use node_core::limits;
 
 /// The name of the file, in the log's directory.
@@ -88,6 +89,29 @@ pub(crate) fn add(dir: &Dir, ended: &[End]) -> Result<(), StorageError> {
             !is_forgotten
         });
     })
+}
+
+/// Finds the ends of files that came without a list, from a backup or from Apache's server. Leaves out the newest file,
+/// and those that no recovery from the snapshot of `base` reads.
+pub(crate) fn unlisted(dir: &Dir, base: Zxid) -> Result<Vec<End>, StorageError> {
+    let (listed, files) = (read(dir)?, dirs::log_files(dir)?);
+    let mut ends = Vec::new();
+    for (file, next) in files.iter().zip(files.iter().skip(1)) {
+        let first = file.zxid;
+        if next.zxid.0 <= base.0.saturating_add(1) || listed.iter().any(|end| end.first == first) {
+            continue;
+        }
+        let last = LogFileReader::open(dir, &file.path).and_then(|mut reader| {
+            while let Next::Record(_) = reader.next_record()? {}
+            Ok(reader.last())
+        });
+        match last {
+            // This start did not need the file. One that does will find the damage.
+            Err(error) if error.is_damage() => {}
+            last => ends.push(End { first, last: last? }),
+        }
+    }
+    Ok(ends)
 }
 
 /// Prepares the list for the removal of everything after `last` from the log. The file that holds `last` stays in the

@@ -74,6 +74,8 @@ pub struct Recovered {
     pub replica: Replica,
     /// The end of the log.
     pub recent: VecDeque<Proposal>,
+    /// The snapshot after which the log was replayed, or zero.
+    pub from: Zxid,
 }
 
 /// Opens the files of a server. Fails if they are damaged and no other server can have a good copy.
@@ -117,7 +119,9 @@ pub fn open(files: &Arc<dyn FileSystem>, options: &StoreOptions) -> Result<Opene
                 not_voting::clear(&dirs)?;
             }
             Ok((recovered, epochs, marks)) => {
-                let Recovered { replica, recent } = recovered;
+                let Recovered {
+                    replica, recent, ..
+                } = recovered;
                 initialize::remove(&dirs, "this server has data")?;
                 return Ok(Opened {
                     dirs,
@@ -288,8 +292,9 @@ fn load(
         && recovery::logged(dirs.log_dir(), last)?.is_none();
     // Anything else that was read may not be on stable storage until the log is opened for writing.
     let mut sure = known.unwrap_or_default();
-    if is_ahead {
-        sure.base = last;
+    // Without marks, nothing tells if the log connects an older snapshot with this one.
+    if is_ahead || known.is_none() {
+        sure.base = recovered.from;
     }
     if known.is_none() {
         // New marks need the epochs at once. Otherwise the epoch files would contradict them after a crash.
@@ -362,7 +367,11 @@ pub fn recover(
             flushed: known.flushed,
         });
     }
-    Ok(Recovered { replica, recent })
+    Ok(Recovered {
+        replica,
+        recent,
+        from,
+    })
 }
 
 struct Body(Option<ImageReader>);

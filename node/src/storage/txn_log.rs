@@ -122,6 +122,12 @@ impl TxnLog {
 
     /// From now on, records in `marks` how far the log was flushed, and lists where each closed file ends.
     pub fn with_marks(mut self, marks: Marks) -> Result<Self, StorageError> {
+        self.marks = Some(marks.clone());
+        if self.options.force_sync {
+            self.ended
+                .extend(log_ends::unlisted(&self.dir, marks.known().base)?);
+            may_lag(self.list_ends())?;
+        }
         if let Some(newest) = dirs::log_files(&self.dir)?.last() {
             let (first, last) = (newest.zxid, self.last);
             self.ended.push(End { first, last });
@@ -129,7 +135,6 @@ impl TxnLog {
         // Opening the log has flushed it.
         marks.flushed(self.last);
         marks.flush()?;
-        self.marks = Some(marks);
         Ok(self)
     }
 

@@ -8,7 +8,7 @@ use node::storage::simulated::Keep;
 use node::storage::txn_log::TxnLog;
 use node::storage::{log_ends, marks, not_voting, store};
 
-use crate::ensemble::{DATA, DATA_LOG, Ensemble, LOG, options};
+use crate::ensemble::{DATA, DATA_LOG, Ensemble, LOG, MEMBERS, options};
 use crate::mounts::{has_all, stopped};
 use crate::stories::newest_log;
 
@@ -112,4 +112,78 @@ fn a_member_that_loses_its_note_during_a_repair_does_not_vote() {
     drop((own, log));
     disk.lose(&Path::new(DATA).join("version-2").join(not_voting::FILE));
     nothing_is_lost_if_member_3_is_late(&mut ensemble);
+}
+
+fn hang_log(ensemble: &mut Ensemble, id: i64) {
+    let member = ensemble.members.get_mut(&id).unwrap();
+    member.running.as_mut().unwrap().log_hangs = true;
+}
+
+fn crash_all(ensemble: &mut Ensemble) {
+    for id in MEMBERS {
+        ensemble.stop(id, Some(Keep::All));
+    }
+}
+
+/// Member 1 loses every file that has `part` in its path.
+fn lose_all(ensemble: &Ensemble, part: &str) {
+    let disk = &ensemble.members[&1].disk;
+    let mut paths = disk.paths();
+    paths.retain(|path| path.to_string_lossy().contains(part));
+    assert!(!paths.is_empty(), "{part}");
+    paths.iter().for_each(|path| disk.lose(path));
+}
+
+fn lose_newest_snapshot(ensemble: &Ensemble) {
+    let disk = &ensemble.members[&1].disk;
+    let mut paths = disk.paths();
+    paths.retain(|path| path.to_string_lossy().contains("/snapshot."));
+    disk.lose(paths.last().unwrap());
+}
+
+/// All members run. On member 1, only a snapshot has the end of the epoch before.
+fn with_a_gap_in_the_log() -> Ensemble {
+    let mut ensemble = stopped();
+    start(&mut ensemble, &MEMBERS);
+    ensemble.write(10);
+    hang_log(&mut ensemble, 1);
+    (0..3).for_each(|_| ensemble.write(10));
+    ensemble.snapshot(1, false);
+    crash_all(&mut ensemble);
+    start(&mut ensemble, &MEMBERS);
+    (0..2).for_each(|_| ensemble.write(10));
+    ensemble
+}
+
+/// Member 1 begins with files that have no notes, as from a backup or from Apache's server, and runs for a while.
+fn take_over_files(ensemble: &mut Ensemble) {
+    crash_all(ensemble);
+    lose_all(ensemble, "zookeeper-node.");
+    start(ensemble, &MEMBERS);
+    ensemble.write(10);
+    ensemble.stop(1, None);
+}
+
+#[test]
+fn a_log_file_that_is_older_than_the_notes_is_missed() {
+    let mut ensemble = stopped();
+    start(&mut ensemble, &MEMBERS);
+    ensemble.write(10);
+    let old = newest_log(&ensemble.members[&1].disk);
+    crash_all(&mut ensemble);
+    start(&mut ensemble, &MEMBERS);
+    ensemble.write(10);
+    take_over_files(&mut ensemble);
+    ensemble.members[&1].disk.lose(&old);
+    start(&mut ensemble, &[1]);
+    has_all(&ensemble);
+}
+
+#[test]
+fn a_snapshot_that_is_older_than_the_notes_is_missed() {
+    let mut ensemble = with_a_gap_in_the_log();
+    take_over_files(&mut ensemble);
+    lose_newest_snapshot(&ensemble);
+    start(&mut ensemble, &[1]);
+    has_all(&ensemble);
 }

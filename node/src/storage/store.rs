@@ -317,11 +317,15 @@ fn create_marks(dirs: &DataDirs, known: Known) -> Result<Marks, StorageError> {
 }
 
 /// Reads the newest snapshot and the log after it. Fails if something is missing that is known to have been there.
+/// Without `known`, the marks on disk say that: files can also be damaged while the server runs.
 pub fn recover(
     dirs: &DataDirs,
     known: Option<Known>,
     options: &StoreOptions,
 ) -> Result<Recovered, StorageError> {
+    // A running server has none while it waits for its first history.
+    let needs_snapshot = known.is_some();
+    let known = known.or(self::known(dirs)?);
     let fresh = || Body(Some(ImageReader::new(options.tree)));
     let start = recovery::load(dirs, options.trust_empty_snapshot, fresh)?;
     let from = start.zxid();
@@ -334,7 +338,7 @@ pub fn recover(
     }
     let mut replica = match start {
         // A server that was ever started has at least the snapshot of an empty tree.
-        Start::Empty if known.is_some() => {
+        Start::Empty if needs_snapshot => {
             return Err(StorageError::SnapshotMissing {
                 snap_dir: dirs.snap_dir().path().to_owned(),
                 log_dir: dirs.log_dir().path().to_owned(),

@@ -187,3 +187,24 @@ fn a_snapshot_that_is_older_than_the_notes_is_missed() {
     start(&mut ensemble, &[1]);
     has_all(&ensemble);
 }
+
+/// Only member 1 logs a write, and the others elect a leader without it. It has started again, and will have to truncate.
+fn prepare_truncation(ensemble: &mut Ensemble) {
+    [2, 3].into_iter().for_each(|id| hang_log(ensemble, id));
+    ensemble.write(10);
+    crash_all(ensemble);
+    start(ensemble, &[2, 3]);
+    ensemble.start(1);
+}
+
+#[test]
+fn a_snapshot_that_is_lost_before_a_truncation_is_missed() {
+    let mut ensemble = with_a_gap_in_the_log();
+    prepare_truncation(&mut ensemble);
+    lose_newest_snapshot(&ensemble);
+    ensemble.run(10_000, Ensemble::is_settled);
+    if ensemble.running(1).is_none() {
+        start(&mut ensemble, &[1]);
+    }
+    has_all(&ensemble);
+}

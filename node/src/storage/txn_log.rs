@@ -236,7 +236,8 @@ impl TxnLog {
         let files = dirs::log_files(&self.dir)?;
         let cut = self.cut_point(to, &files)?;
         let snapshot = snapshot::newest_plausible(snap_dir, to)?;
-        let exact = cut.as_ref().is_some_and(|cut| cut.last == to) || snapshot == Some(to);
+        let is_logged = cut.as_ref().is_some_and(|cut| cut.last == to);
+        let exact = is_logged || snapshot == Some(to);
         // Without an older snapshot, removing the newer ones would leave a log without a starting point.
         if !exact || (snapshot.is_none() && !dirs::snapshot_files(snap_dir)?.is_empty()) {
             return Err(StorageError::TruncateTarget {
@@ -246,6 +247,10 @@ impl TxnLog {
         }
         if let Some(marks) = &self.marks {
             marks.cut(to, snapshot.unwrap_or_default())?;
+            if !is_logged {
+                // The list of ends is about to forget what the log lacks, so no older snapshot may count any more.
+                marks.installed(to)?;
+            }
             log_ends::cut(&self.dir, cut.as_ref().map_or(Zxid(-1), |cut| cut.last))?;
             self.ended.retain(|end| end.last <= to);
         }

@@ -208,3 +208,21 @@ fn a_snapshot_that_is_lost_before_a_truncation_is_missed() {
     }
     has_all(&ensemble);
 }
+
+/// Only the snapshot has that epoch then, and it is lost later.
+#[test]
+fn a_truncation_does_not_hide_that_a_log_file_is_lost() {
+    let mut ensemble = stopped();
+    start(&mut ensemble, &MEMBERS);
+    (0..3).for_each(|_| ensemble.write(10));
+    let old = newest_log(&ensemble.members[&1].disk);
+    ensemble.snapshot(1, false);
+    prepare_truncation(&mut ensemble);
+    ensemble.members[&1].disk.lose(&old);
+    assert!(ensemble.run(60_000, Ensemble::is_settled));
+    ensemble.write(10);
+    ensemble.stop(1, None);
+    lose_newest_snapshot(&ensemble);
+    start(&mut ensemble, &[1]);
+    has_all(&ensemble);
+}

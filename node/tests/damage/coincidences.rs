@@ -4,9 +4,10 @@ use std::path::Path;
 use std::sync::Arc;
 
 use node::storage::files::FileSystem;
-use node::storage::simulated::Keep;
+use node::storage::simulated::{Keep, SimDisk};
 use node::storage::txn_log::TxnLog;
 use node::storage::{log_ends, marks, not_voting, store};
+use node_core::peer::standing::Standing;
 
 use crate::ensemble::{DATA, DATA_LOG, Ensemble, LOG, MEMBERS, options};
 use crate::mounts::{has_all, stopped};
@@ -225,4 +226,60 @@ fn a_truncation_does_not_hide_that_a_log_file_is_lost() {
     lose_newest_snapshot(&ensemble);
     start(&mut ensemble, &[1]);
     has_all(&ensemble);
+}
+
+/// Kills member 1 after each operation of `save` in turn, which stores a tree that is ahead of its log. Then the power
+/// fails after each operation of the next start.
+fn survives_a_kill_and_a_power_failure(save: fn(&store::Opened, &mut store::Opened) -> bool) {
+    let open = |disk: &SimDisk| {
+        let files: Arc<dyn FileSystem> = Arc::new(disk.clone());
+        store::open(&files, &options(true))
+    };
+    let end_after = |disk: &SimDisk, operations: u64| {
+        let until = disk.operations() + operations;
+        disk.set_faults(|faults| faults.power_until = Some(until));
+    };
+    let mut ensemble = stopped();
+    start(&mut ensemble, &MEMBERS);
+    hang_log(&mut ensemble, 1);
+    ensemble.write(10);
+    crash_all(&mut ensemble);
+    let mut ahead = open(&ensemble.members[&3].disk).unwrap();
+    for kill in 0..100 {
+        let killed = ensemble.members[&1].disk.duplicate();
+        let own = open(&killed).unwrap();
+        end_after(&killed, kill);
+        let is_saved = save(&own, &mut ahead);
+        killed.kill();
+        for failure in 0..100 {
+            let disk = killed.duplicate();
+            end_after(&disk, failure);
+            let has_started = open(&disk).is_ok();
+            disk.crash(Keep::Nothing);
+            let standing = open(&disk).unwrap().standing;
+            assert_eq!(standing, Standing::Whole, "after {kill} and {failure}");
+            if has_started {
+                break;
+            }
+        }
+        if is_saved {
+            return;
+        }
+    }
+    panic!("the tree was never saved");
+}
+
+#[test]
+fn a_kill_during_a_snapshot_and_then_a_power_failure_are_no_damage() {
+    survives_a_kill_and_a_power_failure(|own, ahead| {
+        store::save(&own.dirs, &mut ahead.replica).is_ok()
+    });
+}
+
+#[test]
+fn a_kill_during_an_installation_and_then_a_power_failure_are_no_damage() {
+    survives_a_kill_and_a_power_failure(|own, ahead| {
+        store::save_to_install(&own.dirs, &mut ahead.replica).is_ok()
+            && own.marks.begin_install(ahead.replica.last_zxid()).is_ok()
+    });
 }

@@ -421,7 +421,8 @@ fn has_unwritten_sector(tail: &[u8], start: u64, end: u64) -> bool {
             tail.len()
                 .min(usize::try_from(offset - start).unwrap_or(usize::MAX))
         };
-        if tail[piece(from)..piece(to)].iter().all(|byte| *byte == 0) {
+        // Checksums are zero-extended, so the first four bytes are the same whether they were written or not.
+        if to > start + 4 && tail[piece(from)..piece(to)].iter().all(|byte| *byte == 0) {
             return true;
         }
         from = to;

@@ -283,3 +283,27 @@ fn a_kill_during_an_installation_and_then_a_power_failure_are_no_damage() {
             && own.marks.begin_install(ahead.replica.last_zxid()).is_ok()
     });
 }
+
+/// Every record begins with four zeros. Here they are all that it has in its first sector.
+#[test]
+fn the_zeros_before_a_checksum_are_not_taken_for_an_unwritten_sector() {
+    let mut ensemble = without_member_2();
+    let disk = ensemble.members[&1].disk.clone();
+    let log = newest_log(&disk);
+    let end = || {
+        let bytes = disk.content(&log).unwrap();
+        bytes.iter().rposition(|byte| *byte != 0).unwrap() + 1
+    };
+    let before = end();
+    ensemble.write(10);
+    let overhead = end() - before - 10;
+    ensemble.write(1022 - (end() + overhead) % 512);
+    let record = end();
+    assert_eq!(record % 512, 510);
+    ensemble.write(300);
+    for id in [1, 3] {
+        ensemble.stop(id, Some(Keep::Nothing));
+    }
+    disk.rot(&log, |bytes| bytes[record + 200] ^= 1);
+    nothing_is_lost_if_member_3_is_late(&mut ensemble);
+}

@@ -159,10 +159,15 @@ pub(crate) fn check_log(dirs: &DataDirs) -> Result<(), StorageError> {
 /// Fails if the marks are gone, although the log is where it was. A person who moves the log may leave them behind.
 pub(crate) fn check_marks(dirs: &DataDirs) -> Result<(), StorageError> {
     let (log_dir, snap_dir) = (dirs.log_dir(), dirs.snap_dir());
-    let note = snap_dir.content(&snap_dir.join(FILE))?.unwrap_or_default();
     let place = format!("{}\n", log_dir.path().display());
+    let mut were_here = log_dir.content(&log_dir.join(log_ends::FILE))?.is_some();
+    for dir in [log_dir, snap_dir] {
+        if let Some(note) = dir.content(&dir.join(FILE))? {
+            were_here |= note.starts_with(place.as_bytes()) || Note::read(dir, FILE)?.is_none();
+        }
+    }
     let path = log_dir.join(marks::FILE);
-    if note.starts_with(place.as_bytes()) && log_dir.content(&path)?.is_none() {
+    if were_here && log_dir.content(&path)?.is_none() {
         return Err(StorageError::NoteLost { path });
     }
     Ok(())

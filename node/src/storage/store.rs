@@ -179,6 +179,7 @@ fn forget_notes(dirs: &DataDirs) -> Result<(), StorageError> {
     for (dir, note) in [
         (snap_dir, standalone::FILE),
         (snap_dir, pair::FILE),
+        (log_dir, pair::FILE),
         (log_dir, log_ends::FILE),
         (log_dir, marks::FILE),
     ] {

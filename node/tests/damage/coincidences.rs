@@ -307,3 +307,28 @@ fn the_zeros_before_a_checksum_are_not_taken_for_an_unwritten_sector() {
     disk.rot(&log, |bytes| bytes[record + 200] ^= 1);
     nothing_is_lost_if_member_3_is_late(&mut ensemble);
 }
+
+#[test]
+fn any_note_that_is_left_shows_that_the_marks_are_lost() {
+    let damages: [fn(&Ensemble); 3] = [
+        |ensemble| lose_all(ensemble, "log-place"),
+        |ensemble| {
+            lose_all(ensemble, log_ends::FILE);
+            lose_all(ensemble, "/data/version-2/zookeeper-node.");
+        },
+        |ensemble| {
+            lose_all(ensemble, "/log/version-2/zookeeper-node.");
+            let note = Path::new(DATA).join("version-2/zookeeper-node.log-place");
+            assert!(ensemble.members[&1].disk.rot(&note, |text| text.fill(0)));
+        },
+    ];
+    for damage in damages {
+        let mut ensemble = without_member_2();
+        [1, 3].into_iter().for_each(|id| ensemble.stop(id, None));
+        let disk = &ensemble.members[&1].disk;
+        disk.lose(&newest_log(disk));
+        lose_all(&ensemble, marks::FILE);
+        damage(&ensemble);
+        nothing_is_lost_if_member_3_is_late(&mut ensemble);
+    }
+}

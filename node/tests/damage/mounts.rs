@@ -198,6 +198,7 @@ fn a_member_without_marks_gets_new_ones_whenever_the_power_fails() {
     // The log was in another directory until now, and its marks have stayed there.
     let note = Path::new(DATA).join("version-2/zookeeper-node.log-place");
     assert!(disk.rot(&note, |text| text[..4].copy_from_slice(b"/old")));
+    disk.lose(&Path::new(DATA_LOG).join("version-2/zookeeper-node.log-place"));
     starts_whole_whenever_the_power_fails(&ensemble);
 }
 
@@ -212,6 +213,7 @@ fn new_marks_agree_with_the_epoch_files_whenever_the_power_fails() {
     disk.lose(&Path::new(DATA_LOG).join("version-2").join(marks::FILE));
     let note = Path::new(DATA).join("version-2/zookeeper-node.log-place");
     assert!(disk.rot(&note, |text| text[..4].copy_from_slice(b"/old")));
+    disk.lose(&Path::new(DATA_LOG).join("version-2/zookeeper-node.log-place"));
     starts_whole_whenever_the_power_fails(&ensemble);
 }
 

@@ -295,8 +295,6 @@ fn load(
     let mut sure = known.unwrap_or_default();
     // Without marks, nothing tells if the log connects an older snapshot with this one.
     if is_ahead || known.is_none() {
-        // A process that was killed may not have flushed the snapshot's name.
-        dirs.snap_dir().sync()?;
         sure.base = recovered.from;
     }
     if known.is_none() {

@@ -276,6 +276,9 @@ impl LogFileReader {
         if tail.is_empty() {
             return Ok(Next::End(Ending::Clean));
         }
+        if self.is_last_flush(start) && has_damaged_header(&tail) {
+            return Err(self.damaged(start, format!("{what}, and no crash leaves such a header")));
+        }
         if self.is_unflushed(&tail, extent) {
             return Ok(Next::End(Ending::Torn { what }));
         }
@@ -389,6 +392,28 @@ fn claimed(tail: &[u8]) -> usize {
         Some(_) | None => 0,
     };
     usize::try_from(len).unwrap_or(0)
+}
+
+/// True if unwritten sectors cannot explain the header at the beginning of `tail`: its checksum is not zero-extended,
+/// or the record is whole except for its length.
+fn has_damaged_header(tail: &[u8]) -> bool {
+    let Some((sum, _)) = split_header(tail) else {
+        return false;
+    };
+    let Ok(sum) = u32::try_from(sum) else {
+        return true;
+    };
+    let mut found = simd_adler32::Adler32::new();
+    let mut rest = &tail[RECORD_HEADER..];
+    while let Some(end) = rest.iter().position(|byte| *byte == END_OF_RECORD) {
+        found.write(&rest[..end]);
+        if found.finish() == sum {
+            return true;
+        }
+        found.write(&[END_OF_RECORD]);
+        rest = &rest[end + 1..];
+    }
+    false
 }
 
 /// Finds the first whole record in `bytes`, at any offset.

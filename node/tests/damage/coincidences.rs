@@ -332,3 +332,32 @@ fn any_note_that_is_left_shows_that_the_marks_are_lost() {
         nothing_is_lost_if_member_3_is_late(&mut ensemble);
     }
 }
+
+/// Members 1 and 3 acknowledge three more writes, and the power fails. `damage` gets the log of member 1, and the
+/// offsets of these records.
+fn is_noticed_after_a_power_failure(damage: fn(&mut Vec<u8>, [usize; 3])) {
+    let mut ensemble = without_member_2();
+    let disk = ensemble.members[&1].disk.clone();
+    let log = newest_log(&disk);
+    let records = [300; 3].map(|size| {
+        let before = disk.content(&log).unwrap();
+        ensemble.write(size);
+        before.iter().rposition(|byte| *byte != 0).unwrap() + 1
+    });
+    for id in [1, 3] {
+        ensemble.stop(id, Some(Keep::Nothing));
+    }
+    assert!(disk.rot(&log, |bytes| damage(bytes, records)));
+    nothing_is_lost_if_member_3_is_late(&mut ensemble);
+}
+
+#[test]
+fn a_flipped_bit_in_the_length_of_the_last_record_is_no_torn_end() {
+    is_noticed_after_a_power_failure(|log, [.., last]| log[last + 8] ^= 1);
+    is_noticed_after_a_power_failure(|log, [.., last]| log[last + 10] ^= 4);
+}
+
+#[test]
+fn garbage_over_the_last_record_is_no_torn_end() {
+    is_noticed_after_a_power_failure(|log, [.., last]| log[last..last + 512].fill(0xa5));
+}

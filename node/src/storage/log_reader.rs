@@ -17,7 +17,7 @@ pub struct LogReader {
     from: Zxid,
     files: VecDeque<DataFile>,
     ends: Vec<End>,
-    /// True if there are marks beside the log. A copy without them counts as far as it goes.
+    /// True if the marks speak of this log. Until they do, a copy counts as far as it goes.
     has_marks: bool,
     current: Option<LogFileReader>,
     /// The zxid in the name of the current file.
@@ -37,12 +37,16 @@ impl LogReader {
             .rposition(|file| file.zxid <= from)
             .unwrap_or(0);
         let files = files.into_iter().skip(first).collect();
+        let has_marks = match marks::read(dir) {
+            Err(StorageError::MarksDamaged { .. }) => true,
+            known => known?.is_some_and(|known| known.flushed > Zxid::ZERO),
+        };
         Ok(Self {
             dir: dir.clone(),
             from,
             files,
             ends: log_ends::read(dir)?,
-            has_marks: dir.content(&dir.join(marks::FILE))?.is_some(),
+            has_marks,
             current: None,
             first: Zxid::ZERO,
             last: Zxid::ZERO,

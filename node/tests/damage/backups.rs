@@ -10,7 +10,7 @@ use node_core::peer::standing::Standing;
 use node_core::zxid::Zxid;
 
 use crate::ensemble::{DATA, DATA_LOG, Ensemble, MEMBERS, options};
-use crate::mounts::{copy, live, mount, stopped};
+use crate::mounts::{copy, live, mount, starts_whole_whenever_the_power_fails, stopped};
 use crate::stories::newest_log;
 
 fn is_note(path: &Path) -> bool {
@@ -275,4 +275,16 @@ fn a_member_that_returns_with_an_older_history_does_not_harm_the_others() {
     for id in MEMBERS {
         assert_eq!(ensemble.missing(id), Vec::<&String>::new(), "on {id}");
     }
+}
+
+/// The first start writes new marks before it cuts the log after its last whole record.
+#[test]
+fn a_copy_that_ends_early_counts_whenever_the_power_fails() {
+    let backup = stopped();
+    let copied = &backup.members[&1].disk;
+    assert!(copied.rot(&newest_log(copied), |bytes| bytes[200..].fill(0)));
+    let mut ensemble = Ensemble::new();
+    copy(&ensemble.members[&1].disk, copied, |path| !is_note(path));
+    ensemble.acknowledged = backup.acknowledged[..1].to_vec();
+    starts_whole_whenever_the_power_fails(&ensemble);
 }

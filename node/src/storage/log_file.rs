@@ -59,11 +59,15 @@ pub(crate) fn begin_mark(offset: u64) -> [u8; 8] {
     (marks::sum(&offset.to_be_bytes()) << OFFSET_BITS | offset).to_be_bytes()
 }
 
-/// Offset at which the last flush began, if the header holds one.
+/// Offset at which the last flush began, if the header holds one. A damaged one may have been any, so it is the greatest.
 fn begin_in(header: &[u8]) -> Option<u64> {
-    let mark = header.get(8..)?.first_chunk()?;
+    let mark: &[u8; 8] = header.get(8..)?.first_chunk()?;
+    if *mark == [0; 8] {
+        return None;
+    }
     let offset = u64::from_be_bytes(*mark) & ((1 << OFFSET_BITS) - 1);
-    (begin_mark(offset) == *mark).then_some(offset)
+    let is_whole = begin_mark(offset) == *mark;
+    Some(if is_whole { offset } else { u64::MAX })
 }
 
 /// Appends the record of `txn` (header, body, digest) to `out`.
@@ -191,10 +195,9 @@ impl LogFileReader {
         &self.path
     }
 
-    /// True if the records have ended before the place where the last flush began. A truncation does that, too, but
-    /// leaves nothing after the last record.
-    pub(crate) fn lacks_flushed_records(&self) -> bool {
-        self.position < self.len && self.begin.is_some_and(|begin| self.position < begin)
+    /// True if the header says that records after `offset` were flushed.
+    pub(crate) fn was_flushed_beyond(&self, offset: u64) -> bool {
+        self.begin.is_some_and(|begin| offset < begin)
     }
 
     /// Error for a broken record at `offset`.

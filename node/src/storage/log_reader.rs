@@ -101,8 +101,10 @@ impl LogReader {
                         let what = format!("the file ended with {} when it was closed", end.last);
                         return Err(file.damaged(file.position(), what));
                     }
-                    if self.has_marks && file.lacks_flushed_records() {
-                        let what = "the records end here, but the file's header says that more were flushed";
+                    // The list of ends speaks for the older files.
+                    let is_newest = self.files.is_empty();
+                    if self.has_marks && is_newest && file.was_flushed_beyond(file.position()) {
+                        let what = "the records end here, but the file's header is damaged or says that more were flushed";
                         return Err(file.damaged(file.position(), what));
                     }
                     if let Ending::Torn { what } = ending {

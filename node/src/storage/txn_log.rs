@@ -455,6 +455,12 @@ pub fn finish_install(log_dir: &Dir, snap_dir: &Dir, at: Zxid) -> Result<(), Sto
 
 fn cut_file(dir: &Dir, path: &Path, len: u64) -> Result<(), StorageError> {
     let file = dir.write(path, Open::Existing)?;
+    if LogFileReader::open(dir, path)?.was_flushed_beyond(len) {
+        // The header goes first, because a file that is shorter than it says is damaged.
+        file.write_at(&begin_mark(len), BEGIN_MARK_AT)
+            .map_err(StorageError::io("write", path))?;
+        file.sync_data().map_err(StorageError::flush(path))?;
+    }
     file.set_len(len)
         .map_err(StorageError::io("shorten", path))?;
     file.sync_all().map_err(StorageError::flush(path))

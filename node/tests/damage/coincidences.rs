@@ -361,3 +361,16 @@ fn a_flipped_bit_in_the_length_of_the_last_record_is_no_torn_end() {
 fn garbage_over_the_last_record_is_no_torn_end() {
     is_noticed_after_a_power_failure(|log, [.., last]| log[last..last + 512].fill(0xa5));
 }
+
+#[test]
+fn a_log_that_is_cut_off_between_two_records_is_not_taken_for_a_truncated_one() {
+    is_noticed_after_a_power_failure(|log, [first, ..]| log.truncate(first));
+}
+
+#[test]
+fn a_flipped_bit_in_the_header_of_the_log_does_not_hide_missing_flushes() {
+    is_noticed_after_a_power_failure(|log, [first, ..]| {
+        log[8] ^= 1;
+        log[first..].fill(0);
+    });
+}

@@ -79,7 +79,15 @@ impl LogReader {
                     None => return self.finish(),
                 },
             };
+            let is_first = file.last() == Zxid::ZERO;
             match file.next_record()? {
+                Next::Record(record) if is_first && self.has_marks && record.zxid > self.first => {
+                    let what = format!(
+                        "the file begins with {}, later than its name says",
+                        record.zxid
+                    );
+                    return Err(file.damaged(0, what));
+                }
                 Next::Record(record) => {
                     self.accept_unfinished(record.zxid)?;
                     if record.zxid > self.last {

@@ -374,3 +374,18 @@ fn a_flipped_bit_in_the_header_of_the_log_does_not_hide_missing_flushes() {
         log[first..].fill(0);
     });
 }
+
+/// The file held a whole epoch, so no gap in the zxids shows it.
+#[test]
+fn a_log_file_with_the_content_of_the_next_one_is_missed() {
+    let mut ensemble = without_member_2();
+    let disk = ensemble.members[&1].disk.clone();
+    let old = newest_log(&disk);
+    [1, 3].into_iter().for_each(|id| ensemble.stop(id, None));
+    start(&mut ensemble, &[1, 3]);
+    ensemble.write(10);
+    [1, 3].into_iter().for_each(|id| ensemble.stop(id, None));
+    let next = disk.content(&newest_log(&disk)).unwrap();
+    assert!(disk.rot(&old, |bytes| bytes.clone_from(&next)));
+    nothing_is_lost_if_member_3_is_late(&mut ensemble);
+}

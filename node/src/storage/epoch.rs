@@ -195,10 +195,13 @@ pub fn flush_shown(dir: &Dir) -> Result<(), StorageError> {
     dir.sync()
 }
 
-/// The current epoch that an Apache server has saved in this directory, if it was the last to write that file.
+/// The current epoch that an Apache server has saved in this directory, if it was the last to write both files.
 pub(crate) fn of_apache(dir: &Dir) -> Result<Option<Epoch>, StorageError> {
-    let content = dir.content(&dir.join(CURRENT))?.unwrap_or_default();
-    Ok(String::from_utf8_lossy(&content).parse().ok().map(Epoch))
+    let saved = |name: &str| -> Result<Option<Epoch>, StorageError> {
+        let content = dir.content(&dir.join(name))?.unwrap_or_default();
+        Ok(String::from_utf8_lossy(&content).parse().ok().map(Epoch))
+    };
+    Ok(saved(CURRENT)?.min(saved(ACCEPTED)?))
 }
 
 fn line(epoch: Epoch) -> String {

@@ -389,3 +389,16 @@ fn a_log_file_with_the_content_of_the_next_one_is_missed() {
     assert!(disk.rot(&old, |bytes| bytes.clone_from(&next)));
     nothing_is_lost_if_member_3_is_late(&mut ensemble);
 }
+
+/// Member 2 lacks writes, and would win with that epoch. Apache's server writes its epochs without a newline.
+#[test]
+fn a_damaged_epoch_file_is_not_taken_for_the_work_of_apache() {
+    let mut ensemble = without_member_2();
+    [1, 3].into_iter().for_each(|id| ensemble.stop(id, None));
+    let disk = &ensemble.members[&2].disk;
+    let dir = Path::new(DATA).join("version-2");
+    assert!(disk.rot(&dir.join("currentEpoch"), |text| text.fill(b'7')));
+    disk.lose(&dir.join("acceptedEpoch"));
+    start(&mut ensemble, &MEMBERS);
+    has_all(&ensemble);
+}

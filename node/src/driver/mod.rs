@@ -172,10 +172,11 @@ impl Driver {
     }
 
     fn deadline(&self) -> Instant {
-        if !self.server.work().is_empty() {
-            return Instant::now();
-        }
         let due = self.started + Duration::from_millis(self.server.member().next_deadline().0);
+        if !self.server.work().is_empty() {
+            // A timer for now fires only in the next millisecond, so a waiting message always comes first. An earlier one is ready.
+            return due.min(Instant::now());
+        }
         let due = due.min(Instant::now() + Duration::from_secs(60));
         let disk = self.disk.as_ref().and_then(Disk::look_again_at);
         disk.into_iter()

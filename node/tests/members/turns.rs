@@ -161,7 +161,7 @@ fn clients_that_set_many_watches_again_and_again_do_not_cost_a_server_its_ensemb
 }
 
 /// Sends writes that each check a long ACL for each watcher. Returns the writer and the watchers.
-fn costly_writes(ensemble: &Ensemble) -> (Client, Vec<Client>) {
+fn costly_writes(ensemble: &Ensemble, count: usize) -> (Client, Vec<Client>) {
     let mut writer = ensemble.client(1);
     assert_eq!(writer.create("/b").unwrap(), 0);
     let entry = |n: usize| {
@@ -184,13 +184,16 @@ fn costly_writes(ensemble: &Ensemble) -> (Client, Vec<Client>) {
         watcher.send(&Request::AddWatch { path, mode: 0 }).unwrap();
         assert_eq!(watcher.answer().unwrap(), 0);
     }
-    let set = Request::SetData {
+    writer.send_often(&costly_write(), count).unwrap();
+    (writer, watchers)
+}
+
+fn costly_write() -> Request {
+    Request::SetData {
         path: "/b".into(),
         data: None,
-        version,
-    };
-    writer.send_often(&set, 1_000).unwrap();
-    (writer, watchers)
+        version: -1,
+    }
 }
 
 #[test]
@@ -198,7 +201,7 @@ fn small_writes_with_costly_events_do_not_block_others() {
     let ensemble = Ensemble::start_with(1, "skipACL=no\n");
     let mut modest = ensemble.client(1);
     assert_eq!(modest.create("/a").unwrap(), 0);
-    let _clients = costly_writes(&ensemble);
+    let _clients = costly_writes(&ensemble, 1_000);
     let slowest = slowest_answer(&mut modest, Duration::from_secs(2));
     assert!(slowest < Duration::from_secs(1), "{slowest:?}");
 }
@@ -207,10 +210,50 @@ fn small_writes_with_costly_events_do_not_block_others() {
 #[test]
 fn watchers_do_not_keep_a_server_far_behind_its_commits() {
     let ensemble = Ensemble::start_with(1, "skipACL=no\n");
-    let (mut writer, _watchers) = costly_writes(&ensemble);
+    let (mut writer, _watchers) = costly_writes(&ensemble, 1_000);
     let begin = Instant::now();
     for applied in 0..1_000 {
         assert_eq!(writer.answer().unwrap(), 0);
         assert!(begin.elapsed() < Duration::from_secs(8), "{applied}");
     }
+}
+
+/// Some transactions always wait to be applied, and there is always a message for the driver.
+#[test]
+fn a_server_that_is_always_a_little_behind_ends_sessions() {
+    let mut ensemble = Ensemble::start_on(4, 1);
+    ensemble.stop(1);
+    ensemble.configure(1, "skipACL=no\n");
+    ensemble.run(1);
+    ensemble.wait_until_serving(1);
+    let (mut writer, _watchers) = costly_writes(&ensemble, 0);
+    let mut reader = ensemble.client(1);
+    let mut gone = ensemble.client_for(1, 1_000);
+    let lock = Request::Create(CreateRequest {
+        op: OpCode::Create,
+        path: "/lock".into(),
+        data: None,
+        acl: AclList::open(),
+        flags: 1,
+        ttl: -1,
+    });
+    gone.send(&lock).unwrap();
+    assert_eq!(gone.answer().unwrap(), 0);
+    drop(gone);
+    let until = Instant::now() + Duration::from_secs(5);
+    writer.send_often(&costly_write(), 16).unwrap();
+    std::thread::scope(|scope| {
+        scope.spawn(|| {
+            while Instant::now() < until {
+                assert_eq!(writer.answer().unwrap(), 0);
+                writer.send(&costly_write()).unwrap();
+            }
+        });
+        // The end of each connection is a message.
+        while Instant::now() < until {
+            ensemble.ask(1, "ruok");
+            std::thread::sleep(Duration::from_millis(2));
+        }
+        assert!(!reader.exists("/lock").unwrap());
+    });
 }

@@ -240,9 +240,12 @@ impl Server {
         out: &mut Output,
     ) {
         let mut produced = std::mem::take(&mut self.actions);
+        let is_tick = matches!(event, member::Event::Peer(Input::Tick));
         self.member.step(clock, event, replica, &mut produced);
+        let mut overdue = Vec::new();
         for action in produced.actions.drain(..) {
             match action {
+                Action::Work(work @ Work::Close(_)) if is_tick => overdue.push(work),
                 Action::Work(work) => self.work.push_back(work),
                 Action::Log(command) => self.log_command(command, out),
                 Action::Effect(effect) => {
@@ -256,6 +259,8 @@ impl Server {
                 }
             }
         }
+        // These clients must find another server in time, and the work before them can take seconds.
+        self.put_back(overdue.into_iter());
         if std::mem::take(&mut produced.settle) {
             self.perform(out);
             out.then(member::Event::Settled);

@@ -164,3 +164,15 @@ fn a_new_leader_waits_for_the_server_through_which_a_client_writes() {
     assert_eq!(tracker.next_expired(Time(3500), 110), None);
     assert_eq!(tracker.next_expired(Time(4000), 110), Some(session));
 }
+
+/// It has transactions to apply for a second and a half, and answers pings meanwhile.
+#[test]
+fn a_server_that_is_behind_with_its_commits_lets_its_clients_go_in_time() {
+    let mut world = story(3, 800);
+    world.nodes.get_mut(&ONE).unwrap().apply_ms = 20;
+    for _ in 0..75 {
+        world.propose(ServerId(3));
+    }
+    delay_reports(&mut world);
+    assert!(moves_in_time(&mut world, |_, _| {}));
+}

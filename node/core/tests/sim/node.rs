@@ -62,6 +62,10 @@ pub(crate) struct Node {
     /// The size of the flush in progress.
     pub(crate) batch: usize,
     pub(crate) disk_ms: u64,
+    /// The time that it needs to apply a transaction, if it has many watchers.
+    pub(crate) apply_ms: u64,
+    /// When it can apply the next one.
+    applies_at: u64,
     /// The current operation takes so long that the disk counts as stuck.
     pub(crate) is_stuck: bool,
     pub(crate) links_accepted: u64,
@@ -102,6 +106,8 @@ impl Node {
             flushing: false,
             batch: 0,
             disk_ms: 8,
+            apply_ms: 0,
+            applies_at: 0,
             is_stuck: false,
             links_accepted: 0,
             received: BTreeMap::new(),
@@ -236,11 +242,17 @@ impl World {
 
     pub(crate) fn end_turn(&mut self, id: ServerId) {
         let (clock, mut out) = (self.clock(id), Output::default());
-        let most = match self.steady {
+        let mut most = match self.steady {
             true => usize::MAX,
             false => self.rng.range(1, 50) as usize,
         };
         let node = self.nodes.get_mut(&id).unwrap();
+        if self.now < node.applies_at {
+            most = 0;
+        } else if node.apply_ms > 0 {
+            most = 1;
+            node.applies_at = self.now + node.apply_ms;
+        }
         if let Some(server) = &mut node.server {
             server.end_turn(clock, most, &mut out);
             if !server.work().is_empty() {

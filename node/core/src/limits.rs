@@ -193,7 +193,7 @@ pub const fn reads_behind_writes(frame_max: usize) -> [usize; 2] {
 /// The most bytes that such a read may have and may ask for when it arrives, and that the writes before it may have.
 pub const READ_BEHIND_WRITES_BYTES: usize = 8 * 1024;
 
-/// Bytes of write requests that may wait for their commits, on all connections together.
+/// Bytes of write requests that may wait for their commits, on all connections together, with what `auth` adds to their ACLs.
 pub const OUTSTANDING_BYTES: usize = 100 * 1024 * 1024;
 
 /// The most bytes to read from a client's socket at once.

@@ -15,7 +15,7 @@ use node_core::limits;
 pub struct Write {
     /// The time of its arrival.
     pub since: Instant,
-    /// Its size on the way to the leader, which counts until the answer.
+    /// Its size on the way to the leader, and what `auth` adds there. It counts until the answer.
     pub bytes: usize,
     /// The frames of the reads that follow it, without their lengths. The driver answers them together with the write.
     pub reads: Vec<Bytes>,
@@ -95,6 +95,13 @@ impl Outstanding {
             self.forget_write(bytes);
         }
         is_admitted
+    }
+
+    /// Counts more bytes for a write that is admitted.
+    pub fn enlarge_write(&self, bytes: usize) {
+        if bytes > 0 {
+            self.write_bytes.fetch_add(bytes, Ordering::Relaxed);
+        }
     }
 
     /// Stops counting a write that the driver will not get.

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use node_core::jute::Reader;
 use node_core::limits::{self, Limit};
-use node_core::member::prep::WriteRequest;
+use node_core::member::prep::{WriteRequest, ids_len};
 use node_core::proto::client::multi::MultiResult;
 use node_core::proto::client::{
     OpCode, PING_XID, ReplyHeader, Request, RequestHeader, Response, write_event, write_reply,
@@ -68,11 +68,14 @@ impl OneRequest<'_> {
             ids: self.ids.clone(),
         };
         let bytes = write.encoded_len();
-        if Request::decode(op, write.body.clone()).is_err() {
+        let Ok(request) = Request::decode(op, write.body.clone()) else {
             self.shared.outstanding.forget_write(bytes);
             return Ok(Some(header.xid));
-        }
-        self.outbox.unanswered.write(bytes);
+        };
+        let added = auth_entries(&request).saturating_mul(ids_len(self.ids));
+        let added = added.min(limits::ACL_ADDED_BYTES);
+        self.shared.outstanding.enlarge_write(added);
+        self.outbox.unanswered.write(bytes + added);
         writes.push(write);
         Ok(None)
     }
@@ -205,4 +208,15 @@ impl OneRequest<'_> {
             self.reply(header, None);
         }
     }
+}
+
+/// The number of ACL entries that the leader will replace by the client's identities.
+fn auth_entries(request: &Request) -> usize {
+    let acl = match request {
+        Request::Create(create) => &create.acl,
+        Request::SetAcl { acl, .. } => acl,
+        Request::Multi(ops) => return ops.iter().map(auth_entries).sum(),
+        _ => return 0,
+    };
+    acl.iter().filter(|entry| entry.id.scheme == "auth").count()
 }

@@ -10,6 +10,7 @@ use node_core::proto::code::ErrorCode;
 use node_core::proto::data::{Acl, AclList, Id};
 
 use crate::ensemble::{Client, Ensemble, wait};
+use crate::memory::outstanding;
 
 fn entry(perms: i32, scheme: &str) -> Acl {
     let (scheme, id) = (scheme.into(), "10.0.0.1".into());
@@ -333,11 +334,12 @@ fn the_watches_of_a_closed_connection_are_removed_in_parts() {
     wait("nothing is left", || left() == 0);
 }
 
-/// Requests that wait for their commits have a limit, but each of these becomes a transaction that is eight times as long.
+/// Requests that wait for their commits have a limit, but each connection may have one beyond it.
 #[test]
 fn short_requests_that_become_long_do_not_end_a_server_whose_disk_is_full() {
-    const TIMES: usize = 600;
+    const TIMES: usize = 200;
     let ensemble = Ensemble::start(1);
+    let mut others: Vec<Client> = (0..55).map(|_| ensemble.client(1)).collect();
     let mut client = ensemble.client(1);
     for n in 1..limits::IDENTITIES {
         let name = format!("{n}{}:x", "y".repeat(limits::CREDENTIAL_BYTES - 40));
@@ -354,6 +356,14 @@ fn short_requests_that_become_long_do_not_end_a_server_whose_disk_is_full() {
         if client.send(&Request::Multi(creates)).is_err() {
             break;
         }
+    }
+    wait("the limit is near", || outstanding(&ensemble) >= 170);
+    for other in &mut others {
+        let _may_be_closed = other.send(&Request::SetData {
+            path: "/".into(),
+            data: Some(vec![7; 1_000_000].into()),
+            version: -1,
+        });
     }
     assert!(client.answer().is_err(), "the server takes no more");
     assert!(ensemble.all_live(), "the server has ended");

@@ -11,6 +11,7 @@ mod gate;
 mod large;
 mod limits;
 mod membership;
+mod memory;
 mod moved;
 mod pipelines;
 mod quorum_port;

@@ -1,0 +1,53 @@
+//! Memory that clients take up must count towards a limit for as long as it is in use.
+
+use std::time::Duration;
+
+use node_core::limits;
+use node_core::proto::client::Request;
+use node_core::proto::data::{Acl, Id};
+
+use crate::ensemble::{Client, Ensemble, wait};
+
+fn number_after(text: &str, name: &str) -> Option<usize> {
+    text.lines()
+        .find_map(|line| line.split_once(name)?.1.trim().parse().ok())
+}
+
+/// The number of writes that wait for their commits on server 1.
+pub(crate) fn outstanding(ensemble: &Ensemble) -> usize {
+    number_after(&ensemble.ask(1, "mntr"), "zk_outstanding_requests").unwrap()
+}
+
+/// Sends requests as far as the server takes them.
+fn offer(client: &mut Client, request: &Request, times: usize) {
+    client.give_up_writing_after(Duration::from_secs(1));
+    let _not_all_taken = client.send_often(request, times);
+    assert!(client.hears_nothing_for(Duration::from_secs(1)));
+}
+
+/// Each request of 9 kB becomes a proposal of 500 kB. The disk hangs only so that they can be counted.
+#[test]
+fn a_write_counts_with_the_identities_that_its_acl_will_get() {
+    let ensemble = Ensemble::start(1);
+    let mut client = ensemble.client(1);
+    let credential = format!("{}:x", "y".repeat(980));
+    assert_eq!(client.authenticate(credential.into()).unwrap(), 0);
+    let entry = |perms: i32| {
+        let id = Id {
+            scheme: "auth".into(),
+            id: String::new(),
+        };
+        Acl { perms, id }
+    };
+    let set = Request::SetAcl {
+        path: "/".into(),
+        acl: (0..500).map(entry).collect(),
+        version: -1,
+    };
+    ensemble.disk(1).set_faults(|faults| faults.hangs = true);
+    offer(&mut client, &set, 250);
+    wait("most are proposed", || outstanding(&ensemble) > 190);
+    assert!(client.hears_nothing_for(Duration::from_millis(300)));
+    let bytes = outstanding(&ensemble) * 500_000;
+    assert!(bytes <= limits::OUTSTANDING_BYTES, "{bytes}");
+}

@@ -24,10 +24,11 @@ use node_core::proto::election::PeerState;
 use node_core::replica::Replica;
 use node_core::replica::watch::ConnectionId;
 use node_core::server::{Event, Output, Server, Step};
-use node_core::zxid::{ServerId, Time};
+use node_core::zxid::{ServerId, SessionId, Time};
 use tokio::sync::mpsc;
 
 use crate::clients::outbox::Connection;
+use crate::clients::unanswered::Write;
 use crate::disk::Disk;
 use crate::inbox::{Message, Report};
 use crate::net::election::ElectionCommand;
@@ -73,6 +74,8 @@ pub struct Driver {
     on_thread: threads::Turn,
     /// The pieces that are left of the work that waited at some moment, and the time spent on that work.
     backlog: (usize, Duration),
+    /// The unanswered writes of closed connections. They still take up memory, here or on the leader.
+    abandoned: Vec<(SessionId, Vec<Write>)>,
 }
 
 impl Driver {
@@ -100,6 +103,7 @@ impl Driver {
             output: Output::default(),
             on_thread: threads::Turn::new(limits::TURN),
             backlog: (0, Duration::ZERO),
+            abandoned: Vec::new(),
             shared,
             report,
         }
@@ -311,15 +315,26 @@ impl Driver {
     }
 
     async fn closed(&mut self, connection: &Connection) -> anyhow::Result<()> {
-        for write in connection.abandon() {
-            self.shared.outstanding.answered(&write);
-        }
+        let session = SessionId(connection.session.load(Ordering::Acquire));
+        self.abandoned
+            .push((session, connection.abandon().collect()));
         // Not earlier, because until now this thread may have counted data that it sent to the client.
         self.shared.memory.forget(&connection.held);
         // The client's last sign of life counts, too.
         let heard = connection.take_touch().into_iter().collect();
         self.event(MemberEvent::Touched(heard)).await?;
         self.event(MemberEvent::Closed(connection.id)).await
+    }
+
+    /// Stops counting the writes of closed connections that are committed or lost.
+    fn release_abandoned(&mut self) {
+        let member = self.server.member();
+        let done = self
+            .abandoned
+            .extract_if(.., |(session, _)| !member.has_abandoned(*session));
+        for write in done.flat_map(|(_, writes)| writes) {
+            self.shared.outstanding.answered(&write);
+        }
     }
 
     async fn input(&mut self, input: Input) -> anyhow::Result<()> {
@@ -455,6 +470,7 @@ impl Driver {
                 break;
             }
         }
+        self.release_abandoned();
         self.publish();
         self.shared.metrics.turn_took(begun.elapsed());
         Ok(())

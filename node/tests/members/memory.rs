@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use node_core::limits;
-use node_core::proto::client::Request;
+use node_core::proto::client::{OpCode, Request};
 use node_core::proto::data::{Acl, Id};
 
 use crate::ensemble::{Client, Ensemble, wait};
@@ -50,4 +50,31 @@ fn a_write_counts_with_the_identities_that_its_acl_will_get() {
     assert!(client.hears_nothing_for(Duration::from_millis(300)));
     let bytes = outstanding(&ensemble) * 500_000;
     assert!(bytes <= limits::OUTSTANDING_BYTES, "{bytes}");
+}
+
+/// They are still on their way, and the next connection could add as much again.
+#[test]
+fn the_writes_of_a_closed_connection_count_until_they_are_committed() {
+    let ensemble = Ensemble::start(1);
+    let (mut first, mut second) = (ensemble.client(1), ensemble.client(1));
+    let set = Request::SetData {
+        path: "/none".into(),
+        data: Some(vec![7; 1_000_000].into()),
+        version: -1,
+    };
+    let most = limits::OUTSTANDING_BYTES / 1_000_000;
+    ensemble.disk(1).set_faults(|faults| faults.hangs = true);
+    (0..most).for_each(|_| first.send(&set).unwrap());
+    let _too_long = first.send_body(OpCode::SetData, &vec![0; 1_100_000]);
+    assert!(first.answer().is_err(), "it is closed");
+    wait("all are proposed", || outstanding(&ensemble) == most);
+    offer(&mut second, &set, 2);
+    assert_eq!(outstanding(&ensemble), most + 1);
+
+    ensemble.disk(1).set_faults(|faults| faults.hangs = false);
+    wait("all are committed", || outstanding(&ensemble) == 0);
+    let mut third = ensemble.client(1);
+    ensemble.disk(1).set_faults(|faults| faults.hangs = true);
+    third.send_often(&set, 3).unwrap();
+    wait("there is room again", || outstanding(&ensemble) >= 3);
 }

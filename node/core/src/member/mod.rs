@@ -245,6 +245,12 @@ impl Member {
         self.pipeline.len()
     }
 
+    /// True if requests from a closed connection of this session still wait for their commits.
+    #[must_use]
+    pub fn has_abandoned(&self, session: SessionId) -> bool {
+        self.pipeline.has_abandoned(session)
+    }
+
     /// When the next [`Input::Tick`] is due.
     #[must_use]
     pub fn next_deadline(&self) -> Time {

@@ -109,6 +109,12 @@ impl Pipeline {
         (syncs, found)
     }
 
+    /// True if nobody waits for the oldest request of a session.
+    pub(super) fn has_abandoned(&self, session: SessionId) -> bool {
+        let oldest = self.sessions.get(&session).and_then(VecDeque::front);
+        oldest.is_some_and(|pending| pending.connection.is_none())
+    }
+
     /// Drops requests from the front of a session's queue that nobody waits for.
     pub(super) fn forget_abandoned(&mut self, session: SessionId) {
         let Some(queue) = self.sessions.get_mut(&session) else {

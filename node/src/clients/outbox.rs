@@ -44,6 +44,12 @@ impl Unsent {
         &self.bytes[self.sent..]
     }
 
+    /// The bytes in memory. Those that the socket has taken are only freed with the last one.
+    #[must_use]
+    pub fn held(&self) -> usize {
+        self.bytes.len()
+    }
+
     /// True if the socket has taken everything.
     #[must_use]
     pub fn is_empty(&self) -> bool {
@@ -190,7 +196,7 @@ impl Connection {
         }
         fill(&mut outbox.bytes);
         if outbox.bytes.len() > limits::OUTBOX_CLOSE_BYTES {
-            outbox.bytes.clear();
+            outbox.bytes = BytesMut::new();
             (outbox.closing, outbox.has_overflowed) = (true, true);
         }
         self.sent.fetch_add(1, Ordering::Relaxed);

@@ -7,6 +7,7 @@ use node_core::proto::client::{OpCode, Request};
 use node_core::proto::data::{Acl, Id};
 
 use crate::ensemble::{Client, Ensemble, wait};
+use crate::turns::create;
 
 fn number_after(text: &str, name: &str) -> Option<usize> {
     text.lines()
@@ -77,4 +78,26 @@ fn the_writes_of_a_closed_connection_count_until_they_are_committed() {
     ensemble.disk(1).set_faults(|faults| faults.hangs = true);
     third.send_often(&set, 3).unwrap();
     wait("there is room again", || outstanding(&ensemble) >= 3);
+}
+
+#[test]
+fn an_answer_counts_in_full_until_its_end_is_sent() {
+    const NAMES: usize = 24;
+    let ensemble = Ensemble::start(1);
+    let mut client = ensemble.client(1);
+    for n in 0..NAMES {
+        let path = format!("/{n}{}", "x".repeat(1_000_000));
+        client.send(&create(path, None)).unwrap();
+        assert_eq!(client.answer().unwrap(), 0);
+    }
+    let mut reader = ensemble.client(1);
+    reader.take_little_at_once().unwrap();
+    let (path, watch) = ("/".into(), false);
+    reader.send(&Request::GetChildren { path, watch }).unwrap();
+    let mut read = 0;
+    while read < 12_000_000 {
+        read += reader.read_some(64 * 1024).unwrap();
+    }
+    let counted = number_after(&ensemble.metrics(1), "client_memory_bytes");
+    assert!(counted >= Some(NAMES * 1_000_000), "{counted:?}");
 }

@@ -303,7 +303,7 @@ impl Task {
 
     /// Counts the memory for answers and requests. Returns false if the connection was closed for holding the most.
     fn may_hold(&self, waiting: usize, unsent: &Unsent) -> bool {
-        let buffers = unsent.rest().len() + self.input.len();
+        let buffers = unsent.held() + self.input.len();
         self.shared
             .count_memory(&self.connection, Part::Outbox, waiting);
         self.shared

@@ -377,3 +377,27 @@ fn a_change_during_a_snapshot_does_not_write_all_ancestors_at_once() {
     assert!(largest < 2_000_000, "{largest}");
     assert!(disturbed.concat() == undisturbed);
 }
+
+/// Each long ACL gets the slot of another short one. The debug text shows all that the tree holds.
+#[test]
+fn the_acls_of_deleted_nodes_are_freed() {
+    let mut leader = Leader::new();
+    let acl = |user: String| {
+        let id = Id {
+            scheme: "digest".into(),
+            id: user + ":x",
+        };
+        AclList::from(vec![Acl { id, ..Acl::open() }])
+    };
+    let delete = |path: String| Request::Delete { path, version: -1 };
+    for n in 0..50 {
+        leader.write(&create_with(&format!("/{n}"), acl(format!("{n}")), 0));
+    }
+    for n in 0..50 {
+        leader.write(&delete(format!("/{n}")));
+        leader.write(&create_with("/long", acl("x".repeat(100_000)), 0));
+        leader.write(&delete("/long".into()));
+    }
+    let held = format!("{:?}", leader.replica).len();
+    assert!(held < 500_000, "{held}");
+}

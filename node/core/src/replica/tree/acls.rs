@@ -116,7 +116,7 @@ impl AclCache {
     }
 
     fn forget(&mut self, id: AclId) {
-        let list = self.list(id).clone();
+        let list = std::mem::replace(&mut self.entries[id.0 as usize].list, AclList::open());
         if self.by_list.get(&list) == Some(&id) {
             self.by_list.remove(&list);
         }

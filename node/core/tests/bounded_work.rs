@@ -18,6 +18,7 @@ use node_core::proto::data::{Acl, AclList, Id};
 use node_core::proto::txn::{Txn, TxnEntry};
 use node_core::quorum::config::QuorumConfig;
 use node_core::replica::Replica;
+use node_core::replica::acl;
 use node_core::replica::read::{self, Caller};
 use node_core::replica::tree::TreeOptions;
 use node_core::replica::watch::{ConnectionId, WatchKind, WatchTable};
@@ -400,4 +401,27 @@ fn the_acls_of_deleted_nodes_are_freed() {
     }
     let held = format!("{:?}", leader.replica).len();
     assert!(held < 500_000, "{held}");
+}
+
+/// One transaction can cause 200,000 such checks. A byte that is not UTF-8 becomes three in an identity.
+#[test]
+fn identities_with_a_long_common_beginning_do_not_slow_a_check() {
+    let checks = |place: usize| {
+        let id = |n: u8| {
+            let mut credential = [0xff_u8; 1024];
+            credential[place] = 64 + n;
+            acl::authenticate("digest", &credential, None)
+                .unwrap()
+                .remove(0)
+        };
+        let ids: Vec<Id> = (1..64).map(id).collect();
+        let list = [Acl {
+            id: id(0),
+            ..Acl::open()
+        }];
+        let all = || (0..1_000).for_each(|_| assert!(!acl::permits(&list, 1, &ids)));
+        (0..30).map(|_| time(all)).min().unwrap()
+    };
+    let (unlike, alike) = (checks(0), checks(1023));
+    assert!(alike < 2 * unlike, "{alike:?}, {unlike:?}");
 }

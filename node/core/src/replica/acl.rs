@@ -30,10 +30,10 @@ pub fn permits(acl: &[Acl], wanted: i32, ids: &[Id]) -> bool {
             .any(|entry| is_world(&entry.id) || ids.iter().any(|id| matches(&entry.id, id)));
     }
     // Comparing a thousand long entries with each of many long identities would take milliseconds.
-    let mut sorted: Vec<&Id> = ids.iter().collect();
+    let mut sorted: Vec<_> = ids.iter().map(end_first).collect();
     sorted.sort_unstable();
     entries.any(|Acl { id: entry, .. }| match entry.scheme.as_str() {
-        "digest" | "x509" => sorted.binary_search(&entry).is_ok(),
+        "digest" | "x509" => sorted.binary_search(&end_first(entry)).is_ok(),
         _ => is_world(entry) || ids.iter().any(|id| matches(entry, id)),
     })
 }
@@ -196,13 +196,19 @@ fn is_authenticated(scheme: &str) -> bool {
     matches!(scheme, "digest" | "sasl" | "x509")
 }
 
+/// A key for comparing identities. Those of one client can have kilobytes in common, but not the hash at their end.
+fn end_first(id: &Id) -> (&[u8], &Id) {
+    let bytes = id.id.as_bytes();
+    (&bytes[bytes.len().saturating_sub(20)..], id)
+}
+
 /// True if an ACL entry names the caller's identity.
 fn matches(entry: &Id, caller: &Id) -> bool {
     if entry.scheme != caller.scheme {
         return false;
     }
     match entry.scheme.as_str() {
-        "digest" | "x509" => entry.id == caller.id,
+        "digest" | "x509" => end_first(entry) == end_first(caller),
         "sasl" => entry.id == caller.id || caller.id == SUPER,
         "ip" => ip_matches(&entry.id, &caller.id),
         _ => false,

@@ -133,6 +133,9 @@ pub const IDENTITIES: usize = 64;
 /// The most bytes of a credential.
 pub const CREDENTIAL_BYTES: usize = 1024;
 
+/// Bytes of a quota's usage that are parsed for a change. Servers write fewer, but a client can put a megabyte there.
+pub const QUOTA_USAGE_BYTES: usize = 256;
+
 /// The most leaders that one request is sent to. If two leaders were lost while they had it, it may be what killed
 /// them.
 pub const LEADERS_PER_REQUEST: u8 = 2;

@@ -425,3 +425,22 @@ fn identities_with_a_long_common_beginning_do_not_slow_a_check() {
     let (unlike, alike) = (checks(0), checks(1023));
     assert!(alike < 2 * unlike, "{alike:?}, {unlike:?}");
 }
+
+#[test]
+fn a_short_multi_does_not_parse_megabytes_of_quota_usage() {
+    let (mut leader, mut creates) = (Leader::new(), Vec::new());
+    for n in 0..50 {
+        let top = format!("/zookeeper/quota/{n}");
+        for rest in ["", "/zookeeper_limits", "/zookeeper_stats"] {
+            leader.write(&create(&format!("{top}{rest}")));
+        }
+        leader.write(&Request::SetData {
+            path: format!("{top}/zookeeper_stats"),
+            data: Some("=,".repeat(500_000).into()),
+            version: -1,
+        });
+        creates.push(create(&format!("/{n}")));
+    }
+    let took = time(|| leader.write(&Request::Multi(creates)));
+    assert!(took < Duration::from_millis(300), "{took:?}");
+}

@@ -6,6 +6,7 @@ use std::fmt;
 
 use super::DataTree;
 use super::slab::NodeId;
+use crate::limits::QUOTA_USAGE_BYTES;
 use crate::replica::path;
 
 const LIMITS: &str = "zookeeper_limits";
@@ -165,6 +166,7 @@ impl DataTree {
             return;
         };
         let data = self.nodes.data(id).unwrap_or_default();
+        let data = &data[..data.len().min(QUOTA_USAGE_BYTES)];
         let mut usage = StatsTrack::parse(&String::from_utf8_lossy(data));
         // A client can write any number there.
         usage.count = usage.count.wrapping_add(count);

@@ -225,8 +225,12 @@ impl WatchTable {
     }
 
     pub(super) fn forget_path_if_unwatched(&mut self, at: u32) {
-        let watched = &self.watched[at as usize];
+        let watched = &mut self.watched[at as usize];
         if !watched.watchers.is_empty() {
+            // The room of those that have left counts for no connection. Shrinking in place would leave holes.
+            if watched.watchers.capacity() > 4 * watched.watchers.len() {
+                watched.watchers = watched.watchers.to_vec();
+            }
             return;
         }
         let hash = self.seed.of_path(&watched.path);

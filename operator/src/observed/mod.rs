@@ -359,7 +359,8 @@ impl Member {
     /// True if it is a voter that would start from a backup. It would use the membership of that time, in which it might
     /// be a quorum, alone or with other copies. So a new member takes its place.
     pub fn is_copy_of_voter(&self) -> bool {
-        self.restored && self.role == Role::Voter && self.instance == Instance::Stopped
+        let is_down = matches!(self.instance, Instance::Stopped | Instance::Failed);
+        self.restored && self.role == Role::Voter && is_down
     }
 
     /// True if it has served nobody for a while: it says that it does not serve, or is silent, and the kubelet has

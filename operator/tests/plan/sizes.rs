@@ -3,7 +3,7 @@
 use expect_test::expect;
 use operator::membership::Role;
 use operator::observed::{Instance, Trouble, TroubleKind};
-use operator::plan::{carry_out, next};
+use operator::plan::{Step, carry_out, next};
 use operator::wanted::desired::desired;
 
 use super::{at_rest, check, check_now, cluster, member, silence};
@@ -255,4 +255,21 @@ fn the_voters_that_stay_do_not_share_a_node_or_a_zone() {
         places.sort_unstable();
         assert_eq!(places, ["a", "b", "c"]);
     }
+}
+
+/// A single voter grows to three again, and the cluster refuses the new pods. Their claims are replaced by copies from the
+/// time of three voters, and the template is corrected. In the membership on their disks the copies are a quorum.
+#[test]
+fn copies_whose_pods_were_refused_do_not_join_a_single_voter() {
+    let one = cluster("voters: {replicas: 1}");
+    let mut world = at_rest(&cluster(""));
+    let backup = world.members.clone();
+    carry_out(&one, &desired(&one), &mut world);
+    for (id, mut copy) in backup.into_iter().take(2) {
+        (copy.instance, copy.answer, copy.restored) = (Instance::Failed, None, true);
+        world.members.insert(id, copy);
+    }
+    let to = cluster("config: {tickTime: 3000}");
+    let step = next(&to, &desired(&to), &world).next;
+    assert!(matches!(step, Some(Step::Retire { .. })), "{step:?}");
 }

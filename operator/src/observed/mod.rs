@@ -81,7 +81,7 @@ pub struct Member {
     /// Why it can never come back with its data. Another member must replace it.
     pub condemned: Option<Condemned>,
     /// True if its volume was restored from a backup. The latest acknowledged writes may be missing, so an observer must
-    /// not start before there is a leader to learn them from. For voters see [`Self::is_copy_of_voter`].
+    /// not start before there is a leader to learn them from. For voters see [`Observed::is_copy_of_voter`].
     pub restored: bool,
     /// True if its pod is being evicted, for example by a drain.
     pub evicted: bool,
@@ -285,6 +285,17 @@ impl Observed {
         self.lacks_vote(id) || self.members.get(&id).is_some_and(is_unheard)
     }
 
+    /// True if a voter would start from a backup. It would use the membership of that time, in which it might be a quorum,
+    /// alone or with other copies. If it was an observer then, it would vote without the writes that it has acknowledged
+    /// since. So a new member takes its place.
+    pub fn is_copy_of_voter(&self, id: ServerId) -> bool {
+        let votes = self.known().and_then(|it| it.role(id)) == Some(Role::Voter);
+        self.members.get(&id).is_some_and(|member| {
+            let is_down = matches!(member.instance, Instance::Stopped | Instance::Failed);
+            member.restored && is_down && (votes || member.role == Role::Voter)
+        })
+    }
+
     /// True if all members of the membership are ready.
     pub fn is_whole(&self) -> bool {
         let committed = self.committed.as_ref();
@@ -354,13 +365,6 @@ impl Member {
         self.condemned
             .as_ref()
             .is_some_and(|why| lost.contains(why))
-    }
-
-    /// True if it is a voter that would start from a backup. It would use the membership of that time, in which it might
-    /// be a quorum, alone or with other copies. So a new member takes its place.
-    pub fn is_copy_of_voter(&self) -> bool {
-        let is_down = matches!(self.instance, Instance::Stopped | Instance::Failed);
-        self.restored && self.role == Role::Voter && is_down
     }
 
     /// True if it has served nobody for a while: it says that it does not serve, or is silent, and the kubelet has

@@ -102,12 +102,7 @@ fn set_copies_aside(_: &Target<'_>, observed: &Observed, committed: &Membership)
     let copy = observed
         .with_role(Role::Voter)
         .filter(|id| committed.role(*id).is_none())
-        .find(|id| {
-            observed
-                .members
-                .get(id)
-                .is_some_and(Member::is_copy_of_voter)
-        });
+        .find(|id| observed.is_copy_of_voter(*id));
     let Some(id) = copy else {
         return Verdict::Pass;
     };
@@ -135,11 +130,11 @@ fn forget(
     let stays = |id: ServerId| {
         grows_first && committed.role(id) == Some(Role::Voter) && observed.healthy(id)
     };
-    let is_lost = |member: &Member| member.retired || member.is_copy_of_voter();
+    let is_given_up = |id: ServerId| observed.members.get(&id).is_none_or(|it| it.retired);
     let lost = committed
         .servers
         .keys()
-        .filter(|id| observed.members.get(id).is_none_or(is_lost))
+        .filter(|id| is_given_up(**id) || observed.is_copy_of_voter(**id))
         .filter(|id| !stays(**id))
         .min_by_key(|id| observed.healthy(**id));
     match lost {

@@ -355,7 +355,7 @@ fn start(_: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
         _ if member.retired || member.lost_its_volume() => false,
         Instance::New => belongs(**id) || (member.founder && founds(**id)),
         Instance::Stopped if member.restored => {
-            !member.is_copy_of_voter() && belongs(**id) && safety::confirmed(observed).is_ok()
+            !observed.is_copy_of_voter(**id) && belongs(**id) && safety::confirmed(observed).is_ok()
         }
         Instance::Stopped => !left(**id),
         // Its pod was refused. After the pause it counts as stopped again.

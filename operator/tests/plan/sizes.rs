@@ -1,7 +1,7 @@
 //! Ensembles that grow and shrink.
 
 use expect_test::expect;
-use operator::membership::Role;
+use operator::membership::{Role, ServerId};
 use operator::observed::{Instance, Trouble, TroubleKind};
 use operator::plan::{Step, carry_out, next};
 use operator::wanted::desired::desired;
@@ -272,4 +272,20 @@ fn copies_whose_pods_were_refused_do_not_join_a_single_voter() {
     let to = cluster("config: {tickTime: 3000}");
     let step = next(&to, &desired(&to), &world).next;
     assert!(matches!(step, Some(Step::Retire { .. })), "{step:?}");
+}
+
+/// Member 4 was an observer at the time of the backup, and the restored claim says so. By now its id is a voter's. The copy
+/// would vote, without the writes that this voter has acknowledged.
+#[test]
+fn the_copy_of_an_observer_does_not_take_the_place_of_a_voter() {
+    let (three, five) = (cluster(""), cluster("voters: {replicas: 5}"));
+    let mut world = at_rest(&cluster("observers: {replicas: 1}"));
+    let mut copy = member(&mut world, 4).clone();
+    carry_out(&three, &desired(&three), &mut world);
+    carry_out(&five, &desired(&five), &mut world);
+    (copy.instance, copy.answer, copy.restored) = (Instance::Stopped, None, true);
+    world.members.insert(ServerId(4), copy);
+    let steps = carry_out(&five, &desired(&five), &mut world);
+    assert_eq!(steps[0].to_string(), "remove member 4 from the ensemble");
+    assert!(next(&five, &desired(&five), &world).at_rest());
 }

@@ -4,7 +4,8 @@
 //! search ends at the first that does not pass, so a later concern never overtakes an earlier one.
 //!
 //! 1. the ensemble has never been started: decide its first members
-//! 2. members are down: start them (without waiting for a quorum, since only starting them can restore it)
+//! 2. members are down: start them (without waiting for a quorum, since only starting them can restore it), and
+//!    delete pods that wait for a node but must not run
 //! 3. members serve nobody: give them the new template, which may be the cure
 //! 4. disks are full: expand the volumes if the manifest says so, since everything else may wait for these members
 //! 5. there is no leader: wait
@@ -107,7 +108,7 @@ pub enum Step {
         /// The version of the membership that this changes.
         version: u64,
     },
-    /// Stop members that have left the membership.
+    /// Stop members that have left the membership, or whose pods must not start.
     Stop {
         /// The members to stop.
         ids: Vec<ServerId>,
@@ -227,6 +228,7 @@ pub fn next(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Plan {
     let concerns = [
         bootstrap,
         start,
+        stop_unscheduled,
         rollout::cure,
         grow_full,
         lead,
@@ -378,6 +380,21 @@ fn start(_: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
         Verdict::Pass
     } else {
         Verdict::Do(Step::Start { ids })
+    }
+}
+
+/// Deletes pods that have found no node and must not run any more. Such a pod does not keep its claim from being deleted,
+/// and would start with the next claim of that name, even with a copy from a backup. No quorum relies on it.
+fn stop_unscheduled(_: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
+    let unwanted = observed.members.iter().filter(|(_, member)| {
+        let has_no_node = member.pod.name.is_some() && member.pod.node.is_none();
+        member.instance == Instance::Failed && has_no_node && (member.retired || member.restored)
+    });
+    let ids: Vec<ServerId> = unwanted.map(|(id, _)| *id).collect();
+    if ids.is_empty() {
+        Verdict::Pass
+    } else {
+        Verdict::Do(Step::Stop { ids })
     }
 }
 

@@ -190,3 +190,44 @@ fn a_voter_that_was_written_off_is_started_if_the_quorum_is_lost_before_it_has_l
     assert_eq!(step("Lost", json!([1, 2, 3])), None);
     assert_eq!(step("Bound", json!([1, 3])), None);
 }
+
+/// A pod that finds no node. Kubernetes deletes its claim without waiting for it.
+fn unscheduled() -> Value {
+    let condition = json!({"type": "PodScheduled", "status": "False", "reason": "Unschedulable"});
+    let status = json!({"phase": "Pending", "containerStatuses": null, "conditions": [condition]});
+    json!({"spec": {"nodeName": null}, "status": status})
+}
+
+/// The claim of member 3 found no volume, so somebody has deleted it. The others cannot begin without it.
+#[test]
+fn a_pending_pod_does_not_keep_a_founder_from_getting_a_new_claim() {
+    let mut scene = three();
+    scene.record(json!({"initial": {"voters": [1, 2, 3]}}));
+    scene.reports.clear();
+    (1..=2).for_each(|id| scene.tell(id, State::NotServing));
+    scene.seen.claims.pop();
+    scene.seen.pods.pop();
+    scene.pod(3, unscheduled());
+    scene.check_plan(expect!["stop member 3\n"]);
+    scene.seen.pods.pop();
+    scene.check_plan(expect![
+        "set up a new ensemble: members 1, 2 and 3 as voters\n"
+    ]);
+}
+
+/// The nodes of members 1 and 2 are lost with their volumes, and somebody replaces the claims with copies. These could
+/// elect one of themselves, though only member 3 has the latest writes.
+#[test]
+fn a_pending_pod_does_not_wait_for_a_copy_from_a_backup() {
+    let mut scene = scene("");
+    scene.record(json!({"membership": {"version": "100000000", "voters": [1, 2, 3]}}));
+    (1..=2).for_each(|id| scene.pod(id, unscheduled()));
+    scene.claim(3, json!({}));
+    scene.pod(3, json!({}));
+    scene.tell(3, State::NotServing);
+    scene.check_plan(expect!["stop members 1 and 2\n"]);
+    // The copies are there, and wait for their volumes.
+    let home = json!({"zookeeper.ensemble.dev/home": "prod/the-original"});
+    (1..=2).for_each(|id| scene.claim(id, json!({"metadata": {"annotations": home}})));
+    scene.check_plan(expect!["stop members 1 and 2\n"]);
+}

@@ -4,7 +4,7 @@ use std::fmt;
 
 use super::{Reason, Verdict};
 use crate::membership::{Membership, Role, ServerId};
-use crate::observed::{Instance, Member, Observed};
+use crate::observed::{Instance, Member, Observed, State};
 
 /// Why a member must stay up for now, or why a change of the membership must wait.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -109,7 +109,13 @@ pub(super) fn may_serve_unseen(observed: &Observed, id: ServerId) -> bool {
     let member = |id: ServerId| observed.members.get(&id);
     let voting = known.voters().filter(|id| !observed.lacks_vote(*id));
     // A leader counts even if its disk is blocked. It would have handed over if the others were a quorum without it.
-    let counts = |id: &ServerId| observed.in_sync(*id) || observed.leader() == Some(*id);
+    // So does a follower, which would soon be dropped then. Otherwise both stay for ever, and writes wait for this voter.
+    let is_blocked = |it: &Member| it.state() == Some(State::Follower) && it.is_ready_but_blocked();
+    let counts = |id: &ServerId| {
+        observed.in_sync(*id)
+            || observed.leader() == Some(*id)
+            || member(*id).is_some_and(is_blocked)
+    };
     let in_sync = known.voters().filter(counts);
     let is_unheard = |it: &Member| {
         let joins = it.instance == Instance::Running && it.pod.is_joining;

@@ -39,12 +39,14 @@ fn it_stays_while_the_other_follower_is_about_to_end() {
     assert_eq!(step(&scene), None);
 }
 
+/// Member 1 is really down. Nothing is committed, so the leader keeps member 2, and these answers never change.
 #[test]
-fn it_stays_while_the_other_follower_cannot_write() {
+fn it_is_started_if_a_follower_that_cannot_write_is_not_dropped() {
     let mut scene = recovered();
     let other = scene.reports.get_mut(&ServerId(2)).unwrap();
     other.answer.disk_blocked = true;
-    assert_eq!(step(&scene), None);
+    let ids = vec![ServerId(1)];
+    assert_eq!(step(&scene), Some(Step::Start { ids }));
 }
 
 #[test]

@@ -84,8 +84,12 @@ pub fn may_restart(
 /// unless a quorum is about to form with it.
 pub fn may_be_cured(observed: &Observed, id: ServerId) -> bool {
     // If the nodes have lost the control plane but not each other, their members still serve. A leader without a quorum
-    // may not know which of them vote.
-    if observed.members.get(&id).is_none_or(Member::is_cut_off) && confirmed(observed).is_err() {
+    // may not know which of them vote. But there is no better time to restart the only voter, and a wrong sidecar may be
+    // what cuts it off.
+    let is_alone = observed.with_role(Role::Voter).eq([id])
+        && observed.known().is_some_and(|it| it.voters().eq([id]));
+    let is_cut_off = observed.members.get(&id).is_none_or(Member::is_cut_off);
+    if is_cut_off && !is_alone && confirmed(observed).is_err() {
         return false;
     }
     if let Ok(committed) = led_membership(observed) {

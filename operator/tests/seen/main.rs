@@ -446,3 +446,21 @@ fn voters_that_are_cut_off_are_left_alone_though_the_cache_of_nodes_is_late() {
     let (cluster, observed) = (scene.cluster(), scene.look().unwrap());
     assert_eq!(next(&cluster, &desired(&cluster), &observed).next, None);
 }
+
+/// All connections pass through a proxy that does not start. The server's own probe does not need it.
+#[test]
+fn a_corrected_template_reaches_a_lone_voter_behind_a_broken_sidecar() {
+    let mut scene = scene("voters: {replicas: 1}");
+    let server = container(json!({"running": {}}), true);
+    let mut proxy = container(json!({"waiting": {"reason": "CrashLoopBackOff"}}), false);
+    proxy["name"] = json!("proxy");
+    let unready = json!([{"type": "Ready", "status": "False"}]);
+    let status = json!({"conditions": unready, "containerStatuses": [server, proxy]});
+    scene.claim(1, json!({}));
+    scene.pod(1, json!({"status": status}));
+    scene.node(1, "True");
+    scene.record(json!({"membership": {"voters": [1]}}));
+    let (cluster, observed) = (scene.cluster(), scene.look().unwrap());
+    let plan = next(&cluster, &desired(&cluster), &observed);
+    assert_eq!(plan.to_string(), "restart member 1");
+}

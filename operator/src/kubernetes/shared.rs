@@ -184,14 +184,15 @@ impl<M: Members> KubernetesBackend<'_, M> {
         Ok(())
     }
 
-    /// Refuses to take over a foreign object that happens to have the name of one of ours.
+    /// Refuses to take over a foreign object that happens to have the name of one of ours. Reads only its metadata.
     pub(super) async fn check_not_anothers<K: Shared>(
         &self,
         name: &str,
     ) -> Result<(), BackendError> {
         let kind = K::kind(&());
         let api: Api<K> = self.api();
-        let Some(there) = call(format!("reading {kind} {name}"), api.get_opt(name)).await? else {
+        let what = format!("reading {kind} {name}");
+        let Some(there) = call(what, api.get_metadata_opt(name)).await? else {
             return Ok(());
         };
         if self.is_ours(&there) {

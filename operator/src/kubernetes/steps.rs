@@ -414,7 +414,11 @@ impl<M: Members> KubernetesBackend<'_, M> {
     async fn delete_config(&self, id: ServerId) -> Result<(), BackendError> {
         let name = names::member_config(&self.cluster.name, id);
         let api: Api<ConfigMap> = self.api();
-        let found = call(format!("reading ConfigMap {name}"), api.get_opt(&name)).await?;
+        let found = call(
+            format!("reading ConfigMap {name}"),
+            api.get_metadata_opt(&name),
+        )
+        .await?;
         match found {
             Some(config) if self.owns(&config) => self.delete(&config).await,
             _ => Ok(()),
@@ -438,18 +442,10 @@ impl<M: Members> KubernetesBackend<'_, M> {
     /// The superuser password, created if there is none yet.
     async fn super_password(&self) -> Result<String, BackendError> {
         let name = names::super_secret(&self.cluster.name);
-        let api: Api<Secret> = self.api();
-        let what = format!("reading Secret {name}");
-        if let Some(secret) = call(&what, api.get_opt(&name)).await? {
-            if is_of_earlier_ensemble(&self.ensemble, &secret) {
-                return Err(ApiError::outdated(
-                    what,
-                    "it belongs to an earlier ensemble and is being deleted",
-                )
-                .into());
-            }
-            return self.password_in(&secret);
+        if let Some(password) = self.stored_password(&name).await? {
+            return Ok(password);
         }
+        let api: Api<Secret> = self.api();
         let password = new_password().map_err(BackendError::io("generating a password"))?;
         let mut secret = Secret::default();
         secret.metadata.name = Some(name.clone());
@@ -468,22 +464,47 @@ impl<M: Members> KubernetesBackend<'_, M> {
             .await
         {
             Ok(_) => Ok(password),
-            Err(error) if error.class == Class::Outdated => {
-                self.password_in(&call(what, api.get(&name)).await?)
-            }
+            Err(error) if error.class == Class::Outdated => self
+                .stored_password(&name)
+                .await?
+                .ok_or_else(|| error.into()),
             Err(error) => Err(error.into()),
         }
     }
 
-    /// The password in a Secret of this ensemble. A foreign Secret that happens to have the name is not used: the
-    /// password is passed to the members, and whoever creates an ensemble decides what runs there.
-    fn password_in(&self, secret: &Secret) -> Result<String, BackendError> {
-        let (name, key) = (secret.name_any(), names::PASSWORD_KEY);
+    /// The password in this ensemble's Secret, if that exists. The data is requested only after the metadata has shown
+    /// whose Secret it is.
+    async fn stored_password(&self, name: &str) -> Result<Option<String>, BackendError> {
+        let api: Api<Secret> = self.api();
+        let what = format!("reading Secret {name}");
+        let Some(metadata) = call(&what, api.get_metadata_opt(name)).await? else {
+            return Ok(None);
+        };
+        self.check_secret(&metadata)?;
+        let secret = call(what, api.get(name)).await?;
+        // It may have been replaced between the two requests.
+        self.check_secret(&secret)?;
+        Self::password_in(&secret).map(Some)
+    }
+
+    /// Refuses a foreign Secret that happens to have the name: the password is passed to the members, and whoever
+    /// creates an ensemble decides what runs there.
+    fn check_secret(&self, secret: &impl Resource) -> Result<(), BackendError> {
+        let name = secret.name_any();
+        if is_of_earlier_ensemble(&self.ensemble, secret) {
+            let why = "it belongs to an earlier ensemble and is being deleted";
+            return Err(ApiError::outdated(format!("reading Secret {name}"), why).into());
+        }
         if !self.is_ours(secret) {
             return Err(BackendError::Refused(format!(
                 "Secret {name} does not belong to this ensemble; delete or rename it, or give the ensemble another name"
             )));
         }
+        Ok(())
+    }
+
+    fn password_in(secret: &Secret) -> Result<String, BackendError> {
+        let (name, key) = (secret.name_any(), names::PASSWORD_KEY);
         let data = secret.data.as_ref().and_then(|data| data.get(key));
         let password = data.and_then(|data| String::from_utf8(data.0.clone()).ok());
         let password = password.filter(|password| !password.is_empty());

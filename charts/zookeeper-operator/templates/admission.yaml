@@ -29,23 +29,38 @@ spec:
       expression: >-
         {{- range $at, $part := list "" ".voters" ".observers" }}
         {{ if $at }}+ {{ end }}object.spec{{ if $part }}.?{{ trimPrefix "." $part }}{{ end }}.?config.orValue({}).map(key,
-        'spec{{ $part }}.config.' + (key.startsWith('zookeeper.') ? key.substring(10) : key))
+        'spec{{ $part }}.config.' + key)
         {{- end }}
     # Paths of the invalid keys, for example spec.config.tickTime.
     - name: wrong
       expression: >-
-        variables.given.filter(path, [path.substring(path.indexOf('.config.') + 8)].exists(key,
+        variables.given.filter(path, [path.substring(path.indexOf('.config.') + 8)]
+        .map(written, written.startsWith('zookeeper.') ? written.substring(10) : written).exists(key,
+        !key.matches('^[A-Za-z0-9._-]*$') ||
         variables.owned.exists(own, key == own || own.endsWith('.') && key.startsWith(own)) ||
         variables.missing.exists(family, key.startsWith(family)) ||
         !(key in variables.known) && !variables.families.exists(family, key.startsWith(family))))
     - name: key
       expression: >-
-        variables.wrong[0].substring(variables.wrong[0].indexOf('.config.') + 8)
+        [variables.wrong[0].substring(variables.wrong[0].indexOf('.config.') + 8)]
+        .map(written, written.startsWith('zookeeper.') ? written.substring(10) : written)[0]
     - name: owner
       expression: >-
         variables.owned.filter(own, variables.key == own || own.endsWith('.') && variables.key.startsWith(own))
     - name: lacking
       expression: variables.missing.filter(family, variables.key.startsWith(family))
+    - name: typed
+      expression: variables.key.lowerAscii()
+    # Lists of the keys that may have been meant, the nearest first. CEL cannot compute the operator's edit distance, so these
+    # are the keys that differ in one place, which is up to two characters wide.
+    - name: near
+      expression: >-
+        [0, 1, 2].map(width, variables.known.filter(name,
+        name.size() - variables.typed.size() in [-1, 0, 1] &&
+        {{ until 48 | toJson }}.exists(at, at + width <= variables.typed.size() &&
+        name.lowerAscii().startsWith(variables.typed.substring(0, at)) &&
+        name.lowerAscii().endsWith(variables.typed.substring(at + width)))))
+        .filter(names, names.size() > 0)
     - name: overrides
       expression: >-
         [object.spec.?pod.?overrides, object.spec.?voters.?pod.?overrides, object.spec.?observers.?pod.?overrides]
@@ -57,10 +72,13 @@ spec:
     - expression: variables.wrong.size() == 0
       reason: Invalid
       messageExpression: >-
-        variables.wrong[0] + ': ' + (variables.lacking.size() > 0 ?
+        variables.wrong[0] + ': ' + (variables.owner.size() > 0 ?
+        'managed by the operator, because ' + variables.owned[variables.owner[0]] + '; remove it' :
+        !variables.key.matches('^[A-Za-z0-9._-]*$') ? 'keys of zoo.cfg consist of letters, digits, ".", "_" and "-"' :
+        variables.lacking.size() > 0 ?
         'the servers do not support ' + variables.missing[variables.lacking[0]] + ' yet; remove it' :
-        variables.owner.size() == 0 ? 'zoo.cfg has no such key' :
-        'managed by the operator, because ' + variables.owned[variables.owner[0]] + '; remove it')
+        variables.near.size() > 0 ? 'zoo.cfg has no such key; did you mean "' + variables.near[0][0] + '"?' :
+        'zoo.cfg has no such key')
     - expression: >-
         variables.overrides == variables.overridesBefore ||
         authorizer.group('').resource('pods').namespace(object.metadata.namespace).check('create').allowed()

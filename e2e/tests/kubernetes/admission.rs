@@ -18,7 +18,7 @@ const PUBLISHED: Duration = Duration::from_secs(60);
 const PAUSED: &str = "  updatePolicy: {pause: true}\n  storage: {size: 2Gi, storageClass: directory, log: {size: 2Gi}}\n";
 
 /// New manifests that must be refused: the relevant part of `spec`, and a part of the error message.
-const REFUSED: [(&str, &str); 15] = [
+const REFUSED: [(&str, &str); 18] = [
     ("voters: {replicas: 4}", "voters.replicas must be odd"),
     (
         "voters: {replicas: 2}",
@@ -47,7 +47,19 @@ const REFUSED: [(&str, &str); 15] = [
     ("storage: {size: much}", "storage"),
     (
         "config: {tickTme: 5}",
-        "spec.config.tickTme: zoo.cfg has no such key",
+        "spec.config.tickTme: zoo.cfg has no such key; did you mean \"tickTime\"?",
+    ),
+    (
+        "config: {minsessiontimeout: 5}",
+        "did you mean \"minSessionTimeout\"?",
+    ),
+    (
+        "config: {colour: red}",
+        "spec.config.colour: zoo.cfg has no such key",
+    ),
+    (
+        "config: {jvm.a=b: 5}",
+        "spec.config.jvm.a=b: keys of zoo.cfg consist of letters",
     ),
     (
         "config: {ssl.keyStore.location: x}",
@@ -55,7 +67,7 @@ const REFUSED: [(&str, &str); 15] = [
     ),
     (
         "voters: {config: {zookeeper.server.5: x}}",
-        "spec.voters.config.server.5: managed by the operator",
+        "spec.voters.config.zookeeper.server.5: managed by the operator",
     ),
     (
         "updatePolicy: {maxObserversAtOnce: 0}",

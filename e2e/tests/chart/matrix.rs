@@ -179,6 +179,25 @@ fn labels_of_the_user_stand_once_and_leave_the_selector_alone() -> Result<()> {
 }
 
 #[test]
+fn the_test_ensemble_has_a_valid_name_under_a_long_release_name() -> Result<()> {
+    // Flux's default, the longest that helm accepts, and one that is cut at a hyphen.
+    for release in [
+        "zookeeper-operator-zookeeper-operator",
+        &"x".repeat(53),
+        &"x".repeat(34),
+    ] {
+        let text = helm(&["template", release], "")?;
+        let names = text.lines().filter_map(|line| line.split_once("\"--name="));
+        let names: Vec<&str> = names.map(|(_, name)| name.trim_end_matches('"')).collect();
+        ensure!(
+            matches!(names[..], [name] if name.len() <= 40),
+            "{release}: {names:?}"
+        );
+    }
+    Ok(())
+}
+
+#[test]
 fn the_definition_is_the_one_of_the_types_and_stays() -> Result<()> {
     let file = std::fs::read_to_string(chart().join("files/crd.yaml"))?;
     let file: Value = serde_yaml::from_str(&file)?;

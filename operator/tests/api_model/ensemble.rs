@@ -112,6 +112,14 @@ impl World {
         let mounted = Membership::parse(&lines).map_err(|_| EXIT_CONFIG)?;
         let observer = file.lines().any(|line| line.trim() == "peerType=observer");
         let kept = disk.working_copy.clone().filter(|_| !observer);
+        // Addresses may be corrected until the server has had a leader, as in `node::config::home`.
+        let is_unused = |kept: &Membership| {
+            disk.zxid == 0
+                && kept.version == 0
+                && kept.voters().eq(mounted.voters())
+                && kept.servers.keys().eq(mounted.servers.keys())
+        };
+        let kept = kept.filter(|kept| !is_unused(kept));
         server.view = match (kept, mounted.servers.get(&own)) {
             (Some(mut kept), Some(listed)) if kept.role(own).is_none() && kept.version > 0 => {
                 // It was removed, and observes the remaining members.
@@ -174,7 +182,9 @@ impl World {
 
     /// True if the other members can reach a process.
     pub fn connected(&self, server: &Server) -> bool {
-        server.cut == 0 && self.is_up(&server.node)
+        let listed = server.view.servers.get(&ServerId(server.id));
+        let resolves = listed.is_none_or(|it| it.address.host.ends_with(".svc.cluster.local"));
+        resolves && server.cut == 0 && self.is_up(&server.node)
     }
 
     /// The process of a member, if the others can reach it.

@@ -54,6 +54,8 @@ struct Call {
     subresource: Option<String>,
     query: String,
     content: String,
+    /// True if the caller asks for the metadata alone.
+    only_metadata: bool,
     body: Value,
 }
 
@@ -242,6 +244,7 @@ impl Call {
             .headers
             .get("content-type")
             .and_then(|value| value.to_str().ok());
+        let accept = parts.headers.get("accept").and_then(|it| it.to_str().ok());
         let body = match body {
             [] => Value::Null,
             body => {
@@ -259,6 +262,7 @@ impl Call {
             subresource: rest.get(2).map(|it| (*it).to_owned()),
             query: parts.uri.query().unwrap_or_default().to_owned(),
             content: content.unwrap_or_default().to_owned(),
+            only_metadata: accept.is_some_and(|it| it.contains("as=PartialObjectMetadata")),
             body,
         })
     }
@@ -318,7 +322,7 @@ impl World {
         safety::before(self, operator, call.verb, &call.key, &call.body);
         let answer = match call.verb {
             "list" => return Ok(self.list(operator, call)),
-            "get" => self.store.get(&call.key)?,
+            "get" => self.get(call)?,
             "create" if subresource.is_some() => return Err(unsupported(call)),
             "create" if !self.has_room(&call.key.resource) => {
                 let Key { resource, name, .. } = &call.key;
@@ -347,6 +351,17 @@ impl World {
         };
         self.show(operator, &answer);
         Ok(text_of(&answer).to_vec())
+    }
+
+    fn get(&mut self, call: &Call) -> Result<Arc<Value>, Refusal> {
+        let object = self.store.get(&call.key)?;
+        if call.only_metadata {
+            return Ok(Arc::new(json!({"metadata": object["metadata"]})));
+        }
+        if matches!(call.key.resource.as_str(), "secrets" | "configmaps") {
+            self.fetched.insert(call.key.name.clone());
+        }
+        Ok(object)
     }
 
     /// Drains the node of another voter at the moment at which the operator ends this one.

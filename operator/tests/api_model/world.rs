@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
+use operator::kubernetes::Settings;
 
 use super::ensemble::{Disk, Ensemble};
 use super::kubelet::Run;
@@ -25,10 +26,16 @@ pub struct World {
     /// The kubelets' state of each pod, by its UID.
     pub runs: BTreeMap<String, Run>,
     pub ensemble: Ensemble,
+    /// The settings with which operators start.
+    pub settings: Settings,
     /// Operators that are alive. Requests of dead ones have no effect.
     pub alive: BTreeSet<u64>,
     /// UIDs that each operator has seen.
     pub shown: BTreeMap<u64, BTreeSet<String>>,
+    /// Names of the Secrets and ConfigMaps whose data an operator has fetched by name.
+    pub fetched: BTreeSet<String>,
+    /// True if the next query to the leader loses a packet.
+    pub loses_packet: bool,
     pub crash: Option<Crash>,
     pub trouble: Option<Trouble>,
     /// Maximum number of pods in the namespace.
@@ -97,8 +104,11 @@ impl World {
             volumes: BTreeMap::new(),
             runs: BTreeMap::new(),
             ensemble: Ensemble::default(),
+            settings: settings(),
             alive: BTreeSet::new(),
             shown: BTreeMap::new(),
+            fetched: BTreeSet::new(),
+            loses_packet: false,
             crash: None,
             trouble: None,
             quota: None,
@@ -160,6 +170,18 @@ impl World {
     /// The end of the log.
     pub fn trace(&self) -> String {
         self.trace.iter().map(|line| format!("{line}\n")).collect()
+    }
+}
+
+/// The operator's usual settings.
+fn settings() -> Settings {
+    Settings {
+        node_image: "node:1".into(),
+        cluster_domain: "cluster.local".into(),
+        namespace: Some("zookeeper-operator".into()),
+        operator: None,
+        cluster_sets_users: false,
+        any_pod_overrides: false,
     }
 }
 

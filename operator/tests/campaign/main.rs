@@ -9,9 +9,11 @@
 mod api_model;
 mod chance;
 mod losses;
+mod lossy;
 mod manifest;
 mod model;
 mod nodes;
+mod once;
 mod pairs;
 mod permissions;
 mod process;

@@ -11,7 +11,7 @@ use super::api_model::{self, Crash, Key, Life, Random, Shared, Trouble, World};
 /// Runs a test on a single thread, with the runtime that `kube` needs.
 pub fn run<T>(future: impl Future<Output = T>) -> T {
     tokio::runtime::Builder::new_current_thread()
-        .enable_time()
+        .enable_all()
         .build()
         .unwrap()
         .block_on(future)

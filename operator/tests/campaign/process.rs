@@ -13,12 +13,12 @@ use kube::core::PartialObjectMeta;
 use kube::{Client, Resource, ResourceExt};
 use operator::backend::BackendError;
 use operator::crd::ZooKeeperEnsemble;
-use operator::kubernetes::Settings;
 use operator::kubernetes::context::{Context, Memory, View};
 use operator::kubernetes::members::Members;
 use operator::kubernetes::owned::{Owned, OwnedObject};
 use operator::kubernetes::pass::{Outcome, pass};
 use operator::kubernetes::seen::Seen;
+use operator::observed::State;
 use operator::observed::query::Report;
 use operator::reconfigure::{Change, ReconfigError};
 use serde::de::DeserializeOwned;
@@ -40,7 +40,7 @@ pub enum Watch {
 /// An operator process.
 pub struct Operator {
     pub life: Life,
-    context: Context<Reached>,
+    pub context: Context<Reached>,
     memory: Memory,
     cache: Cache,
     watch: Watch,
@@ -55,7 +55,12 @@ pub struct Reached(Life);
 
 impl Members for Reached {
     async fn ask(&self, address: &str) -> Option<Report> {
-        self.0.question(|world| world.ask(address)).await
+        let report = self.0.question(|world| world.ask(address)).await?;
+        let leads = report.answer.state == State::Leader;
+        if leads && std::mem::take(&mut self.0.world.lock().loses_packet) {
+            return super::lossy::ask_leader(&report).await;
+        }
+        Some(report)
     }
 
     async fn reconfigure(
@@ -91,7 +96,8 @@ impl Operator {
             Watch::Fresh | Watch::Gappy => Cache::stale(life.world.lock().store.version()),
         };
         let random = Random::new(life.id);
-        let context = Context::new(client, Reached(life.clone()), settings());
+        let settings = life.world.lock().settings.clone();
+        let context = Context::new(client, Reached(life.clone()), settings);
         Self {
             context,
             life,
@@ -206,18 +212,6 @@ where
             .or_insert_with(|| (object.clone(), make()));
         Arc::clone(typed).downcast::<K>().unwrap()
     })
-}
-
-/// The operator's settings.
-pub fn settings() -> Settings {
-    Settings {
-        node_image: "node:1".into(),
-        cluster_domain: "cluster.local".into(),
-        namespace: Some("zookeeper-operator".into()),
-        operator: None,
-        cluster_sets_users: false,
-        any_pod_overrides: false,
-    }
 }
 
 const WATCHED: [&str; 8] = [

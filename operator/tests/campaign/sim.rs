@@ -341,7 +341,7 @@ pub fn settled(world: &World) -> Result<(), String> {
 }
 
 fn settled_objects(world: &World, cluster: &Cluster, committed: &Membership) -> Result<(), String> {
-    let complete = super::process::settings().complete(cluster.clone());
+    let complete = world.settings.complete(cluster.clone());
     let desired = operator::wanted::desired::desired(&complete);
     for (id, server) in &committed.servers {
         let pod = world

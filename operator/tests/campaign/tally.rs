@@ -79,6 +79,6 @@ pub fn in_parallel<T: Sync>(name: &str, items: &[T], work: impl Fn(&T) -> Tally 
 }
 
 /// Nested futures are large in unoptimized builds.
-const STACK_BYTES: usize = 64 << 20;
+pub const STACK_BYTES: usize = 64 << 20;
 const WORKERS: usize = 2;
 const FAILURES_SHOWN: usize = 3;

@@ -18,6 +18,7 @@ mod load;
 mod many;
 mod nodes;
 mod operator;
+mod probes;
 mod resize;
 mod rights;
 mod rollout;

@@ -19,6 +19,7 @@ mod many;
 mod nodes;
 mod operator;
 mod probes;
+mod release;
 mod resize;
 mod rights;
 mod rollout;

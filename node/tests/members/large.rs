@@ -21,6 +21,25 @@ fn ephemeral(n: usize) -> Request {
     })
 }
 
+/// The `nth` of several clients with this many ephemeral nodes each.
+pub(crate) fn owner(ensemble: &Ensemble, nth: usize, nodes: usize) -> Client {
+    let mut client = ensemble.client(1);
+    let creates = (nth * nodes..(nth + 1) * nodes).map(ephemeral);
+    assert_eq!(
+        pipeline(&mut client, &[Request::Multi(creates.collect())]),
+        [0]
+    );
+    assert!(client.exists(&format!("/{}", nth * nodes)).unwrap());
+    client
+}
+
+/// A short request with a short answer, for which the server looks at all nodes of an [`owner`].
+pub(crate) fn search() -> Request {
+    Request::GetEphemerals {
+        prefix: Some("/none".into()),
+    }
+}
+
 /// Sends all requests before it reads an answer. Returns their error codes.
 fn pipeline(client: &mut Client, all: &[Request]) -> Vec<i32> {
     all.iter().for_each(|request| client.send(request).unwrap());

@@ -10,6 +10,7 @@ use node_core::proto::code::ErrorCode;
 use node_core::proto::data::{Acl, AclList, Id};
 
 use crate::ensemble::{Client, Ensemble, wait};
+use crate::large::{owner, search};
 use crate::memory::outstanding;
 
 fn entry(perms: i32, scheme: &str) -> Acl {
@@ -200,36 +201,23 @@ fn create(path: String) -> Request {
     })
 }
 
-/// Creates 20,000 nodes below `/a`, and returns the client.
-fn with_many_nodes(ensemble: &Ensemble) -> Client {
-    let mut client = ensemble.client(1);
-    client.create("/a").unwrap();
-    for part in 0..20 {
-        let creates = (0..1000).map(|n| create(format!("/a/{part}-{n}")));
-        client.send(&Request::Multi(creates.collect())).unwrap();
-        assert_eq!(client.answer().unwrap(), 0);
-    }
-    client
-}
-
-/// Counting takes longer the more nodes there are. A short frame asks for it, and thousands can arrive at once.
+/// A search takes longer the more nodes there are. A short frame asks for it, and thousands can arrive at once.
 #[test]
-fn clients_that_count_many_nodes_again_and_again_do_not_block_others() {
+fn clients_that_search_many_nodes_again_and_again_do_not_block_others() {
     const TIMES: usize = 2_000;
     let ensemble = Ensemble::start(1);
-    let mut client = with_many_nodes(&ensemble);
+    let mut client = ensemble.client(1);
     // More clients than there are threads.
-    let mut counters: Vec<Client> = (0..10).map(|_| ensemble.client(1)).collect();
-    let count = Request::GetAllChildrenNumber { path: "/a".into() };
-    for counter in &mut counters {
-        counter.send_often(&count, TIMES).unwrap();
+    let mut owners: Vec<Client> = (0..10).map(|n| owner(&ensemble, n, 1_000)).collect();
+    for owner in &mut owners {
+        owner.send_often(&search(), TIMES).unwrap();
     }
     for path in ["/b", "/c", "/d"] {
         client.create(path).unwrap();
     }
-    // Each answer has a length, a header and a number.
+    // Each answer has a length, a header and an empty list.
     let is_done = |one: &Client| one.unread_bytes() == TIMES as u64 * 24;
-    assert!(!counters.iter().any(is_done), "it had to wait");
+    assert!(!owners.iter().any(is_done), "it had to wait");
 }
 
 /// Answers are of no use to a client that has long given up its server.
@@ -237,10 +225,9 @@ fn clients_that_count_many_nodes_again_and_again_do_not_block_others() {
 fn the_first_of_many_answers_arrives_long_before_the_last() {
     const TIMES: usize = 3_000;
     let ensemble = Ensemble::start(1);
-    let mut client = with_many_nodes(&ensemble);
-    let count = Request::GetAllChildrenNumber { path: "/a".into() };
+    let mut client = owner(&ensemble, 0, 1_000);
     let begin = Instant::now();
-    client.send_often(&count, TIMES).unwrap();
+    client.send_often(&search(), TIMES).unwrap();
     assert_eq!(client.answer().unwrap(), 0);
     let first = begin.elapsed();
     (1..TIMES).for_each(|_| assert_eq!(client.answer().unwrap(), 0));

@@ -238,20 +238,6 @@ impl DataTree {
         false
     }
 
-    /// Bytes that a snapshot buffers because their nodes have changed or were deleted since it began. Later chunks
-    /// contain them. A caller that takes chunks too slowly can see it here, and give up.
-    #[must_use]
-    pub fn snapshot_pending(&self, id: SnapshotId) -> usize {
-        let active = self.snapshots.active.iter();
-        active
-            .filter(|snapshot| snapshot.id == id)
-            .flat_map(|snapshot| {
-                let saved = snapshot.saved.values().map(|(_, record)| record.len());
-                saved.chain([snapshot.pending.len()])
-            })
-            .sum()
-    }
-
     /// Ends a snapshot, and drops what it has buffered.
     pub fn end_snapshot(&mut self, id: SnapshotId) {
         self.snapshots.active.retain(|snapshot| snapshot.id != id);

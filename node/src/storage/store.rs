@@ -293,6 +293,9 @@ fn load(
         && recovery::logged(dirs.log_dir(), last)?.is_none();
     // Anything else that was read may not be on stable storage until the log is opened for writing.
     let mut sure = known.unwrap_or_default();
+    if is_ahead && options.others {
+        check_newest_log(dirs, sure)?;
+    }
     // Without marks, nothing tells if the log connects an older snapshot with this one.
     if is_ahead || known.is_none() {
         sure.base = recovered.from;
@@ -306,6 +309,19 @@ fn load(
     let epochs = EpochFiles::open(dirs.snap_dir(), last, known.map(|_| &marks))?;
     let epochs = epochs.with_marks(&marks)?;
     Ok((recovered, epochs, marks))
+}
+
+/// Fails if the log file is lost that was written last. A snapshot cannot stand in for it: after a power failure the marks
+/// may be behind, so only that file tells where it ended.
+fn check_newest_log(dirs: &DataDirs, known: Known) -> Result<(), StorageError> {
+    let (dir, flushed) = (dirs.log_dir(), known.flushed);
+    let listed = log_ends::read(dir)?.pop().map(|end| end.last);
+    let last = known.base.max(listed.unwrap_or_default());
+    if flushed > last && recovery::logged(dir, flushed)?.is_none() {
+        let dir = dir.path().to_owned();
+        return Err(StorageError::LogShort { dir, last, flushed });
+    }
+    Ok(())
 }
 
 fn create_marks(dirs: &DataDirs, known: Known) -> Result<Marks, StorageError> {

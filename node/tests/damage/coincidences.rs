@@ -402,3 +402,22 @@ fn a_damaged_epoch_file_is_not_taken_for_the_work_of_apache() {
     start(&mut ensemble, &MEMBERS);
     has_all(&ensemble);
 }
+
+/// The snapshot has all that the marks know of, but not the writes that were in flight when it was taken.
+#[test]
+fn a_snapshot_does_not_hide_that_the_newest_log_file_is_lost() {
+    let mut ensemble = without_member_2();
+    let all = ensemble.acknowledged.len() + 2;
+    hang_log(&mut ensemble, 3);
+    (0..2).for_each(|_| ensemble.write(10));
+    ensemble.snapshot(1, false);
+    let slow = ensemble.members.get_mut(&3).unwrap();
+    slow.running.as_mut().unwrap().log_hangs = false;
+    assert!(ensemble.run(1_000, |e| e.acknowledged.len() == all));
+    for id in [1, 3] {
+        ensemble.stop(id, Some(Keep::Nothing));
+    }
+    let disk = &ensemble.members[&1].disk;
+    disk.lose(&newest_log(disk));
+    nothing_is_lost_if_member_3_is_late(&mut ensemble);
+}

@@ -80,7 +80,15 @@ impl LogReader {
                 },
             };
             let is_first = file.last() == Zxid::ZERO;
+            // Apache's files say nothing of flushes. Only they may repeat a record.
+            let is_ours = self.has_marks && file.was_flushed_beyond(0);
+            let offset = file.position();
             match file.next_record()? {
+                Next::Record(LogRecord { zxid, .. })
+                    if is_ours && (zxid <= self.last || zxid < self.first) =>
+                {
+                    return Err(file.damaged(offset, format!("the record {zxid} is out of order")));
+                }
                 Next::Record(record) if is_first && self.has_marks && record.zxid > self.first => {
                     let what = format!(
                         "the file begins with {}, later than its name says",

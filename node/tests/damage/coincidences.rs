@@ -421,3 +421,12 @@ fn a_snapshot_does_not_hide_that_the_newest_log_file_is_lost() {
     disk.lose(&newest_log(disk));
     nothing_is_lost_if_member_3_is_late(&mut ensemble);
 }
+
+/// Apache's logs may repeat a record. Ours never do.
+#[test]
+fn records_that_are_overwritten_with_an_earlier_one_are_missed() {
+    is_noticed_after_a_power_failure(|log, [first, second, third]| {
+        log.copy_within(first..second, second);
+        log.copy_within(first..second, third);
+    });
+}

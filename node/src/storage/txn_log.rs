@@ -234,16 +234,24 @@ impl TxnLog {
 
     fn truncate_files(&mut self, to: Zxid, snap_dir: &Dir) -> Result<Zxid, StorageError> {
         let files = dirs::log_files(&self.dir)?;
-        let cut = self.cut_point(to, &files)?;
+        let refused = StorageError::TruncateTarget {
+            dir: self.dir.path().to_owned(),
+            to,
+        };
+        let cut = match self.cut_point(to, &files) {
+            // A start may never read this part, and so not repair it. After a refusal the leader sends everything.
+            Err(error) if error.is_repairable() => {
+                tracing::error!(%error, "cannot truncate a damaged log file");
+                return Err(refused);
+            }
+            cut => cut?,
+        };
         let snapshot = snapshot::newest_plausible(snap_dir, to)?;
         let is_logged = cut.as_ref().is_some_and(|cut| cut.last == to);
         let exact = is_logged || snapshot == Some(to);
         // Without an older snapshot, removing the newer ones would leave a log without a starting point.
         if !exact || (snapshot.is_none() && !dirs::snapshot_files(snap_dir)?.is_empty()) {
-            return Err(StorageError::TruncateTarget {
-                dir: self.dir.path().to_owned(),
-                to,
-            });
+            return Err(refused);
         }
         if let Some(marks) = &self.marks {
             marks.cut(to, snapshot.unwrap_or_default())?;

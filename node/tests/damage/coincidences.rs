@@ -430,3 +430,20 @@ fn records_that_are_overwritten_with_an_earlier_one_are_missed() {
         log.copy_within(first..second, third);
     });
 }
+
+/// No start reads that far in the older file, so none would ask for a repair.
+#[test]
+fn damage_that_only_a_truncation_finds_is_repaired() {
+    let mut ensemble = stopped();
+    start(&mut ensemble, &MEMBERS);
+    (0..3).for_each(|_| ensemble.write(10));
+    let disk = ensemble.members[&1].disk.clone();
+    let old = newest_log(&disk);
+    ensemble.snapshot(1, false);
+    prepare_truncation(&mut ensemble);
+    assert!(disk.rot(&old, |bytes| bytes.extend([0xa5; 100])));
+    ensemble.run(10_000, Ensemble::is_settled);
+    ensemble.stop(1, None);
+    start(&mut ensemble, &[1]);
+    has_all(&ensemble);
+}

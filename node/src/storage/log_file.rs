@@ -279,11 +279,13 @@ impl LogFileReader {
         if tail.is_empty() {
             return Ok(Next::End(Ending::Clean));
         }
-        if self.is_last_flush(start) && has_damaged_header(&tail) {
-            return Err(self.damaged(start, format!("{what}, and no crash leaves such a header")));
-        }
-        if self.is_unflushed(&tail, extent) {
-            return Ok(Next::End(Ending::Torn { what }));
+        if self.is_last_flush(start) {
+            return match is_torn(&tail, start) {
+                true => Ok(Next::End(Ending::Torn { what })),
+                false => {
+                    Err(self.damaged(start, format!("{what}, and no crash leaves such a record")))
+                }
+            };
         }
         if let Some((at, zxid)) = find_record(&tail) {
             let at = start + at as u64;
@@ -302,13 +304,6 @@ impl LogFileReader {
             ));
         }
         Ok(Next::End(Ending::Torn { what }))
-    }
-
-    /// True if the broken record belongs to the last flush and has sectors that were never written.
-    fn is_unflushed(&self, tail: &[u8], extent: Option<(u64, u8)>) -> bool {
-        let start = self.position;
-        let end = extent.map_or(start + RECORD_HEADER as u64, |(end, _)| end);
-        self.is_last_flush(start) && has_unwritten_sector(tail, start, end)
     }
 
     /// True if everything from `start` on was flushed together, in the last flush of the file.
@@ -397,6 +392,15 @@ fn claimed(tail: &[u8]) -> usize {
     usize::try_from(len).unwrap_or(0)
 }
 
+/// True if an interrupted flush explains the broken record at the beginning of `tail`: the written bytes end within it,
+/// or one of its sectors was never written.
+fn is_torn(tail: &[u8], start: u64) -> bool {
+    let entry = split_header(tail).and_then(|(_, len)| usize::try_from(len).ok());
+    let len = RECORD_OVERHEAD + entry.unwrap_or(0);
+    !has_damaged_header(tail)
+        && (tail.len() < len || has_unwritten_sector(tail, start, start + len as u64))
+}
+
 /// True if unwritten sectors cannot explain the header at the beginning of `tail`: its checksum is not zero-extended,
 /// or the record is whole except for its length.
 fn has_damaged_header(tail: &[u8]) -> bool {
@@ -440,11 +444,11 @@ fn find_record(bytes: &[u8]) -> Option<(usize, Zxid)> {
     })
 }
 
-/// True if the record from `start` to `end` covers a sector, or a part of one, that still has only zeros.
+/// True if the record from `start` to `end` touches a sector that still has only zeros from `start` on.
 fn has_unwritten_sector(tail: &[u8], start: u64, end: u64) -> bool {
     let mut from = start;
     while from < end {
-        let to = ((from / SECTOR + 1) * SECTOR).min(end);
+        let to = (from / SECTOR + 1) * SECTOR;
         let piece = |offset: u64| {
             tail.len()
                 .min(usize::try_from(offset - start).unwrap_or(usize::MAX))

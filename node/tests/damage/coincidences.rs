@@ -447,3 +447,9 @@ fn damage_that_only_a_truncation_finds_is_repaired() {
     start(&mut ensemble, &[1]);
     has_all(&ensemble);
 }
+
+/// The rest of that sector was written.
+#[test]
+fn a_few_zeros_over_the_last_record_are_no_torn_end() {
+    is_noticed_after_a_power_failure(|log, [.., last]| log[last..last + 12].fill(0));
+}

@@ -194,3 +194,22 @@ fn a_broken_end_of_an_older_file_is_damage_unless_the_next_file_goes_on_there() 
         "Apache leaves an unflushed end behind"
     );
 }
+
+/// A client may store any bytes. The power fails while the file grows.
+#[test]
+fn a_torn_record_whose_data_looks_like_a_log_is_the_end_of_the_log() {
+    let (_temporary, dir) = empty_dir();
+    let flushes = LogOptions {
+        force_sync: true,
+        ..PLAIN
+    };
+    let mut log = write(&dir, flushes, 1, 1);
+    let path = dir.join("log.1");
+    let mut data = fs::read(&path).unwrap();
+    data.resize(8000, 0xab);
+    log.append(Zxid(2), &txn(2, &data));
+    log.flush().unwrap();
+    let whole = fs::read(&path).unwrap();
+    fs::write(&path, &whole[..4096]).unwrap();
+    assert_eq!(zxids(&dir).unwrap(), [1]);
+}

@@ -200,6 +200,15 @@ impl LogFileReader {
         self.begin.is_some_and(|begin| offset < begin)
     }
 
+    /// Fails if the records have ended earlier than the header says.
+    pub(crate) fn check_end(&self) -> Result<(), StorageError> {
+        if self.was_flushed_beyond(self.position) {
+            let what = "the records end here, but the file's header is damaged or says that more were flushed";
+            return Err(self.damaged(self.position, what));
+        }
+        Ok(())
+    }
+
     /// Error for a broken record at `offset`.
     pub(crate) fn damaged(&self, offset: u64, what: impl Into<String>) -> StorageError {
         StorageError::LogDamaged {

@@ -37,10 +37,7 @@ impl LogReader {
             .rposition(|file| file.zxid <= from)
             .unwrap_or(0);
         let files = files.into_iter().skip(first).collect();
-        let has_marks = match marks::read(dir) {
-            Err(StorageError::MarksDamaged { .. }) => true,
-            known => known?.is_some_and(|known| known.flushed > Zxid::ZERO),
-        };
+        let has_marks = marks::cover_log(dir)?;
         Ok(Self {
             dir: dir.clone(),
             from,
@@ -119,9 +116,8 @@ impl LogReader {
                     }
                     // The list of ends speaks for the older files.
                     let is_newest = self.files.is_empty();
-                    if self.has_marks && is_newest && file.was_flushed_beyond(file.position()) {
-                        let what = "the records end here, but the file's header is damaged or says that more were flushed";
-                        return Err(file.damaged(file.position(), what));
+                    if self.has_marks && is_newest {
+                        file.check_end()?;
                     }
                     if let Ending::Torn { what } = ending {
                         // If two torn files follow each other, the first is still judged by the next record.

@@ -94,6 +94,14 @@ pub fn read(dir: &Dir) -> Result<Option<Known>, StorageError> {
     }
 }
 
+/// True if the marks speak of the log in `dir`.
+pub(crate) fn cover_log(dir: &Dir) -> Result<bool, StorageError> {
+    match read(dir) {
+        Err(StorageError::MarksDamaged { .. }) => Ok(true),
+        known => Ok(known?.is_some_and(|known| known.flushed > Zxid::ZERO)),
+    }
+}
+
 /// Number of writes to the file so far, or less; `None` if it is unknown.
 pub(crate) fn turns(dir: &Dir) -> Result<Option<u64>, StorageError> {
     let content = dir.content(&dir.join(FILE))?.unwrap_or_default();

@@ -18,7 +18,7 @@ use super::log_ends::{self, End};
 use super::log_file::{
     BEGIN_MARK_AT, FILE_HEADER, LogFileReader, Next, begin_mark, file_header, put_record,
 };
-use super::marks::Marks;
+use super::marks::{self, Marks};
 use super::{StorageError, not_voting, snapshot, standalone};
 
 /// Options for writing the log.
@@ -122,6 +122,12 @@ impl TxnLog {
 
     /// From now on, records in `marks` how far the log was flushed, and lists where each closed file ends.
     pub fn with_marks(mut self, marks: Marks) -> Result<Self, StorageError> {
+        // The end may have been lost since the replay. The list of ends would hide that from the next start.
+        let (last, flushed) = (self.last, marks.known().flushed);
+        if flushed > last.max(marks.known().base) {
+            let dir = self.dir.path().to_owned();
+            return Err(StorageError::LogShort { dir, last, flushed });
+        }
         self.marks = Some(marks.clone());
         if self.options.force_sync {
             self.ended
@@ -387,13 +393,16 @@ impl TxnLog {
 
     /// Cuts the newest file after its last whole record, and removes files without one. Returns the last zxid.
     fn cut_end(&self) -> Result<Zxid, StorageError> {
-        for file in dirs::log_files(&self.dir)?.iter().rev() {
+        for (age, file) in dirs::log_files(&self.dir)?.iter().rev().enumerate() {
             let mut reader = LogFileReader::open(&self.dir, &file.path)?;
             let ending = loop {
                 if let Next::End(ending) = reader.next_record()? {
                     break ending;
                 }
             };
+            if age == 0 && marks::cover_log(&self.dir)? {
+                reader.check_end()?;
+            }
             if reader.last() == Zxid::ZERO {
                 tracing::info!(file = %file.path.display(), "removing a log file without any whole record");
                 self.dir.remove(&file.path)?;

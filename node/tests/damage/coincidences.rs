@@ -8,6 +8,8 @@ use node::storage::simulated::{Keep, SimDisk};
 use node::storage::txn_log::TxnLog;
 use node::storage::{log_ends, marks, not_voting, store};
 use node_core::peer::standing::Standing;
+use node_core::proto::txn::{Txn, TxnEntry};
+use node_core::zxid::{Epoch, SessionId, Zxid};
 
 use crate::ensemble::{DATA, DATA_LOG, Ensemble, LOG, MEMBERS, options};
 use crate::mounts::{has_all, stopped};
@@ -452,4 +454,29 @@ fn damage_that_only_a_truncation_finds_is_repaired() {
 #[test]
 fn a_few_zeros_over_the_last_record_are_no_torn_end() {
     is_noticed_after_a_power_failure(|log, [.., last]| log[last..last + 12].fill(0));
+}
+
+/// The tree has everything, so the server could go on. The next epoch leaves no gap in the zxids.
+#[test]
+fn a_log_that_loses_its_end_right_after_its_replay_is_noticed() {
+    let damages: [fn(&mut Vec<u8>); 2] = [Vec::clear, |log| log.truncate(1024)];
+    for damage in damages {
+        let mut ensemble = without_member_2();
+        ensemble.stop(1, Some(Keep::Nothing));
+        let disk = &ensemble.members[&1].disk;
+        let files: Arc<dyn FileSystem> = Arc::new(disk.clone());
+        let mut opened = store::open(&files, &options(true)).unwrap();
+        assert!(disk.rot(&newest_log(disk), damage));
+        let log = TxnLog::open(opened.dirs.log_dir(), LOG);
+        if let Ok(mut log) = log.and_then(|log| log.with_marks(opened.marks.clone())) {
+            opened.epochs.save_accepted(Epoch(9)).unwrap();
+            opened.epochs.save_current(Epoch(9)).unwrap();
+            let (zxid, txn) = (Zxid(9 << 32 | 1), Txn::CloseSession { paths: None });
+            log.append(zxid, &TxnEntry::new(SessionId(1), 1, zxid, 1, txn).encode());
+            log.flush().unwrap();
+        }
+        drop(opened);
+        ensemble.start(1);
+        assert_eq!(ensemble.members[&1].standing, Some(Standing::Lost));
+    }
 }

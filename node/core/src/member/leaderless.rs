@@ -10,6 +10,7 @@
 
 use std::collections::BTreeMap;
 
+use super::connections::Connections;
 use super::pipeline::Pending;
 use super::work::Work;
 use super::{Context, Member, Service};
@@ -31,6 +32,8 @@ pub(super) struct Leaderless {
     due: BTreeMap<Time, Vec<ConnectionId>>,
     /// Handshakes that arrived while there was no leader.
     arrivals: BTreeMap<ConnectionId, ConnectRequest>,
+    /// Connections that [`Work::CloseAll`] has yet to close. The work before it can take longer than the lease.
+    dismissed: Connections,
 }
 
 impl Leaderless {
@@ -50,6 +53,7 @@ impl Leaderless {
 
     pub(super) fn closed(&mut self, connection: ConnectionId) {
         self.arrivals.remove(&connection);
+        self.dismissed.remove(connection);
     }
 }
 
@@ -62,11 +66,12 @@ impl Member {
             return;
         }
         self.connections.forget_revalidations();
+        let mut dismissed = Connections::default();
         // A server whose disk is stuck will not serve again soon.
         if self.records_moves && !self.peer.is_held_up() {
             cx.work(Work::Hold);
         } else {
-            self.connections = Default::default();
+            dismissed = std::mem::take(&mut self.connections);
             self.pipeline = Default::default();
             cx.work(Work::CloseAll);
         }
@@ -75,6 +80,7 @@ impl Member {
             epoch: self.served_epoch,
             due: BTreeMap::new(),
             arrivals: BTreeMap::new(),
+            dismissed,
         };
         for (connection, client) in self.connections.all() {
             leaderless.keep(connection, client.timeout_ms);
@@ -136,9 +142,10 @@ impl Member {
         if !is_late(heard_at, self.settings.min_session_timeout_ms) {
             return;
         }
-        let late = self
-            .connections
-            .select(|c| is_late(heard_at.max(c.served_from), c.timeout_ms));
+        let late: Vec<_> = self
+            .open_connections()
+            .flat_map(|open| open.select(|c| is_late(heard_at.max(c.served_from), c.timeout_ms)))
+            .collect();
         for connection in late {
             self.close(cx, connection);
         }
@@ -152,7 +159,14 @@ impl Member {
         let again = self
             .unheard_checked_at
             .after(self.peer.beat_ms().div_ceil(4));
-        (!self.connections.is_empty()).then_some(first.max(again))
+        let has_clients = self.open_connections().any(|open| !open.is_empty());
+        has_clients.then_some(first.max(again))
+    }
+
+    /// The connections on which pings may still be answered.
+    fn open_connections(&self) -> impl Iterator<Item = &Connections> {
+        let dismissed = self.leaderless.iter().map(|l| &l.dismissed);
+        dismissed.chain([&self.connections])
     }
 
     /// This server's history is replaced, or has a gap. Closes the connections of all clients with a session: what they

@@ -2,7 +2,7 @@
 
 use node_core::member::Event;
 use node_core::member::session::{Owner, SessionCheck, SessionTracker};
-use node_core::peer::effect::LinkId;
+use node_core::peer::effect::{Input, LinkId};
 use node_core::proto::client::Request;
 use node_core::proto::data::SessionTimeout;
 use node_core::zxid::{ServerId, SessionId, Time};
@@ -174,5 +174,22 @@ fn a_server_that_is_behind_with_its_commits_lets_its_clients_go_in_time() {
         world.propose(ServerId(3));
     }
     delay_reports(&mut world);
+    assert!(moves_in_time(&mut world, |_, _| {}));
+}
+
+/// It keeps no clients for the next leader, but closes their connections only after the answers to committed writes.
+#[test]
+fn a_server_that_is_behind_and_whose_disk_hangs_lets_its_clients_go_in_time() {
+    let (mut world, leader) = (story(3, 800), ServerId(3));
+    let node = world.nodes.get_mut(&ONE).unwrap();
+    node.apply_ms = 20;
+    // This flush never ends.
+    node.flushing = true;
+    for _ in 0..75 {
+        world.propose(leader);
+    }
+    world.run_for(30);
+    world.step(ONE, Input::DiskBlocked(true));
+    world.cut(ONE, leader);
     assert!(moves_in_time(&mut world, |_, _| {}));
 }

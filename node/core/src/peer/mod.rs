@@ -53,7 +53,7 @@ pub struct Peer {
     roles: Roles,
     /// Time of the last step.
     stepped_at: Time,
-    /// How long this process has been suspended in total.
+    /// How long this process has been suspended, or too busy for its ticks, in total.
     suspended_ms: u64,
     /// Effects from the constructor, kept for the first step.
     started: Effects,
@@ -127,14 +127,16 @@ impl Peer {
         if now == self.stepped_at {
             return;
         }
-        let since = self.next_deadline().max(self.stepped_at);
+        let due = self.next_deadline();
+        let since = due.max(self.stepped_at);
         let late_ms = now.0.saturating_sub(since.0);
         self.stepped_at = now;
         if late_ms == 0 {
             return;
         }
         let is_pause = late_ms >= self.local.timing.beat_ms();
-        if is_pause {
+        // A long batch of inputs holds up the tick in many small steps. A leader asks for no reports then, and reads none.
+        if now >= due.after(self.local.timing.beat_ms()) {
             self.suspended_ms += late_ms;
         }
         match &mut self.roles.current {

@@ -193,3 +193,19 @@ fn a_server_that_is_behind_and_whose_disk_hangs_lets_its_clients_go_in_time() {
     world.cut(ONE, leader);
     assert!(moves_in_time(&mut world, |_, _| {}));
 }
+
+/// It proposes all the time, so its followers stay. Their reports and their clients' handshakes wait for the next batch.
+#[test]
+fn a_leader_ends_no_session_because_of_a_long_batch_of_writes() {
+    const BATCH_MS: u64 = 1100;
+    let (mut world, leader) = (story(3, 800), ServerId(3));
+    for follower in [ONE, TWO] {
+        stall(&mut world, follower, leader, BATCH_MS + 20);
+    }
+    assert!(moves_in_time(&mut world, |world, ms| {
+        world.nodes.get_mut(&leader).unwrap().is_busy = ms < BATCH_MS;
+        if ms <= BATCH_MS && ms % 5 == 0 {
+            world.propose(leader);
+        }
+    }));
+}

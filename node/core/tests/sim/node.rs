@@ -58,6 +58,8 @@ pub(crate) struct Node {
     /// The number of starts. Events for an earlier life are dropped.
     pub(crate) life: u64,
     pub(crate) tick_at: u64,
+    /// True while it handles one long batch of messages. It gets no ticks then.
+    pub(crate) is_busy: bool,
     pub(crate) flushing: bool,
     /// The size of the flush in progress.
     pub(crate) batch: usize,
@@ -103,6 +105,7 @@ impl Node {
             steps: VecDeque::new(),
             life: 0,
             tick_at: 0,
+            is_busy: false,
             flushing: false,
             batch: 0,
             disk_ms: 8,

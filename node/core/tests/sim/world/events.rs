@@ -216,7 +216,8 @@ impl World {
                 }
             }
             Event::Tick { node, life } => {
-                if self.lives(node, life) && self.nodes[&node].tick_at == self.now {
+                let is_due = self.lives(node, life) && self.nodes[&node].tick_at == self.now;
+                if is_due && !self.nodes[&node].is_busy {
                     self.step(node, Input::Tick);
                 }
             }

@@ -135,20 +135,37 @@ impl Member {
     /// Suppose server 1 is cut off while the others go on. Its clients are answered, but they must find another server
     /// before their timeout. They have a third of it for that. The same goes for a leader that hears no quorum.
     pub(super) fn close_unheard(&mut self, cx: &mut Context<'_>) {
-        self.unheard_checked_at = cx.clock.now;
+        for connection in self.take_unheard(cx.clock.now) {
+            cx.work(Work::Close(connection));
+        }
+    }
+
+    /// The connections to close if the tick for [`close_unheard`](Self::close_unheard) is late. A tick waits for a whole batch of
+    /// messages, because it judges other servers by their silence. The lease cannot wait.
+    pub(crate) fn take_unheard_if_late(&mut self, now: Time) -> Vec<ConnectionId> {
+        if self.unheard_deadline().is_none_or(|due| now <= due) {
+            return Vec::new();
+        }
+        self.peer.renew_leaders_lease(now);
+        self.take_unheard(now)
+    }
+
+    /// Forgets and returns the connections for which the lease has ended.
+    fn take_unheard(&mut self, now: Time) -> Vec<ConnectionId> {
+        self.unheard_checked_at = now;
         let heard_at = self.peer.leader_heard_at();
-        let now = cx.clock.now;
         let is_late = |since: Time, timeout_ms: i32| since.after(unheard_ms(timeout_ms)) <= now;
         if !is_late(heard_at, self.settings.min_session_timeout_ms) {
-            return;
+            return Vec::new();
         }
         let late: Vec<_> = self
             .open_connections()
             .flat_map(|open| open.select(|c| is_late(heard_at.max(c.served_from), c.timeout_ms)))
             .collect();
-        for connection in late {
-            self.close(cx, connection);
+        for connection in &late {
+            self.closed(*connection);
         }
+        late
     }
 
     /// The time for the next [`close_unheard`](Self::close_unheard). The peer's ticks are not enough: on a learner, every

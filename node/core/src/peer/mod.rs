@@ -121,6 +121,13 @@ impl Peer {
             .map_or(role, |at| at.min(role))
     }
 
+    /// On the leader: brings [`leader_heard_at`](Self::leader_heard_at) up to date, as a tick would.
+    pub(crate) fn renew_leaders_lease(&mut self, now: Time) {
+        if let Role::Leading(leader) = &self.roles.current {
+            leader.renew_lease(now, &mut self.local);
+        }
+    }
+
     /// If this process was suspended, does not count that time as silence of others. Inputs before the next tick see
     /// the same delay; each excuses only what is new.
     pub(crate) fn notice_pause(&mut self, now: Time) {

@@ -206,6 +206,8 @@ impl Server {
     /// nobody is served meanwhile, not even the other servers. The rest is left for the end of the next turn
     /// ([`work`](Self::work)).
     pub fn end_turn(&mut self, clock: Clock, most: usize, out: &mut Output) {
+        let unheard = self.member.take_unheard_if_late(clock.now);
+        self.put_back(unheard.into_iter().map(Work::Close));
         let due = work::fitting(&self.work, most);
         if due > 0 {
             out.steps

@@ -5,6 +5,7 @@ use node_core::member::session::{Owner, SessionCheck, SessionTracker};
 use node_core::peer::effect::{Input, LinkId};
 use node_core::proto::client::Request;
 use node_core::proto::data::SessionTimeout;
+use node_core::replica::watch::ConnectionId;
 use node_core::zxid::{ServerId, SessionId, Time};
 
 use crate::THREE;
@@ -207,5 +208,15 @@ fn a_leader_ends_no_session_because_of_a_long_batch_of_writes() {
         if ms <= BATCH_MS && ms % 5 == 0 {
             world.propose(leader);
         }
+    }));
+}
+
+#[test]
+fn a_server_lets_its_clients_go_in_time_during_a_long_batch_of_messages() {
+    let mut world = story(3, 800);
+    world.nodes.get_mut(&ONE).unwrap().is_busy = true;
+    delay_reports(&mut world);
+    assert!(moves_in_time(&mut world, |world, ms| {
+        world.event(ONE, Event::Closed(ConnectionId(1000 + ms)));
     }));
 }

@@ -214,11 +214,7 @@ impl Leader {
     }
 
     pub(crate) fn tick(&mut self, cx: &mut Context<'_>) -> Result<(), Leave> {
-        if self.is_established() {
-            let heard_at = self.followed_at(cx.local).after(cx.local.timing.beat_ms());
-            let known = &mut cx.local.leader_heard_at;
-            *known = heard_at.min(cx.now).max(*known);
-        }
+        self.renew_lease(cx.now, cx.local);
         if self.resigning_until.is_some_and(|at| at <= cx.now) {
             return Err(Leave::Resign(
                 "handed over before all proposals were committed".into(),

@@ -65,6 +65,14 @@ impl Leader {
         }
     }
 
+    /// Dates this leader's own lease by the last ping that a quorum has answered.
+    pub(crate) fn renew_lease(&self, now: Time, local: &mut Local) {
+        if self.is_established() {
+            let heard_at = self.followed_at(local).after(local.timing.beat_ms());
+            local.leader_heard_at = heard_at.min(now).max(local.leader_heard_at);
+        }
+    }
+
     /// Up to this time, no later leader was established: a quorum has answered pings that were sent then or later.
     pub(super) fn followed_at(&self, local: &Local) -> Time {
         self.by_quorum(local, |l| l.asked_at)

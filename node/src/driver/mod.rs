@@ -7,6 +7,7 @@ mod clients;
 mod effects;
 mod links;
 mod persist;
+mod requests;
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -18,16 +19,13 @@ use node_core::member::work::{self, Clients, Work};
 use node_core::member::{Clock, Event as MemberEvent, config_in};
 use node_core::peer::effect::{Input, LogCommand};
 use node_core::peer::standing::Standing;
-use node_core::proto::client::ConnectRequest;
 use node_core::proto::data::SessionTimeout;
 use node_core::proto::election::PeerState;
 use node_core::replica::Replica;
-use node_core::replica::watch::ConnectionId;
 use node_core::server::{Event, Output, Server, Step};
 use node_core::zxid::{ServerId, SessionId, Time};
 use tokio::sync::mpsc;
 
-use crate::clients::outbox::Connection;
 use crate::clients::unanswered::Write;
 use crate::disk::Disk;
 use crate::inbox::{Message, Report};
@@ -37,6 +35,7 @@ use crate::storage::log_writer::DiskState;
 use crate::threads;
 use clients::LocalClients;
 use links::Links;
+use requests::Requests;
 
 /// How long a leader that is told to stop waits until its last proposals are committed and the others know that.
 const STOP_TIMEOUT: Duration = Duration::from_secs(5);
@@ -63,6 +62,7 @@ pub struct Driver {
     clock: Clock,
     links: Links,
     clients: LocalClients,
+    requests: Requests,
     last_leader: Option<ServerId>,
     /// The latest time to stop, once the process was told to.
     stopping: Option<Instant>,
@@ -97,6 +97,7 @@ impl Driver {
             clock: clock(started),
             links: Links::new(report.clone()),
             clients: LocalClients::new(shared.clone()),
+            requests: Requests::default(),
             last_leader: None,
             stopping: None,
             proposal_sizes: None,
@@ -177,7 +178,7 @@ impl Driver {
 
     fn deadline(&self) -> Instant {
         let due = self.started + Duration::from_millis(self.server.member().next_deadline().0);
-        if !self.server.work().is_empty() {
+        if self.has_more_to_do() {
             // A timer for now fires only in the next millisecond, so a waiting message always comes first. An earlier one is ready.
             return due.min(Instant::now());
         }
@@ -217,18 +218,27 @@ impl Driver {
         let member = self.server.member();
         let waits_for_commits = member.is_serving() && member.outstanding() > 0;
         // The answers to committed writes may still be among the work.
-        waits_for_commits || !self.server.work().is_empty()
+        waits_for_commits || self.has_more_to_do()
     }
 
-    /// Handles messages. Returns when the current turn began, which is still to be ended.
+    fn has_more_to_do(&self) -> bool {
+        !self.server.work().is_empty() || !self.requests.is_empty()
+    }
+
+    /// Handles messages, and then some requests. Returns when the current turn began, which is still to be ended.
     async fn messages(
         &mut self,
         messages: impl Iterator<Item = Message>,
     ) -> anyhow::Result<Instant> {
         let mut begun = Instant::now();
+        // Each further proposal would only wait in memory, at several times the size of its request.
+        let is_behind = self.leads() && !self.server.work().is_empty();
         for message in messages {
             self.message(message, &mut begun).await?;
             self.end_turn_if_long(&mut begun).await?;
+        }
+        if !is_behind {
+            self.take_requests().await?;
         }
         Ok(begun)
     }
@@ -242,7 +252,7 @@ impl Driver {
         Ok(())
     }
 
-    /// Handles a message. It can hold hundreds of requests, and so take several turns.
+    /// Handles a message. It can hold hundreds of packets, and so take several turns.
     async fn message(&mut self, message: Message, begun: &mut Instant) -> anyhow::Result<()> {
         self.clock = clock(self.started);
         match message {
@@ -258,7 +268,7 @@ impl Driver {
             }
             Message::Packets(link, packets) => {
                 for packet in packets {
-                    self.input(Input::Packet { link, packet }).await?;
+                    self.packet(link, packet).await?;
                     self.end_turn_if_long(begun).await?;
                 }
                 Ok(())
@@ -277,15 +287,15 @@ impl Driver {
                 connection.close();
                 Ok(())
             }
-            Message::Connect(connection, request) => self.connect(connection.id, request).await,
-            Message::Writes(connection, writes) => {
-                for write in writes {
-                    self.event(MemberEvent::Write(connection, write)).await?;
-                    self.end_turn_if_long(begun).await?;
-                }
+            Message::Connect(connection, request) => {
+                self.requests.push_handshake(connection.id, request);
                 Ok(())
             }
-            Message::Closed(connection) => self.closed(&connection).await,
+            Message::Writes(connection, writes) => {
+                self.requests.push_writes(connection, writes);
+                Ok(())
+            }
+            Message::Closed(connection) => self.closed(connection).await,
             Message::Disk(report) => self.event(report).await,
             Message::CheckDisk => Ok(()),
             Message::Failed(error) => Err(error),
@@ -303,27 +313,6 @@ impl Driver {
                 Ok(())
             }
         }
-    }
-
-    async fn connect(&mut self, id: ConnectionId, request: ConnectRequest) -> anyhow::Result<()> {
-        let waits = self.shared.connections.lock().contains_key(&id);
-        // A client that has left in the meantime may be connected elsewhere with its session.
-        match waits {
-            true => self.event(MemberEvent::Connect(id, request)).await,
-            false => Ok(()),
-        }
-    }
-
-    async fn closed(&mut self, connection: &Connection) -> anyhow::Result<()> {
-        let session = SessionId(connection.session.load(Ordering::Acquire));
-        self.abandoned
-            .push((session, connection.abandon().collect()));
-        // Not earlier, because until now this thread may have counted data that it sent to the client.
-        self.shared.memory.forget(&connection.held);
-        // The client's last sign of life counts, too.
-        let heard = connection.take_touch().into_iter().collect();
-        self.event(MemberEvent::Touched(heard)).await?;
-        self.event(MemberEvent::Closed(connection.id)).await
     }
 
     /// Stops counting the writes of closed connections that are committed or lost.

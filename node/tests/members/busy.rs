@@ -1,13 +1,13 @@
 //! Servers with much to do. The others must not take them for dead.
 
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use node_core::limits;
 use node_core::proto::client::{CreateRequest, OpCode, Request};
-use node_core::proto::data::AclList;
+use node_core::proto::data::{Acl, AclList, Id, perms};
 
-use crate::ensemble::Ensemble;
+use crate::ensemble::{Client, Ensemble};
 
 /// None of the writes needs another server before it is proposed, so the leader has work for seconds. With more than two
 /// processors, the clients have threads of their own, which give the leader more and more.
@@ -37,4 +37,62 @@ fn a_leader_that_gets_very_many_writes_at_once_goes_on_leading() {
         }
     }
     assert_eq!(ensemble.leader(), Some(leader));
+}
+
+#[test]
+fn a_leader_hears_its_followers_while_costly_writes_of_its_clients_wait() {
+    commits_go_on(|leader| leader);
+}
+
+#[test]
+fn a_leader_hears_its_followers_while_costly_writes_of_their_clients_wait() {
+    commits_go_on(|leader| leader % 3 + 1);
+}
+
+/// Sends writes to a server that keep the leader busy for longer than the test takes.
+fn commits_go_on(server: fn(usize) -> usize) {
+    const LONGEST_SILENCE: Duration = Duration::from_millis(1_200);
+    let ensemble = Ensemble::start_with(3, "skipACL=no\n");
+    let leader = ensemble.leader().unwrap();
+    let applied = || {
+        let answer = ensemble.ask(leader, "srvr");
+        let zxid = answer
+            .lines()
+            .find_map(|line| line.strip_prefix("Zxid: 0x"));
+        i64::from_str_radix(zxid.expect("it serves"), 16).unwrap()
+    };
+    let mut clients: Vec<_> = (0..50).map(|_| ensemble.client(server(leader))).collect();
+    let checks = (0..50).map(|node| costly_check(&mut clients[0], node));
+    let multi = Request::Multi(checks.collect());
+    let epoch = applied() >> 32;
+    for client in &mut clients {
+        client.send_often(&multi, 60).unwrap();
+    }
+    for _ in 0..3 {
+        let before = applied();
+        std::thread::sleep(LONGEST_SILENCE);
+        assert!(applied() > before, "no acknowledgement was heard");
+    }
+    assert_eq!((ensemble.leader(), applied() >> 32), (Some(leader), epoch));
+}
+
+/// Creates a node with a long ACL of its own. Returns a request that needs the last entry.
+fn costly_check(client: &mut Client, node: usize) -> Request {
+    let entry = |n: usize| {
+        let (scheme, id) = ("ip".into(), format!("10.{node}.{}.{}", n / 250, n % 250));
+        let (perms, id) = (perms::READ, Id { scheme, id });
+        Acl { perms, id }
+    };
+    let (path, others) = (format!("/{node}"), (1..limits::ACL_ENTRIES).map(entry));
+    let create = Request::Create(CreateRequest {
+        op: OpCode::Create,
+        path: path.clone(),
+        data: None,
+        acl: others.chain([Acl::open()]).collect(),
+        flags: 0,
+        ttl: -1,
+    });
+    client.send(&create).unwrap();
+    assert_eq!(client.answer().unwrap(), 0);
+    Request::Check { path, version: -1 }
 }

@@ -1,0 +1,113 @@
+//! The requests of clients, from this server and from its learners. They keep their order, but all other messages go first.
+//!
+//! The leader's checks of those that wait can take minutes. Behind them, the followers' packets would commit nothing, and
+//! would not show that there is still a quorum.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Instant;
+
+use node_core::limits;
+use node_core::member::Event;
+use node_core::member::prep::WriteRequest;
+use node_core::peer::effect::{Input, LinkId};
+use node_core::proto::client::ConnectRequest;
+use node_core::proto::quorum::Packet;
+use node_core::replica::watch::ConnectionId;
+use node_core::zxid::SessionId;
+
+use super::{Driver, clock};
+use crate::clients::outbox::Connection;
+
+/// The requests that the server has not been given yet.
+#[derive(Default)]
+pub(super) struct Requests {
+    queue: VecDeque<Waiting>,
+    /// Apart from the queue, so that each is freed when its client leaves.
+    handshakes: BTreeMap<ConnectionId, ConnectRequest>,
+}
+
+enum Waiting {
+    Handshake(ConnectionId),
+    Write(ConnectionId, WriteRequest),
+    Forwarded(LinkId, Packet),
+    Closed(SessionId, Arc<Connection>),
+}
+
+impl Requests {
+    pub(super) fn is_empty(&self) -> bool {
+        self.queue.is_empty()
+    }
+
+    pub(super) fn push_handshake(&mut self, id: ConnectionId, request: ConnectRequest) {
+        self.handshakes.insert(id, request);
+        self.queue.push_back(Waiting::Handshake(id));
+    }
+
+    pub(super) fn push_writes(&mut self, id: ConnectionId, writes: Vec<WriteRequest>) {
+        let writes = writes.into_iter().map(|write| Waiting::Write(id, write));
+        self.queue.extend(writes);
+    }
+}
+
+impl Driver {
+    /// Handles a packet, or queues it if it is a client's request.
+    pub(super) async fn packet(&mut self, link: LinkId, packet: Packet) -> anyhow::Result<()> {
+        if !matches!(packet, Packet::Request(_) | Packet::Revalidate(_)) {
+            return self.input(Input::Packet { link, packet }).await;
+        }
+        let forwarded = Waiting::Forwarded(link, packet);
+        self.requests.queue.push_back(forwarded);
+        Ok(())
+    }
+
+    /// Handles the end of a connection. The server learns of it after the connection's writes.
+    pub(super) async fn closed(&mut self, connection: Arc<Connection>) -> anyhow::Result<()> {
+        // Not earlier, because until now this thread may have counted data that it sent to the client.
+        self.shared.memory.forget(&connection.held);
+        let session = SessionId(connection.session.load(Ordering::Acquire));
+        if session == SessionId(0) {
+            self.requests.handshakes.remove(&connection.id);
+            return self.event(Event::Closed(connection.id)).await;
+        }
+        // The client's last sign of life counts, too.
+        let heard = connection.take_touch().into_iter().collect();
+        let closed = Waiting::Closed(session, connection);
+        self.requests.queue.push_back(closed);
+        self.event(Event::Touched(heard)).await
+    }
+
+    /// Passes requests to the server for the time of a turn.
+    pub(super) async fn take_requests(&mut self) -> anyhow::Result<()> {
+        let begun = Instant::now();
+        self.clock = clock(self.started);
+        while let Some(waiting) = self.requests.queue.pop_front() {
+            match waiting {
+                Waiting::Handshake(id) => self.connect(id).await?,
+                Waiting::Write(id, write) => self.event(Event::Write(id, write)).await?,
+                Waiting::Forwarded(link, packet) => {
+                    self.input(Input::Packet { link, packet }).await?
+                }
+                Waiting::Closed(session, connection) => {
+                    let writes = connection.abandon().collect();
+                    self.abandoned.push((session, writes));
+                    self.event(Event::Closed(connection.id)).await?;
+                }
+            }
+            if begun.elapsed() >= limits::TURN {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    async fn connect(&mut self, id: ConnectionId) -> anyhow::Result<()> {
+        let waits = self.shared.connections.lock().contains_key(&id);
+        // A client that has left in the meantime may be connected elsewhere with its session.
+        match self.requests.handshakes.remove(&id).filter(|_| waits) {
+            Some(request) => self.event(Event::Connect(id, request)).await,
+            None => Ok(()),
+        }
+    }
+}

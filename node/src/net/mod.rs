@@ -12,6 +12,7 @@ use std::io::{self, ErrorKind};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::time::Duration;
 
+use bytes::BytesMut;
 use rustix::io::Errno;
 use rustix::net::sockopt::{
     set_ipv6_v6only, set_socket_keepalive, set_tcp_keepidle, set_tcp_keepintvl,
@@ -103,5 +104,14 @@ pub(crate) async fn accept(listener: &TcpListener) -> Option<(TcpStream, SocketA
             tokio::time::sleep(Duration::from_millis(20)).await;
             None
         }
+    }
+}
+
+/// Makes room to read from a socket. A frame keeps its whole buffer alive while it waits for its commit, so a buffer that is
+/// still in use is filled before another is allocated.
+fn make_room(input: &mut BytesMut) {
+    let has_some = input.capacity() - input.len() >= limits::SOCKET_READ_BYTES / 4;
+    if !input.try_reclaim(limits::SOCKET_READ_BYTES) && !has_some {
+        input.reserve(limits::SOCKET_READ_BYTES);
     }
 }

@@ -410,7 +410,7 @@ impl Task {
     /// `poll` notices by a short read that the socket is empty. After `try_read`, the task would be woken once more for each
     /// request, only to find that out.
     fn receive(&mut self) -> bool {
-        self.input.reserve(limits::SOCKET_READ_BYTES);
+        super::make_room(&mut self.input);
         let read = pin!(self.stream.read_buf(&mut self.input));
         match read.poll(&mut Context::from_waker(Waker::noop())) {
             Poll::Ready(Ok(n)) if n > 0 => {

@@ -196,8 +196,11 @@ pub const fn reads_behind_writes(frame_max: usize) -> [usize; 2] {
 /// The most bytes that such a read may have and may ask for when it arrives, and that the writes before it may have.
 pub const READ_BEHIND_WRITES_BYTES: usize = 8 * 1024;
 
-/// Bytes of write requests that may wait for their commits, on all connections together, with what `auth` adds to their ACLs.
+/// Bytes of write requests that may wait for their commits, on all connections together, with what decoding and `auth` add.
 pub const OUTSTANDING_BYTES: usize = 100 * 1024 * 1024;
+
+/// The approximate memory for an operation of a `multi`, or for an ACL entry, until it is applied. It may arrive in 20 bytes.
+pub const DECODED_PART_BYTES: usize = 256;
 
 /// The most bytes to read from a client's socket at once.
 pub const SOCKET_READ_BYTES: usize = 64 * 1024;

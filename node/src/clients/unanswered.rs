@@ -15,7 +15,7 @@ use node_core::limits;
 pub struct Write {
     /// The time of its arrival.
     pub since: Instant,
-    /// Its size on the way to the leader, and what `auth` adds there. It counts until the answer.
+    /// Its size on the way to the leader, and what decoding and `auth` add there. It counts until the answer.
     pub bytes: usize,
     /// The frames of the reads that follow it, without their lengths. The driver answers them together with the write.
     pub reads: Vec<Bytes>,

@@ -13,7 +13,7 @@ use node_core::proto::client::{
     OpCode, PING_XID, ReplyHeader, Request, RequestHeader, Response, write_event, write_reply,
 };
 use node_core::proto::code::ErrorCode;
-use node_core::proto::data::Id;
+use node_core::proto::data::{Acl, AclList, Id};
 use node_core::replica::Replica;
 use node_core::replica::acl;
 use node_core::replica::read::{self, Caller};
@@ -73,7 +73,7 @@ impl OneRequest<'_> {
             return Ok(Some(header.xid));
         };
         let added = auth_entries(&request).saturating_mul(ids_len(self.ids));
-        let added = added.min(limits::ACL_ADDED_BYTES);
+        let added = added.min(limits::ACL_ADDED_BYTES) + decoded_bytes(&request);
         self.shared.outstanding.enlarge_write(added);
         self.outbox.unanswered.write(bytes + added);
         writes.push(write);
@@ -219,4 +219,19 @@ fn auth_entries(request: &Request) -> usize {
         _ => return 0,
     };
     acl.iter().filter(|entry| entry.id.scheme == "auth").count()
+}
+
+/// The approximate memory that a write takes besides its frame, without what `auth` adds.
+fn decoded_bytes(request: &Request) -> usize {
+    let of_op = |op: &Request| limits::DECODED_PART_BYTES + decoded_bytes(op);
+    let acl = match request {
+        Request::Create(create) if create.acl != AclList::open() => &create.acl,
+        Request::SetAcl { acl, .. } => acl,
+        Request::Multi(ops) => return ops.iter().map(of_op).sum(),
+        _ => return 0,
+    };
+    // Text that is not UTF-8 has become three times as long.
+    let of_entry = |entry: &Acl| limits::DECODED_PART_BYTES + entry.id.encoded_len();
+    let kept = acl.iter().filter(|entry| entry.id.scheme != "auth");
+    kept.map(of_entry).sum()
 }

@@ -5,6 +5,7 @@ use std::time::Duration;
 use node_core::limits;
 use node_core::proto::client::{OpCode, Request};
 use node_core::proto::data::{Acl, Id};
+use node_core::proto::txn::Txn;
 
 use crate::ensemble::{Client, Ensemble, wait};
 use crate::turns::create;
@@ -100,4 +101,19 @@ fn an_answer_counts_in_full_until_its_end_is_sent() {
     }
     let counted = number_after(&ensemble.metrics(1), "client_memory_bytes");
     assert!(counted >= Some(NAMES * 1_000_000), "{counted:?}");
+}
+
+/// Each operation arrives in 17 bytes. All that wait can be committed, and so decoded, in one step.
+#[test]
+fn a_multi_counts_with_its_decoded_operations() {
+    const OPERATIONS: usize = 50_000;
+    let ensemble = Ensemble::start(1);
+    let mut client = ensemble.client(1);
+    let (path, version) = (String::new(), -1);
+    let multi = Request::Multi(vec![Request::Check { path, version }; OPERATIONS]);
+    let fitting = limits::OUTSTANDING_BYTES / (OPERATIONS * size_of::<Txn>());
+    ensemble.disk(1).set_faults(|faults| faults.hangs = true);
+    offer(&mut client, &multi, 2 * fitting);
+    let taken = outstanding(&ensemble);
+    assert!(taken <= fitting, "{taken} of {fitting}");
 }

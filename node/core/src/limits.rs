@@ -199,6 +199,9 @@ pub const READ_BEHIND_WRITES_BYTES: usize = 8 * 1024;
 /// Bytes of write requests that may wait for their commits, on all connections together, with what decoding and `auth` add.
 pub const OUTSTANDING_BYTES: usize = 100 * 1024 * 1024;
 
+/// The same on a server that does not lead. The writes of all these servers wait in the leader's memory, too.
+pub const FORWARDED_BYTES: usize = OUTSTANDING_BYTES / 8;
+
 /// The approximate memory for an operation of a `multi`, or for an ACL entry, until it is applied. It may arrive in 20 bytes.
 pub const DECODED_PART_BYTES: usize = 256;
 

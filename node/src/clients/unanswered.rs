@@ -4,7 +4,7 @@
 //! later writes would wait behind them.
 
 use std::collections::VecDeque;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Instant;
 
 use bytes::Bytes;
@@ -83,14 +83,24 @@ impl Unanswered {
 pub struct Outstanding {
     write_bytes: AtomicUsize,
     reads: AtomicUsize,
+    forwards: AtomicBool,
 }
 
 impl Outstanding {
+    /// Notes if writes go to another server, which leads.
+    pub fn set_forwards(&self, forwards: bool) {
+        self.forwards.store(forwards, Ordering::Relaxed);
+    }
+
     /// True if one more write may wait. Then counts its size until [`answered`](Self::answered). A connection without a
     /// waiting write may always send one, so that no client waits for ever.
     pub fn admit_write(&self, bytes: usize, is_first: bool) -> bool {
         let before = self.write_bytes.fetch_add(bytes, Ordering::Relaxed);
-        let is_admitted = is_first || before + bytes <= limits::OUTSTANDING_BYTES;
+        let most = match self.forwards.load(Ordering::Relaxed) {
+            true => limits::FORWARDED_BYTES,
+            false => limits::OUTSTANDING_BYTES,
+        };
+        let is_admitted = is_first || before + bytes <= most;
         if !is_admitted {
             self.forget_write(bytes);
         }

@@ -499,6 +499,7 @@ impl Driver {
     }
 
     fn publish(&self) {
+        self.shared.outstanding.set_forwards(!self.leads());
         let peer = self.server.member().peer();
         let mut status = self.shared.status.lock();
         status.serving = self.server.member().is_serving();

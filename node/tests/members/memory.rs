@@ -117,3 +117,23 @@ fn a_multi_counts_with_its_decoded_operations() {
     let taken = outstanding(&ensemble);
     assert!(taken <= fitting, "{taken} of {fitting}");
 }
+
+/// With five servers, the leader holds the writes of four followers besides its own.
+#[test]
+fn a_follower_takes_only_a_share_of_the_writes_that_its_leader_can_hold() {
+    let ensemble = Ensemble::start(3);
+    let follower = ensemble.leader().unwrap() % 3 + 1;
+    let mut client = ensemble.client(follower);
+    let set = Request::SetData {
+        path: "/none".into(),
+        data: Some(vec![7; 1_000_000].into()),
+        version: -1,
+    };
+    (1..=3).for_each(|id| ensemble.disk(id).set_faults(|faults| faults.hangs = true));
+    client.take_little_at_once().unwrap();
+    client.give_up_writing_after(Duration::from_millis(500));
+    let taken = (0..40).take_while(|_| client.send(&set).is_ok()).count();
+    let waiting = number_after(&ensemble.ask(follower, "mntr"), "zk_outstanding_requests");
+    let bytes = waiting.unwrap_or(taken) * 1_000_000;
+    assert!(4 * bytes <= limits::OUTSTANDING_BYTES, "{bytes}");
+}

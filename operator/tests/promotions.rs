@@ -59,6 +59,24 @@ async fn an_observer_that_could_not_vote_is_not_promoted() {
     assert_eq!(said(&world, to), "promote member 4 to voter");
 }
 
+/// Servers outside the membership follow even if they could not vote. Once member 3 had proposed to promote them it could not
+/// lead without them, and they need a leader to get their votes.
+#[tokio::test]
+async fn followers_that_could_not_vote_do_not_join_a_single_voter() {
+    let mut world = at_rest(&cluster(""));
+    let servers = &mut world.committed.as_mut().unwrap().servers;
+    servers.retain(|id, _| id.0 == 3);
+    for id in 1..=2 {
+        hear(&mut world, id, "Mode: follower\nHistory: unconfirmed\n", "").await;
+    }
+    for id in 1..=2 {
+        let waits = format!("waiting for member {id} to catch up before it can vote");
+        assert_eq!(said(&world, ""), waits);
+        hear(&mut world, id, "Mode: follower\n", "").await;
+    }
+    assert_eq!(said(&world, ""), "promote members 1 and 2 to voters");
+}
+
 /// Member 1 has proposed to promote the others, whose disks are slow, and the manifest asks for one voter again. From now
 /// on member 1 cannot lead without one of them.
 #[tokio::test]

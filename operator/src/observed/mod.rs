@@ -189,6 +189,7 @@ pub enum State {
     /// Observing, in sync and serving.
     Observer,
     /// The same, but it could not vote yet. It began with an empty or damaged disk, and has not heard from every voter.
+    /// Outside the membership such a server calls itself a follower.
     Unconfirmed,
     /// Running but not serving: looking for a leader, or still catching up.
     NotServing,

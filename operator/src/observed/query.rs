@@ -99,8 +99,8 @@ fn parse_srvr(answer: &str) -> Option<(State, u64)> {
     }
     let state = match srvr.mode()? {
         Mode::Leader => State::Leader,
+        Mode::Follower | Mode::Observer if srvr.is_unconfirmed() => State::Unconfirmed,
         Mode::Follower => State::Follower,
-        Mode::Observer if srvr.is_unconfirmed() => State::Unconfirmed,
         Mode::Observer => State::Observer,
         Mode::Standalone => return None,
     };

@@ -12,6 +12,7 @@ use super::backend::KubernetesBackend;
 use super::members::Members;
 use super::objects::claim::{self, claims_uid};
 use super::objects::names;
+use super::seen::adoption;
 use super::steps::{patch_params, post};
 use crate::backend::{BackendError, Class};
 use crate::membership::{Role, ServerId};
@@ -19,6 +20,19 @@ use crate::observed::Observed;
 use crate::wanted::validate::bytes;
 
 impl<M: Members> KubernetesBackend<'_, M> {
+    /// Creates the claims of a new member. A home that was begun for the other role and never finished is deleted first. It
+    /// has no data, and would keep its role and its storage.
+    pub(super) async fn create_home(&self, id: ServerId, role: Role) -> Result<(), BackendError> {
+        let name = names::data_claim(&self.cluster.name, id);
+        let is_in_the_way = self
+            .claim_seen(&name)
+            .is_ok_and(|claim| adoption::role(claim) != role);
+        match is_in_the_way {
+            true => self.delete_claims(id).await,
+            false => self.create_claims(id, role, false).await,
+        }
+    }
+
     pub(super) async fn create_claims(
         &self,
         id: ServerId,

@@ -61,7 +61,7 @@ impl<M: Members> KubernetesBackend<'_, M> {
         match step {
             Step::Bootstrap { voters, observers } => self.bootstrap(voters, observers).await,
             Step::Start { ids } => self.start(observed, ids).await,
-            Step::Create { id, role } => self.create_claims(*id, *role, false).await,
+            Step::Create { id, role } => self.create_home(*id, *role).await,
             Step::Return { id } => {
                 let claim = self.claim_seen(&names::data_claim(&self.cluster.name, *id))?;
                 self.annotate(claim, json!({ names::RETIRED: Value::Null }))

@@ -30,7 +30,8 @@ async fn a_restart_that_fails_is_tried_again() {
 }
 
 /// A member that leads alone under a name that does not resolve, and records the requested change of the membership.
-struct Alone(Mutex<Vec<Change>>);
+#[derive(Default)]
+pub(super) struct Alone(Mutex<Vec<Change>>);
 
 impl Members for Alone {
     async fn ask(&self, _: &str) -> Option<Report> {

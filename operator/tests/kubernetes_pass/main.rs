@@ -4,6 +4,7 @@
 #![allow(clippy::unwrap_used, reason = "tests may panic")]
 
 mod api;
+mod homes;
 mod host_names;
 mod late_caches;
 mod others;

@@ -1,0 +1,45 @@
+//! A new member gets the claim of its data, but not that of its log.
+
+use operator::kubernetes::context::{Context, Memory};
+use serde_json::json;
+
+use super::api::ENSEMBLE;
+use super::host_names::Alone;
+use super::{begin, step, turn};
+
+#[tokio::test]
+async fn half_a_home_of_a_voter_does_not_keep_observers_from_joining() {
+    let (api, ctx) = begin();
+    api.edit(ENSEMBLE, |it| {
+        it["spec"]["voters"]["storage"] = json!({"log": {"size": "1Gi"}});
+    });
+    let mut memory = Memory::default();
+    for _ in 0..2 {
+        step(&api, &ctx, &mut memory).await;
+    }
+    api.edit("pods/demo-1", |it| {
+        it["status"] = json!({"podIP": "10.0.0.1"})
+    });
+    api.edit(ENSEMBLE, |it| it["spec"]["voters"]["replicas"] = json!(3));
+    let ctx = Context::new(api.client(), Alone::default(), ctx.settings);
+    while api.view().seen.claims.len() == 2 {
+        let outcome = turn(&api, &ctx, &mut memory).await.unwrap();
+        outcome.done.unwrap().unwrap();
+    }
+    // A quota has refused the second claim. So the manifest asks for an observer instead, which needs only one.
+    api.lose("persistentvolumeclaims/log-demo-2");
+    api.edit(ENSEMBLE, |it| {
+        it["spec"]["voters"]["replicas"] = json!(1);
+        it["spec"]["observers"] = json!({"replicas": 1});
+    });
+    let data = "persistentvolumeclaims/data-demo-2";
+    for _ in 0..5 {
+        turn(&api, &ctx, &mut memory).await.unwrap();
+        // This API server deletes nothing by itself.
+        if api.take_requests().contains(&format!("DELETE {data}")) {
+            api.lose(data);
+        }
+    }
+    let status = api.status();
+    assert_eq!(status.members.len(), 2, "{}", status.plan.summary);
+}

@@ -7,7 +7,7 @@
 //! 2. members are down: start them (without waiting for a quorum, since only starting them can restore it), and
 //!    delete pods that wait for a node but must not run
 //! 3. members serve nobody: give them the new template, which may be the cure
-//! 4. disks are full: expand the volumes if the manifest says so, since everything else may wait for these members
+//! 4. disks may be full: expand the volumes if the manifest says so, since everything else may wait for these members
 //! 5. there is no leader: wait
 //! 6. a `zoo.cfg` would not lead its member to the current voters: rewrite it
 //! 7. `repair`: replace members whose data is lost
@@ -419,10 +419,11 @@ fn render(_: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
     }
 }
 
-/// Expands the volumes of members that cannot write any more.
+/// Expands the volumes of members that cannot write any more. A server that fails on its node may lack the room to start.
 fn grow_full(_: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
     let full = |member: &Member| member.answer.as_ref().is_some_and(|it| it.disk_blocked);
-    grow_if(observed, full)
+    let fails = |member: &Member| member.instance == Instance::Failed && member.pod.node.is_some();
+    grow_if(observed, |member| full(member) || fails(member))
 }
 
 /// Expands volumes while they are in use.

@@ -231,3 +231,14 @@ fn a_pending_pod_does_not_wait_for_a_copy_from_a_backup() {
     (1..=2).for_each(|id| scene.claim(id, json!({"metadata": {"annotations": home}})));
     scene.check_plan(expect!["stop members 1 and 2\n"]);
 }
+
+/// A server must write its `zoo.cfg` at the start if that has changed. Without room it ends before it can answer.
+#[test]
+fn a_volume_grows_without_a_leader_if_its_server_cannot_start() {
+    let mut scene = scene("voters: {replicas: 1}, storage: {size: 20Gi}");
+    scene.record(json!({"membership": {"version": "100000000", "voters": [1]}}));
+    scene.claim(1, json!({}));
+    let end = Some((1, "no space left on device"));
+    scene.pod(1, waiting("CrashLoopBackOff", "", end));
+    scene.check_plan(expect!["grow the volume of member 1\n"]);
+}

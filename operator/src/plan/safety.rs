@@ -95,7 +95,10 @@ pub fn may_be_cured(observed: &Observed, id: ServerId) -> bool {
     if let Ok(committed) = led_membership(observed) {
         let others = committed.voters().filter(|other| *other != id);
         let healthy = others.filter(|other| observed.healthy(*other)).count();
-        return committed.role(id) != Some(Role::Voter) || healthy >= committed.quorum();
+        let is_idle = observed.members.get(&id).is_some_and(Member::is_idle);
+        return committed.role(id) != Some(Role::Voter)
+            || healthy >= committed.quorum()
+            || (is_idle && quorum_stays(observed, committed));
     }
     // A member that serves has a leader that did not answer, and a silent member may be that leader.
     let mut members = observed.members.values();
@@ -112,15 +115,6 @@ pub(super) fn may_serve_unseen(observed: &Observed, id: ServerId) -> bool {
     };
     let member = |id: ServerId| observed.members.get(&id);
     let voting = known.voters().filter(|id| !observed.lacks_vote(*id));
-    // A leader counts even if its disk is blocked. It would have handed over if the others were a quorum without it.
-    // So does a follower, which would soon be dropped then. Otherwise both stay for ever, and writes wait for this voter.
-    let is_blocked = |it: &Member| it.state() == Some(State::Follower) && it.is_ready_but_blocked();
-    let counts = |id: &ServerId| {
-        observed.in_sync(*id)
-            || observed.leader() == Some(*id)
-            || member(*id).is_some_and(is_blocked)
-    };
-    let in_sync = known.voters().filter(counts);
     let is_unheard = |it: &Member| {
         let joins = it.instance == Instance::Running && it.pod.is_joining;
         it.answer.is_none() && (it.pod.ready == Some(true) || joins)
@@ -133,11 +127,22 @@ pub(super) fn may_serve_unseen(observed: &Observed, id: ServerId) -> bool {
         known.role(id) == Some(Role::Voter) || member(id).is_some_and(|it| it.role == Role::Voter);
     may_vote
         && (is_cut_off || voting.filter_map(member).any(may_serve))
-        && in_sync
-            .filter_map(member)
-            .filter(|it| !it.ends_soon())
-            .count()
-            < known.quorum()
+        && !quorum_stays(observed, known)
+}
+
+/// True if the voters that say that they serve keep their leader, whatever happens to a voter that does not.
+fn quorum_stays(observed: &Observed, known: &Membership) -> bool {
+    let member = |id: ServerId| observed.members.get(&id);
+    // A leader counts even if its disk is blocked. It would have handed over if the others were a quorum without it.
+    // So does a follower, which would soon be dropped then. Otherwise both stay for ever, and writes wait for that voter.
+    let is_blocked = |it: &Member| it.state() == Some(State::Follower) && it.is_ready_but_blocked();
+    let counts = |id: &ServerId| {
+        observed.in_sync(*id)
+            || observed.leader() == Some(*id)
+            || member(*id).is_some_and(is_blocked)
+    };
+    let voters = known.voters().filter(counts).filter_map(member);
+    voters.filter(|it| !it.ends_soon()).count() >= known.quorum()
 }
 
 /// Checks that these voters may leave the membership. There must be a quorum to decide it. The remaining voters must form

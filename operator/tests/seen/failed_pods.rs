@@ -110,3 +110,17 @@ fn it_stays_if_one_answer_is_lost_before_its_new_leader_is_ready() {
     leader.pod.is_joining = true;
     assert_eq!(next(&cluster, &desired(&cluster), &observed).next, None);
 }
+
+/// The old template names a Secret that does not exist, which the kubelet does not call a failure. Nothing is committed
+/// without member 1, so these answers never change.
+#[test]
+fn a_pod_that_never_starts_gets_the_template_though_another_voter_cannot_write() {
+    for blocked in [2, 3] {
+        let mut scene = recovered();
+        scene.seen.pods.pop();
+        scene.pod(1, waiting("ContainerCreating", "", None));
+        let other = scene.reports.get_mut(&ServerId(blocked)).unwrap();
+        other.answer.disk_blocked = true;
+        assert_eq!(step(&scene), Some(Step::Restart { id: ServerId(1) }));
+    }
+}

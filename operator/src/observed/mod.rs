@@ -60,7 +60,7 @@ pub struct Member {
     /// The state of its process or pod.
     pub instance: Instance,
     /// Hash of the template that it runs with, or last ran with. Also `None` if its pod has failed and would be created
-    /// differently now.
+    /// differently now, or if its `zoo.cfg` was rewritten from another template.
     pub template_hash: Option<String>,
     /// The part of that hash that depends on the manifest alone, if known.
     pub manifest_hash: Option<String>,

@@ -15,6 +15,7 @@ use std::sync::Arc;
 use expect_test::expect;
 use operator::crd::ZooKeeperEnsembleStatus;
 use operator::crd::status::MemberStatus;
+use operator::kubernetes::objects::member_config;
 use operator::kubernetes::seen::ask_at;
 use operator::membership::ServerId;
 use operator::observed::{Instance, State};
@@ -22,7 +23,7 @@ use operator::plan::next;
 use operator::wanted::desired::desired;
 use serde_json::json;
 
-use scene::{Scene, config, container, scene, three, waiting};
+use scene::{Scene, config, container, scene, settings, three, waiting};
 
 #[test]
 fn members_that_run() {
@@ -463,4 +464,34 @@ fn a_corrected_template_reaches_a_lone_voter_behind_a_broken_sidecar() {
     let (cluster, observed) = (scene.cluster(), scene.look().unwrap());
     let plan = next(&cluster, &desired(&cluster), &observed);
     assert_eq!(plan.to_string(), "restart member 1");
+}
+
+/// The file of member 1 was rewritten while the manifest had a mistake, which was then taken back. So its pod is up to
+/// date. Now its container has restarted, and has read that file.
+#[test]
+fn a_setting_that_was_taken_back_does_not_stay_in_a_rewritten_file() {
+    let wrong = scene("config: {tickTime: 3000}").cluster();
+    let mut scene = three();
+    let (cluster, before) = (scene.cluster(), scene.look().unwrap());
+    let file = member_config(
+        &scene.ensemble,
+        &wrong,
+        &desired(&wrong),
+        &settings(),
+        &before,
+        ServerId(1),
+        "super:digest",
+    );
+    scene.seen.configs.push(Arc::new(file));
+    let desired = desired(&cluster);
+    let failed = waiting("CrashLoopBackOff", "", Some((2, "a wrong setting")));
+    scene.seen.pods.clear();
+    for (id, mut pod) in [(1, failed), (2, json!({})), (3, json!({}))] {
+        let hash = &desired.voter.hash;
+        pod["metadata"] = json!({"annotations": {"zookeeper.ensemble.dev/template-hash": hash}});
+        scene.pod(id, pod);
+    }
+    scene.reports.remove(&ServerId(1));
+    let plan = next(&cluster, &desired, &scene.look().unwrap());
+    assert_eq!(plan.to_string(), "start member 1");
 }

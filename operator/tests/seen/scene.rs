@@ -25,7 +25,7 @@ pub struct Scene {
     pub reports: BTreeMap<ServerId, Report>,
 }
 
-fn settings() -> Settings {
+pub fn settings() -> Settings {
     Settings {
         node_image: "node:1".into(),
         cluster_domain: "cluster.local".into(),

@@ -187,6 +187,10 @@ pub fn member_config(
     let scope = Scope { ensemble, cluster };
     let mut metadata = scope.metadata(names::member_config(&cluster.name, id));
     metadata.labels = Some(names::member_labels(&cluster.name, id, meant));
+    metadata.annotations = Some(BTreeMap::from([(
+        names::TEMPLATE_HASH.into(),
+        template.hash,
+    )]));
     ConfigMap {
         metadata,
         data: Some(BTreeMap::from([(names::CONFIG_KEY.into(), text)])),

@@ -41,7 +41,7 @@ pub const HAS_LOG: &str = "zookeeper.ensemble.dev/has-log";
 pub const VOTED: &str = "zookeeper.ensemble.dev/voted";
 /// Annotation of claims: why the member does not come back; see [`retired_value`].
 pub const RETIRED: &str = "zookeeper.ensemble.dev/retired";
-/// Annotation of pods: hash of the template that the pod was created from.
+/// Annotation of a member's pod and ConfigMap: hash of the template that it was made from.
 pub const TEMPLATE_HASH: &str = "zookeeper.ensemble.dev/template-hash";
 /// Annotation of pods: the part of that hash that depends on the manifest alone.
 pub const MANIFEST_HASH: &str = "zookeeper.ensemble.dev/manifest-hash";

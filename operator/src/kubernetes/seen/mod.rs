@@ -211,12 +211,18 @@ fn drop_outdated_membership(observed: &mut Observed) {
         .take_if(|it| it.version < recorded && healthy < it.quorum());
 }
 
-/// Marks members whose `zoo.cfg` would not lead them to the others at the next start.
+/// Marks members whose `zoo.cfg` would not lead them to the others at the next start, or does not match their pod.
 fn find_stale_files(observed: &mut Observed, cluster: &Cluster, seen: &Seen) {
     let known = observed.known().cloned().unwrap_or_default();
     let (was_led, led) = (observed.was_led(), observed.committed.is_some());
     for (id, member) in &mut observed.members {
-        let file = file_of(&names::member_config(&cluster.name, *id), seen);
+        let config = config_of(&names::member_config(&cluster.name, *id), seen);
+        let file = config.and_then(|it| it.data.as_ref()?.get(names::CONFIG_KEY));
+        // A container that restarts reads the rewritten file, even if the manifest has returned to the pod's template.
+        let written = config.and_then(|it| it.annotations().get(names::TEMPLATE_HASH));
+        if written.is_some() && written != member.template_hash.as_ref() {
+            member.template_hash = None;
+        }
         // A member that serves has a history. Its file must say so: if its disk and those of all servers that the file
         // lists are emptied, they must not begin a new history.
         let may_begin = |file: &String| {
@@ -262,11 +268,10 @@ fn was_drained(
         && recorded.node.as_ref().is_some_and(drained)
 }
 
-/// The `zoo.cfg` in a member's ConfigMap.
-fn file_of<'a>(name: &str, seen: &'a Seen) -> Option<&'a String> {
-    let mut configs = seen.configs.iter();
-    let config = configs.find(|config| config.metadata.name.as_deref() == Some(name))?;
-    config.data.as_ref()?.get(names::CONFIG_KEY)
+/// The ConfigMap of this name.
+fn config_of<'a>(name: &str, seen: &'a Seen) -> Option<&'a ConfigMap> {
+    let mut configs = seen.configs.iter().map(Arc::as_ref);
+    configs.find(|config| config.metadata.name.as_deref() == Some(name))
 }
 
 /// True if a member might not find the others with this file, even if the kubelet starts it again long after the file

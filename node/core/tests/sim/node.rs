@@ -437,7 +437,14 @@ impl World {
         if let Some((node, life, link)) = self.route(end) {
             let recounting = &self.checkers.recounting;
             self.owed.sent(end, (node, life, link), &packet, recounting);
-            let at = self.arrival(end.0, node, Port::Quorum);
+            let mut at = self.arrival(end.0, node, Port::Quorum);
+            if matches!(packet, Packet::Request(_) | Packet::Revalidate(_)) && !self.steady {
+                // In a busy driver, other packets overtake the requests of clients.
+                let waits = 10 * u64::from(self.rng.one_in(8));
+                let last = self.last_requests.entry(end).or_default();
+                at = (at + waits).max(*last);
+                *last = at;
+            }
             let input = Input::Packet { link, packet };
             self.schedule(at, Event::Input { node, life, input });
         }

@@ -95,6 +95,8 @@ pub(crate) struct World {
     /// Requests that servers have forwarded to a leader.
     pub(crate) forwarded: BTreeSet<(ServerId, SessionId, i32, Bytes)>,
     pub(crate) last_forwarded: Option<ForwardedRequest>,
+    /// When the last request from each end of a connection gets its turn on the leader.
+    pub(crate) last_requests: BTreeMap<End, u64>,
     pub(crate) owed: Owed,
 }
 
@@ -159,6 +161,7 @@ impl World {
             counts: Counts::default(),
             forwarded: BTreeSet::new(),
             last_forwarded: None,
+            last_requests: BTreeMap::new(),
             owed: Owed::default(),
         };
         for id in (1..=all).map(ServerId) {

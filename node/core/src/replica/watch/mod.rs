@@ -263,7 +263,6 @@ mod tests {
         assert_eq!(table.watch_count(), 0);
         assert!(table.is_empty());
         table.add(B, "/d", WatchKind::Data);
-        assert_eq!(table.by_path().keys().collect::<Vec<_>>(), [&"/d"]);
         assert_eq!(table.by_connection()[&B], ["/d"]);
     }
 }

@@ -313,16 +313,6 @@ impl WatchTable {
         self.data + self.child
     }
 
-    /// The data table by path (`wchp`).
-    #[must_use]
-    pub fn by_path(&self) -> BTreeMap<&str, Vec<ConnectionId>> {
-        let mut paths: BTreeMap<&str, Vec<ConnectionId>> = BTreeMap::new();
-        for (path, id) in self.data_pairs() {
-            paths.entry(path).or_default().push(id);
-        }
-        paths
-    }
-
     /// The data table by connection (`wchc`).
     #[must_use]
     pub fn by_connection(&self) -> BTreeMap<ConnectionId, Vec<&str>> {

@@ -134,6 +134,12 @@ impl Follower {
 
     /// Finds a leader, and begins to synchronize with it.
     fn join(&mut self, make: Make, epoch: Epoch) {
+        self.agree(make, epoch);
+        self.hear(Packet::Diff(START));
+    }
+
+    /// Finds a leader, and agrees to its epoch.
+    fn agree(&mut self, make: Make, epoch: Epoch) {
         let [leader, other] = match make {
             Make::Ours => [2, 3].map(ServerId),
             Make::Apache => [3, 2].map(ServerId),
@@ -156,7 +162,6 @@ impl Follower {
             records_moves: make == Make::Ours,
         };
         self.hear(Packet::LeaderInfo { epoch, leader });
-        self.hear(Packet::Diff(START));
     }
 
     /// Ends the synchronization.
@@ -314,6 +319,43 @@ fn a_held_handshake_is_not_accepted_after_a_later_one_has_overtaken_it() {
         follower.commit_move(Zxid::new(epoch, 3));
         is_given_up(follower);
     }
+}
+
+/// The follower logs its client's write, and loses its link. When it is back, the write is not committed yet, so the leader
+/// wants it truncated. The log refuses, and the replica is loaded with the write. The next leader has the write, too.
+#[test]
+fn a_write_that_was_applied_by_a_reload_is_not_sent_again() {
+    let [to, zxid] = [1, 2].map(|counter| Zxid::new(Epoch(2), counter));
+    let mut follower = Follower::of(Make::Ours);
+    follower.handshake(FIRST);
+    follower.commit_move(to);
+    assert!(follower.confirm(FIRST));
+    follower.write(FIRST, 1);
+    let code = ErrorCode::NO_NODE.0;
+    let entry = TxnEntry::new(SESSION, 1, zxid, 0, Txn::Error { code });
+    let data = entry.encode();
+    follower.hear(Packet::Proposal(Proposal { zxid, data }));
+    follower.lose_leader();
+    follower.input(Input::Flushed(zxid));
+
+    follower.agree(Make::Ours, Epoch(2));
+    let txn = follower.work.iter().find_map(|work| match work {
+        Work::Apply { entry, .. } => Some(entry.header),
+        _ => None,
+    });
+    follower.hear(Packet::Trunc { to, txn });
+    assert_eq!(follower.member.peer().last_logged(), to);
+    follower.lose_leader();
+    follower.replica.apply(&entry.header, &entry.txn);
+    follower.input(Input::Truncated(zxid));
+
+    follower.join(Make::Ours, Epoch(3));
+    follower.serve(Epoch(3));
+    let mut sent = follower.sent.iter();
+    let is_sent = sent.any(|packet| matches!(packet, Packet::Request(_)));
+    assert!(!is_sent, "the write is carried out twice");
+    let mut work = follower.work.iter();
+    assert!(work.any(|work| matches!(work, Work::Close(FIRST))));
 }
 
 /// The client numbers its requests from 1 on each connection, like kazoo. Its second connection begins with a read.

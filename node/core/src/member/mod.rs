@@ -278,6 +278,9 @@ impl Member {
         match event {
             Event::Peer(input) => {
                 let is_tick = matches!(input, Input::Tick);
+                if let Input::Truncated(end) = input {
+                    self.truncated(cx, end);
+                }
                 self.input(cx, input);
                 if is_tick {
                     self.leader_tick(cx);
@@ -350,6 +353,15 @@ impl Member {
             self.committed = self.committed.min(zxid);
         }
         cx.out.actions.push(Action::Log(command));
+    }
+
+    /// If the log does not end where the peer wanted, the replica was loaded again with all of it. No commit follows for those
+    /// transactions, so they answer no request, fire no watch and show no move.
+    fn truncated(&mut self, cx: &mut Context<'_>, end: Zxid) {
+        if end != self.peer.last_logged() {
+            self.close_known_clients(cx);
+            self.committed = end;
+        }
     }
 
     fn notice(&mut self, cx: &mut Context<'_>, notice: Notice) {

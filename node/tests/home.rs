@@ -44,13 +44,13 @@ impl Volume {
         text.replace(self.dir().to_str().unwrap(), "DIR")
     }
 
-    /// Starts server `id` as far as its configuration. Returns the copy, or the error.
+    /// Starts server `id` as far as its configuration. Returns the copy without its checksum, or the error.
     fn start(&self, id: i64) -> Result<String, ConfigError> {
         claim(&self.mounted(), id)?;
         let home = Home::prepare(&self.mounted(), &self.dir(), Some(id))?;
         Config::read(home.zoo_cfg())?;
         let text = fs::read_to_string(self.copy()).unwrap();
-        Ok(self.plain(&text))
+        Ok(self.plain(text.split("# sum=").next().unwrap()))
     }
 
     fn fails(&self, id: i64, expected: Expect) -> ConfigError {
@@ -294,4 +294,19 @@ fn problems_in_the_mounted_file_are_reported_with_their_line() {
         1,
         expect![[r#"DIR/conf/zoo.cfg:6: initLimit is "ten", but it must be a whole number of ticks from 1 to 2147483647"#]],
     );
+}
+
+/// Server 1 would serve alone, and acknowledge writes that the ensemble never gets.
+#[test]
+fn a_copy_that_is_cut_off_does_not_shrink_the_ensemble() {
+    let volume = Volume::new(&MOUNTED.replace("reconfigEnabled=true\n", ""));
+    volume.start(1).unwrap();
+    let copy = fs::read_to_string(volume.copy()).unwrap();
+    for line in ["server.2", "server.3"] {
+        fs::write(volume.copy(), &copy[..copy.find(line).unwrap()]).unwrap();
+        volume.start(1).unwrap();
+        let quorum = Config::read(&volume.copy()).unwrap().quorum;
+        let servers = quorum.map(|quorum| quorum.membership.servers.len());
+        assert_eq!(servers, Some(3));
+    }
 }

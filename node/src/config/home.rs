@@ -16,11 +16,11 @@ use zoo::server_list::{Role, is_member_key};
 
 use super::properties::{Entry, line_of};
 use super::servers::ServerSpec;
-use super::values::read_file;
+use super::values::{read_bytes, read_file};
 use super::{ConfigError, Place, Problem, dynamic};
 use crate::storage::dirs::VERSION_DIR;
 use crate::storage::files::Lock;
-use crate::storage::{StorageError, lock_dir, replace_file, sync_dir};
+use crate::storage::{StorageError, lock_dir, marks, replace_file, sync_dir};
 
 /// Path of the copy below `DIR`.
 const COPY: &str = "conf/zoo.cfg";
@@ -48,13 +48,15 @@ impl Home {
         }
         let lock = lock_dir(conf)?;
         let id = id.or_else(|| written_id(&last(&given, "dataDir").map(PathBuf::from)?));
-        let text = match id.filter(|_| !says_observer(&given)) {
+        let mut text = match id.filter(|_| !says_observer(&given)) {
             Some(id) => match kept(&copy, id, &given)? {
                 Some(membership) => with_membership(&given, &membership),
                 None => with_own_membership(&given)?,
             },
             None => with_own_membership(&given)?,
         };
+        let last_line = seal(&text);
+        text.extend(last_line);
         // Nothing is written if nothing has changed, so that a server also starts on a full disk.
         if fs::read(&copy).ok().as_ref() != Some(&text) {
             replace_file(&copy, &text)?;
@@ -114,11 +116,13 @@ fn kept(copy: &Path, id: i64, given: &[Entry]) -> Result<Option<Vec<Entry>>, Con
         true => read_file(copy).map_err(|error| lost(&error))?,
         false => Vec::new(),
     };
-    let tells = |entry: &Entry| is_member_key(&entry.key) || is(entry, "dynamicConfigFile");
-    if !entries.iter().any(tells) {
+    // A damaged list counts as none. With a part of it, this server could be a quorum by itself.
+    let has_list =
+        entries.iter().any(|entry| is_member_key(&entry.key)) && is_sealed(&read_bytes(copy)?);
+    if !has_list && last(&entries, "dynamicConfigFile").is_none() {
         return match dynamic::newest(copy)? {
             Some(file) => Err(lost(&format!(
-                "it names no server, although a reconfiguration has written {}",
+                "it has no intact list of servers, although a reconfiguration has written {}",
                 file.display()
             ))
             .into()),
@@ -163,6 +167,17 @@ fn kept(copy: &Path, id: i64, given: &[Entry]) -> Result<Option<Vec<Entry>>, Con
         list.push(observer);
         list
     }))
+}
+
+/// Last line for a copy with this text.
+fn seal(text: &[u8]) -> Vec<u8> {
+    format!("# sum={:016x}\n", marks::sum(text)).into_bytes()
+}
+
+/// True if a copy ends with the checksum of the rest.
+fn is_sealed(copy: &[u8]) -> bool {
+    let (text, last_line) = copy.split_at(copy.len().saturating_sub(seal(&[]).len()));
+    last_line == seal(text).as_slice()
 }
 
 /// The servers of a list with their roles.

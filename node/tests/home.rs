@@ -310,3 +310,24 @@ fn a_copy_that_is_cut_off_does_not_shrink_the_ensemble() {
         assert_eq!(servers, Some(3));
     }
 }
+
+/// The operator replaces a damaged member, but not one whose configuration is wrong.
+#[test]
+fn an_overwritten_file_is_not_taken_for_a_mistake_in_the_configuration() {
+    for name in [
+        "conf/zoo.cfg.dynamic.100000005",
+        "conf/zoo.cfg.dynamic.next",
+        "myid",
+    ] {
+        for byte in [0_u8, 0xa5] {
+            let volume = Volume::new(MOUNTED);
+            volume.start(1).unwrap();
+            volume.reconfigure(0x1_0000_0005, "server.1=a:1:2\nserver.4=d:1:2");
+            fs::write(volume.dir().join(name), [byte; 100]).unwrap();
+            if let Err(error) = volume.start(1) {
+                let is_damage = matches!(&error, ConfigError::Storage(error) if error.is_damage());
+                assert!(is_damage, "{name}: {error}");
+            }
+        }
+    }
+}

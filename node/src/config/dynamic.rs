@@ -99,8 +99,8 @@ pub fn back_up(zoo_cfg: &Path) -> Result<(), ConfigError> {
 /// Reads the proposed configuration that was not known to be committed when the server stopped.
 pub fn read_next(zoo_cfg: &Path) -> Result<Option<String>, ConfigError> {
     let path = next_file(zoo_cfg);
-    match fs::read_to_string(&path) {
-        Ok(text) => Ok(Some(text)),
+    match fs::read(&path) {
+        Ok(bytes) => Ok(Some(String::from_utf8_lossy(&bytes).into_owned())),
         Err(e) if e.kind() == ErrorKind::NotFound => Ok(None),
         Err(e) => Err(io_error("read", &path)(e)),
     }

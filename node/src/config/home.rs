@@ -83,19 +83,20 @@ pub fn claim(zoo_cfg: &Path, id: i64) -> Result<(), ConfigError> {
     let path = Path::new(data_dir).join("myid");
     let written = match fs::read(&path) {
         Ok(bytes) => String::from_utf8_lossy(&bytes).trim().to_owned(),
-        Err(error) if error.kind() == ErrorKind::NotFound => {
-            let dir = Path::new(data_dir);
-            if !dir.is_dir() && last(&given, "datadir.autocreate") != Some("false") {
-                fs::create_dir_all(dir).map_err(StorageError::io("create the directory", dir))?;
-            }
-            return Ok(replace_file(&path, format!("{id}\n").as_bytes())?);
-        }
+        Err(error) if error.kind() == ErrorKind::NotFound => String::new(),
         Err(error) => return Err(StorageError::io("read", &path)(error).into()),
     };
-    if written.parse() == Ok(id) {
+    let written = written.lines().next().unwrap_or("").trim();
+    let Ok(owner) = written.parse::<i64>() else {
+        let dir = Path::new(data_dir);
+        if !dir.is_dir() && last(&given, "datadir.autocreate") != Some("false") {
+            fs::create_dir_all(dir).map_err(StorageError::io("create the directory", dir))?;
+        }
+        return Ok(replace_file(&path, format!("{id}\n").as_bytes())?);
+    };
+    if owner == id {
         return Ok(());
     }
-    let written: String = written.chars().take(40).collect();
     let text = format!(
         "it says {written:?}, but --id says that this is server {id}: {data_dir} holds the data of another server; give this server its own directory"
     );
@@ -152,6 +153,11 @@ fn kept(copy: &Path, id: i64, given: &[Entry]) -> Result<Option<Vec<Entry>>, Con
             )
         }
     };
+    // Damage at the beginning of a dynamic file takes its checksum with it.
+    let is_list = !list.is_empty() && list.iter().all(|entry| is_member_key(&entry.key));
+    if !is_list && dynamic::newest(copy)?.is_some() {
+        return Err(lost(&"the file that it names holds no list of servers").into());
+    }
     // Wrong addresses that led to no other server may be corrected. The voters must stay the same.
     let same = servers(&list).is_some_and(|kept| Some(kept) == servers(given));
     if version == Zxid::ZERO && same && !was_led(given) {

@@ -127,13 +127,24 @@ pub fn store_options(config: &Config, tree: TreeOptions) -> StoreOptions {
             .filter(|server| server.role == Role::Participant)
             .any(|server| server.id != quorum.my_id)
     };
+    let others = config.quorum.as_ref().is_some_and(is_other);
+    // The only voter may have told new voters of the commit, and crashed before it saved their list.
+    let may_have_others = !others
+        && config
+            .quorum
+            .as_ref()
+            .is_some_and(|quorum| quorum.proposed.is_some());
     StoreOptions {
         data_dir: config.data_dir.clone(),
         data_log_dir: config.data_log_dir.clone(),
         autocreate: config.autocreate,
         trust_empty_snapshot: config.storage.trust_empty_snapshot,
-        trust_empty: config.storage.trust_empty,
-        others: config.quorum.as_ref().is_some_and(is_other),
+        trust_empty: if may_have_others {
+            Some(false)
+        } else {
+            config.storage.trust_empty
+        },
+        others,
         is_alone: config.quorum.is_none(),
         recent: config.storage.commit_log_count as usize,
         tree,

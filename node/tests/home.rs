@@ -4,10 +4,16 @@
 
 use std::fs;
 use std::path::PathBuf;
+use std::sync::Arc;
 
 use expect_test::{Expect, expect};
 use node::config::home::{Home, claim};
 use node::config::{Config, ConfigError, dynamic};
+use node::disk::store_options;
+use node::storage::files::FileSystem;
+use node::storage::simulated::SimDisk;
+use node::storage::store;
+use node_core::replica::tree::TreeOptions;
 use node_core::zxid::Zxid;
 
 const MOUNTED: &str = "# from the operator\ntickTime=2000\n\ndataDir=DIR\nclientPort=2181\ninitLimit=10\nsyncLimit=5\nreconfigEnabled=true\nserver.1=a:2888:3888\nserver.2=b:2888:3888\nserver.3=c:2888:3888\n";
@@ -330,4 +336,20 @@ fn an_overwritten_file_is_not_taken_for_a_mistake_in_the_configuration() {
             }
         }
     }
+}
+
+/// Server 1 has told servers 2 and 3 that they vote, and crashed before it saved that. They go on without it.
+#[test]
+fn the_only_voter_does_not_begin_anew_if_it_loses_its_data_while_it_adds_voters() {
+    let (alone, _) = MOUNTED.split_once("server.2").unwrap();
+    let volume = Volume::new(&format!("{alone}standaloneEnabled=false\n"));
+    volume.start(1).unwrap();
+    volume.reconfigure(0x1_0000_0000, "server.1=a:1:2");
+    let next = "server.1=a:1:2\nserver.2=b:1:2\nserver.3=c:1:2\nversion=100000005";
+    dynamic::save_next(&volume.copy(), next).unwrap();
+    volume.start(1).unwrap();
+    let config = Config::read(&volume.copy()).unwrap();
+    let empty: Arc<dyn FileSystem> = Arc::new(SimDisk::new());
+    let opened = store::open(&empty, &store_options(&config, TreeOptions::default()));
+    assert!(opened.is_err_and(|error| error.is_damage()));
 }

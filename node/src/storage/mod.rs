@@ -134,7 +134,7 @@ pub enum StorageError {
     },
     /// There is no data, although the server had some, and no other voter could have a copy.
     #[error(
-        "{} is empty, but db.autocreate=false says that this server has had data, and it knows no other voter: restore the data; or, if the server is new, create an empty file initialize in dataDir", dir.display()
+        "{} is empty, but db.autocreate=false or an unfinished reconfiguration says that this server has had data, and it knows no other voter: restore the data; or, if the server is new, create an empty file initialize in dataDir", dir.display()
     )]
     Emptied {
         /// Directory in which it should be.

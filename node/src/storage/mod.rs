@@ -162,6 +162,14 @@ pub enum StorageError {
         /// End of its history now.
         end: Zxid,
     },
+    /// A member of an ensemble was started standalone, and nothing tells if clients wrote to it.
+    #[error(
+        "this server was started alone, and {} is damaged, which tells what it wrote then. If the other servers have gone on without it, empty version-2 in this server's dataDir and dataLogDir. Only if they are new, and this server's data is the data to keep, remove that file", note.display()
+    )]
+    AloneNoteDamaged {
+        /// The file.
+        note: PathBuf,
+    },
     /// A log file is gone.
     #[error("the log file {} is missing: it held the transactions {first} to {last}", path.display())]
     LogFileMissing {
@@ -315,6 +323,7 @@ impl StorageError {
             | Self::Emptied { .. }
             | Self::LogForeign { .. }
             | Self::WrittenAlone { .. }
+            | Self::AloneNoteDamaged { .. }
             | Self::LogFileMissing { .. }
             | Self::MarksDamaged { .. }
             | Self::SnapshotLost { .. }
@@ -359,6 +368,7 @@ impl StorageError {
                 | Self::MembershipLost { .. }
                 | Self::LogForeign { .. }
                 | Self::WrittenAlone { .. }
+                | Self::AloneNoteDamaged { .. }
         );
         self.is_damage() && !needs_a_person
     }

@@ -9,7 +9,7 @@ use node_core::zxid::{Epoch, Zxid};
 
 use super::StorageError;
 use super::dirs::DataDirs;
-use super::marks::Epochs;
+use super::marks::{self, Epochs};
 
 /// The name of the file, in the snapshots' directory.
 pub const FILE: &str = "zookeeper-node.alone";
@@ -23,20 +23,36 @@ const SINCE: &str = "since ";
 
 fn read(dirs: &DataDirs) -> Result<Option<Zxid>, StorageError> {
     let dir = dirs.snap_dir();
-    let content = dir.content(&dir.join(FILE))?.unwrap_or_default();
-    let text = String::from_utf8_lossy(&content);
-    let since = text.lines().find_map(|line| line.strip_prefix(SINCE));
-    Ok(since.and_then(|hex| i64::from_str_radix(hex, 16).ok().map(Zxid)))
+    let note = dir.join(FILE);
+    let Some(content) = dir.content(&note)? else {
+        return Ok(None);
+    };
+    let found = String::from_utf8_lossy(&content);
+    let since = found.lines().find_map(|line| line.strip_prefix(SINCE));
+    match since.and_then(|hex| i64::from_str_radix(hex, 16).ok().map(Zxid)) {
+        Some(since) if found.ends_with(&seal(since)) => Ok(Some(since)),
+        _ => Err(StorageError::AloneNoteDamaged { note }),
+    }
+}
+
+/// Last line of a note with this zxid.
+fn seal(since: Zxid) -> String {
+    format!("sum {:016x}\n", marks::sum(&since.0.to_be_bytes()))
 }
 
 /// Notes that the server runs standalone, with a history that ends here.
 pub(crate) fn note(dirs: &DataDirs, end: Zxid) -> Result<(), StorageError> {
-    if read(dirs)?.is_some_and(|since| since <= end) {
+    let is_noted = match read(dirs) {
+        // A new note would hide the writes before it.
+        Err(StorageError::AloneNoteDamaged { .. }) => true,
+        since => since?.is_some_and(|since| since <= end),
+    };
+    if is_noted {
         return Ok(());
     }
     let dir = dirs.snap_dir();
     let why = "This server runs alone. No other server has what it has written since.";
-    let text = format!("{why}\n{SINCE}{:x}\n", end.0);
+    let text = format!("{why}\n{SINCE}{:x}\n{}", end.0, seal(end));
     dir.replace(&dir.join(FILE), text.as_bytes())
 }
 

@@ -174,3 +174,24 @@ fn standalone_data_is_kept_when_leaders_replace_the_history_again() {
         disk.rot(&newest_log(&disk), |bytes| bytes[100] ^= 1);
     }
 }
+
+/// With its own writes, member 1 has the longest history of the epoch, and would win the election.
+#[test]
+fn a_damaged_note_does_not_hide_that_a_member_ran_standalone() {
+    let mut ensemble = stopped();
+    MEMBERS.into_iter().for_each(|id| ensemble.start(id));
+    assert!(ensemble.run(60_000, Ensemble::is_settled));
+    ensemble.write(10);
+    ensemble.stop(1, None);
+    ensemble.write(10);
+    [2, 3].into_iter().for_each(|id| ensemble.stop(id, None));
+    let disk = ensemble.members[&1].disk.clone();
+    (0..3).for_each(|_| write_alone(&disk));
+    let note = Path::new(DATA).join("version-2").join(standalone::FILE);
+    assert!(disk.rot(&note, |text| text.fill(0)));
+    MEMBERS.into_iter().for_each(|id| ensemble.start(id));
+    assert!(ensemble.run(60_000, Ensemble::is_settled));
+    for id in ensemble.up() {
+        assert_eq!(ensemble.missing(id), Vec::<&String>::new(), "on {id}");
+    }
+}

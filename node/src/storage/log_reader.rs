@@ -114,9 +114,11 @@ impl LogReader {
                         let what = format!("the file ended with {} when it was closed", end.last);
                         return Err(file.damaged(file.position(), what));
                     }
-                    // The list of ends speaks for the older files.
-                    let is_newest = self.files.is_empty();
-                    if self.has_marks && is_newest {
+                    // The header speaks for the newest file, and for a needed one that the list of ends lacks.
+                    let is_unlisted = |next: &DataFile| {
+                        end.is_none() && next.zxid.0 > self.from.0.saturating_add(1)
+                    };
+                    if self.has_marks && self.files.front().is_none_or(is_unlisted) {
                         file.check_end()?;
                     }
                     if let Ending::Torn { what } = ending {

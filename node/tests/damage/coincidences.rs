@@ -480,3 +480,20 @@ fn a_log_that_loses_its_end_right_after_its_replay_is_noticed() {
         assert_eq!(ensemble.members[&1].standing, Some(Standing::Lost));
     }
 }
+
+/// The disk has lost the last change of the list, and the end of an epoch.
+#[test]
+fn an_outdated_list_of_ends_does_not_hide_that_a_log_file_is_cut_off() {
+    let mut ensemble = without_member_2();
+    let disk = ensemble.members[&1].disk.clone();
+    let old = newest_log(&disk);
+    let ends = Path::new(DATA_LOG).join("version-2").join(log_ends::FILE);
+    let outdated = disk.content(&ends).unwrap();
+    [1, 3].into_iter().for_each(|id| ensemble.stop(id, None));
+    start(&mut ensemble, &[1, 3]);
+    ensemble.write(10);
+    [1, 3].into_iter().for_each(|id| ensemble.stop(id, None));
+    assert!(disk.rot(&ends, |bytes| bytes.clone_from(&outdated)));
+    assert!(disk.rot(&old, |bytes| bytes.truncate(1024)));
+    nothing_is_lost_if_member_3_is_late(&mut ensemble);
+}

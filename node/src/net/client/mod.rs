@@ -216,7 +216,7 @@ impl Task {
             parting |= closing;
             let waits = !unsent.is_empty() || pause == Pause::Outbox || self.has_left && is_owed;
             let listens = match waits {
-                true => self.listens_while_waiting(listen_again.as_mut()),
+                true => self.listens_while_waiting(pause, listen_again.as_mut()),
                 false => pause == Pause::Input,
             };
             let looks_again = waits && !listen_again.is_elapsed();
@@ -329,7 +329,7 @@ impl Task {
 
     /// True if the socket is to be read although the client waits for answers or has yet to read them: it may still send pings.
     /// Those are looked for now and then, when `listen_again` has elapsed.
-    fn listens_while_waiting(&mut self, listen_again: Pin<&mut Sleep>) -> bool {
+    fn listens_while_waiting(&mut self, pause: Pause, listen_again: Pin<&mut Sleep>) -> bool {
         if self.state == State::Ended || self.has_left {
             return false;
         }
@@ -338,17 +338,18 @@ impl Task {
         let (has, end) = (self.input.len(), self.requests_end());
         let is_due = listen_again.is_elapsed();
         if has >= limits::SOCKET_READ_BYTES.max(end) && is_due {
-            self.notice_unread();
+            self.notice_unread(pause);
             listen_again.reset(after(LISTEN_PAUSE));
         }
         has < end || has < limits::SOCKET_READ_BYTES && (is_due || self.state == State::Connecting)
     }
 
     /// Counts what has arrived since the last call as a sign of life. The client may send pings behind requests that are not
-    /// read yet.
-    fn notice_unread(&mut self) {
+    /// read yet. While these wait for the server, they count themselves, because they may leave no room for a ping.
+    fn notice_unread(&mut self, pause: Pause) {
         let unread = rustix::io::ioctl_fionread(&self.stream).unwrap_or_default();
-        if unread > std::mem::replace(&mut self.unread, unread) {
+        let has_grown = unread > std::mem::replace(&mut self.unread, unread);
+        if has_grown || unread > 0 && pause == Pause::Outbox {
             self.connection.touch();
         }
     }

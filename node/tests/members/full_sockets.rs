@@ -1,0 +1,43 @@
+//! Clients that cannot send a ping, because their earlier requests fill the connection.
+
+use std::thread::sleep;
+use std::time::Duration;
+
+use node_core::proto::client::Request;
+
+use crate::ensemble::{Client, Ensemble};
+
+const TIMEOUT_MS: i32 = 1000;
+
+/// A server with the node `/a`, and its client.
+fn start() -> (Ensemble, Client) {
+    let ensemble = Ensemble::start(1);
+    let mut client = ensemble.client_for(1, TIMEOUT_MS);
+    client.take_little_at_once().unwrap();
+    assert_eq!(client.create("/a").unwrap(), 0);
+    (ensemble, client)
+}
+
+/// Sends reads until the connection takes no more.
+fn fill(client: &mut Client) {
+    let (path, watch) = ("/a".into(), false);
+    let get = Request::GetData { path, watch };
+    client.give_up_writing_after(Duration::from_millis(100));
+    while client.send_often(&get, 1000).is_ok() {}
+}
+
+fn has_session(ensemble: &Ensemble, client: &Client) -> bool {
+    let same = ensemble.client_of(1, client.session.clone()).unwrap();
+    same.session.id == client.session.id
+}
+
+#[test]
+fn a_client_whose_requests_wait_behind_a_slow_write_keeps_its_session() {
+    let (ensemble, mut client) = start();
+    ensemble.disk(1).fill(100);
+    client.ask_for("/waits").unwrap();
+    fill(&mut client);
+    sleep(Duration::from_secs(3));
+    ensemble.disk(1).set_faults(|faults| faults.capacity = None);
+    assert!(has_session(&ensemble, &client));
+}

@@ -41,3 +41,23 @@ fn a_client_whose_requests_wait_behind_a_slow_write_keeps_its_session() {
     ensemble.disk(1).set_faults(|faults| faults.capacity = None);
     assert!(has_session(&ensemble, &client));
 }
+
+/// The server's socket holds megabytes, and counts as writable only when a third of them are gone.
+#[test]
+fn a_client_that_reads_little_of_what_the_socket_holds_keeps_its_session() {
+    let (ensemble, mut client) = start();
+    fill(&mut client);
+    for _ in 0..100 {
+        assert_eq!(client.answer().unwrap(), 0);
+        sleep(Duration::from_millis(35));
+    }
+    assert!(has_session(&ensemble, &client));
+}
+
+#[test]
+fn a_client_that_reads_nothing_loses_its_session() {
+    let (ensemble, mut client) = start();
+    fill(&mut client);
+    sleep(Duration::from_secs(5));
+    assert!(!has_session(&ensemble, &client));
+}

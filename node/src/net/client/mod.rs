@@ -146,8 +146,6 @@ enum Pause {
 enum Woken {
     /// There may be more to send or to process.
     ToGoOn,
-    /// The client has read some of its answers.
-    Writable,
     /// The client has sent something. False if the connection is broken.
     Readable(bool),
     /// The client has taken too long.
@@ -227,15 +225,13 @@ impl Task {
                     () = self.connection.changed.notified() => Woken::ToGoOn,
                     () = renewed, if pause == Pause::Freshness => Woken::ToGoOn,
                     () = &mut listen_again, if looks_again => Woken::ToGoOn,
-                    _ = self.stream.writable(), if !unsent.is_empty() => Woken::Writable,
+                    _ = self.stream.writable(), if !unsent.is_empty() => Woken::ToGoOn,
                     ready = self.stream.readable(), if listens => Woken::Readable(ready.is_ok()),
                     () = &mut timeout, if is_timed => Woken::TimedOut,
                 }
             };
             match turn.wait(event).await {
                 Woken::ToGoOn => {}
-                // A client that reads is alive, even if its pings wait behind other requests.
-                Woken::Writable => self.connection.touch(),
                 Woken::Readable(is_open) => {
                     if waits {
                         listen_again.as_mut().reset(after(LISTEN_PAUSE));
@@ -265,9 +261,14 @@ impl Task {
 
     /// Sends what is in the outbox, as far as the socket takes it.
     fn deliver(&self, unsent: &mut Unsent, pause: Pause) -> Delivery {
+        let left_over = unsent.rest().len();
         unsent.take(&mut self.connection.outbox.lock());
         if !self.send(unsent) {
             return Delivery::Over;
+        }
+        if unsent.rest().len() < left_over {
+            // A client that reads is alive, even if its pings wait behind other requests.
+            self.connection.touch();
         }
         let (closing, waiting, is_owed) = {
             let mut outbox = self.connection.outbox.lock();
@@ -368,13 +369,24 @@ impl Task {
     /// Writes as much as the socket takes. Returns false if the connection is broken.
     fn send(&self, unsent: &mut Unsent) -> bool {
         while !unsent.is_empty() {
-            match self.stream.try_write(unsent.rest()) {
+            match self.write(unsent.rest()) {
                 Ok(n) => unsent.advance(n),
                 Err(error) if error.kind() == std::io::ErrorKind::WouldBlock => return true,
                 Err(_) => return false,
             }
         }
         true
+    }
+
+    /// Writes if there is any room. Once the socket was full, `try_write` refuses until a third of it is free. A slow client
+    /// needs more than its session timeout for that.
+    fn write(&self, bytes: &[u8]) -> std::io::Result<usize> {
+        match self.stream.try_write(bytes) {
+            Err(error) if error.kind() == std::io::ErrorKind::WouldBlock => {
+                Ok(rustix::io::write(&self.stream, bytes)?)
+            }
+            outcome => outcome,
+        }
     }
 
     /// Waits until the last answers have arrived. If the client sent something to a closed socket, or if that had anything unread,

@@ -191,6 +191,28 @@ fn a_voter_that_was_written_off_is_started_if_the_quorum_is_lost_before_it_has_l
     assert_eq!(step("Bound", json!([1, 3])), None);
 }
 
+/// The same, but the disk of another voter hangs. Member 3 goes on leading, and commits nothing without member 2.
+#[test]
+fn a_voter_that_was_written_off_is_started_if_another_cannot_write() {
+    let said = |blocked: Option<u32>| {
+        let mut scene = scene("repair: {afterNodeLost: 5m}");
+        let retired = json!({"zookeeper.ensemble.dev/retired": "replaced: its node n2 is lost"});
+        scene.claim(2, json!({"metadata": {"annotations": retired}}));
+        for (id, state) in [(1, State::Follower), (3, State::Leader)] {
+            scene.claim(id, json!({}));
+            scene.pod(id, json!({}));
+            scene.tell(id, state);
+            let report = scene.reports.get_mut(&ServerId(id)).unwrap();
+            report.answer.disk_blocked = blocked == Some(id);
+        }
+        let (cluster, observed) = (scene.cluster(), scene.look().unwrap());
+        next(&cluster, &desired(&cluster), &observed).to_string()
+    };
+    assert_eq!(said(None), "remove member 2 from the ensemble");
+    assert_eq!(said(Some(1)), "start member 2");
+    assert_eq!(said(Some(3)), "start member 2");
+}
+
 /// A pod that finds no node. Kubernetes deletes its claim without waiting for it.
 fn unscheduled() -> Value {
     let condition = json!({"type": "PodScheduled", "status": "False", "reason": "Unschedulable"});

@@ -179,8 +179,9 @@ pub fn observed(
     Ok(observed)
 }
 
-/// Treats a voter that was written off but has not left the membership like any other, as long as there is no leader. Its
-/// node may be back, and the quorum that must remove it may need its vote.
+/// Treats a voter that was written off but has not left the membership like any other, as long as no quorum is healthy.
+/// Its node may be back, and the quorum that must remove it may need its vote. A leader proves nothing: it stays even if
+/// its only follower cannot write.
 fn recall_voters(
     observed: &mut Observed,
     cluster: &Cluster,
@@ -188,10 +189,11 @@ fn recall_voters(
     seen: &Seen,
     now: Now,
 ) {
-    let (None, Some(remembered)) = (&observed.committed, &observed.remembered) else {
+    let known = observed.known().cloned().unwrap_or_default();
+    if healthy_voters(observed) >= known.quorum() {
         return;
-    };
-    for id in remembered.voters() {
+    }
+    for id in known.voters() {
         let member = observed.members.get_mut(&id).filter(|it| it.replaced);
         let parts = parts.get(&id).filter(|parts| parts.data.is_some());
         if let (Some(member), Some(parts)) = (member, parts) {

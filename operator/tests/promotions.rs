@@ -99,11 +99,27 @@ async fn members_whose_promotion_is_in_flight_are_neither_stopped_nor_deleted() 
         let member = world.members.get_mut(&ServerId(id)).unwrap();
         (member.instance, member.answer) = (instance, None);
     }
-    assert_eq!(step(&world), None);
+    assert_eq!(step(&world).unwrap().to_string(), "start member 2");
     // Without the proposal they may go.
     hear(&mut world, 1, "Mode: leader\n", "").await;
     assert_eq!(
         step(&world).unwrap().to_string(),
         "delete the data of member 2"
     );
+}
+
+/// Member 3 has proposed to promote the others. The disk of member 1 hangs and member 2 has died, so writes wait, and the
+/// change of the manifest is taken back. Member 3 goes on leading, because member 1 answers its pings.
+#[tokio::test]
+async fn a_member_that_a_promotion_in_flight_needs_is_started_again() {
+    let mut world = at_rest(&cluster(""));
+    let servers = &mut world.committed.as_mut().unwrap().servers;
+    servers.retain(|id, _| id.0 == 3);
+    let proposal = "proposedVersion=100000001\n";
+    hear(&mut world, 3, "Mode: leader\n", proposal).await;
+    let blocked = world.members.get_mut(&ServerId(1)).unwrap();
+    blocked.answer.as_mut().unwrap().disk_blocked = true;
+    let dead = world.members.get_mut(&ServerId(2)).unwrap();
+    (dead.instance, dead.answer) = (Instance::Stopped, None);
+    assert_eq!(said(&world, "voters: {replicas: 1}"), "start member 2");
 }

@@ -352,7 +352,11 @@ fn start(_: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
     };
     let belongs = |id: ServerId| known(&observed.committed, id);
     let founds = |id: ServerId| observed.committed.is_none() && known(&observed.initial, id);
-    let left = |id: ServerId| observed.committed.is_some() && !belongs(id);
+    // A single voter that has proposed to promote others needs them, whatever the manifest says by now.
+    let leader = observed.leader().and_then(|id| observed.members.get(&id));
+    let answer = leader.and_then(|leader| leader.answer.as_ref());
+    let proposes = answer.is_some_and(|answer| answer.config_version.is_none());
+    let left = |id: ServerId| observed.committed.is_some() && !belongs(id) && !proposes;
     let may_start = |(id, member): &(&ServerId, &Member)| match member.instance {
         _ if member.retired || member.lost_its_volume() => false,
         Instance::New => belongs(**id) || (member.founder && founds(**id)),

@@ -43,3 +43,36 @@ async fn half_a_home_of_a_voter_does_not_keep_observers_from_joining() {
     let status = api.status();
     assert_eq!(status.members.len(), 2, "{}", status.plan.summary);
 }
+
+/// Observer 2 has just left, and somebody has changed a label to set its data aside. The claim is still read by its name,
+/// because the status lists the member.
+#[tokio::test]
+async fn a_claim_with_data_is_not_taken_for_half_a_home() {
+    let (api, ctx) = begin();
+    for _ in 0..2 {
+        step(&api, &ctx, &mut Memory::default()).await;
+    }
+    api.edit("pods/demo-1", |it| {
+        it["status"] = json!({"podIP": "10.0.0.1"})
+    });
+    let ctx = Context::new(api.client(), Alone::default(), ctx.settings);
+    for _ in 0..3 {
+        turn(&api, &ctx, &mut Memory::default()).await.unwrap();
+    }
+    let mut claim = api.object("persistentvolumeclaims/data-demo-1");
+    claim["metadata"]["name"] = json!("data-demo-2");
+    for (key, value) in [("ensemble", "saved"), ("role", "observer"), ("id", "2")] {
+        claim["metadata"]["labels"][format!("zookeeper.ensemble.dev/{key}")] = json!(value);
+    }
+    let data = "persistentvolumeclaims/data-demo-2";
+    api.put(data, claim);
+    api.edit(ENSEMBLE, |it| {
+        it["status"]["membership"]["observers"] = json!([2]);
+        it["spec"]["storage"] = json!({"whenScaledDown": "Retain"});
+        it["spec"]["voters"]["replicas"] = json!(3);
+    });
+    let outcome = turn(&api, &ctx, &mut Memory::default()).await;
+    assert!(!api.take_requests().contains(&format!("DELETE {data}")));
+    let words = outcome.unwrap_err().to_string();
+    assert!(words.contains("ensemble=demo; restore it"), "{words}");
+}

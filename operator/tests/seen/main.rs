@@ -186,7 +186,7 @@ fn objects_of_others_stop_everything() {
     let mut others = three();
     others.claim(
         9,
-        json!({"metadata": {"labels": {"zookeeper.ensemble.dev/ensemble": "another"}}}),
+        json!({"metadata": {"name": "data-another-9", "labels": {"zookeeper.ensemble.dev/ensemble": "another"}}}),
     );
     assert_eq!(others.look().unwrap().members.len(), 3);
 }

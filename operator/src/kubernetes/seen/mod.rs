@@ -430,14 +430,14 @@ fn whose(
     names.any(|other| other == name).then_some(id)
 }
 
-/// Reports a member's claim that has lost the label with the name of its ensemble.
+/// Reports a member's claim that has lost the label with the name of its ensemble, or has another name there.
 fn bare(claim: &PersistentVolumeClaim, cluster: &Cluster, owner: &str) -> Option<Contradiction> {
     let id = whose_claim(claim, cluster)?.to_string();
     let labels = claim.labels();
     // The claim of a log is only looked up by name if its member has run.
     let has_run =
         claim.annotations().contains_key(names::STARTED) || adoption::is_log(cluster, claim);
-    if labels.contains_key(names::ENSEMBLE) || !has_run {
+    if labels.get(names::ENSEMBLE) == Some(&cluster.name) || !has_run {
         return None;
     }
     let own = [
@@ -445,7 +445,9 @@ fn bare(claim: &PersistentVolumeClaim, cluster: &Cluster, owner: &str) -> Option
         (names::ENSEMBLE_UID, owner),
         (names::ID, &id),
     ];
-    let lost = own.iter().filter(|(key, _)| !labels.contains_key(*key));
+    let lost = own
+        .iter()
+        .filter(|(key, _)| *key == names::ENSEMBLE || !labels.contains_key(*key));
     let lost: Vec<String> = lost.map(|(key, value)| format!("{key}={value}")).collect();
     let words = format!("has lost its label {}; restore it", lost.join(" and "));
     let object = format!("volume claim {}", claim.name_any());

@@ -144,7 +144,12 @@ async fn attempt<M: Members>(
         };
         let observed = glance.observe_or_halt().await?;
         plan = plan::next(cluster, desired, &observed);
-        if plan.next.is_none() {
+        // Taking over the data of an earlier ensemble is no step, but the status records it for good.
+        let recorded = ensemble
+            .status
+            .as_ref()
+            .and_then(|it| it.claims_of.as_ref());
+        if plan.next.is_none() && observed.claims_of.as_ref() == recorded {
             return finish(glance, &owned).await;
         }
     }

@@ -1,12 +1,14 @@
-//! The cache of ensembles lags behind the cache of claims.
+//! The cache of ensembles lags behind the cache of claims, or the other way round.
 
 use k8s_openapi::jiff::Timestamp;
 use operator::kubernetes::context::{Context, Memory};
 use operator::kubernetes::pass::pass;
+use operator::plan::Step;
 use serde_json::json;
 
 use super::api::{Api, ENSEMBLE};
-use super::{Silent, begin, turn};
+use super::host_names::Alone;
+use super::{Silent, begin, step, turn};
 
 /// An ensemble whose data is deleted with it, and whose status no longer changes.
 async fn owner_of_its_data() -> (Api, Context<Silent>, Memory) {
@@ -58,6 +60,36 @@ async fn data_that_is_to_be_retained_stays_so_though_the_cache_shows_the_spec_be
         .await
         .unwrap();
     assert!(!is_owned(&api));
+}
+
+#[tokio::test]
+async fn a_new_ensemble_does_not_take_over_data_that_was_deleted_before_it() {
+    let (api, ctx) = begin();
+    let mut again = api.object(ENSEMBLE);
+    again["metadata"]["uid"] = json!("u-2");
+    let mut memory = Memory::default();
+    for _ in 0..2 {
+        step(&api, &ctx, &mut memory).await;
+    }
+    let pod = "pods/demo-1";
+    api.edit(pod, |it| it["status"] = json!({"podIP": "10.0.0.1"}));
+    let cached = api.view().seen.claims;
+    // Somebody deletes the ensemble and its claim, and creates it again. The old server has not ended yet.
+    for key in [pod, CLAIM] {
+        api.edit(key, |it| {
+            it["metadata"]["deletionTimestamp"] = json!("1970-01-12T00:00:00Z");
+        });
+    }
+    api.put(ENSEMBLE, again);
+    let mut view = api.view();
+    view.seen.claims = cached;
+    let ctx = Context::new(api.client(), Alone::default(), ctx.settings);
+    let _ = pass(&ctx, api.ensemble(), view, &mut memory, now()).await;
+    for key in [pod, CLAIM, "secrets/demo-super"] {
+        api.lose(key);
+    }
+    let plan = turn(&api, &ctx, &mut memory).await.unwrap().plan;
+    assert!(matches!(plan.next, Some(Step::Bootstrap { .. })), "{plan}");
 }
 
 const CLAIM: &str = "persistentvolumeclaims/data-demo-1";

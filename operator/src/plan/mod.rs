@@ -357,6 +357,7 @@ fn start(_: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
     let answer = leader.and_then(|leader| leader.answer.as_ref());
     let proposes = answer.is_some_and(|answer| answer.config_version.is_none());
     let left = |id: ServerId| observed.committed.is_some() && !belongs(id) && !proposes;
+    let has_crashed = |member: &Member| member.pod.restarts > 0;
     let may_start = |(id, member): &(&ServerId, &Member)| match member.instance {
         _ if member.retired || member.lost_its_volume() => false,
         Instance::New => belongs(**id) || (member.founder && founds(**id)),
@@ -366,6 +367,11 @@ fn start(_: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
         Instance::Stopped => !left(**id),
         // Its pod was refused. After the pause it counts as stopped again.
         Instance::Failed if member.restored && member.pod.name.is_none() => false,
+        Instance::Failed
+            if has_crashed(member) && rollout::would_prolong_outage(desired, observed) =>
+        {
+            false
+        }
         // A new configuration ends the pause after a failure.
         Instance::Failed => {
             rollout::is_outdated(desired, member)

@@ -1,10 +1,10 @@
 //! Restarts: observers first, then followers, and the leader last. One at a time, and only if the quorum can spare the
 //! member. If one does not come back, the rollout stops. A member that is known to serve nobody may be restarted at any
-//! time.
+//! time, except with a template that would keep the voters from electing a leader.
 
 use super::{Reason, Step, Verdict};
 use crate::membership::{Membership, Role, ServerId};
-use crate::observed::{Instance, LAG_MAX, Member, Observed, Turn};
+use crate::observed::{Instance, LAG_MAX, Member, Observed, TroubleKind, Turn};
 use crate::plan::safety;
 use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::Desired;
@@ -12,12 +12,28 @@ use crate::wanted::desired::Desired;
 /// Restarts a member that serves nobody before anything else is done, if it needs the new template or a `zoo.cfg` that
 /// leads it to the others. Other members may be waiting for it.
 pub(super) fn cure(_: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
+    if would_prolong_outage(desired, observed) {
+        return Verdict::Pass;
+    }
     let member = |id: &ServerId| observed.members.get(id);
     let idle = |id: &ServerId| member(id).is_some_and(Member::is_idle);
     let stale = running(observed).filter(|id| member(id).is_some_and(|it| it.stale_file));
     let mut curable = outdated(desired, observed).chain(stale).filter(idle);
     let id = curable.find(|id| safety::may_be_cured(observed, *id));
     id.map_or(Verdict::Pass, |id| Verdict::Do(Step::Restart { id }))
+}
+
+/// True if there is no leader, and a voter cannot run because of the current template. The others may recover in the pods
+/// that they have, but not in new ones.
+pub(super) fn would_prolong_outage(desired: &Desired, observed: &Observed) -> bool {
+    let fails = |member: &Member| {
+        let trouble = member.trouble.as_ref().map(|trouble| trouble.kind);
+        trouble == Some(TroubleKind::Template)
+            && member.answer.is_none()
+            && !is_outdated(desired, member)
+    };
+    let voters = observed.with_role(Role::Voter);
+    observed.leader().is_none() && voters.filter_map(|id| observed.members.get(&id)).any(fails)
 }
 
 /// The restart of a member that cannot keep up with its old template, if the quorum can spare it. A change of the

@@ -124,3 +124,25 @@ fn a_pod_that_never_starts_gets_the_template_though_another_voter_cannot_write()
         assert_eq!(step(&scene), Some(Step::Restart { id: ServerId(1) }));
     }
 }
+
+/// A wrong image has stopped the rollout at member 1. Now member 2 is away for a while, so there is no leader. With their
+/// old pods members 2 and 3 will elect one.
+#[test]
+fn voters_without_a_leader_do_not_get_a_template_that_is_known_to_fail() {
+    let unready = json!({"status": {"conditions": []}});
+    let crashed = waiting("CrashLoopBackOff", "", Some((137, "")));
+    for away in [unready.clone(), crashed] {
+        let mut scene = three();
+        scene.record(json!({"membership": {"version": "100000000", "voters": [1, 2, 3]}}));
+        scene.seen.pods.clear();
+        scene.reports.clear();
+        let mut first = waiting("ImagePullBackOff", "", None);
+        let hash = desired(&scene.cluster()).voter.hash;
+        first["metadata"] = json!({"annotations": {"zookeeper.ensemble.dev/template-hash": hash}});
+        scene.pod(1, first);
+        scene.pod(2, away);
+        scene.pod(3, unready.clone());
+        scene.tell(3, State::NotServing);
+        assert_eq!(step(&scene), None);
+    }
+}

@@ -100,12 +100,11 @@ pub struct Memory {
     pub(super) denied_since: Option<Now>,
 }
 
-/// The members have rejected the superuser password. Members started later know it, so restarting one is worth a single
-/// attempt.
+/// The members have rejected the superuser password. Members started later should know it, so one is restarted.
 #[derive(Debug)]
 pub(super) struct Denied {
     pub(super) password: String,
-    /// UIDs of the pods that existed then.
+    /// UIDs of the pods that existed then, and of later ones that still rejected it after minutes.
     pub(super) pods: BTreeSet<String>,
 }
 

@@ -319,7 +319,7 @@ impl<M: Members> KubernetesBackend<'_, M> {
             .await;
         match outcome {
             Err(ReconfigError::Refused(zookeeper_client::Error::NoAuth)) => {
-                self.note_denied(password);
+                self.note_denied(observed, password);
                 let secret = names::super_secret(&self.cluster.name);
                 Err(BackendError::Refused(format!(
                     "the members reject the password in Secret {secret}, because they were started with another one; \
@@ -334,13 +334,20 @@ impl<M: Members> KubernetesBackend<'_, M> {
         }
     }
 
-    fn note_denied(&mut self, password: String) {
+    fn note_denied(&mut self, observed: &Observed, password: String) {
         self.memory.denied_since.get_or_insert(self.now);
         let before = self.memory.denied.as_ref();
         if before.is_none_or(|before| before.password != password) {
             let pods = self.seen.pods.iter().filter_map(|pod| pod.uid());
             let pods = pods.collect();
             self.memory.denied = Some(Denied { password, pods });
+        }
+        // A later pod may have got the old file from the kubelet's cache.
+        if let (true, Some(denied)) = (observed.password_overdue, &mut self.memory.denied) {
+            let members = observed.members.iter();
+            let asked = members.filter(|(id, _)| observed.healthy(**id));
+            let pods = asked.filter_map(|(_, member)| member.pod.uid.clone());
+            denied.pods.extend(pods);
         }
     }
 

@@ -11,7 +11,7 @@ use operator::plan::Step;
 use operator::reconfigure::{Change, ReconfigError};
 use serde_json::json;
 
-use super::api::ENSEMBLE;
+use super::api::{Api, ENSEMBLE};
 use super::{begin, step, turn};
 
 /// Three healthy voters that know another password. Their membership also has observer 4.
@@ -47,8 +47,8 @@ impl Members for Denying {
     }
 }
 
-#[tokio::test]
-async fn a_new_pod_that_never_serves_does_not_keep_the_password_from_the_others() {
+/// An ensemble that has just rejected a step, and that step.
+async fn rejected() -> (Api, Context<Denying>, Memory, Option<Step>) {
     let (api, ctx) = begin();
     api.edit(ENSEMBLE, |it| {
         it["spec"] = json!({"voters": {"replicas": 3}, "observers": {"replicas": 1}});
@@ -74,12 +74,31 @@ async fn a_new_pod_that_never_serves_does_not_keep_the_password_from_the_others(
         next = turn(&api, &ctx, &mut memory).await.unwrap().plan.next;
     }
     assert!(matches!(next, Some(Step::Remove { .. })), "{next:?}");
+    (api, ctx, memory, next)
+}
 
-    // Its pod is created again, with the new password. For a while it may still come up.
+#[tokio::test]
+async fn a_new_pod_that_never_serves_does_not_keep_the_password_from_the_others() {
+    let (api, ctx, mut memory, next) = rejected().await;
+    // The pod of observer 4 is created again, with the new password. For a while it may still come up.
     api.edit("pods/demo-4", |it| it["metadata"]["uid"] = json!("second"));
     assert_eq!(turn(&api, &ctx, &mut memory).await.unwrap().plan.next, next);
     let later = Timestamp::from_second(1_003_600).unwrap();
     let outcome = pass(&ctx, api.ensemble(), api.view(), &mut memory, later).await;
     let restart = Step::Restart { id: ServerId(1) };
     assert_eq!(outcome.unwrap().plan.next, Some(restart));
+}
+
+#[tokio::test]
+async fn a_new_pod_that_got_the_old_password_is_restarted_again() {
+    let (api, ctx, mut memory, mut next) = rejected().await;
+    // Member 1 has restarted, but the kubelet's cache still had its previous file.
+    api.edit("pods/demo-1", |it| it["metadata"]["uid"] = json!("second"));
+    assert_eq!(turn(&api, &ctx, &mut memory).await.unwrap().plan.next, next);
+    for second in [1_003_600, 1_007_200] {
+        let later = Timestamp::from_second(second).unwrap();
+        let outcome = pass(&ctx, api.ensemble(), api.view(), &mut memory, later).await;
+        next = outcome.unwrap().plan.next;
+    }
+    assert_eq!(next, Some(Step::Restart { id: ServerId(1) }));
 }

@@ -267,6 +267,9 @@ impl Driver {
                 self.input(Input::LinkUp(id)).await
             }
             Message::Packets(link, packets) => {
+                if packets.iter().any(|packet| packet.is_of_client()) {
+                    self.input(Input::SignOfLife(link)).await?;
+                }
                 for packet in packets {
                     self.packet(link, packet).await?;
                     self.end_turn_if_long(begun).await?;

@@ -54,7 +54,7 @@ impl Requests {
 impl Driver {
     /// Handles a packet, or queues it if it is a client's request.
     pub(super) async fn packet(&mut self, link: LinkId, packet: Packet) -> anyhow::Result<()> {
-        if !matches!(packet, Packet::Request(_) | Packet::Revalidate(_)) {
+        if !packet.is_of_client() {
             return self.input(Input::Packet { link, packet }).await;
         }
         let forwarded = Waiting::Forwarded(link, packet);

@@ -145,7 +145,7 @@ fn progress(id: LinkId, report: Report) -> impl FnMut() + Send {
     move || {
         if reported_at.elapsed() >= limits::SNAPSHOT_PROGRESS {
             reported_at = Instant::now();
-            report.send(Message::Peer(Input::SnapshotProgress(id)));
+            report.send(Message::Peer(Input::SignOfLife(id)));
         }
     }
 }

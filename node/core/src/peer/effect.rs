@@ -81,9 +81,9 @@ pub enum Input {
         /// The configuration in the snapshot.
         config: Option<QuorumConfig>,
     },
-    /// Another part of a snapshot was sent or received on this connection. It comes often enough to show that neither
-    /// side is silent.
-    SnapshotProgress(LinkId),
+    /// The other side of this connection is not silent, though no packet follows yet. Another part of a snapshot was sent or
+    /// received, or requests of clients have arrived and wait for their turn.
+    SignOfLife(LinkId),
     /// The snapshot of [`LogCommand::Replace`] is on stable storage.
     SnapshotSaved(Zxid),
     /// Every appended proposal up to this one is on stable storage.

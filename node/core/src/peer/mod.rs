@@ -212,8 +212,8 @@ impl Roles {
             }
             Input::LinkDown(link) => self.link_down(cx, link),
             Input::Packet { link, packet } => self.packet(cx, link, packet),
-            Input::SnapshotProgress(link) => {
-                self.snapshot_progress(cx, link);
+            Input::SignOfLife(link) => {
+                self.sign_of_life(cx, link);
                 Ok(())
             }
             Input::SnapshotReceived { link, zxid, config } => {
@@ -272,11 +272,11 @@ impl Roles {
         }
     }
 
-    fn snapshot_progress(&mut self, cx: &mut Context<'_>, link: LinkId) {
+    fn sign_of_life(&mut self, cx: &mut Context<'_>, link: LinkId) {
         match &mut self.current {
-            Role::Leading(leader) => leader.snapshot_progress(cx.now, cx.local, link),
+            Role::Leading(leader) => leader.sign_of_life(cx.now, cx.local, link),
             Role::Following(learner) | Role::Observing(learner) => {
-                learner.snapshot_progress(cx.now, link);
+                learner.sign_of_life(cx.now, link);
             }
             Role::Looking(_) | Role::Settling | Role::Halted => {}
         }

@@ -287,6 +287,12 @@ pub mod kind {
 const NO_ZXID: Zxid = Zxid(-1);
 
 impl Packet {
+    /// True if a learner forwards it for a client. On a busy leader, other packets overtake it.
+    #[must_use]
+    pub fn is_of_client(&self) -> bool {
+        matches!(self, Self::Request(_) | Self::Revalidate(_))
+    }
+
     /// The record for the wire.
     #[must_use]
     pub fn to_wire(&self) -> QuorumPacket {

@@ -5,6 +5,7 @@ use node_core::member::session::{Owner, SessionCheck, SessionTracker};
 use node_core::peer::effect::{Input, LinkId};
 use node_core::proto::client::Request;
 use node_core::proto::data::SessionTimeout;
+use node_core::proto::quorum::Packet;
 use node_core::replica::watch::ConnectionId;
 use node_core::zxid::{ServerId, SessionId, Time};
 
@@ -219,4 +220,24 @@ fn a_server_lets_its_clients_go_in_time_during_a_long_batch_of_messages() {
     assert!(moves_in_time(&mut world, |world, ms| {
         world.event(ONE, Event::Closed(ConnectionId(1000 + ms)));
     }));
+}
+
+/// Otherwise a leader that is cut off would answer reads for as long as it has requests in its queue.
+#[test]
+fn a_forwarded_request_is_a_sign_of_life_when_it_arrives_not_when_its_turn_comes() {
+    let (mut world, leader) = (story(3, 800), ServerId(3));
+    for other in [ONE, TWO] {
+        stall(&mut world, other, leader, 1000);
+    }
+    world.run_for(100);
+    let link = world.ends.keys().find(|end| end.0 == leader).unwrap().2;
+    let before = world.peer(leader).fresh_until();
+    let packet = Packet::Revalidate(SessionTimeout {
+        session: SessionId(1),
+        timeout_ms: 800,
+    });
+    world.step(leader, Input::Packet { link, packet });
+    assert_eq!(world.peer(leader).fresh_until(), before);
+    world.step(leader, Input::SignOfLife(link));
+    assert!(world.peer(leader).fresh_until() > before);
 }

@@ -438,7 +438,9 @@ impl World {
             let recounting = &self.checkers.recounting;
             self.owed.sent(end, (node, life, link), &packet, recounting);
             let mut at = self.arrival(end.0, node, Port::Quorum);
-            if matches!(packet, Packet::Request(_) | Packet::Revalidate(_)) && !self.steady {
+            if packet.is_of_client() && !self.steady {
+                let input = Input::SignOfLife(link);
+                self.schedule(at, Event::Input { node, life, input });
                 // In a busy driver, other packets overtake the requests of clients.
                 let waits = 10 * u64::from(self.rng.one_in(8));
                 let last = self.last_requests.entry(end).or_default();

@@ -22,7 +22,7 @@ impl Net {
         let arrival = self.now + self.snapshot_ms;
         for after_ms in (1_000..self.snapshot_ms).step_by(1_000) {
             for (id, link) in [end, other] {
-                self.at(after_ms, id, What::Input(Input::SnapshotProgress(link)));
+                self.at(after_ms, id, What::Input(Input::SignOfLife(link)));
             }
         }
         self.arrivals.insert((end.0, other.0), arrival);

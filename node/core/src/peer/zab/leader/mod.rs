@@ -282,11 +282,14 @@ impl Leader {
         let Some(learner) = self.learners.get_mut(&link) else {
             return Ok(());
         };
-        learner.silent_at = cx.now.after(learner.limit_ms(cx.local));
+        // A client's request may have waited here for long. It has counted when it arrived.
+        if !packet.is_of_client() {
+            learner.silent_at = cx.now.after(learner.limit_ms(cx.local));
+            learner.silence.heard(cx.now);
+        }
         let is_first_report = learner.is_first_report_next();
-        match packet {
-            Packet::Ping { .. } => learner.answered_ping(cx.now, &cx.local.timing),
-            _ => learner.silence.heard(cx.now),
+        if let Packet::Ping { .. } = packet {
+            learner.answered_ping(cx.now, &cx.local.timing);
         }
         match packet {
             Packet::AckEpoch {
@@ -324,10 +327,13 @@ impl Leader {
         }
     }
 
-    /// More of a snapshot was sent to a learner. It cannot answer pings before it has all of it.
-    pub(crate) fn snapshot_progress(&mut self, now: Time, local: &Local, link: LinkId) {
+    /// A learner is alive. Its answers to pings may wait behind a snapshot, or behind the requests of its clients.
+    pub(crate) fn sign_of_life(&mut self, now: Time, local: &Local, link: LinkId) {
         if let Some(learner) = self.learners.get_mut(&link) {
             learner.silent_at = now.after(learner.limit_ms(local));
+            if learner.state == LearnerState::Active {
+                learner.silence.heard(now);
+            }
         }
     }
 

@@ -15,7 +15,7 @@ use crate::zxid::{Epoch, Time, Zxid};
 
 impl Learner {
     /// More of the leader's snapshot has arrived.
-    pub(crate) fn snapshot_progress(&mut self, now: Time, link: LinkId) {
+    pub(crate) fn sign_of_life(&mut self, now: Time, link: LinkId) {
         if link == self.link {
             self.silence.heard(now);
         }

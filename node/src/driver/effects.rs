@@ -80,7 +80,9 @@ impl Driver {
     ) -> anyhow::Result<T> {
         let lease_ms = self.server.member().peer().leader_heard_at().0;
         let heard_at = self.started + std::time::Duration::from_millis(lease_ms);
+        let begun = std::time::Instant::now();
         let done = persist::until_done(&mut self.clients, heard_at, act).await;
+        self.requests.note_wait(begun);
         self.clock = super::clock(self.started);
         done
     }

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use node_core::limits;
 use node_core::member::Event;
@@ -20,12 +20,17 @@ use node_core::zxid::SessionId;
 use super::{Driver, clock};
 use crate::clients::outbox::Connection;
 
+/// No client gives up its handshake sooner than this.
+const SHORTEST_PATIENCE: Duration = Duration::from_millis(50);
+
 /// The requests that the server has not been given yet.
 #[derive(Default)]
 pub(super) struct Requests {
     queue: VecDeque<Waiting>,
     /// Apart from the queue, so that each is freed when its client leaves.
     handshakes: BTreeMap<ConnectionId, ConnectRequest>,
+    /// The end of the driver's last long wait for the disk, if there was one.
+    stalled_until: Option<Instant>,
 }
 
 enum Waiting {
@@ -48,6 +53,13 @@ impl Requests {
     pub(super) fn push_writes(&mut self, id: ConnectionId, writes: Vec<WriteRequest>) {
         let writes = writes.into_iter().map(|write| Waiting::Write(id, write));
         self.queue.extend(writes);
+    }
+
+    /// Notes that the driver has waited for the disk from `begun` until now.
+    pub(super) fn note_wait(&mut self, begun: Instant) {
+        if begun.elapsed() >= SHORTEST_PATIENCE {
+            self.stalled_until = Some(Instant::now());
+        }
     }
 }
 
@@ -103,11 +115,19 @@ impl Driver {
     }
 
     async fn connect(&mut self, id: ConnectionId) -> anyhow::Result<()> {
-        let waits = self.shared.connections.lock().contains_key(&id);
+        let connection = self.shared.connections.lock().get(&id).cloned();
         // A client that has left in the meantime may be connected elsewhere with its session.
-        match self.requests.handshakes.remove(&id).filter(|_| waits) {
-            Some(request) => self.event(Event::Connect(id, request)).await,
-            None => Ok(()),
+        let Some((request, connection)) = self.requests.handshakes.remove(&id).zip(connection)
+        else {
+            return Ok(());
+        };
+        // It may also have left unnoticed. Only in a leader's queue would its next handshake wait behind this one.
+        let stalled_until = self.requests.stalled_until;
+        let has_waited = stalled_until.is_some_and(|until| connection.established < until);
+        if has_waited && request.session != SessionId(0) && !self.leads() {
+            connection.close();
+            return Ok(());
         }
+        self.event(Event::Connect(id, request)).await
     }
 }

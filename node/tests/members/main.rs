@@ -15,6 +15,7 @@ mod membership;
 mod memory;
 mod moved;
 mod pipelines;
+mod queued_handshakes;
 mod quorum_port;
 mod rounds;
 mod stopping;

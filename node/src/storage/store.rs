@@ -280,7 +280,8 @@ fn load(
         (known.base, known.installing) = (zxid, None);
     }
     snapshot::remove_new(dirs.snap_dir())?;
-    let recovered = recover(dirs, known, options)?;
+    let mut sure = known.unwrap_or_default();
+    let recovered = recover(dirs, Some(sure), options)?;
     let last = recovered.replica.last_zxid();
     // If all files are removed while a server runs, its next election writes the epochs again. They are no history.
     if last == Zxid::ZERO && snapshots(dirs)?.is_empty() {
@@ -291,11 +292,6 @@ fn load(
     let is_ahead = recovered.recent.is_empty()
         && last.counter() != 0
         && recovery::logged(dirs.log_dir(), last)?.is_none();
-    // Anything else that was read may not be on stable storage until the log is opened for writing.
-    let mut sure = known.unwrap_or_default();
-    if is_ahead && options.others {
-        check_newest_log(dirs, sure)?;
-    }
     // Without marks, nothing tells if the log connects an older snapshot with this one.
     if is_ahead || known.is_none() {
         sure.base = recovered.from;
@@ -305,6 +301,7 @@ fn load(
         let found = EpochFiles::open(dirs.snap_dir(), last, None)?.epochs();
         (sure.accepted, sure.current) = (found.accepted, found.current);
     }
+    // Anything else that was read may not be on stable storage until the log is opened for writing.
     let marks = create_marks(dirs, sure)?;
     let epochs = EpochFiles::open(dirs.snap_dir(), last, known.map(|_| &marks))?;
     let epochs = epochs.with_marks(&marks)?;
@@ -334,19 +331,20 @@ fn create_marks(dirs: &DataDirs, known: Known) -> Result<Marks, StorageError> {
 }
 
 /// Reads the newest snapshot and the log after it. Fails if something is missing that is known to have been there.
-/// Without `known`, the marks on disk say that: files can also be damaged while the server runs.
+/// Without `known`, the marks on disk must say that: files can also be damaged while the server runs.
 pub fn recover(
     dirs: &DataDirs,
     known: Option<Known>,
     options: &StoreOptions,
 ) -> Result<Recovered, StorageError> {
-    // A running server has none while it waits for its first history.
-    let needs_snapshot = known.is_some();
-    let known = known.or(self::known(dirs)?);
+    let Some(known) = known.or(marks::read(dirs.log_dir())?) else {
+        let path = dirs.log_dir().join(marks::FILE);
+        return Err(StorageError::NoteLost { path });
+    };
     let fresh = || Body(Some(ImageReader::new(options.tree)));
     let start = recovery::load(dirs, options.trust_empty_snapshot, fresh)?;
     let from = start.zxid();
-    if let Some(known) = known.filter(|known| known.base > from) {
+    if known.base > from {
         return Err(StorageError::SnapshotLost {
             dir: dirs.snap_dir().path().to_owned(),
             found: from,
@@ -354,8 +352,8 @@ pub fn recover(
         });
     }
     let mut replica = match start {
-        // A server that was ever started has at least the snapshot of an empty tree.
-        Start::Empty if needs_snapshot => {
+        // A running server has no snapshot while it waits for its first history.
+        Start::Empty if known.flushed > Zxid::ZERO => {
             return Err(StorageError::SnapshotMissing {
                 snap_dir: dirs.snap_dir().path().to_owned(),
                 log_dir: dirs.log_dir().path().to_owned(),
@@ -381,12 +379,15 @@ pub fn recover(
         }
         Ok(())
     })?;
-    if let Some(known) = known.filter(|known| known.flushed > replayed.last) {
+    if known.flushed > replayed.last {
         return Err(StorageError::LogShort {
             dir: dirs.log_dir().path().to_owned(),
             last: replayed.last,
             flushed: known.flushed,
         });
+    }
+    if options.others && replayed.count == 0 && recent.is_empty() {
+        check_newest_log(dirs, known)?;
     }
     Ok(Recovered {
         replica,

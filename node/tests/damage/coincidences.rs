@@ -3,6 +3,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use node::storage::dirs::DataDirs;
 use node::storage::files::FileSystem;
 use node::storage::simulated::{Keep, SimDisk};
 use node::storage::txn_log::TxnLog;
@@ -496,4 +497,38 @@ fn an_outdated_list_of_ends_does_not_hide_that_a_log_file_is_cut_off() {
     assert!(disk.rot(&ends, |bytes| bytes.clone_from(&outdated)));
     assert!(disk.rot(&old, |bytes| bytes.truncate(1024)));
     nothing_is_lost_if_member_3_is_late(&mut ensemble);
+}
+
+/// A server that cannot truncate its log loads its files again, and from then on votes with what it has found.
+#[test]
+fn damaged_marks_do_not_hide_a_lost_log_file_from_a_running_server() {
+    let damages: [fn(&SimDisk, &Path); 3] = [
+        |disk, marks| assert!(disk.rot(marks, |bytes| bytes.fill(0))),
+        SimDisk::lose,
+        |disk, marks| {
+            disk.rot(marks, |bytes| {
+                let newer = 512 * usize::from(bytes[520..528] > bytes[8..16]);
+                bytes[newer] ^= 1;
+            });
+        },
+    ];
+    for (nth, damage) in damages.into_iter().enumerate() {
+        let mut ensemble = without_member_2();
+        let all = ensemble.acknowledged.len() + 1;
+        hang_log(&mut ensemble, 3);
+        ensemble.write(10);
+        ensemble.snapshot(1, false);
+        let slow = ensemble.members.get_mut(&3).unwrap();
+        slow.running.as_mut().unwrap().log_hangs = false;
+        assert!(ensemble.run(1_000, |e| e.acknowledged.len() == all));
+        let disk = &ensemble.members[&1].disk;
+        let files: Arc<dyn FileSystem> = Arc::new(disk.clone());
+        let dirs = DataDirs::open_on(files, Path::new(DATA), Path::new(DATA_LOG), true).unwrap();
+        disk.lose(&newest_log(disk));
+        damage(disk, &dirs.log_dir().join(marks::FILE));
+        if let Ok(found) = store::recover(&dirs, None, &options(true)) {
+            let last = ensemble.acknowledged.last().unwrap();
+            assert!(found.replica.tree().get(last).is_some(), "damage {nth}");
+        }
+    }
 }

@@ -2,9 +2,10 @@
 
 #![expect(clippy::unwrap_used, reason = "tests may panic")]
 
+use std::path::Path;
 use std::sync::Arc;
 
-use node::storage::files::FileSystem;
+use node::storage::files::{FileSystem, Open};
 use node::storage::simulated::{Keep, SimDisk};
 use node::storage::store::{self, Opened, StoreOptions};
 use node::storage::txn_log::{LogOptions, TxnLog};
@@ -67,4 +68,31 @@ fn transactions_of_a_promised_epoch_are_no_damage() {
     let epochs = second.epochs.epochs();
     assert_eq!((epochs.accepted, epochs.current), (Epoch(1), Epoch(0)));
     assert_eq!(second.replica.last_zxid(), Zxid(1 << 32 | 1));
+}
+
+/// With `db.autocreate=false`, only the file `initialize` lets a server begin, and the first start removes it.
+#[test]
+fn a_server_that_was_declared_new_is_new_whenever_the_power_fails() {
+    for others in [false, true] {
+        let strict = StoreOptions {
+            trust_empty: Some(false),
+            others,
+            ..options()
+        };
+        for points in 0..200 {
+            let disk = SimDisk::new();
+            let files: Arc<dyn FileSystem> = Arc::new(disk.clone());
+            let dir = Path::new("/data");
+            disk.create_dir_all(dir).unwrap();
+            let file = disk.open_write(&dir.join("initialize"), Open::New).unwrap();
+            file.sync_all().unwrap();
+            disk.sync_dir(dir).unwrap();
+            let until = disk.operations() + points;
+            disk.set_faults(|faults| faults.power_until = Some(until));
+            drop(store::open(&files, &strict));
+            disk.crash(Keep::Nothing);
+            let standing = store::open(&files, &strict).unwrap().standing;
+            assert_eq!(standing, Standing::Whole, "after {points}");
+        }
+    }
 }

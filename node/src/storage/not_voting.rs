@@ -21,6 +21,8 @@ const SETTLED: &str = "damaged.zookeeper-node.not-voting";
 pub enum NotVoting {
     /// The directories were empty.
     Empty,
+    /// A person has declared the server new, and its first files are being written.
+    New,
     /// Damaged files are being set aside.
     SettingAside,
     /// All damaged files are set aside. Any other files came later.
@@ -52,6 +54,7 @@ impl NotVoting {
     fn word(self) -> &'static str {
         match self {
             Self::Empty => "empty",
+            Self::New => "new",
             Self::SettingAside => "setting aside",
             Self::Lost => "lost",
             Self::TakingBack(Half::Snapshots) => "taking back",
@@ -69,6 +72,7 @@ pub fn read(dirs: &DataDirs) -> Result<Option<NotVoting>, StorageError> {
     let text = String::from_utf8_lossy(&content);
     let note = match text.lines().next().unwrap_or("") {
         "empty" => NotVoting::Empty,
+        "new" => NotVoting::New,
         "lost" => NotVoting::Lost,
         "taking back" => NotVoting::TakingBack(Half::Snapshots),
         "taking back the log" => NotVoting::TakingBack(Half::Log),

@@ -210,9 +210,9 @@ fn begin(dirs: DataDirs, options: &StoreOptions) -> Result<Opened, StorageError>
         }
     };
     not_voting::clear(&dirs)?;
-    let is_empty = note == NotVoting::Empty;
+    let is_empty = matches!(note, NotVoting::Empty | NotVoting::New);
     let is_trusted = is_empty && (options.trust_empty == Some(true) || !options.others);
-    let is_declared_new = is_empty && initialize::is_there(&dirs);
+    let is_declared_new = take_declaration(&dirs, note)?;
     let mut replica = Replica::new(options.tree);
     if is_empty && !is_declared_new && !options.others && options.trust_empty == Some(false) {
         let dir = dirs.snap_dir().path().to_owned();
@@ -223,15 +223,7 @@ fn begin(dirs: DataDirs, options: &StoreOptions) -> Result<Opened, StorageError>
     }
     let marks = create_marks(&dirs, Known::default())?;
     let epochs = EpochFiles::open(dirs.snap_dir(), Zxid::ZERO, Some(&marks))?.with_marks(&marks)?;
-    // Only now, because a start on a full disk is repeated and needs the file again.
-    let why = match note {
-        NotVoting::Empty => "this server starts without data",
-        NotVoting::SettingAside | NotVoting::Lost | NotVoting::TakingBack(_) => {
-            "this server has lost its data"
-        }
-    };
-    let is_removed = initialize::remove(&dirs, why)?;
-    let standing = if is_trusted || is_declared_new && is_removed {
+    let standing = if is_trusted || is_declared_new {
         if options.is_alone {
             standalone::note(&dirs, Zxid::ZERO)?;
         }
@@ -251,6 +243,21 @@ fn begin(dirs: DataDirs, options: &StoreOptions) -> Result<Opened, StorageError>
         recent: VecDeque::new(),
         standing,
     })
+}
+
+/// Removes the file `initialize`. Returns true if it has declared this server new. The note takes its place first, so that
+/// a start can be repeated after a crash or on a full disk.
+fn take_declaration(dirs: &DataDirs, note: NotVoting) -> Result<bool, StorageError> {
+    let is_fresh = note == NotVoting::Empty && initialize::is_there(dirs);
+    if is_fresh {
+        not_voting::write(dirs, NotVoting::New, "This server was declared new.")?;
+    }
+    let is_declared = is_fresh || note == NotVoting::New;
+    let is_removed = initialize::remove(dirs, "this server starts without data")?;
+    if is_declared && !is_removed {
+        not_voting::write(dirs, NotVoting::Empty, "The directories were empty.")?;
+    }
+    Ok(is_declared && is_removed)
 }
 
 /// Loads the data, and checks it against the record of what was there.
@@ -481,7 +488,7 @@ pub fn empty(dirs: &DataDirs) -> Result<(Marks, EpochFiles), StorageError> {
     let why = "This server has only begun to keep its data.";
     match not_voting::read(dirs)? {
         None | Some(NotVoting::SettingAside) => not_voting::set_aside(dirs, why)?,
-        Some(NotVoting::Empty | NotVoting::Lost | NotVoting::TakingBack(_)) => {
+        Some(NotVoting::Empty | NotVoting::New | NotVoting::Lost | NotVoting::TakingBack(_)) => {
             not_voting::clear(dirs)?;
             not_voting::write(dirs, NotVoting::Lost, why)?;
         }

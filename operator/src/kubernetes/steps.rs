@@ -21,7 +21,7 @@ use crate::membership::{Role, ServerId};
 use crate::observed::Observed;
 use crate::plan::Step;
 use crate::reconfigure::{Change, ReconfigError, new_password};
-use crate::wanted::render::super_digest;
+use crate::wanted::render::{super_digest, with_kept_session_secret};
 
 use super::api::{ApiError, call};
 use super::backend::KubernetesBackend;
@@ -236,7 +236,7 @@ impl<M: Members> KubernetesBackend<'_, M> {
         id: ServerId,
         digest: &str,
     ) -> Result<(), BackendError> {
-        let config = objects::member_config(
+        let mut config = objects::member_config(
             &self.ensemble,
             self.cluster,
             self.desired,
@@ -245,6 +245,12 @@ impl<M: Members> KubernetesBackend<'_, M> {
             id,
             digest,
         );
+        let data = config.data.as_mut();
+        if let Some(file) = data.and_then(|data| data.get_mut(names::CONFIG_KEY)) {
+            let configs = self.seen.configs.iter();
+            let existing = configs.filter_map(|it| it.data.as_ref()?.get(names::CONFIG_KEY));
+            *file = with_kept_session_secret(file, existing);
+        }
         let name = config.name_any();
         let mut seen = self.seen.configs.iter();
         if !seen.any(|seen| seen.name_any() == name && self.owns(&**seen)) {

@@ -14,7 +14,9 @@ use crate::plan::Step;
 use crate::reconfigure::{Change, reconfigure};
 use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::Desired;
-use crate::wanted::render::{MembershipSource, Place, peer_type, super_digest, zoo_cfg};
+use crate::wanted::render::{
+    MembershipSource, Place, peer_type, super_digest, with_kept_session_secret, zoo_cfg,
+};
 
 use super::home::{
     Dir, EnsembleRecord, Home, MemberRecord, read_yaml, write_atomically, write_status, write_yaml,
@@ -341,7 +343,9 @@ impl LocalBackend {
             super_digest: &digest,
         };
         let text = zoo_cfg(desired.template(record.role), &place, record.role, &source);
-        write_atomically(&home.zoo_cfg(), &text)
+        let homes = self.members.keys().map(|id| self.dir.member(*id));
+        let existing = homes.filter_map(|home| std::fs::read_to_string(home.zoo_cfg()).ok());
+        write_atomically(&home.zoo_cfg(), &with_kept_session_secret(&text, existing))
     }
 
     /// Adds members to the membership, or changes their roles in it.

@@ -85,6 +85,23 @@ pub fn zoo_cfg(
     text
 }
 
+/// A new `zoo.cfg` with the session secret of the ensemble's `existing` files, if there are any. It must outlast the superuser's
+/// password: a member with another secret tells each client that comes back that its session has expired.
+pub fn with_kept_session_secret(
+    zoo_cfg: &str,
+    mut existing: impl Iterator<Item = impl AsRef<str>>,
+) -> String {
+    let secret_line = |file: &str| {
+        let found = file.lines().find(|line| line.starts_with("sessionSecret="));
+        found.map(str::to_owned)
+    };
+    let kept = existing.find_map(|file| secret_line(file.as_ref()));
+    match secret_line(zoo_cfg).zip(kept) {
+        Some((new, kept)) => zoo_cfg.replace(new.as_str(), &kept),
+        None => zoo_cfg.to_owned(),
+    }
+}
+
 /// The lines of an existing `zoo.cfg` that define the membership.
 pub fn membership_lines(zoo_cfg: &str) -> Vec<String> {
     let lines = zoo_cfg.lines().map(str::trim);
@@ -113,7 +130,7 @@ pub fn super_digest(password: &str) -> String {
     format!("super:{}", BASE64_STANDARD.encode(digest))
 }
 
-/// The secret from which the passwords of an ensemble's sessions are derived. Anyone who may know the digest may know
+/// The secret from which the passwords of a new ensemble's sessions are derived. Anyone who may know the digest may know
 /// it too.
 fn session_secret(super_digest: &str) -> String {
     BASE64_STANDARD.encode(Sha1::digest(

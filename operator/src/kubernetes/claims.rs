@@ -16,7 +16,7 @@ use super::seen::adoption;
 use super::steps::{patch_params, post};
 use crate::backend::{BackendError, Class};
 use crate::membership::{Role, ServerId};
-use crate::observed::Observed;
+use crate::observed::{Condemned, Instance, Observed};
 use crate::wanted::validate::bytes;
 
 impl<M: Members> KubernetesBackend<'_, M> {
@@ -110,6 +110,30 @@ impl<M: Members> KubernetesBackend<'_, M> {
     pub(super) async fn give_up(&self, id: ServerId, why: &str) -> Result<(), BackendError> {
         let claim = self.claim_seen(&names::data_claim(&self.cluster.name, id))?;
         self.annotate(claim, json!({ names::RETIRED: why })).await
+    }
+
+    /// Takes back the write-off of members that cannot be removed because the password is rejected, if they could be
+    /// started. Their node may be back, and no other voter may be spared to restart with the new password.
+    pub(super) async fn take_back(
+        &self,
+        observed: &Observed,
+        ids: &[ServerId],
+    ) -> Result<(), BackendError> {
+        let for_good = [Condemned::VolumeDeleted, Condemned::VolumeLost];
+        let for_good = for_good.map(|why| names::retired_value(&why.to_string()));
+        for id in ids {
+            let Ok(claim) = self.claim_seen(&names::data_claim(&self.cluster.name, *id)) else {
+                continue;
+            };
+            let member = observed.members.get(id);
+            let waits = member.is_some_and(|it| it.replaced && it.instance == Instance::Stopped);
+            let why = claim.annotations().get(names::RETIRED);
+            if waits && why.is_some_and(|why| !for_good.contains(why)) {
+                self.annotate(claim, json!({ names::RETIRED: Value::Null }))
+                    .await?;
+            }
+        }
+        Ok(())
     }
 
     /// Expands the volumes that are smaller than the manifest asks for.

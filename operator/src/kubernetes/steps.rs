@@ -326,6 +326,9 @@ impl<M: Members> KubernetesBackend<'_, M> {
         match outcome {
             Err(ReconfigError::Refused(zookeeper_client::Error::NoAuth)) => {
                 self.note_denied(observed, password);
+                if observed.password_overdue {
+                    self.take_back(observed, &change.leaving).await?;
+                }
                 let secret = names::super_secret(&self.cluster.name);
                 Err(BackendError::Refused(format!(
                     "the members reject the password in Secret {secret}, because they were started with another one; \

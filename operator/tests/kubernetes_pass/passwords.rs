@@ -123,3 +123,24 @@ async fn the_passwords_of_sessions_outlast_that_of_the_superuser() {
     assert_ne!(setting(DIGEST), digest);
     assert_eq!(setting("sessionSecret="), secret);
 }
+
+/// Member 2 was written off with its node, and its pod was evicted. Now the node is back. Neither other voter can be spared
+/// to learn the password, so member 2 can never be removed.
+#[tokio::test]
+async fn a_voter_that_was_written_off_is_started_if_the_password_keeps_it_from_leaving() {
+    let (api, ctx, mut memory, mut next) = rejected().await;
+    api.lose("pods/demo-4");
+    api.lose("persistentvolumeclaims/data-demo-4");
+    api.lose("pods/demo-2");
+    api.edit("persistentvolumeclaims/data-demo-2", |it| {
+        let why = json!("replaced: its node n2 is lost");
+        it["metadata"]["annotations"]["zookeeper.ensemble.dev/retired"] = why;
+    });
+    for second in [1_000_001, 1_003_600, 1_007_200] {
+        let later = Timestamp::from_second(second).unwrap();
+        let outcome = pass(&ctx, api.ensemble(), api.view(), &mut memory, later).await;
+        next = outcome.unwrap().plan.next;
+    }
+    let ids = vec![ServerId(2)];
+    assert_eq!(next, Some(Step::Start { ids }));
+}

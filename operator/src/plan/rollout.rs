@@ -24,7 +24,7 @@ pub(super) fn cure(_: &Cluster, desired: &Desired, observed: &Observed) -> Verdi
 }
 
 /// True if there is no leader, and a voter cannot run because of the current template. The others may recover in the pods
-/// that they have, but not in new ones.
+/// that they have, but not in new ones. A voter that answers with that template shows that the cause is another.
 pub(super) fn would_prolong_outage(desired: &Desired, observed: &Observed) -> bool {
     let fails = |member: &Member| {
         let trouble = member.trouble.as_ref().map(|trouble| trouble.kind);
@@ -32,8 +32,12 @@ pub(super) fn would_prolong_outage(desired: &Desired, observed: &Observed) -> bo
             && member.answer.is_none()
             && !is_outdated(desired, member)
     };
-    let voters = observed.with_role(Role::Voter);
-    observed.leader().is_none() && voters.filter_map(|id| observed.members.get(&id)).any(fails)
+    let works = |member: &Member| member.answer.is_some() && !is_outdated(desired, member);
+    let voters = || {
+        let ids = observed.with_role(Role::Voter);
+        ids.filter_map(|id| observed.members.get(&id))
+    };
+    observed.leader().is_none() && !voters().any(works) && voters().any(fails)
 }
 
 /// The restart of a member that cannot keep up with its old template, if the quorum can spare it. A change of the

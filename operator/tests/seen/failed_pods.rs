@@ -146,3 +146,23 @@ fn voters_without_a_leader_do_not_get_a_template_that_is_known_to_fail() {
         assert_eq!(step(&scene), None);
     }
 }
+
+/// Member 1 rejected a setting, which has been taken back. The node of member 2 cannot start containers. Member 3 shows
+/// that the template works, and needs member 1 for a quorum.
+#[test]
+fn a_template_that_one_voter_runs_with_is_not_withheld_because_another_fails() {
+    let mut scene = three();
+    scene.record(json!({"membership": {"version": "100000000", "voters": [1, 2, 3]}}));
+    scene.seen.pods.clear();
+    scene.reports.clear();
+    scene.pod(1, waiting("CrashLoopBackOff", "", Some((2, ""))));
+    let hash = desired(&scene.cluster()).voter.hash;
+    let broken = waiting("CreateContainerError", "", None);
+    for (id, mut pod) in [(2, broken), (3, json!({"status": {"conditions": []}}))] {
+        pod["metadata"] = json!({"annotations": {"zookeeper.ensemble.dev/template-hash": hash}});
+        scene.pod(id, pod);
+    }
+    scene.tell(3, State::NotServing);
+    let ids = vec![ServerId(1)];
+    assert_eq!(step(&scene), Some(Step::Start { ids }));
+}

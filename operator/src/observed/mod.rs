@@ -28,6 +28,9 @@ pub struct Observed {
     /// True if the superuser password has been rejected for minutes, without a restart in that time. Members that know it
     /// but are not healthy are then no longer waited for.
     pub password_overdue: bool,
+    /// Hash of the voters' template that the manifest asked for when there last was a leader, if known. That template was
+    /// not written to end the current outage.
+    pub wanted_when_led: Option<String>,
 }
 
 /// An ensemble's turn to be updated to the operator's new release.

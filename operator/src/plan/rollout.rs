@@ -37,7 +37,29 @@ pub(super) fn would_prolong_outage(desired: &Desired, observed: &Observed) -> bo
         let ids = observed.with_role(Role::Voter);
         ids.filter_map(|id| observed.members.get(&id))
     };
-    observed.leader().is_none() && !voters().any(works) && voters().any(fails)
+    observed.leader().is_none()
+        && !voters().any(works)
+        && (voters().any(fails) || was_stopped_before_outage(desired, observed))
+}
+
+/// True if the template is older than the outage, and some member does not come up with it. The cluster may not blame the
+/// template: a pod finds no node, crashes, waits for a Secret, or is refused and counts as stopped.
+fn was_stopped_before_outage(desired: &Desired, observed: &Observed) -> bool {
+    let stays_down = |member: &Member| {
+        let trouble = member.trouble.as_ref().map(|trouble| trouble.kind);
+        !member.retired
+            && member.answer.is_none()
+            && !matches!(trouble, Some(TroubleKind::Node | TroubleKind::Volume))
+            && (member.instance == Instance::Stopped || !is_outdated(desired, member))
+    };
+    let ids = observed
+        .known()
+        .into_iter()
+        .flat_map(|it| it.servers.keys());
+    observed.wanted_when_led.as_ref() == Some(&desired.voter.hash)
+        && ids
+            .filter_map(|id| observed.members.get(id))
+            .any(stays_down)
 }
 
 /// The restart of a member that cannot keep up with its old template, if the quorum can spare it. A change of the

@@ -10,6 +10,7 @@ mod late_caches;
 mod others;
 mod passwords;
 mod specs;
+mod stopped_rollouts;
 mod volumes;
 
 use k8s_openapi::jiff::Timestamp;

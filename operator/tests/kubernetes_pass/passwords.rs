@@ -15,7 +15,7 @@ use super::api::{Api, ENSEMBLE};
 use super::{begin, step, turn};
 
 /// Three healthy voters that know another password. Their membership also has observer 4.
-struct Denying;
+pub(super) struct Denying;
 
 impl Members for Denying {
     async fn ask(&self, address: &str) -> Option<Report> {

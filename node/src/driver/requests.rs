@@ -21,7 +21,7 @@ use super::{Driver, clock};
 use crate::clients::outbox::Connection;
 
 /// No client gives up its handshake sooner than this.
-const SHORTEST_PATIENCE: Duration = Duration::from_millis(50);
+const LONG_WAIT: Duration = Duration::from_millis(50);
 
 /// The requests that the server has not been given yet.
 #[derive(Default)]
@@ -57,7 +57,7 @@ impl Requests {
 
     /// Notes that the driver has waited for the disk from `begun` until now.
     pub(super) fn note_wait(&mut self, begun: Instant) {
-        if begun.elapsed() >= SHORTEST_PATIENCE {
+        if begun.elapsed() >= LONG_WAIT {
             self.stalled_until = Some(Instant::now());
         }
     }

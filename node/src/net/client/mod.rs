@@ -213,11 +213,12 @@ impl Task {
             }
             parting |= closing;
             let waits = !unsent.is_empty() || pause == Pause::Outbox || self.has_left && is_owed;
+            let was_early = !listen_again.is_elapsed();
             let listens = match waits {
                 true => self.listens_while_waiting(pause, listen_again.as_mut()),
                 false => pause == Pause::Input,
             };
-            let looks_again = waits && !listen_again.is_elapsed();
+            let looks_again = waits && (was_early || !listen_again.is_elapsed());
             turn.end_if_long().await;
             let is_timed = self.state == State::New || parting || may_be_gone || self.must_leave();
             let event = async {

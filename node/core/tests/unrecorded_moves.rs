@@ -22,6 +22,7 @@ use node_core::quorum::config::QuorumConfig;
 use node_core::replica::Replica;
 use node_core::replica::tree::TreeOptions;
 use node_core::replica::watch::ConnectionId;
+use node_core::server::{self, DiskReport, Server, SnapshotSettings, Step};
 use node_core::zxid::{Epoch, ServerId, SessionId, Time, Zxid};
 
 const SESSION: SessionId = SessionId(7);
@@ -322,9 +323,8 @@ fn a_held_handshake_is_not_accepted_after_a_later_one_has_overtaken_it() {
 }
 
 /// The follower logs its client's write, and loses its link. When it is back, the write is not committed yet, so the leader
-/// wants it truncated. The log refuses, and the replica is loaded with the write. The next leader has the write, too.
-#[test]
-fn a_write_that_was_applied_by_a_reload_is_not_sent_again() {
+/// wants it truncated. Returns the follower, which waits for its log, and the write.
+fn truncating() -> (Follower, TxnEntry) {
     let [to, zxid] = [1, 2].map(|counter| Zxid::new(Epoch(2), counter));
     let mut follower = Follower::of(Make::Ours);
     follower.handshake(FIRST);
@@ -345,9 +345,40 @@ fn a_write_that_was_applied_by_a_reload_is_not_sent_again() {
     });
     follower.hear(Packet::Trunc { to, txn });
     assert_eq!(follower.member.peer().last_logged(), to);
+    (follower, entry)
+}
+
+/// Pings are answered without a leader, with the zxid of the replica. Some clients name that in their next `setWatches`, so
+/// they would never get the events of what a reload has applied.
+#[test]
+fn a_held_client_is_not_told_the_zxid_of_a_reloaded_replica() {
+    let (follower, _) = truncating();
+    let snapshots = SnapshotSettings {
+        transactions: 1000,
+        bytes: None,
+    };
+    let clock = Clock {
+        now: Time(0),
+        wall_ms: 0,
+    };
+    let mut server = Server::new(follower.member, true, snapshots);
+    let (refusal, mut out) = (DiskReport::NotTruncated, server::Output::default());
+    server.step(clock, refusal.into(), &follower.replica, &mut out);
+    let reload = out.steps.iter().position(|s| matches!(s, Step::Reload));
+    let closes = |work: &Work| matches!(work, Work::CloseAll | Work::Close(FIRST));
+    let is_closed = out.steps[..reload.unwrap()]
+        .iter()
+        .any(|step| matches!(step, Step::Perform(work) if work.iter().any(closes)));
+    assert!(is_closed, "its pings are answered from the new replica");
+}
+
+/// The log refuses the truncation, and the replica is loaded with the write. The next leader has the write, too.
+#[test]
+fn a_write_that_was_applied_by_a_reload_is_not_sent_again() {
+    let (mut follower, entry) = truncating();
     follower.lose_leader();
     follower.replica.apply(&entry.header, &entry.txn);
-    follower.input(Input::Truncated(zxid));
+    follower.input(Input::Truncated(entry.header.zxid));
 
     follower.join(Make::Ours, Epoch(3));
     follower.serve(Epoch(3));

@@ -313,6 +313,8 @@ impl Server {
                 return out.then(DiskReport::Reloaded(Some(end)));
             }
             DiskReport::NotTruncated => {
+                // The reload fires no watches, so not even the answer to a ping may show its zxid.
+                out.steps.push(Step::Perform(vec![Work::CloseAll]));
                 out.steps.push(Step::Reload);
                 return out.then(DiskReport::Reloaded(None));
             }

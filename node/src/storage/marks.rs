@@ -228,14 +228,10 @@ impl Marks {
         inner.flush()
     }
 
-    /// Notes that everything after `zxid` is about to be removed; `snapshot` is the newest one that stays. The note
-    /// is on stable storage when this returns.
-    pub fn cut(&self, zxid: Zxid, snapshot: Zxid) -> Result<(), StorageError> {
+    /// Notes that everything after `zxid` is about to be removed. The note is on stable storage when this returns.
+    pub fn cut(&self, zxid: Zxid) -> Result<(), StorageError> {
         let mut inner = self.0.lock();
         inner.known.flushed = inner.known.flushed.min(zxid);
-        if inner.known.base > zxid {
-            inner.known.base = snapshot;
-        }
         inner.flush()
     }
 
@@ -328,7 +324,7 @@ mod tests {
             .unwrap();
         marks.flushed(Zxid(9));
         marks.flush().unwrap();
-        marks.cut(Zxid(7), Zxid(0)).unwrap();
+        marks.cut(Zxid(7)).unwrap();
         let known = Known {
             flushed: Zxid(7),
             accepted: Epoch(4),
@@ -344,19 +340,5 @@ mod tests {
             matches!(damage, StorageError::MarksDamaged { .. }),
             "{damage}"
         );
-    }
-
-    /// With too great a base a whole history would count as damaged, and too small a one would hide a gap.
-    #[test]
-    fn a_cut_moves_the_base_only_if_its_snapshot_goes() {
-        let disk = SimDisk::new();
-        let dir = disk.dir("/d");
-        disk.create_dir_all(dir.path()).unwrap();
-        let marks = Marks::create(&dir, Known::default()).unwrap();
-        marks.installed(Zxid(9)).unwrap();
-        for (to, snapshot, base) in [(12, 9, 9), (9, 9, 9), (8, 5, 5), (7, 0, 5)] {
-            marks.cut(Zxid(to), Zxid(snapshot)).unwrap();
-            assert_eq!(marks.known().base, Zxid(base), "cut to {to}");
-        }
     }
 }

@@ -205,7 +205,7 @@ impl TxnLog {
     }
 
     /// Removes every transaction after `to`, and every snapshot that holds one of them, so that a restart does not
-    /// bring them back. `to` must be a transaction of the log or the zxid of a snapshot.
+    /// bring them back. `to` must be a transaction of the log or the zxid of a snapshot, and not before the marks' base.
     pub fn truncate(&mut self, to: Zxid, snap_dir: &Dir) -> Result<(), StorageError> {
         self.roll()?;
         let result = self.truncate_files(to, snap_dir);
@@ -244,6 +244,14 @@ impl TxnLog {
             dir: self.dir.path().to_owned(),
             to,
         };
+        // Nothing tells if the files before the base are complete.
+        if self
+            .marks
+            .as_ref()
+            .is_some_and(|marks| to < marks.known().base)
+        {
+            return Err(refused);
+        }
         let cut = match self.cut_point(to, &files) {
             // A start may never read this part, and so not repair it. After a refusal the leader sends everything.
             Err(error) if error.is_repairable() => {
@@ -260,7 +268,7 @@ impl TxnLog {
             return Err(refused);
         }
         if let Some(marks) = &self.marks {
-            marks.cut(to, snapshot.unwrap_or_default())?;
+            marks.cut(to)?;
             if !is_logged {
                 // The list of ends is about to forget what the log lacks, so no older snapshot may count any more.
                 marks.installed(to)?;

@@ -532,3 +532,23 @@ fn damaged_marks_do_not_hide_a_lost_log_file_from_a_running_server() {
         }
     }
 }
+
+/// Apache's server can take a snapshot with a write that is never committed. The notes say nothing of the log before it.
+#[test]
+fn a_truncation_does_not_go_back_to_log_files_that_were_never_checked() {
+    let mut ensemble = stopped();
+    start(&mut ensemble, &MEMBERS);
+    ensemble.write(10);
+    let old = newest_log(&ensemble.members[&1].disk);
+    crash_all(&mut ensemble);
+    start(&mut ensemble, &MEMBERS);
+    ensemble.write(10);
+    prepare_truncation(&mut ensemble);
+    ensemble.snapshot(1, false);
+    ensemble.stop(1, None);
+    lose_all(&ensemble, "zookeeper-node.");
+    ensemble.start(1);
+    ensemble.members[&1].disk.lose(&old);
+    assert!(ensemble.run(60_000, Ensemble::is_settled));
+    has_all(&ensemble);
+}

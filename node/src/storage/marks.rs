@@ -2,8 +2,8 @@
 //! both epochs. Apache's formats cannot tell a complete log from one whose end is lost. This record can.
 //!
 //! The file never claims too much, because a mark is written after the flush that it speaks of. It may claim too
-//! little, because the log's mark is not flushed by itself while the log grows. There are two places, written in
-//! turn. Each is smaller than a sector, so an interrupted write leaves the other one intact. Apache's server does not
+//! little, because the log's mark is not flushed by itself while the log grows. Every mark is written to two
+//! places. Each is smaller than a sector, so an interrupted write leaves the other one intact. Apache's server does not
 //! know the file and leaves it alone.
 
 use std::path::PathBuf;
@@ -266,19 +266,20 @@ impl Inner {
         self.put()
     }
 
+    /// Writes both places, so that either can be lost.
     fn put(&mut self) -> Result<(), StorageError> {
-        let at = self.turn % 2 * PLACE;
-        self.file
-            .write_at(&encode(self.turn, self.known), at)
-            .map_err(StorageError::io("write", &self.path))?;
-        self.turn += 1;
+        for _ in 0..2 {
+            let at = self.turn % 2 * PLACE;
+            self.file
+                .write_at(&encode(self.turn, self.known), at)
+                .map_err(StorageError::io("write", &self.path))?;
+            self.turn += 1;
+        }
         self.written = self.known;
         Ok(())
     }
 
-    /// Writes both places, so that neither claims what is no longer true.
     fn flush(&mut self) -> Result<(), StorageError> {
-        self.put()?;
         self.put()?;
         self.file
             .sync_data()

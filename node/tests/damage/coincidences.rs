@@ -16,7 +16,7 @@ use crate::ensemble::{DATA, DATA_LOG, Ensemble, LOG, MEMBERS, options};
 use crate::mounts::{has_all, stopped};
 use crate::stories::newest_log;
 
-fn start(ensemble: &mut Ensemble, members: &[i64]) {
+pub(crate) fn start(ensemble: &mut Ensemble, members: &[i64]) {
     members.iter().for_each(|id| ensemble.start(*id));
     let is_settled = ensemble.run(60_000, Ensemble::is_settled);
     for id in members {
@@ -27,7 +27,7 @@ fn start(ensemble: &mut Ensemble, members: &[i64]) {
 }
 
 /// Members 1 and 3 run, and have acknowledged writes that member 2 lacks.
-fn without_member_2() -> Ensemble {
+pub(crate) fn without_member_2() -> Ensemble {
     let mut ensemble = stopped();
     start(&mut ensemble, &[1, 3]);
     (0..10).for_each(|_| ensemble.write(300));
@@ -35,7 +35,7 @@ fn without_member_2() -> Ensemble {
 }
 
 /// Gives members 1 and 2 the time to elect a leader before member 3 returns.
-fn nothing_is_lost_if_member_3_is_late(ensemble: &mut Ensemble) {
+pub(crate) fn nothing_is_lost_if_member_3_is_late(ensemble: &mut Ensemble) {
     [1, 2].into_iter().for_each(|id| ensemble.start(id));
     ensemble.run(10_000, Ensemble::is_settled);
     start(ensemble, &[3]);

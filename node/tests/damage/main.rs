@@ -11,4 +11,5 @@ mod coincidences;
 mod ensemble;
 mod killed;
 mod mounts;
+mod notes;
 mod stories;

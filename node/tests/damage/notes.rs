@@ -1,0 +1,30 @@
+//! Damage to the small files beside the log and the snapshots, at a moment when they are needed.
+
+use std::path::Path;
+
+use node::storage::marks;
+use node::storage::simulated::Keep;
+
+use crate::coincidences::{nothing_is_lost_if_member_3_is_late, without_member_2};
+use crate::ensemble::DATA_LOG;
+use crate::stories::newest_log;
+
+/// The processes are killed. Only the marks tell that the last flush was completed.
+#[test]
+fn either_place_of_the_marks_shows_that_the_last_flush_is_lost() {
+    for place in [0, 512] {
+        let mut ensemble = without_member_2();
+        let disk = ensemble.members[&1].disk.clone();
+        let log = newest_log(&disk);
+        let before = disk.content(&log).unwrap();
+        let end = before.iter().rposition(|byte| *byte != 0).unwrap() + 1;
+        ensemble.write(300);
+        for id in [1, 3] {
+            ensemble.stop(id, Some(Keep::All));
+        }
+        let file = Path::new(DATA_LOG).join("version-2").join(marks::FILE);
+        assert!(disk.rot(&file, |bytes| bytes[place] ^= 1));
+        assert!(disk.rot(&log, |bytes| bytes.truncate(end)));
+        nothing_is_lost_if_member_3_is_late(&mut ensemble);
+    }
+}

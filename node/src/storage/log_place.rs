@@ -2,7 +2,7 @@
 //! mounted for a while, or another server's. Then each half is whole, but together they are incomplete.
 //!
 //! So there is a note of the same name beside each half, with a random number that was drawn when the history began.
-//! Either note may be missing or damaged without harm, because the other one has the number too.
+//! Either note may be missing without harm, because the other one has the number too.
 
 use node_core::zxid::{Epoch, Zxid};
 
@@ -13,7 +13,7 @@ use super::not_voting::{self, ASIDE, Half, NotVoting};
 use super::pair::{FILE, Note, PAIR, draw};
 use super::{StorageError, log_ends};
 
-/// Last line of the note beside the snapshots while there is a not-voting note, so that the loss of that one is noticed.
+/// Last line of both notes while there is a not-voting note, so that the loss of that one is noticed.
 const INCOMPLETE: &[u8] = b"This history is not complete yet.\n";
 
 fn text(dirs: &DataDirs, note: Note) -> Vec<u8> {
@@ -43,7 +43,7 @@ pub(crate) fn note(dirs: &DataDirs, marks: &Marks) -> Result<(), StorageError> {
     let is_incomplete = not_voting::read(dirs)?.is_some();
     for (dir, turns) in [(log_dir, 0), (snap_dir, turns)] {
         let mut text = text(dirs, Note { pair, turns });
-        if is_incomplete && dir.path() == snap_dir.path() {
+        if is_incomplete {
             text.extend_from_slice(INCOMPLETE);
         }
         let path = dir.join(FILE);
@@ -61,25 +61,35 @@ pub(crate) fn note(dirs: &DataDirs, marks: &Marks) -> Result<(), StorageError> {
 
 /// Notes that the history is complete, before the not-voting note is removed. This needs no room on the disk.
 pub(crate) fn complete(dirs: &DataDirs) -> Result<(), StorageError> {
-    let dir = dirs.snap_dir();
-    let path = dir.join(FILE);
-    let note = dir.content(&path)?.unwrap_or_default();
-    let Some(rest) = note.strip_suffix(INCOMPLETE) else {
-        return Ok(());
-    };
-    let file = dir.write(&path, Open::Existing)?;
-    file.set_len(rest.len() as u64)
-        .map_err(StorageError::io("shorten", &path))?;
-    file.sync_all().map_err(StorageError::flush(&path))
+    for dir in [dirs.log_dir(), dirs.snap_dir()] {
+        let path = dir.join(FILE);
+        let note = dir.content(&path)?.unwrap_or_default();
+        if let Some(rest) = note.strip_suffix(INCOMPLETE) {
+            let file = dir.write(&path, Open::Existing)?;
+            file.set_len(rest.len() as u64)
+                .map_err(StorageError::io("shorten", &path))?;
+            file.sync_all().map_err(StorageError::flush(&path))?;
+        }
+    }
+    Ok(())
 }
 
-/// Fails if the history was never completed. The caller has found no not-voting note, so that one is lost.
+/// Fails if the history was never completed, or if a note is too damaged to tell. The caller has found no not-voting
+/// note, but that one may be lost.
 pub(crate) fn check_complete(dirs: &DataDirs) -> Result<(), StorageError> {
-    let dir = dirs.snap_dir();
-    let note = dir.content(&dir.join(FILE))?.unwrap_or_default();
-    if note.ends_with(INCOMPLETE) {
-        let path = dir.join(not_voting::FILE);
-        return Err(StorageError::NoteLost { path });
+    for dir in [dirs.log_dir(), dirs.snap_dir()] {
+        let path = dir.join(FILE);
+        let Some(text) = dir.content(&path)? else {
+            continue;
+        };
+        if text.ends_with(INCOMPLETE) {
+            let path = dirs.snap_dir().join(not_voting::FILE);
+            return Err(StorageError::NoteLost { path });
+        }
+        let end = Note::read(dir, FILE)?.map(|note| format!("{}\n", note.sealed()));
+        if end.is_none_or(|end| !text.ends_with(end.as_bytes())) {
+            return Err(StorageError::MarksDamaged { path });
+        }
     }
     Ok(())
 }
@@ -163,7 +173,7 @@ pub(crate) fn check_marks(dirs: &DataDirs) -> Result<(), StorageError> {
     let mut were_here = log_dir.content(&log_dir.join(log_ends::FILE))?.is_some();
     for dir in [log_dir, snap_dir] {
         if let Some(note) = dir.content(&dir.join(FILE))? {
-            were_here |= note.starts_with(place.as_bytes()) || Note::read(dir, FILE)?.is_none();
+            were_here |= note.starts_with(place.as_bytes());
         }
     }
     let path = log_dir.join(marks::FILE);

@@ -96,8 +96,7 @@ fn a_log_file_that_is_lost_together_with_the_list_of_ends_is_missed() {
 }
 
 /// Member 1 has lost its disk. It gets an old history, as from a leader that has not noticed its successor yet.
-#[test]
-fn a_member_that_loses_its_note_during_a_repair_does_not_vote() {
+pub(crate) fn with_a_note_lost_during_a_repair() -> Ensemble {
     let mut ensemble = without_member_2();
     [1, 3].into_iter().for_each(|id| ensemble.stop(id, None));
     let disk = ensemble.members[&1].disk.clone();
@@ -115,7 +114,12 @@ fn a_member_that_loses_its_note_during_a_repair_does_not_vote() {
     own.epochs.save_current(zxid.epoch()).unwrap();
     drop((own, log));
     disk.lose(&Path::new(DATA).join("version-2").join(not_voting::FILE));
-    nothing_is_lost_if_member_3_is_late(&mut ensemble);
+    ensemble
+}
+
+#[test]
+fn a_member_that_loses_its_note_during_a_repair_does_not_vote() {
+    nothing_is_lost_if_member_3_is_late(&mut with_a_note_lost_during_a_repair());
 }
 
 fn hang_log(ensemble: &mut Ensemble, id: i64) {

@@ -3,10 +3,12 @@
 use std::path::Path;
 
 use node::storage::marks;
-use node::storage::simulated::Keep;
+use node::storage::simulated::{Keep, SimDisk};
 
-use crate::coincidences::{nothing_is_lost_if_member_3_is_late, without_member_2};
-use crate::ensemble::DATA_LOG;
+use crate::coincidences::{
+    nothing_is_lost_if_member_3_is_late, with_a_note_lost_during_a_repair, without_member_2,
+};
+use crate::ensemble::{DATA, DATA_LOG};
 use crate::stories::newest_log;
 
 /// The processes are killed. Only the marks tell that the last flush was completed.
@@ -25,6 +27,25 @@ fn either_place_of_the_marks_shows_that_the_last_flush_is_lost() {
         let file = Path::new(DATA_LOG).join("version-2").join(marks::FILE);
         assert!(disk.rot(&file, |bytes| bytes[place] ^= 1));
         assert!(disk.rot(&log, |bytes| bytes.truncate(end)));
+        nothing_is_lost_if_member_3_is_late(&mut ensemble);
+    }
+}
+
+#[test]
+fn a_lost_or_damaged_log_place_does_not_hide_an_unfinished_repair() {
+    let damages: [fn(&SimDisk, &Path, &Path); 2] = [
+        |disk, note, _| disk.lose(note),
+        |disk, note, other| {
+            // As with a single directory, which has only one such note.
+            disk.lose(other);
+            assert!(disk.rot(note, |text| *text.last_mut().unwrap() ^= 1));
+        },
+    ];
+    let [note, other] =
+        [DATA, DATA_LOG].map(|dir| Path::new(dir).join("version-2/zookeeper-node.log-place"));
+    for damage in damages {
+        let mut ensemble = with_a_note_lost_during_a_repair();
+        damage(&ensemble.members[&1].disk, &note, &other);
         nothing_is_lost_if_member_3_is_late(&mut ensemble);
     }
 }

@@ -96,6 +96,14 @@ pub(crate) fn write(dirs: &DataDirs, note: NotVoting, why: &str) -> Result<(), S
 /// Notes that a leader has sent everything. Files that were set aside stay for anyone who wants to look at them. The
 /// note stays beside them under another name: it shows that they may be removed when there is new damage.
 pub(crate) fn settle(dirs: &DataDirs) -> Result<(), StorageError> {
+    // Others rely on this server from now on. Without their number, the old files are never taken back.
+    let number = format!("{ASIDE}{}", pair::FILE);
+    for dir in [dirs.log_dir(), dirs.snap_dir()] {
+        if dir.names()?.contains(&number) {
+            dir.remove(&dir.join(&number))?;
+            dir.sync()?;
+        }
+    }
     let dir = dirs.snap_dir();
     let mut names = dir.names()?;
     names.extend(dirs.log_dir().names()?);

@@ -6,9 +6,10 @@ use node::storage::marks;
 use node::storage::simulated::{Keep, SimDisk};
 
 use crate::coincidences::{
-    nothing_is_lost_if_member_3_is_late, with_a_note_lost_during_a_repair, without_member_2,
+    nothing_is_lost_if_member_3_is_late, start, with_a_note_lost_during_a_repair, without_member_2,
 };
-use crate::ensemble::{DATA, DATA_LOG};
+use crate::ensemble::{DATA, DATA_LOG, Ensemble, MEMBERS};
+use crate::mounts::{mount, stopped};
 use crate::stories::newest_log;
 
 /// The processes are killed. Only the marks tell that the last flush was completed.
@@ -48,4 +49,25 @@ fn a_lost_or_damaged_log_place_does_not_hide_an_unfinished_repair() {
         damage(&ensemble.members[&1].disk, &note, &other);
         nothing_is_lost_if_member_3_is_late(&mut ensemble);
     }
+}
+
+/// Member 1 starts without the disk of its snapshots, is repaired, and acknowledges a write. Then that disk is back.
+#[test]
+fn lost_marks_do_not_bring_back_the_log_from_before_a_repair() {
+    let mut ensemble = stopped();
+    let disk = ensemble.members[&1].disk.clone();
+    let old = disk.duplicate();
+    mount(&disk, DATA, &SimDisk::new());
+    start(&mut ensemble, &MEMBERS);
+    ensemble.stop(2, None);
+    assert!(ensemble.run(60_000, Ensemble::is_settled));
+    ensemble.write(10);
+    [1, 3].into_iter().for_each(|id| ensemble.stop(id, None));
+    mount(&disk, DATA, &old);
+    let mut lost = disk.paths();
+    lost.retain(|path| path.ends_with(marks::FILE) || path.to_string_lossy().contains("/log."));
+    lost.iter().for_each(|path| disk.lose(path));
+    [1, 2].into_iter().for_each(|id| ensemble.start(id));
+    let leads = ensemble.run(10_000, |e| e.leader().is_some());
+    assert!(!leads, "only 3 has what was written last");
 }

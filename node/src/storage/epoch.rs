@@ -59,7 +59,8 @@ impl EpochFiles {
             // This server saves an epoch after its history: after a crash in between, the log holds transactions of
             // an epoch that was promised but has not begun here.
             let unfinished = read(dir, &dir.join("currentEpoch.tmp")).ok().flatten();
-            let has_begun = unfinished.filter(|epoch| *epoch >= of_log);
+            let has_begun =
+                unfinished.filter(|epoch| *epoch == of_log || (*epoch > of_log && known.is_none()));
             let is_promised = promised.is_some_and(|epoch| epoch >= of_log);
             wanted = has_begun
                 .or(Some(wanted).filter(|_| is_promised))

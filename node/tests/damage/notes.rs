@@ -1,15 +1,19 @@
 //! Damage to the small files beside the log and the snapshots, at a moment when they are needed.
 
 use std::path::Path;
+use std::sync::Arc;
 
-use node::storage::marks;
+use node::storage::files::{FileSystem, Open};
 use node::storage::simulated::{Keep, SimDisk};
+use node::storage::txn_log::TxnLog;
+use node::storage::{marks, store};
+use node_core::zxid::Epoch;
 
 use crate::coincidences::{
     nothing_is_lost_if_member_3_is_late, start, with_a_note_lost_during_a_repair, without_member_2,
 };
-use crate::ensemble::{DATA, DATA_LOG, Ensemble, MEMBERS};
-use crate::mounts::{mount, stopped};
+use crate::ensemble::{DATA, DATA_LOG, Ensemble, LOG, MEMBERS, options};
+use crate::mounts::{has_all, mount, stopped};
 use crate::stories::newest_log;
 
 /// The processes are killed. Only the marks tell that the last flush was completed.
@@ -70,4 +74,32 @@ fn lost_marks_do_not_bring_back_the_log_from_before_a_repair() {
     [1, 2].into_iter().for_each(|id| ensemble.start(id));
     let leads = ensemble.run(10_000, |e| e.leader().is_some());
     assert!(!leads, "only 3 has what was written last");
+}
+
+/// The power fails when member 2 has promised epoch 3 and logged a part of epoch 2. That undoes the last renaming of
+/// `currentEpoch.tmp`, in which a flipped bit then turns 1 into 3.
+#[test]
+fn a_damaged_temporary_epoch_file_wins_no_election() {
+    let mut ensemble = without_member_2();
+    [1, 3].into_iter().for_each(|id| ensemble.stop(id, None));
+    let disk = ensemble.members[&2].disk.clone();
+    let [mut own, ahead] = [disk.clone(), ensemble.members[&3].disk.duplicate()].map(|disk| {
+        let files: Arc<dyn FileSystem> = Arc::new(disk);
+        store::open(&files, &options(true)).unwrap()
+    });
+    let last = own.replica.last_zxid();
+    let next = ahead.recent.iter().find(|next| next.zxid > last).unwrap();
+    let promised = Epoch(next.zxid.epoch().0 + 1);
+    let log = TxnLog::open(own.dirs.log_dir(), LOG).unwrap();
+    let mut log = log.with_marks(own.marks.clone()).unwrap();
+    own.epochs.save_accepted(promised).unwrap();
+    log.append(next.zxid, &next.data);
+    log.flush().unwrap();
+    drop((own, log));
+    let path = Path::new(DATA).join("version-2/currentEpoch.tmp");
+    let file = disk.open_write(&path, Open::Empty).unwrap();
+    file.write_at(format!("{promised}\n").as_bytes(), 0)
+        .unwrap();
+    start(&mut ensemble, &MEMBERS);
+    has_all(&ensemble);
 }

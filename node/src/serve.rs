@@ -159,14 +159,13 @@ fn load(call: &Call, files: &Arc<dyn FileSystem>, started: Instant) -> anyhow::R
     let proposed = proposed_config(&config)?;
     let keeps_disk = peer_config.keeps_disk(proposed.as_ref());
     peer_config.observer_keeps_disk |= keeps_disk;
-    let mut start = if keeps_disk {
-        Start::read(files, &config, tree_options)?
-    } else {
-        Start {
+    let mut start = match keeps_disk {
+        true => Start::read(files, &config, tree_options)?,
+        false => Start {
             replica: Replica::new(tree_options),
             peer: nothing_recovered(),
             files: None,
-        }
+        },
     };
     find_addresses(&mut start.peer, &ensemble.config, proposed.as_ref());
     tracing::info!(
@@ -184,6 +183,7 @@ fn load(call: &Call, files: &Arc<dyn FileSystem>, started: Instant) -> anyhow::R
         generation: AtomicU64::new(0),
         watches: Mutex::new(WatchTable::with_seed(tree_options.seed)),
         connections: Mutex::new(HashMap::new()),
+        last_touches: Mutex::new(Vec::new()),
         serving: AtomicBool::new(false),
         freshness: Freshness::new(started),
         outstanding: Outstanding::default(),

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
+use node_core::proto::data::SessionTimeout;
 use node_core::replica::Replica;
 use node_core::replica::tree::{SnapshotId, TreeOptions};
 use node_core::replica::watch::{ConnectionId, WatchTable};
@@ -41,6 +42,9 @@ pub struct Shared {
     pub watches: Mutex<WatchTable>,
     /// Connections of clients that have a session, or are about to get one.
     pub connections: Mutex<HashMap<ConnectionId, Arc<Connection>>>,
+    /// Clients that were heard since the driver last asked, on connections that have ended. The driver may answer many pings
+    /// of its leader before it learns of that end.
+    pub last_touches: Mutex<Vec<SessionTimeout>>,
     /// True if clients are served.
     pub serving: AtomicBool,
     /// Time until which reads may be answered.

@@ -343,8 +343,9 @@ impl Driver {
     /// The sessions whose clients were heard since the last call.
     fn heard(&self) -> Vec<SessionTimeout> {
         let connections = self.shared.connections.lock();
-        let sessions = connections.values().filter_map(|c| c.take_touch());
-        sessions.collect()
+        let mut ended = self.shared.last_touches.lock();
+        let open = connections.values().filter_map(|c| c.take_touch());
+        ended.drain(..).chain(open).collect()
     }
 
     /// Passes an event to the server, and carries out what follows from it.

@@ -84,7 +84,7 @@ impl Driver {
             return self.event(Event::Closed(connection.id)).await;
         }
         // The client's last sign of life counts, too.
-        let heard = connection.take_touch().into_iter().collect();
+        let heard = std::mem::take(&mut *self.shared.last_touches.lock());
         let closed = Waiting::Closed(session, connection);
         self.requests.queue.push_back(closed);
         self.event(Event::Touched(heard)).await

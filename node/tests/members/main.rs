@@ -10,6 +10,7 @@ mod ensemble;
 mod full_sockets;
 mod gate;
 mod large;
+mod last_pings;
 mod limits;
 mod membership;
 mod memory;

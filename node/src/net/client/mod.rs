@@ -176,6 +176,7 @@ impl Drop for Task {
             shared.metrics.reached(Limit::Unread, &connection.peer);
         }
         shared.admission.leave(self.place);
+        shared.last_touches.lock().extend(connection.take_touch());
         shared.connections.lock().remove(&connection.id);
         shared.watches.lock().remove_connection(connection.id);
         self.report.send(Message::Closed(connection.clone()));

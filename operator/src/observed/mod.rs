@@ -113,6 +113,8 @@ pub struct PodFacts {
     /// True if its server has started so recently that it may still be looking for the others, or waiting for its vote. Or
     /// its node has come back, or its last answer came, so recently that it may serve though nobody says so.
     pub is_joining: bool,
+    /// True if it was deleted so recently that it may still end in order. Later it may be stuck, for example on its volume.
+    pub is_just_deleted: bool,
 }
 
 /// Why a member does not run.

@@ -312,6 +312,9 @@ fn create(
         if let Some(id) = kept(observed, role) {
             return Verdict::Do(Step::Return { id });
         }
+        if let Some(id) = frees_its_node(observed).filter(|_| role == Role::Voter) {
+            return Verdict::Wait(Reason::Stopping(vec![id]));
+        }
         let taken = |id: ServerId| {
             observed.members.contains_key(&id) || committed.servers.contains_key(&id)
         };
@@ -328,6 +331,15 @@ fn create(
         };
     }
     Verdict::Pass
+}
+
+/// A replaced voter whose pod is about to end. Until then the scheduler counts it, and may put a new voter beside another.
+fn frees_its_node(observed: &Observed) -> Option<ServerId> {
+    let mut members = observed.members.iter();
+    let ending = members.find(|(_, it)| {
+        it.role == Role::Voter && it.replaced && it.ends_soon() && it.pod.is_just_deleted
+    });
+    ending.map(|(id, _)| *id)
 }
 
 /// An observer that was scaled down and has kept its data. Voters do not return: their data has an old membership, in

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use expect_test::expect;
+use k8s_openapi::jiff::Timestamp;
 use operator::membership::ServerId;
 use operator::observed::State;
 use operator::plan::next;
@@ -263,4 +264,34 @@ fn a_volume_grows_without_a_leader_if_its_server_cannot_start() {
     let end = Some((1, "no space left on device"));
     scene.pod(1, waiting("CrashLoopBackOff", "", end));
     scene.check_plan(expect!["grow the volume of member 1\n"]);
+}
+
+/// Three nodes have one voter each, and member 2 is replaced. While its pod exists, its node is no better for the new voter
+/// than the others. Beside another voter, the loss of one node would cost the quorum from then on.
+#[test]
+fn a_replacement_waits_until_the_old_pod_has_freed_its_node() {
+    let said = |deleted: &str, node_ready: &str| {
+        let mut scene = three();
+        let retired = json!({"zookeeper.ensemble.dev/retired": "replaced: its volume was deleted"});
+        scene.seen.claims.remove(1);
+        scene.claim(2, json!({"metadata": {"annotations": retired}}));
+        scene.seen.pods.remove(1);
+        scene.pod(2, json!({"metadata": {"deletionTimestamp": deleted}}));
+        scene.node(2, node_ready);
+        let deleted: Timestamp = deleted.parse().unwrap();
+        scene.seen.first_seen.insert(deleted, deleted);
+        scene.reports.remove(&ServerId(2));
+        for report in scene.reports.values_mut() {
+            let membership = report.membership.as_mut().unwrap();
+            membership.servers.remove(&ServerId(2));
+        }
+        let (cluster, observed) = (scene.cluster(), scene.look().unwrap());
+        next(&cluster, &desired(&cluster), &observed).to_string()
+    };
+    let (just_now, long_ago) = ("2026-01-01T00:09:59Z", "2026-01-01T00:05:00Z");
+    assert_eq!(said(just_now, "True"), "waiting for member 2 to stop");
+    // These pods may never end.
+    let goes_on = "create member 4 as a future voter";
+    assert_eq!(said(just_now, "Unknown"), goes_on);
+    assert_eq!(said(long_ago, "True"), goes_on);
 }

@@ -149,6 +149,8 @@ fn instance(pod: Option<&Pod>, started: bool) -> Instance {
 
 /// Time that a started server may take to find the others, once it may vote.
 const JOINING: Duration = Duration::from_secs(10);
+/// Time that a deleted pod may take to end: a little more than the default grace period.
+const ENDING: Duration = Duration::from_secs(40);
 
 /// When the server of a pod was started, if it runs.
 pub(crate) fn started_at(pod: &Pod) -> Option<&Time> {
@@ -164,6 +166,7 @@ fn facts(pod: &Pod, node: Option<&Node>, template: &Template, seen: &Seen, now: 
     let ready = node.and_then(condition::readiness);
     let ready = ready.filter(|condition| condition.status == "True");
     let back = ready.and_then(|condition| condition.last_transition_time.as_ref());
+    let deleted = pod.metadata.deletion_timestamp.as_ref();
     PodFacts {
         name: pod.metadata.name.clone(),
         uid: pod.uid(),
@@ -173,6 +176,7 @@ fn facts(pod: &Pod, node: Option<&Node>, template: &Template, seen: &Seen, now: 
         ready: Some(condition::of_pod(pod, "Ready").is_some_and(|ready| ready.status == "True")),
         server_ready: container.is_some_and(|container| container.ready),
         is_joining: started.is_some_and(|started| recent(started) || back.is_some_and(recent)),
+        is_just_deleted: deleted.is_some() && !seen.lasts(deleted, ENDING, now),
     }
 }
 

@@ -46,15 +46,15 @@ pub struct Seen {
     pub volumes: Vec<Arc<PersistentVolume>>,
     /// The members' ConfigMaps.
     pub configs: Vec<Arc<ConfigMap>>,
-    /// When we first saw that a node is ready or not, that a pod finds none or that a server runs, by the time that the
-    /// cluster gives for it.
+    /// When we first saw that a node is ready or not, that a pod finds none or is deleted, or that a server runs, by the
+    /// time that the cluster gives for it.
     pub first_seen: BTreeMap<Now, Now>,
 }
 
 impl Seen {
-    /// Notes since when the pods' nodes are ready or not, which pods find no node and which servers run, unless that was
-    /// noted before. How long this lasts is measured from the first sighting, because the clocks of the cluster may
-    /// differ from ours.
+    /// Notes since when the pods' nodes are ready or not, which pods find no node or are deleted, and which servers run,
+    /// unless that was noted before. How long this lasts is measured from the first sighting, because the clocks of the
+    /// cluster may differ from ours.
     pub fn note_beginnings(&mut self, now: Now) {
         let nodes = self.pods.iter();
         let nodes = nodes.filter_map(|pod| health::node_of(pod, self));
@@ -64,8 +64,11 @@ impl Seen {
         let pods =
             pods.filter_map(|pod| condition::unscheduled(pod)?.last_transition_time.as_ref());
         let servers = self.pods.iter().filter_map(|pod| health::started_at(pod));
+        let deleted = self.pods.iter();
+        let deleted = deleted.filter_map(|pod| pod.metadata.deletion_timestamp.as_ref());
+        let all = nodes.chain(pods).chain(servers).chain(deleted);
         let first = |since: &Time| (since.0, *self.first_seen.get(&since.0).unwrap_or(&now));
-        self.first_seen = nodes.chain(pods).chain(servers).map(first).collect();
+        self.first_seen = all.map(first).collect();
     }
 
     /// True if we have seen a condition for this long that began at `since` by the clocks of the cluster.

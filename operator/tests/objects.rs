@@ -485,3 +485,36 @@ fn no_voter_is_drained_while_another_is_ready_with_a_blocked_disk() {
     // Kubernetes no longer counts it, and its own node can be drained.
     assert_eq!(least(false), "minAvailable: 2\n");
 }
+
+/// Of three nodes, one has a voter and the others have observers, as when a single voter grows. If a new voter and the
+/// observers avoided each other, it could as well settle beside that voter. The loss of one node would cost the quorum.
+#[test]
+fn observers_do_not_push_a_new_voter_to_the_node_of_another() {
+    let it = scene("observers: {replicas: 2}");
+    let made = |role: Role| {
+        let id = ServerId(4);
+        pod(
+            &it.ensemble,
+            &it.cluster,
+            &it.desired,
+            &it.settings,
+            id,
+            role,
+        )
+    };
+    let avoids = |role: Role, other: Role| {
+        let affinity = made(role).spec.unwrap().affinity.unwrap();
+        let apart = affinity.pod_anti_affinity.unwrap();
+        let terms = apart.preferred_during_scheduling_ignored_during_execution;
+        let term = terms.unwrap().remove(0).pod_affinity_term;
+        let wanted = term.label_selector.unwrap().match_labels.unwrap();
+        let labels = made(other).metadata.labels.unwrap();
+        wanted
+            .iter()
+            .all(|(key, value)| labels.get(key) == Some(value))
+    };
+    assert!(avoids(Role::Voter, Role::Voter));
+    assert!(!avoids(Role::Voter, Role::Observer));
+    // The scheduler also counts the preferences of the pods that a node already has.
+    assert!(!avoids(Role::Observer, Role::Voter));
+}

@@ -173,7 +173,7 @@ spec:
                     description: Settings of the observers' pods. They override `spec.pod`.
                     properties:
                       affinity:
-                        description: Replaces the default, by which members of an ensemble prefer separate nodes.
+                        description: Replaces the default, by which members of the same role prefer separate nodes.
                         properties:
                           nodeAffinity:
                             properties:
@@ -826,7 +826,7 @@ spec:
                 description: Scheduling and metadata of the pods.
                 properties:
                   affinity:
-                    description: Replaces the default, by which members of an ensemble prefer separate nodes.
+                    description: Replaces the default, by which members of the same role prefer separate nodes.
                     properties:
                       nodeAffinity:
                         properties:
@@ -1651,7 +1651,7 @@ spec:
                     description: Settings of the voters' pods. They override `spec.pod`.
                     properties:
                       affinity:
-                        description: Replaces the default, by which members of an ensemble prefer separate nodes.
+                        description: Replaces the default, by which members of the same role prefer separate nodes.
                         properties:
                           nodeAffinity:
                             properties:

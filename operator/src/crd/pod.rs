@@ -18,7 +18,7 @@ use super::schema;
 #[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct PodSettings {
-    /// Replaces the default, by which members of an ensemble prefer separate nodes.
+    /// Replaces the default, by which members of the same role prefer separate nodes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::plain::<Affinity>")]
     pub affinity: Option<Affinity>,

@@ -5,7 +5,7 @@ metadata:
     cluster-autoscaler.kubernetes.io/safe-to-evict: 'true'
     zookeeper.ensemble.dev/given: '{"labels":{},"annotations":{"cluster-autoscaler.kubernetes.io/safe-to-evict":"true"}}'
     zookeeper.ensemble.dev/manifest-hash: 0a5fd7be89
-    zookeeper.ensemble.dev/pod-hash: bbaa8d38da
+    zookeeper.ensemble.dev/pod-hash: adcdeec25c
     zookeeper.ensemble.dev/template-hash: b8b8a65087
   labels:
     app.kubernetes.io/instance: demo
@@ -31,6 +31,7 @@ spec:
             matchLabels:
               app.kubernetes.io/managed-by: zookeeper-operator
               zookeeper.ensemble.dev/ensemble: demo
+              zookeeper.ensemble.dev/role: voter
           topologyKey: kubernetes.io/hostname
         weight: 100
   automountServiceAccountToken: false

@@ -74,7 +74,10 @@ fn pod_spec(
     let secrets: Vec<LocalObjectReference> = secrets.cloned().collect();
     let selector = &own.node_selector;
     PodSpec {
-        affinity: own.affinity.clone().or_else(|| Some(apart(&cluster.name))),
+        affinity: own
+            .affinity
+            .clone()
+            .or_else(|| Some(apart(&cluster.name, role))),
         automount_service_account_token: Some(false),
         containers: vec![server(ensemble, cluster, settings, id, role)],
         enable_service_links: Some(false),
@@ -217,10 +220,11 @@ fn pod_security(settings: &Settings, own: Option<&PodSecurityContext>) -> PodSec
     context
 }
 
-/// Members prefer separate nodes, but may share one.
-fn apart(ensemble: &str) -> Affinity {
+/// The members of a role prefer separate nodes, but may share one. If observers counted, too, a new voter might avoid
+/// them and settle beside another voter.
+fn apart(ensemble: &str, role: Role) -> Affinity {
     let term = PodAffinityTerm {
-        label_selector: Some(names::label_selector(ensemble, None)),
+        label_selector: Some(names::label_selector(ensemble, Some(role))),
         topology_key: HOST_NAME.into(),
         ..PodAffinityTerm::default()
     };

@@ -2478,6 +2478,21 @@ spec:
                       description: Node of its pod.
                       nullable: true
                       type: string
+                    pendingUpdate:
+                      description: The update that its pod was waiting for while it still served.
+                      nullable: true
+                      properties:
+                        restarts:
+                          description: How often its container had been restarted by then.
+                          format: int32
+                          type: integer
+                        templateHash:
+                          description: Hash of the new configuration.
+                          type: string
+                      required:
+                      - restarts
+                      - templateHash
+                      type: object
                     pod:
                       description: Name of its pod.
                       nullable: true

@@ -144,6 +144,9 @@ pub struct MemberStatus {
     /// Hash of the configuration that it runs with.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub template_hash: Option<String>,
+    /// The update that its pod was waiting for while it still served.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub pending_update: Option<PendingUpdate>,
     /// Name of its pod.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub pod: Option<String>,
@@ -162,6 +165,16 @@ pub struct MemberStatus {
     /// Why it does not serve, and what to do about it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub trouble: Option<String>,
+}
+
+/// The update that a pod was waiting for while it still served.
+#[derive(JsonSchema, Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct PendingUpdate {
+    /// How often its container had been restarted by then.
+    pub restarts: i32,
+    /// Hash of the new configuration.
+    pub template_hash: String,
 }
 
 /// Leader changes, by whether the operator caused them.

@@ -232,12 +232,6 @@ impl<M: Members> Backend for KubernetesBackend<'_, M> {
         }
         let is_overdue = |since: Now| health::elapsed(since, self.now) >= PASSWORD_WAIT;
         observed.password_overdue = self.memory.denied_since.is_some_and(is_overdue);
-        if observed.committed.is_some() {
-            self.memory.wanted_when_led = Some(self.desired.voter.hash.clone());
-        }
-        observed
-            .wanted_when_led
-            .clone_from(&self.memory.wanted_when_led);
         observed.volume_refused = self.memory.volume_refused;
         observed.turn = self.ctx.turns.of(self.cluster, self.desired, &observed);
         self.observed = Some(observed.clone());

@@ -98,8 +98,6 @@ pub struct Memory {
     pub(super) denied: Option<Denied>,
     /// Since when they have rejected it at every attempt, without a restart in between.
     pub(super) denied_since: Option<Now>,
-    /// Hash of the voters' template that the manifest asked for when there last was a leader.
-    pub(super) wanted_when_led: Option<String>,
 }
 
 /// The members have rejected the superuser password. Members started later should know it, so one is restarted.

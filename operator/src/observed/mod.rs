@@ -28,9 +28,6 @@ pub struct Observed {
     /// True if the superuser password has been rejected for minutes, without a restart in that time. Members that know it
     /// but are not healthy are then no longer waited for.
     pub password_overdue: bool,
-    /// Hash of the voters' template that the manifest asked for when there last was a leader, if known. That template was
-    /// not written to end the current outage.
-    pub wanted_when_led: Option<String>,
 }
 
 /// An ensemble's turn to be updated to the operator's new release.
@@ -67,6 +64,9 @@ pub struct Member {
     pub template_hash: Option<String>,
     /// The part of that hash that depends on the manifest alone, if known.
     pub manifest_hash: Option<String>,
+    /// The restart count of its pod when that was first seen serving though the current template should replace it. So
+    /// that template was not written because this pod could not serve.
+    pub served_outdated_at: Option<i32>,
     /// True if its `zoo.cfg` has the wrong role, might not lead it to the current voters, or would let it begin a
     /// second history.
     pub stale_file: bool,
@@ -352,6 +352,7 @@ impl Member {
             instance: Instance::New,
             template_hash: None,
             manifest_hash: None,
+            served_outdated_at: None,
             stale_file: false,
             old_password: false,
             answer: None,

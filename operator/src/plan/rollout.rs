@@ -16,7 +16,8 @@ pub(super) fn cure(_: &Cluster, desired: &Desired, observed: &Observed) -> Verdi
         return Verdict::Pass;
     }
     let member = |id: &ServerId| observed.members.get(id);
-    let idle = |id: &ServerId| member(id).is_some_and(Member::is_idle);
+    let idle =
+        |id: &ServerId| member(id).is_some_and(|it| it.is_idle() && !keeps_its_pod(observed, it));
     let stale = running(observed).filter(|id| member(id).is_some_and(|it| it.stale_file));
     let mut curable = outdated(desired, observed).chain(stale).filter(idle);
     let id = curable.find(|id| safety::may_be_cured(observed, *id));
@@ -37,29 +38,17 @@ pub(super) fn would_prolong_outage(desired: &Desired, observed: &Observed) -> bo
         let ids = observed.with_role(Role::Voter);
         ids.filter_map(|id| observed.members.get(&id))
     };
-    observed.leader().is_none()
-        && !voters().any(works)
-        && (voters().any(fails) || was_stopped_before_outage(desired, observed))
+    observed.leader().is_none() && !voters().any(works) && voters().any(fails)
 }
 
-/// True if the template is older than the outage, and some member does not come up with it. The cluster may not blame the
-/// template: a pod finds no node, crashes, waits for a Secret, or is refused and counts as stopped.
-fn was_stopped_before_outage(desired: &Desired, observed: &Observed) -> bool {
-    let stays_down = |member: &Member| {
-        let trouble = member.trouble.as_ref().map(|trouble| trouble.kind);
-        !member.retired
-            && member.answer.is_none()
-            && !matches!(trouble, Some(TroubleKind::Node | TroubleKind::Volume))
-            && (member.instance == Instance::Stopped || !is_outdated(desired, member))
-    };
-    let ids = observed
-        .known()
-        .into_iter()
-        .flat_map(|it| it.servers.keys());
-    observed.wanted_when_led.as_ref() == Some(&desired.voter.hash)
-        && ids
-            .filter_map(|id| observed.members.get(id))
-            .any(stays_down)
+/// True if there is no leader, and a member's pod has served since the current template was asked for. That template is
+/// no answer to the outage, and the rollout may have stopped because it is wrong. The pod is known to work, unless it keeps
+/// crashing or needs another `zoo.cfg`.
+pub(super) fn keeps_its_pod(observed: &Observed, member: &Member) -> bool {
+    let is_stable = |before: i32| member.pod.restarts.saturating_sub(before) <= CRASHES_MAX;
+    observed.leader().is_none()
+        && !member.stale_file
+        && member.served_outdated_at.is_some_and(is_stable)
 }
 
 /// The restart of a member that cannot keep up with its old template, if the quorum can spare it. A change of the
@@ -205,3 +194,6 @@ fn rank(observed: &Observed, id: ServerId) -> (bool, bool, bool, ServerId) {
     let votes = committed == Some(Role::Voter);
     (observed.ready(id), votes, observed.leader() == Some(id), id)
 }
+
+/// How often a pod may crash before any other template is the better bet. The kubelet takes a minute or two for that.
+const CRASHES_MAX: i32 = 3;

@@ -7,7 +7,7 @@ use k8s_openapi::jiff::Timestamp;
 
 use crate::crd::ZooKeeperEnsembleStatus;
 use crate::crd::status::{
-    LeaderChanges, MemberStatus, MembershipStatus, OperationStatus, PlanStatus,
+    LeaderChanges, MemberStatus, MembershipStatus, OperationStatus, PendingUpdate, PlanStatus,
 };
 use crate::membership::{Membership, Role, ServerId};
 use crate::observed::{Instance, Member, Observed, State, Turn, epoch};
@@ -47,7 +47,7 @@ pub fn compute(
         members: observed
             .members
             .iter()
-            .map(|(id, it)| member_status(observed, *id, it))
+            .map(|(id, it)| member_status(desired, observed, *id, it))
             .collect(),
         leader: leader.map(|id| id.0),
         epoch: now_epoch.or(previous.epoch),
@@ -89,7 +89,12 @@ pub fn compute(
     status
 }
 
-fn member_status(observed: &Observed, id: ServerId, member: &Member) -> MemberStatus {
+fn member_status(
+    desired: &Desired,
+    observed: &Observed,
+    id: ServerId,
+    member: &Member,
+) -> MemberStatus {
     let serving = member
         .answer
         .as_ref()
@@ -105,6 +110,10 @@ fn member_status(observed: &Observed, id: ServerId, member: &Member) -> MemberSt
             .and_then(|answer| answer.config_version)
             .map(|version| format!("{version:x}")),
         template_hash: member.template_hash.clone(),
+        pending_update: member.served_outdated_at.map(|restarts| PendingUpdate {
+            restarts,
+            template_hash: desired.template(member.role).hash.clone(),
+        }),
         pod: member.pod.name.clone(),
         pod_uid: member.pod.uid.clone(),
         node: member.pod.node.clone(),

@@ -2,13 +2,14 @@
 
 use operator::kubernetes::context::{Context, Memory};
 use operator::kubernetes::members::Members;
+use operator::membership::ServerId;
 use operator::observed::query::Report;
 use operator::observed::{Answer, State};
 use operator::plan::Step;
 use operator::reconfigure::{Change, ReconfigError};
 use serde_json::{Value, json};
 
-use super::api::ENSEMBLE;
+use super::api::{Api, ENSEMBLE};
 use super::passwords::Denying;
 use super::{begin, step, turn};
 
@@ -36,6 +37,16 @@ impl Members for Looking {
 
 /// The step during the outage, if the new pod of member `first` has this status.
 async fn step_without_leader(spec: Value, first: u32, status: Value) -> Option<Step> {
+    step_after(spec, first, status, |_, _| {}).await
+}
+
+/// The same, if something else changes as the outage begins.
+async fn step_after(
+    spec: Value,
+    first: u32,
+    status: Value,
+    change: impl FnOnce(&Api, &mut Memory),
+) -> Option<Step> {
     let (api, ctx) = begin();
     api.edit(ENSEMBLE, |it| {
         it["spec"] = json!({"voters": {"replicas": 3}, "observers": {"replicas": 1}});
@@ -61,6 +72,7 @@ async fn step_without_leader(spec: Value, first: u32, status: Value) -> Option<S
     turn(&api, &led, &mut memory).await.unwrap();
 
     set_ready("False");
+    change(&api, &mut memory);
     let apart = Context::new(api.client(), Looking, ctx.settings.clone());
     turn(&api, &apart, &mut memory).await.unwrap().plan.next
 }
@@ -82,4 +94,76 @@ async fn voters_do_not_get_a_template_that_fits_no_node() {
     let condition = json!({"type": "PodScheduled", "status": "False", "reason": "Unschedulable"});
     let status = json!({"conditions": [condition]});
     assert_eq!(step_without_leader(spec, 1, status).await, None);
+}
+
+fn with_cpu(cpu: &str) -> Value {
+    let voters = json!({"replicas": 3, "resources": {"requests": {"cpu": cpu}}});
+    json!({"voters": voters, "observers": {"replicas": 1}})
+}
+
+fn unschedulable() -> Value {
+    json!({"conditions": [{"type": "PodScheduled", "status": "False", "reason": "Unschedulable"}]})
+}
+
+fn crash(api: &Api, id: u32, restarts: i32) {
+    api.edit(&format!("pods/demo-{id}"), |it| {
+        it["status"] = json!({"containerStatuses": [{
+            "name": "zookeeper", "image": "node:1", "imageID": "", "ready": false, "restartCount": restarts,
+            "state": {"waiting": {"reason": "CrashLoopBackOff"}},
+        }]});
+    });
+}
+
+#[tokio::test]
+async fn voters_do_not_get_an_image_that_runs_but_never_joins() {
+    let spec = json!({"image": "deaf:1", "voters": {"replicas": 3}, "observers": {"replicas": 1}});
+    let status = json!({"podIP": "10.0.1.1"});
+    assert_eq!(
+        step_without_leader(spec.clone(), 1, status.clone()).await,
+        None
+    );
+    assert_eq!(
+        step_after(spec, 1, status, |api, _| crash(api, 2, 1)).await,
+        None
+    );
+}
+
+/// The partition that separates the voters also costs the operator its lease.
+#[tokio::test]
+async fn the_next_operator_does_not_go_on_with_the_rollout() {
+    let next = step_after(with_cpu("500"), 1, unschedulable(), |_, memory| {
+        *memory = Memory::default()
+    });
+    assert_eq!(next.await, None);
+}
+
+/// The observer's template has not changed, so its trouble says nothing about that of the voters.
+#[tokio::test]
+async fn voters_that_keep_crashing_get_their_template_though_an_observer_is_down() {
+    let next = step_after(with_cpu("2"), 4, unschedulable(), |api, _| {
+        (1..=3).for_each(|id| crash(api, id, 9))
+    });
+    let ids = (1..=3).map(ServerId).collect();
+    assert_eq!(next.await, Some(Step::Start { ids }));
+}
+
+/// The template has never changed. After a power failure the pods wait for ConfigMaps that were deleted.
+#[tokio::test]
+async fn pods_that_wait_for_their_files_are_no_stopped_rollout() {
+    let spec = json!({"voters": {"replicas": 3}, "observers": {"replicas": 1}});
+    let next = step_after(spec, 4, json!({}), |api, _| {
+        for id in 1..=3 {
+            api.lose(&format!("configmaps/demo-{id}.zoo.cfg"));
+            api.edit(&format!("pods/demo-{id}"), |it| it["status"] = json!({}));
+        }
+    });
+    assert_eq!(next.await, Some(Step::Restart { id: ServerId(1) }));
+}
+
+#[tokio::test]
+async fn a_template_that_is_written_during_the_outage_reaches_the_voters() {
+    let next = step_after(with_cpu("2"), 4, unschedulable(), |api, _| {
+        api.edit(ENSEMBLE, |it| it["spec"] = with_cpu("3"));
+    });
+    assert_eq!(next.await, Some(Step::Restart { id: ServerId(1) }));
 }

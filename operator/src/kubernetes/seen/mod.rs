@@ -179,7 +179,29 @@ pub fn observed(
     observed.remembered = observed.remembered.take().or_else(voted);
     recall_voters(&mut observed, cluster, &parts, seen, now);
     find_stale_files(&mut observed, cluster, seen);
+    note_outdated_service(&mut observed, desired, status);
     Ok(observed)
+}
+
+/// Notes which pods serve, or have served, though the current template should replace them.
+fn note_outdated_service(
+    observed: &mut Observed,
+    desired: &Desired,
+    status: Option<&ZooKeeperEnsembleStatus>,
+) {
+    for (id, member) in &mut observed.members {
+        let wanted = &desired.template(member.role).hash;
+        if member.template_hash.as_ref() == Some(wanted) {
+            continue;
+        }
+        let recorded = status
+            .and_then(|status| status.members.iter().find(|it| it.id == id.0))
+            .filter(|it| it.pod_uid == member.pod.uid)
+            .and_then(|it| it.pending_update.as_ref())
+            .filter(|it| it.template_hash == *wanted);
+        let now = member.serves().then_some(member.pod.restarts);
+        member.served_outdated_at = recorded.map(|it| it.restarts).or(now);
+    }
 }
 
 /// Treats a voter that was written off but has not left the membership like any other, as long as no quorum is healthy.

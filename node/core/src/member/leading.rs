@@ -248,7 +248,10 @@ impl Member {
             return self.answer_later(cx, Question::Sync(link));
         }
         if op == OpCode::Sync {
-            leading.apache_syncs.push_back((last, link));
+            // A leader that hands over drops writes. The client would get this answer in place of theirs.
+            if self.peer.next_zxid().is_some() {
+                leading.apache_syncs.push_back((last, link));
+            }
             return self.answer_apache_syncs(cx);
         }
         let request = WriteRequest {

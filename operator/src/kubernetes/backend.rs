@@ -111,6 +111,23 @@ impl<M: Members> KubernetesBackend<'_, M> {
         self.seen.volumes = known.filter_map(|(_, volume)| volume.clone()).collect();
     }
 
+    /// Forgets that a pod has served if its server has not started for minutes. Its image or a Secret may be gone, and
+    /// the kubelet counts no crashes then.
+    fn note_unstarted(&mut self, observed: &mut Observed) {
+        let before = std::mem::take(&mut self.memory.unstarted);
+        for (id, member) in &mut observed.members {
+            let runs = self.pod_seen(*id).and_then(health::started_at).is_some();
+            if runs || member.answer.is_some() || member.is_cut_off() {
+                continue;
+            }
+            let since = before.get(id).copied().unwrap_or(self.now);
+            self.memory.unstarted.insert(*id, since);
+            if health::elapsed(since, self.now) >= START_WAIT {
+                member.served_outdated_at = None;
+            }
+        }
+    }
+
     /// Publishes events for what has changed from one status to the next.
     async fn tell_changes(
         &self,
@@ -224,6 +241,7 @@ impl<M: Members> Backend for KubernetesBackend<'_, M> {
                 member.pod.is_joining |= health::elapsed(*since, self.now) < SILENCE;
             }
         }
+        self.note_unstarted(&mut observed);
         if let Some(denied) = &self.memory.denied {
             for member in observed.members.values_mut() {
                 let pod = member.pod.uid.as_ref();
@@ -483,6 +501,8 @@ fn with_wrong_manifest(
 
 /// How long a member must be silent before that says anything about it. Single answers may be lost.
 const SILENCE: Duration = Duration::from_secs(10);
+/// How long the kubelet may take to start a server again in the pod that it has.
+const START_WAIT: Duration = Duration::from_secs(300);
 /// How long a member that knows the superuser password may take to become healthy, before another one is restarted.
 const PASSWORD_WAIT: Duration = Duration::from_secs(300);
 /// How long the result of reading a volume counts. A missing right may be granted, and a volume may be created again

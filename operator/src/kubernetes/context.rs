@@ -98,6 +98,8 @@ pub struct Memory {
     pub(super) denied: Option<Denied>,
     /// Since when they have rejected it at every attempt, without a restart in between.
     pub(super) denied_since: Option<Now>,
+    /// Since when the servers of these members have not run, though their nodes are heard.
+    pub(super) unstarted: BTreeMap<ServerId, Now>,
 }
 
 /// The members have rejected the superuser password. Members started later should know it, so one is restarted.

@@ -1,7 +1,9 @@
 //! A wrong template has stopped the rollout. Later the voters lose their leader for a while.
 
+use k8s_openapi::jiff::Timestamp;
 use operator::kubernetes::context::{Context, Memory};
 use operator::kubernetes::members::Members;
+use operator::kubernetes::pass::pass;
 use operator::membership::ServerId;
 use operator::observed::query::Report;
 use operator::observed::{Answer, State};
@@ -47,6 +49,15 @@ async fn step_after(
     status: Value,
     change: impl FnOnce(&Api, &mut Memory),
 ) -> Option<Step> {
+    let (api, led, mut memory) = rollout(spec, first, status).await;
+    set_others_ready(&api, first, "False");
+    change(&api, &mut memory);
+    let apart = Context::new(api.client(), Looking, led.settings.clone());
+    turn(&api, &apart, &mut memory).await.unwrap().plan.next
+}
+
+/// An ensemble with a leader, in which only member `first` has the new template.
+async fn rollout(spec: Value, first: u32, status: Value) -> (Api, Context<Denying>, Memory) {
     let (api, ctx) = begin();
     api.edit(ENSEMBLE, |it| {
         it["spec"] = json!({"voters": {"replicas": 3}, "observers": {"replicas": 1}});
@@ -54,15 +65,7 @@ async fn step_after(
     let mut memory = Memory::default();
     step(&api, &ctx, &mut memory).await;
     step(&api, &ctx, &mut memory).await;
-    let set_ready = |ready: &str| {
-        for id in (1..=4).filter(|id| *id != first) {
-            api.edit(&format!("pods/demo-{id}"), |it| {
-                let conditions = json!([{"type": "Ready", "status": ready}]);
-                it["status"] = json!({"podIP": format!("10.0.0.{id}"), "conditions": conditions});
-            });
-        }
-    };
-    set_ready("True");
+    set_others_ready(&api, first, "True");
     api.edit(ENSEMBLE, |it| it["spec"] = spec);
     let pod = format!("pods/demo-{first}");
     api.lose(&pod);
@@ -70,11 +73,16 @@ async fn step_after(
     turn(&api, &led, &mut memory).await.unwrap();
     api.edit(&pod, |it| it["status"] = status);
     turn(&api, &led, &mut memory).await.unwrap();
+    (api, led, memory)
+}
 
-    set_ready("False");
-    change(&api, &mut memory);
-    let apart = Context::new(api.client(), Looking, ctx.settings.clone());
-    turn(&api, &apart, &mut memory).await.unwrap().plan.next
+fn set_others_ready(api: &Api, first: u32, ready: &str) {
+    for id in (1..=4).filter(|id| *id != first) {
+        api.edit(&format!("pods/demo-{id}"), |it| {
+            let conditions = json!([{"type": "Ready", "status": ready}]);
+            it["status"] = json!({"podIP": format!("10.0.0.{id}"), "conditions": conditions});
+        });
+    }
 }
 
 #[tokio::test]
@@ -166,4 +174,30 @@ async fn a_template_that_is_written_during_the_outage_reaches_the_voters() {
         api.edit(ENSEMBLE, |it| it["spec"] = with_cpu("3"));
     });
     assert_eq!(next.await, Some(Step::Restart { id: ServerId(1) }));
+}
+
+/// The manifest is right, and the image or Secret of the old pods is gone. The power fails during the rollout.
+#[tokio::test]
+async fn pods_that_cannot_start_any_more_get_the_template() {
+    let ids = vec![ServerId(2), ServerId(3)];
+    for (reason, cure) in [
+        ("ImagePullBackOff", Step::Start { ids }),
+        ("ContainerCreating", Step::Restart { id: ServerId(2) }),
+    ] {
+        let spec =
+            json!({"image": "moved:1", "voters": {"replicas": 3}, "observers": {"replicas": 1}});
+        let (api, led, mut memory) = rollout(spec, 1, json!({"podIP": "10.0.1.1"})).await;
+        set_others_ready(&api, 1, "False");
+        for id in 2..=3 {
+            crash(&api, id, 0);
+            api.edit(&format!("pods/demo-{id}"), |it| {
+                it["status"]["containerStatuses"][0]["state"]["waiting"]["reason"] = json!(reason);
+            });
+        }
+        let ctx = Context::new(api.client(), Looking, led.settings.clone());
+        assert_eq!(turn(&api, &ctx, &mut memory).await.unwrap().plan.next, None);
+        let later = Timestamp::from_second(1_003_600).unwrap();
+        let outcome = pass(&ctx, api.ensemble(), api.view(), &mut memory, later).await;
+        assert_eq!(outcome.unwrap().plan.next, Some(cure));
+    }
 }

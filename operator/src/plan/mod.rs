@@ -372,7 +372,7 @@ fn start(_: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
         {
             false
         }
-        Instance::Failed if rollout::keeps_its_pod(observed, member) => false,
+        Instance::Failed if rollout::keeps_its_pod(desired, observed, member) => false,
         // A new configuration ends the pause after a failure.
         Instance::Failed => {
             rollout::is_outdated(desired, member)

@@ -16,8 +16,9 @@ pub(super) fn cure(_: &Cluster, desired: &Desired, observed: &Observed) -> Verdi
         return Verdict::Pass;
     }
     let member = |id: &ServerId| observed.members.get(id);
-    let idle =
-        |id: &ServerId| member(id).is_some_and(|it| it.is_idle() && !keeps_its_pod(observed, it));
+    let idle = |id: &ServerId| {
+        member(id).is_some_and(|it| it.is_idle() && !keeps_its_pod(desired, observed, it))
+    };
     let stale = running(observed).filter(|id| member(id).is_some_and(|it| it.stale_file));
     let mut curable = outdated(desired, observed).chain(stale).filter(idle);
     let id = curable.find(|id| safety::may_be_cured(observed, *id));
@@ -41,12 +42,12 @@ pub(super) fn would_prolong_outage(desired: &Desired, observed: &Observed) -> bo
     observed.leader().is_none() && !voters().any(works) && voters().any(fails)
 }
 
-/// True if there is no leader, and a member's pod has served since the current template was asked for. That template is
-/// no answer to the outage, and the rollout may have stopped because it is wrong. The pod is known to work, unless it keeps
-/// crashing or needs another `zoo.cfg`.
-pub(super) fn keeps_its_pod(observed: &Observed, member: &Member) -> bool {
+/// True if no quorum is healthy or the rollout has stopped, and a member's pod has served since the current template was
+/// asked for. That template is no answer to the member's trouble, and may be wrong. The pod is known to work, unless it
+/// keeps crashing or needs another `zoo.cfg`.
+pub(super) fn keeps_its_pod(desired: &Desired, observed: &Observed, member: &Member) -> bool {
     let is_stable = |before: i32| member.pod.restarts.saturating_sub(before) <= CRASHES_MAX;
-    observed.leader().is_none()
+    (safety::confirmed(observed).is_err() || is_stopped(desired, observed))
         && !member.stale_file
         && member.served_outdated_at.is_some_and(is_stable)
 }

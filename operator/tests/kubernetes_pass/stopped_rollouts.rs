@@ -201,3 +201,33 @@ async fn pods_that_cannot_start_any_more_get_the_template() {
         assert_eq!(outcome.unwrap().plan.next, Some(cure));
     }
 }
+
+/// Voters with a leader, of which member 2 cannot write.
+struct OneDiskFull;
+
+impl Members for OneDiskFull {
+    async fn ask(&self, address: &str) -> Option<Report> {
+        let mut report = Denying.ask(address).await?;
+        report.answer.disk_blocked = report.id == Some(ServerId(2));
+        Some(report)
+    }
+
+    async fn reconfigure(&self, _: &[String], _: &str, _: &Change) -> Result<(), ReconfigError> {
+        Err(ReconfigError::Nobody)
+    }
+}
+
+/// In its pod member 1 is back within seconds. Writes wait for it, now or after the next fault.
+#[tokio::test]
+async fn a_crash_does_not_spread_a_wrong_template_while_there_is_a_leader() {
+    let mut spec = with_cpu("500");
+    spec["observers"]["resources"] = spec["voters"]["resources"].clone();
+    let (api, led, mut memory) = rollout(spec, 4, unschedulable()).await;
+    crash(&api, 1, 1);
+    let full = Context::new(api.client(), OneDiskFull, led.settings.clone());
+    assert_eq!(
+        turn(&api, &full, &mut memory).await.unwrap().plan.next,
+        None
+    );
+    assert_eq!(turn(&api, &led, &mut memory).await.unwrap().plan.next, None);
+}

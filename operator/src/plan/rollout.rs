@@ -43,13 +43,13 @@ pub(super) fn would_prolong_outage(desired: &Desired, observed: &Observed) -> bo
 }
 
 /// True if no quorum is healthy or the rollout has stopped, and a member's pod has served since the current template was
-/// asked for. That template is no answer to the member's trouble, and may be wrong. The pod is known to work, unless it
-/// keeps crashing or needs another `zoo.cfg`.
+/// asked for. That template is no answer to the member's trouble, and may be wrong. The pod is known to work, unless its
+/// server is silent and either keeps crashing or needs another `zoo.cfg`.
 pub(super) fn keeps_its_pod(desired: &Desired, observed: &Observed, member: &Member) -> bool {
     let is_stable = |before: i32| member.pod.restarts.saturating_sub(before) <= CRASHES_MAX;
+    let works = |before: i32| member.answer.is_some() || (is_stable(before) && !member.stale_file);
     (safety::confirmed(observed).is_err() || is_stopped(desired, observed))
-        && !member.stale_file
-        && member.served_outdated_at.is_some_and(is_stable)
+        && member.served_outdated_at.is_some_and(works)
 }
 
 /// The restart of a member that cannot keep up with its old template, if the quorum can spare it. A change of the

@@ -231,3 +231,12 @@ async fn a_crash_does_not_spread_a_wrong_template_while_there_is_a_leader() {
     );
     assert_eq!(turn(&api, &led, &mut memory).await.unwrap().plan.next, None);
 }
+
+/// The server has read its file long ago, and votes as soon as the partition ends.
+#[tokio::test]
+async fn a_voter_that_runs_does_not_get_the_template_because_its_file_is_lost() {
+    let next = step_after(with_cpu("500"), 1, unschedulable(), |api, _| {
+        api.lose("configmaps/demo-2.zoo.cfg");
+    });
+    assert_eq!(next.await, None);
+}

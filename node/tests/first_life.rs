@@ -66,7 +66,7 @@ fn transactions_of_a_promised_epoch_are_no_damage() {
     let second = store::open(&files, &options()).unwrap();
     assert_eq!(second.standing, Standing::Whole);
     let epochs = second.epochs.epochs();
-    assert_eq!((epochs.accepted, epochs.current), (Epoch(1), Epoch(0)));
+    assert_eq!((epochs.accepted, epochs.current), (Epoch(1), Epoch(1)));
     assert_eq!(second.replica.last_zxid(), Zxid(1 << 32 | 1));
 }
 

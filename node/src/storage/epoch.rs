@@ -57,18 +57,16 @@ impl EpochFiles {
         if of_log > wanted {
             // Apache writes `.tmp`, then logs, then renames: after a crash in between, `.tmp` has the right value.
             // This server saves an epoch after its history: after a crash in between, the log holds transactions of
-            // an epoch that was promised but has not begun here.
+            // an epoch that was promised but is not saved as current. It counts, because a log with one of its
+            // transactions has all that it began with. A damaged file looks the same, and would lose to a shorter log.
             let unfinished = read(dir, &dir.join("currentEpoch.tmp")).ok().flatten();
             let has_begun =
                 unfinished.filter(|epoch| *epoch == of_log || (*epoch > of_log && known.is_none()));
             let is_promised = promised.is_some_and(|epoch| epoch >= of_log);
-            wanted = has_begun
-                .or(Some(wanted).filter(|_| is_promised))
-                .ok_or_else(|| {
-                    let what =
-                        format!("the log is of epoch {of_log}, but currentEpoch is {wanted}");
-                    mismatch(dir, what)
-                })?;
+            wanted = has_begun.or(is_promised.then_some(of_log)).ok_or_else(|| {
+                let what = format!("the log is of epoch {of_log}, but currentEpoch is {wanted}");
+                mismatch(dir, what)
+            })?;
         }
         let promised = promised.unwrap_or(wanted);
         if promised < wanted {

@@ -1,7 +1,10 @@
 //! Directories in which Apache's servers have run in the meantime. They leave our own files as they are.
 
+use std::path::Path;
+
 use node_core::peer::standing::Standing;
 
+use crate::coincidences::{nothing_is_lost_if_member_3_is_late, start};
 use crate::ensemble::{DATA, Ensemble, MEMBERS};
 use crate::mounts::{copy, starts_whole_whenever_the_power_fails};
 
@@ -71,4 +74,26 @@ fn apaches_data_beside_the_note_of_an_empty_member_is_kept() {
     ensemble.acknowledged = apache.acknowledged;
     starts_whole_whenever_the_power_fails(&ensemble);
     has_all(&mut ensemble);
+}
+
+/// Apache's server ran as member 1 for an epoch, so the marks have the one before. Member 2 lacks the last write.
+#[test]
+fn a_lost_epoch_file_of_apache_does_not_let_a_shorter_history_win() {
+    let mut ensemble = written();
+    let disk = ensemble.members[&1].disk.clone();
+    let before = disk.duplicate();
+    start(&mut ensemble, &MEMBERS);
+    ensemble.write(10);
+    ensemble.stop(2, None);
+    ensemble.write(10);
+    let epoch = ensemble.running(1).unwrap().peer.current_epoch();
+    [1, 3].into_iter().for_each(|id| ensemble.stop(id, None));
+    let is_note = |path: &Path| path.to_string_lossy().contains("zookeeper-node.");
+    let mut notes = disk.paths();
+    notes.retain(|path| is_note(path));
+    notes.iter().for_each(|path| disk.lose(path));
+    copy(&disk, &before, is_note);
+    begin_epoch(&ensemble, 1, epoch.0);
+    disk.lose(&Path::new(DATA).join("version-2/currentEpoch"));
+    nothing_is_lost_if_member_3_is_late(&mut ensemble);
 }

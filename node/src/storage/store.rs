@@ -299,8 +299,8 @@ fn load(
     let is_ahead = recovered.recent.is_empty()
         && last.counter() != 0
         && recovery::logged(dirs.log_dir(), last)?.is_none();
-    // Without marks, nothing tells if the log connects an older snapshot with this one.
-    if is_ahead || known.is_none() {
+    // Without marks of the last epoch, nothing tells if the log connects an older snapshot with this one.
+    if is_ahead || known.is_none_or(|known| known.current < last.epoch()) {
         sure.base = recovered.from;
     }
     if known.is_none() {

@@ -1,12 +1,16 @@
 //! Directories in which Apache's servers have run in the meantime. They leave our own files as they are.
 
 use std::path::Path;
+use std::sync::Arc;
 
+use node::storage::files::FileSystem;
+use node::storage::store;
 use node_core::peer::standing::Standing;
 
 use crate::coincidences::{nothing_is_lost_if_member_3_is_late, start};
-use crate::ensemble::{DATA, Ensemble, MEMBERS};
+use crate::ensemble::{DATA, Ensemble, MEMBERS, options};
 use crate::mounts::{copy, starts_whole_whenever_the_power_fails};
+use crate::stories::newest_log;
 
 /// Writes a member's epoch files as Apache's server does.
 fn begin_epoch(ensemble: &Ensemble, id: i64, epoch: i64) {
@@ -96,4 +100,37 @@ fn a_lost_epoch_file_of_apache_does_not_let_a_shorter_history_win() {
     begin_epoch(&ensemble, 1, epoch.0);
     disk.lose(&Path::new(DATA).join("version-2/currentEpoch"));
     nothing_is_lost_if_member_3_is_late(&mut ensemble);
+}
+
+/// Member 1 misses an epoch, and stops right after it has promised the next one. Apache's server takes its place, and
+/// gets a snapshot from the leader. It keeps the older files, and has no reason to write `acceptedEpoch`.
+#[test]
+fn a_snapshot_that_apache_got_in_an_epoch_that_was_already_promised_is_missed() {
+    let mut ensemble = written();
+    start(&mut ensemble, &[2, 3]);
+    ensemble.write(10);
+    ensemble.snapshot(2, false);
+    let zxid = ensemble.running(2).unwrap().replica.last_zxid();
+    [2, 3].into_iter().for_each(|id| ensemble.stop(id, None));
+    start(&mut ensemble, &[2, 3]);
+    ensemble.write(10);
+    let epoch = ensemble.running(2).unwrap().peer.current_epoch();
+    let [disk, other] = [1, 2].map(|id| ensemble.members[&id].disk.clone());
+    let files: Arc<dyn FileSystem> = Arc::new(disk.clone());
+    let mut opened = store::open(&files, &options(true)).unwrap();
+    opened.epochs.save_accepted(epoch).unwrap();
+    drop(opened);
+    let dir = Path::new(DATA).join("version-2");
+    let snapshot = dir.join(format!("snapshot.{:x}", zxid.0));
+    let log = newest_log(&other);
+    copy(&disk, &other, |path| path == snapshot || path == log);
+    let text = epoch.0.to_string().into_bytes();
+    assert!(disk.rot(&dir.join("currentEpoch"), |bytes| bytes.clone_from(&text)));
+    start(&mut ensemble, &[1]);
+    ensemble.stop(1, None);
+    disk.lose(&snapshot);
+    ensemble.start(1);
+    let is_settled = ensemble.run(60_000, Ensemble::is_settled);
+    assert_eq!(ensemble.missing(1), Vec::<&String>::new());
+    assert!(is_settled);
 }

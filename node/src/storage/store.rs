@@ -393,7 +393,9 @@ pub fn recover(
             flushed: known.flushed,
         });
     }
-    if options.others && replayed.count == 0 && recent.is_empty() {
+    // The lost file may hold the reconfiguration that gave the others their votes.
+    let may_have_others = options.others || options.trust_empty == Some(false);
+    if may_have_others && replayed.count == 0 && recent.is_empty() {
         check_newest_log(dirs, known)?;
     }
     Ok(Recovered {

@@ -411,8 +411,7 @@ fn a_damaged_epoch_file_is_not_taken_for_the_work_of_apache() {
 }
 
 /// The snapshot has all that the marks know of, but not the writes that were in flight when it was taken.
-#[test]
-fn a_snapshot_does_not_hide_that_the_newest_log_file_is_lost() {
+fn with_a_log_file_lost_behind_a_snapshot() -> Ensemble {
     let mut ensemble = without_member_2();
     let all = ensemble.acknowledged.len() + 2;
     hang_log(&mut ensemble, 3);
@@ -426,7 +425,25 @@ fn a_snapshot_does_not_hide_that_the_newest_log_file_is_lost() {
     }
     let disk = &ensemble.members[&1].disk;
     disk.lose(&newest_log(disk));
-    nothing_is_lost_if_member_3_is_late(&mut ensemble);
+    ensemble
+}
+
+#[test]
+fn a_snapshot_does_not_hide_that_the_newest_log_file_is_lost() {
+    nothing_is_lost_if_member_3_is_late(&mut with_a_log_file_lost_behind_a_snapshot());
+}
+
+/// These are the options of a single voter that has not saved the commit of a reconfiguration. Without the end of its
+/// log, it would lead alone beside the new voters.
+#[test]
+fn a_voter_that_was_adding_the_others_misses_its_newest_log_file() {
+    let ensemble = with_a_log_file_lost_behind_a_snapshot();
+    let files: Arc<dyn FileSystem> = Arc::new(ensemble.members[&1].disk.clone());
+    let adding = store::StoreOptions {
+        trust_empty: Some(false),
+        ..options(false)
+    };
+    assert!(store::open(&files, &adding).is_err_and(|error| error.is_damage()));
 }
 
 /// Apache's logs may repeat a record. Ours never do.

@@ -147,10 +147,8 @@ fn encode(turn: u64, known: Known) -> Vec<u8> {
         known.base.0.cast_unsigned(),
         known.installing.map_or(-1, |zxid| zxid.0).cast_unsigned(),
     ];
-    let mut bytes: Vec<u8> = fields
-        .iter()
-        .flat_map(|field| field.to_be_bytes())
-        .collect();
+    let mut bytes = Vec::with_capacity(BYTES);
+    bytes.extend_from_slice(fields.map(u64::to_be_bytes).as_flattened());
     bytes.extend(sum(&bytes).to_be_bytes());
     bytes
 }
@@ -268,13 +266,16 @@ impl Inner {
 
     /// Writes both places, so that either can be lost.
     fn put(&mut self) -> Result<(), StorageError> {
-        for _ in 0..2 {
-            let at = self.turn % 2 * PLACE;
-            self.file
-                .write_at(&encode(self.turn, self.known), at)
-                .map_err(StorageError::io("write", &self.path))?;
-            self.turn += 1;
+        // One system call, because this follows every flush of the log.
+        let mut both = [0; PLACE as usize + BYTES];
+        for turn in self.turn..self.turn + 2 {
+            let at = (turn % 2 * PLACE) as usize;
+            both[at..at + BYTES].copy_from_slice(&encode(turn, self.known));
         }
+        self.file
+            .write_at(&both, 0)
+            .map_err(StorageError::io("write", &self.path))?;
+        self.turn += 2;
         self.written = self.known;
         Ok(())
     }

@@ -204,6 +204,9 @@ pub struct Member {
     records_moves: bool,
     /// The last transaction that was passed on as work.
     committed: Zxid,
+    /// Empty between two steps. Kept for their memory.
+    inputs: VecDeque<Input>,
+    effects: Effects,
 }
 
 impl Member {
@@ -224,6 +227,8 @@ impl Member {
             served_from: Time(0),
             records_moves: false,
             committed: applied,
+            inputs: VecDeque::new(),
+            effects: Effects::default(),
         }
     }
 
@@ -270,7 +275,7 @@ impl Member {
         let cx = &mut Context {
             clock,
             replica,
-            inputs: VecDeque::new(),
+            inputs: std::mem::take(&mut self.inputs),
             out,
         };
         // This comes first: the clock of the sessions stops while the process is suspended.
@@ -294,6 +299,8 @@ impl Member {
             Event::Touched(sessions) => self.touched(cx.clock.now, &sessions, Owner::Local),
             Event::Settled => self.settled(cx),
         }
+        cx.inputs.clear();
+        self.inputs = std::mem::take(&mut cx.inputs);
     }
 
     /// Passes an input to the peer.
@@ -306,17 +313,16 @@ impl Member {
     fn run(&mut self, cx: &mut Context<'_>) {
         loop {
             while let Some(input) = cx.inputs.pop_front() {
-                let mut effects = Effects::default();
+                let mut effects = std::mem::take(&mut self.effects);
                 self.peer.step(cx.clock.now, input, &mut effects);
-                for output in effects {
+                for output in effects.drain() {
                     match output {
                         effect::Output::Effect(effect) => self.effect(cx, effect),
                         effect::Output::Log(command) => self.log_command(cx, command),
-                        effect::Output::Notice(notice) => {
-                            self.notice(cx, notice);
-                        }
+                        effect::Output::Notice(notice) => self.notice(cx, notice),
                     }
                 }
+                self.effects = effects;
             }
             if !self.begin_move(cx) {
                 return;

@@ -325,6 +325,10 @@ impl Effects {
         self.0.extend(outputs.into_iter().map(Into::into));
     }
 
+    pub(crate) fn drain(&mut self) -> impl Iterator<Item = Output> {
+        self.0.drain(..)
+    }
+
     pub(crate) fn retain(&mut self, keep: impl FnMut(&Output) -> bool) {
         self.0.retain(keep);
     }

@@ -180,6 +180,8 @@ impl World {
             let Some(server) = &mut node.server else {
                 return;
             };
+            out.steps = std::mem::take(&mut node.steps).into();
+            out.steps.clear();
             server.step(clock, event, &node.tree.replica, &mut out);
             next = out.then;
             if !self.carry_out_steps(id, out.steps) {

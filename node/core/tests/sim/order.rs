@@ -6,9 +6,10 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
+use node_core::jute::Reader;
 use node_core::proto::client::OpCode;
 use node_core::proto::quorum::{Packet, Proposal};
-use node_core::proto::txn::TxnEntry;
+use node_core::proto::txn::TxnHeader;
 use node_core::zxid::{ServerId, SessionId, Zxid};
 
 use crate::world::End;
@@ -73,7 +74,7 @@ impl Owed {
     }
 
     fn note(&mut self, proposal: &Proposal) {
-        let header = TxnEntry::decode(proposal.data.clone()).unwrap().header;
+        let header: TxnHeader = Reader::new(proposal.data.clone()).read().unwrap();
         let asked = Some((header.session, header.cxid));
         self.proposed.insert(proposal.zxid, asked);
     }

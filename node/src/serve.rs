@@ -143,10 +143,8 @@ fn load(call: &Call, files: &Arc<dyn FileSystem>, started: Instant) -> anyhow::R
     if let Some(id) = call.id {
         home::claim(&call.zoo_cfg, id)?;
     }
-    let home = match &call.home {
-        Some(dir) => Some(Home::prepare(&call.zoo_cfg, dir, call.id)?),
-        None => None,
-    };
+    let prepare = |dir: &PathBuf| Home::prepare(&call.zoo_cfg, dir, call.id);
+    let home = call.home.as_ref().map(prepare).transpose()?;
     let zoo_cfg = home.as_ref().map_or(call.zoo_cfg.as_path(), Home::zoo_cfg);
     let config = Config::read(zoo_cfg)?;
     config.log_warnings();
@@ -168,6 +166,7 @@ fn load(call: &Call, files: &Arc<dyn FileSystem>, started: Instant) -> anyhow::R
         },
     };
     find_addresses(&mut start.peer, &ensemble.config, proposed.as_ref());
+    dynamic::recall_committed(zoo_cfg, &mut peer_config, &start.peer)?;
     tracing::info!(
         my_id = %ensemble.my_id,
         zxid = %start.peer.last_zxid,
@@ -189,8 +188,8 @@ fn load(call: &Call, files: &Arc<dyn FileSystem>, started: Instant) -> anyhow::R
         outstanding: Outstanding::default(),
         status: Mutex::new(Status {
             standalone: config.quorum.is_none(),
-            config: ensemble.config.to_string(),
-            quorum_size: ensemble.config.voters().count(),
+            config: server.member().peer().config().to_string(),
+            quorum_size: server.member().peer().config().voters().count(),
             ..Status::default()
         }),
         metrics: Metrics::new()?,

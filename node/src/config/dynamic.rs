@@ -13,6 +13,8 @@ use std::fs;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
+use node_core::peer::{PeerConfig, Recovered};
+use node_core::quorum::config::QuorumConfig;
 use node_core::zxid::Zxid;
 use zoo::server_list::is_member_key;
 
@@ -76,6 +78,40 @@ pub(super) fn newest(zoo_cfg: &Path) -> Result<Option<PathBuf>, ConfigError> {
     };
     files.retain(|path| is_one(path) && version_of(path) > Zxid::ZERO);
     Ok(files.into_iter().max_by_key(|path| version_of(path)))
+}
+
+/// Gives a server whose promotion is in flight the committed configuration that it has saved, if its list has no version.
+///
+/// No server starts without its own line. So one that is outside the membership gets a new list, in which it observes. But any
+/// configuration with a version would replace that list, even the old one of a former voter. A quorum of that one could then
+/// commit the promotion, while the real voters go on without it.
+pub(crate) fn recall_committed(
+    zoo_cfg: &Path,
+    peer: &mut PeerConfig,
+    recovered: &Recovered,
+) -> Result<(), ConfigError> {
+    let last_seen = recovered.last_seen_config.as_ref();
+    let is_promoted = peer.is_observer() && last_seen.is_some_and(|it| it.is_voter(peer.my_id));
+    if !peer.reconfig_enabled || !is_promoted || peer.config.version != Zxid::ZERO {
+        return Ok(());
+    }
+    let absolute = std::path::absolute(zoo_cfg).map_err(io_error("resolve", zoo_cfg))?;
+    let Some(path) = newest(&absolute)? else {
+        return Ok(());
+    };
+    let line = |entry: &Entry| format!("{}={}", entry.key, entry.value);
+    let lines: Vec<String> = read_list(&path)?.iter().map(line).collect();
+    let version = version_of(&path);
+    let saved = QuorumConfig::parse(&lines.join("\n")).map_err(|error| {
+        let what = error.to_string();
+        StorageError::MembershipLost { path, what }
+    })?;
+    if !saved.is_voter(peer.my_id) {
+        peer.config = saved.with_version(version).at_addresses_of(&peer.config);
+        // The configuration decides, as it did before the restart.
+        peer.observer = false;
+    }
+    Ok(())
 }
 
 /// Copies `zoo.cfg` to `zoo.cfg.bak` before the first reconfiguration rewrites it, because that loses its comments.

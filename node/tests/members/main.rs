@@ -18,6 +18,7 @@ mod moved;
 mod pipelines;
 mod queued_handshakes;
 mod quorum_port;
+mod regrowth;
 mod rounds;
 mod stopping;
 mod turns;

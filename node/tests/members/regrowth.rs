@@ -1,0 +1,120 @@
+//! An ensemble shrinks to one voter and grows again, in the operator's steps.
+
+use std::thread;
+use std::time::{Duration, Instant};
+
+use node::storage::simulated::Keep;
+use node_core::proto::client::Request;
+
+use crate::ensemble::{Ensemble, Session, wait};
+
+fn line(ensemble: &Ensemble, id: usize) -> String {
+    let election = ensemble.election_address(id);
+    let (_, port) = election.rsplit_once(':').unwrap();
+    format!("server.{id}={}:{port}", ensemble.quorum_address(id))
+}
+
+fn set_list(ensemble: &Ensemble, id: usize, list: &str) {
+    ensemble.list(id, &[], "0");
+    ensemble.configure(id, &format!("{list}\n"));
+}
+
+/// Starts a server with the list that `--home` and the operator give to one outside the membership.
+fn run_outside(ensemble: &mut Ensemble, id: usize) {
+    let list = format!("{}\n{}:observer", line(ensemble, 1), line(ensemble, id));
+    set_list(ensemble, id, &list);
+    ensemble.run(id);
+}
+
+fn could_vote(ensemble: &Ensemble, id: usize) -> bool {
+    let said = ensemble.ask(id, "srvr");
+    (said.contains("Mode: follower") || said.contains("Mode: leader")) && !said.contains("History:")
+}
+
+fn change(joining: Option<String>, leaving: Option<String>) -> Request {
+    Request::Reconfig {
+        joining,
+        leaving,
+        new_members: None,
+        from_config: -1,
+    }
+}
+
+/// Of the voters 1, 3 and 4, only server 1 is left. Server 3 is away and has not heard of that.
+fn shrunk() -> Ensemble {
+    let mut ensemble = Ensemble::prepared(4);
+    (1..=4).for_each(|id| ensemble.configure(id, "standaloneEnabled=false\n"));
+    let voters = [1, 3, 4];
+    let list = voters.map(|id| line(&ensemble, id)).join("\n");
+    for id in voters {
+        set_list(&ensemble, id, &list);
+        ensemble.run(id);
+    }
+    wait("all vote", || {
+        voters.iter().all(|id| could_vote(&ensemble, *id))
+    });
+    ensemble.stop(3);
+    wait("the others have left", || {
+        // The leader may change meanwhile, so only the outcome counts.
+        let _ = ensemble.client_of(1, Session::NEW).and_then(|mut client| {
+            client.send(&change(None, Some("3,4".into())))?;
+            client.answer()
+        });
+        let said = ensemble.ask(1, "conf");
+        said.contains("server.1=") && !said.contains("server.4=")
+    });
+    ensemble
+}
+
+/// Server 1 proposes to promote servers 2 and 4. All three restart, and only server 1 lacks the proposal, so it will lead alone.
+/// Before that, server 3 tells the other two of its old membership, in which they do not need server 1.
+#[test]
+fn future_voters_that_restart_do_not_take_an_old_membership_from_a_former_voter() {
+    let mut ensemble = shrunk();
+    let future = [2, 4];
+    run_outside(&mut ensemble, 2);
+    wait("both follow", || {
+        future.iter().all(|id| could_vote(&ensemble, *id))
+    });
+    let joining = future.map(|id| {
+        let said = ensemble.ask(id, "conf");
+        let port = said.lines().find_map(|it| it.strip_prefix("clientPort="));
+        format!(
+            "{}:participant;127.0.0.1:{}",
+            line(&ensemble, id),
+            port.unwrap()
+        )
+    });
+    let mut client = ensemble.client(1);
+    assert_eq!(client.create("/before").unwrap(), 0);
+    ensemble.disk(1).set_faults(|faults| faults.hangs = true);
+    client.send(&change(Some(joining.join(",")), None)).unwrap();
+    let has_it = |id: &usize| ensemble.ask(*id, "conf").contains("\nproposedVersion=");
+    wait("both have the proposal", || future.iter().all(has_it));
+    future.into_iter().for_each(|id| ensemble.stop(id));
+    let ending = ensemble.tell_to_stop(1);
+    ensemble.disk(1).crash(Keep::Nothing);
+    let _ = ending.join().unwrap();
+
+    future
+        .into_iter()
+        .for_each(|id| run_outside(&mut ensemble, id));
+    ensemble.run(3);
+    let begin = Instant::now();
+    while !ensemble.serves(4) && begin.elapsed() < Duration::from_secs(4) {
+        thread::sleep(Duration::from_millis(20));
+    }
+    let is_written = ensemble.serves(4) && ensemble.client(4).create("/after").unwrap() == 0;
+
+    ensemble.run(1);
+    ensemble.wait_until_serving(1);
+    let is_kept = ensemble.client(1).exists("/after").unwrap();
+    assert_eq!(is_kept, is_written, "an acknowledged write is lost");
+    // The operator promotes them once they report the leader's membership.
+    let version = |id: usize| {
+        let said = ensemble.ask(id, "conf");
+        said.split_once("\nversion=").map(|(_, it)| it.to_owned())
+    };
+    let is_back = |id: &usize| could_vote(&ensemble, *id) && version(*id) == version(1);
+    wait("both follow again", || future.iter().all(is_back));
+}

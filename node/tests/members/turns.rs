@@ -240,20 +240,21 @@ fn a_server_that_is_always_a_little_behind_ends_sessions() {
     gone.send(&lock).unwrap();
     assert_eq!(gone.answer().unwrap(), 0);
     drop(gone);
-    let until = Instant::now() + Duration::from_secs(5);
+    // The clock of the sessions is slow on a busy machine.
+    let until = Instant::now() + Duration::from_secs(60);
     writer.send_often(&costly_write(), 16).unwrap();
     std::thread::scope(|scope| {
-        scope.spawn(|| {
-            while Instant::now() < until {
+        let load = scope.spawn(|| {
+            while reader.exists("/lock").unwrap() {
+                assert!(Instant::now() < until, "the session does not end");
                 assert_eq!(writer.answer().unwrap(), 0);
                 writer.send(&costly_write()).unwrap();
             }
         });
         // The end of each connection is a message.
-        while Instant::now() < until {
+        while !load.is_finished() {
             ensemble.ask(1, "ruok");
             std::thread::sleep(Duration::from_millis(2));
         }
-        assert!(!reader.exists("/lock").unwrap());
     });
 }

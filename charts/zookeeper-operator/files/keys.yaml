@@ -59,6 +59,7 @@ known:
 - enforce.auth.schemes
 - enforceQuota
 - ensembleAuthName
+- ephemeralLimitInKb
 - extendedTypesEnabled
 - fastleader.maxNotificationInterval
 - fastleader.minNotificationInterval

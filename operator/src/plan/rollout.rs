@@ -2,7 +2,7 @@
 //! member. If one does not come back, the rollout stops. A member that is known to serve nobody may be restarted at any
 //! time, except with a template that would keep the voters from electing a leader.
 
-use super::{Reason, Step, Verdict};
+use super::{Reason, Step, Verdict, membership};
 use crate::membership::{Membership, Role, ServerId};
 use crate::observed::{Instance, LAG_MAX, Member, Observed, TroubleKind, Turn};
 use crate::plan::safety;
@@ -68,7 +68,7 @@ pub(super) fn cure_lag(cluster: &Cluster, desired: &Desired, observed: &Observed
 /// The membership can only be changed through a member that knows it, and one is enough. This does not wait for members
 /// that are down: the membership may have to change because they never come back. If no member can be spared the other
 /// concerns go on, since somebody may still restore the old password.
-pub(super) fn admit(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
+pub(super) fn admit(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
     let member = |id: &ServerId| observed.members.get(id);
     let is_old = |id: &ServerId| member(id).is_some_and(|member| member.old_password);
     let may_help = |id: ServerId| observed.healthy(id) || !observed.password_overdue;
@@ -90,9 +90,12 @@ pub(super) fn admit(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verd
         safety::may_restart(observed, *id, cluster.observers_at_once).is_ok()
             || safety::may_be_cured(observed, *id)
     };
-    // The restart of one of two voters stops the service, and the password may be accepted by now.
-    let is_due =
-        |id: &ServerId| observed.password_overdue || !waits_for_third_voter(cluster, observed, *id);
+    // A restart that stops the service must be needed now. The password may be accepted again, the rejected change may
+    // be done, or it may wait for members that can be restarted instead.
+    let is_due = |id: &ServerId| match waits_for_third_voter(cluster, observed, *id) {
+        true => observed.password_overdue,
+        false => !is_in_every_quorum(observed, *id) || needs_password(cluster, desired, observed),
+    };
     match healthy.into_iter().chain(first).filter(is_due).find(spare) {
         Some(id) => Verdict::Do(Step::Restart { id }),
         None => Verdict::Pass,
@@ -162,6 +165,22 @@ fn waits_for_third_voter(cluster: &Cluster, observed: &Observed, id: ServerId) -
     let is_one_of_two =
         |it: &Membership| it.role(id) == Some(Role::Voter) && it.voters().count() == 2;
     cluster.voters.replicas > 2 && observed.committed.as_ref().is_some_and(is_one_of_two)
+}
+
+/// True if a member is the only voter, or one of two.
+fn is_in_every_quorum(observed: &Observed, id: ServerId) -> bool {
+    let needs = |it: &Membership| it.role(id) == Some(Role::Voter) && it.voters().count() <= 2;
+    observed.committed.as_ref().is_some_and(needs)
+}
+
+/// True if the next step towards the wanted membership is one that only the superuser may take.
+fn needs_password(cluster: &Cluster, desired: &Desired, observed: &Observed) -> bool {
+    matches!(
+        membership::concern(cluster, desired, observed),
+        Verdict::Do(
+            Step::Join { .. } | Step::Promote { .. } | Step::Rename { .. } | Step::Remove { .. }
+        )
+    )
 }
 
 /// Members that run with an old template.

@@ -3,7 +3,7 @@
 use expect_test::expect;
 use operator::membership::{Role, ServerId};
 use operator::observed::{Instance, Member, Observed};
-use operator::plan::next;
+use operator::plan::{Step, carry_out, next};
 use operator::wanted::desired::desired;
 
 use super::{at_rest, check, check_now, cluster, member, silence};
@@ -208,5 +208,33 @@ fn a_password_that_was_rejected_earlier_restarts_neither_of_two_voters() {
     assert_eq!(said(&world), "create member 2 as a future voter");
     // If the rejections go on, there is no other way to a third voter.
     world.password_overdue = true;
+    assert_eq!(said(&world), "restart member 1");
+}
+
+/// Member 1 learns the new password, and leaves with member 2. The rejection by member 3 no longer matters.
+#[test]
+fn the_only_voter_is_not_restarted_for_a_rejected_change_that_is_done() {
+    let (mut world, to) = (at_rest(&cluster("")), cluster("voters: {replicas: 1}"));
+    (1..=3).for_each(|id| member(&mut world, id).old_password = true);
+    let steps = carry_out(&to, &desired(&to), &mut world);
+    let restart = Step::Restart { id: ServerId(3) };
+    assert_eq!(world.members.len(), 1);
+    assert!(!steps.contains(&restart), "{steps:?}");
+    // There is no other way to add an observer.
+    let to = cluster("voters: {replicas: 1}, observers: {replicas: 1}");
+    assert!(carry_out(&to, &desired(&to), &mut world).contains(&restart));
+}
+
+/// The promotion of members 1 and 2 was rejected. Either can learn the password while member 3 serves.
+#[test]
+fn the_only_voter_is_not_restarted_for_a_password_because_future_voters_are_silent() {
+    let to = cluster("");
+    let said = |world: &Observed| next(&to, &desired(&to), world).to_string();
+    let mut world = at_rest(&to);
+    let committed = world.committed.as_mut().unwrap();
+    committed.servers.retain(|id, _| id.0 == 3);
+    (1..=3).for_each(|id| member(&mut world, id).old_password = true);
+    assert_eq!(said(&world), "restart member 1");
+    (1..=2).for_each(|id| silence(id)(&mut world));
     assert_eq!(said(&world), "restart member 1");
 }

@@ -80,23 +80,26 @@ pub(super) fn newest(zoo_cfg: &Path) -> Result<Option<PathBuf>, ConfigError> {
     Ok(files.into_iter().max_by_key(|path| version_of(path)))
 }
 
-/// Gives a server whose promotion is in flight the committed configuration that it has saved, if its list has no version.
+/// Gives a server with a reconfiguration in flight the committed configuration that it has saved, if its list has no version.
 ///
 /// No server starts without its own line. So one that is outside the membership gets a new list, in which it observes. But any
 /// configuration with a version would replace that list, even the old one of a former voter. A quorum of that one could then
-/// commit the promotion, while the real voters go on without it.
+/// commit the reconfiguration, while the real voters go on without it.
 pub(crate) fn recall_committed(
     zoo_cfg: &Path,
     peer: &mut PeerConfig,
     recovered: &Recovered,
 ) -> Result<(), ConfigError> {
-    let last_seen = recovered.last_seen_config.as_ref();
-    let is_promoted = peer.is_observer() && last_seen.is_some_and(|it| it.is_voter(peer.my_id));
-    if !peer.reconfig_enabled || !is_promoted || peer.config.version != Zxid::ZERO {
+    let Some(last_seen) = &recovered.last_seen_config else {
+        return Ok(());
+    };
+    if !peer.reconfig_enabled || !peer.is_observer() || peer.config.version != Zxid::ZERO {
         return Ok(());
     }
     let absolute = std::path::absolute(zoo_cfg).map_err(io_error("resolve", zoo_cfg))?;
-    let Some(path) = newest(&absolute)? else {
+    let is_promoted = last_seen.is_voter(peer.my_id);
+    let is_in_flight = |path: &PathBuf| is_promoted || version_of(path) < last_seen.version;
+    let Some(path) = newest(&absolute)?.filter(is_in_flight) else {
         return Ok(());
     };
     let line = |entry: &Entry| format!("{}={}", entry.key, entry.value);
@@ -106,7 +109,9 @@ pub(crate) fn recall_committed(
         let what = error.to_string();
         StorageError::MembershipLost { path, what }
     })?;
-    if !saved.is_voter(peer.my_id) {
+    // An observer that was away for long may find the voters only through its new list.
+    let has_same_voters = saved.voters().eq(peer.config.voters());
+    if has_same_voters || (is_promoted && !saved.is_voter(peer.my_id)) {
         peer.config = saved.with_version(version).at_addresses_of(&peer.config);
         // The configuration decides, as it did before the restart.
         peer.observer = false;

@@ -40,10 +40,23 @@ fn change(joining: Option<String>, leaving: Option<String>) -> Request {
     }
 }
 
+fn promotion(ensemble: &Ensemble, future: [usize; 2]) -> Request {
+    let joining = future.map(|id| {
+        let said = ensemble.ask(id, "conf");
+        let port = said.lines().find_map(|it| it.strip_prefix("clientPort="));
+        format!(
+            "{}:participant;127.0.0.1:{}",
+            line(ensemble, id),
+            port.unwrap()
+        )
+    });
+    change(Some(joining.join(",")), None)
+}
+
 /// Of the voters 1, 3 and 4, only server 1 is left. Server 3 is away and has not heard of that.
 fn shrunk() -> Ensemble {
-    let mut ensemble = Ensemble::prepared(4);
-    (1..=4).for_each(|id| ensemble.configure(id, "standaloneEnabled=false\n"));
+    let mut ensemble = Ensemble::prepared(5);
+    (1..=5).for_each(|id| ensemble.configure(id, "standaloneEnabled=false\n"));
     let voters = [1, 3, 4];
     let list = voters.map(|id| line(&ensemble, id)).join("\n");
     for id in voters {
@@ -76,19 +89,11 @@ fn future_voters_that_restart_do_not_take_an_old_membership_from_a_former_voter(
     wait("both follow", || {
         future.iter().all(|id| could_vote(&ensemble, *id))
     });
-    let joining = future.map(|id| {
-        let said = ensemble.ask(id, "conf");
-        let port = said.lines().find_map(|it| it.strip_prefix("clientPort="));
-        format!(
-            "{}:participant;127.0.0.1:{}",
-            line(&ensemble, id),
-            port.unwrap()
-        )
-    });
+    let request = promotion(&ensemble, future);
     let mut client = ensemble.client(1);
     assert_eq!(client.create("/before").unwrap(), 0);
     ensemble.disk(1).set_faults(|faults| faults.hangs = true);
-    client.send(&change(Some(joining.join(",")), None)).unwrap();
+    client.send(&request).unwrap();
     let has_it = |id: &usize| ensemble.ask(*id, "conf").contains("\nproposedVersion=");
     wait("both have the proposal", || future.iter().all(has_it));
     future.into_iter().for_each(|id| ensemble.stop(id));
@@ -117,4 +122,56 @@ fn future_voters_that_restart_do_not_take_an_old_membership_from_a_former_voter(
     };
     let is_back = |id: &usize| could_vote(&ensemble, *id) && version(*id) == version(1);
     wait("both follow again", || future.iter().all(is_back));
+}
+
+/// The pods of servers 3 and 4 cannot be ended, so server 1 proposes to promote servers 2 and 5. All restart, and only server 4
+/// has the proposal. In the old membership of server 3 it could lead, and commit the proposal without server 1.
+#[test]
+fn a_former_voter_that_restarts_does_not_commit_a_promotion_with_its_old_vote() {
+    let mut ensemble = shrunk();
+    let future = [2, 5];
+    for id in future {
+        run_outside(&mut ensemble, id);
+    }
+    wait("all follow", || {
+        [2, 4, 5].iter().all(|id| could_vote(&ensemble, *id))
+    });
+    let mut client = ensemble.client(1);
+    assert_eq!(client.create("/before").unwrap(), 0);
+    for id in future {
+        assert!(ensemble.client(id).exists("/before").unwrap());
+    }
+    let request = promotion(&ensemble, future);
+    for id in [1, 2, 5] {
+        ensemble.disk(id).set_faults(|faults| faults.hangs = true);
+    }
+    client.send(&request).unwrap();
+    wait("server 4 has the proposal", || {
+        ensemble.ask(4, "conf").contains("\nproposedVersion=")
+    });
+    ensemble.stop(4);
+    for id in [1, 2, 5] {
+        let ending = ensemble.tell_to_stop(id);
+        ensemble.disk(id).crash(Keep::Nothing);
+        let _ = ending.join().unwrap();
+    }
+
+    for id in [2, 5, 4] {
+        run_outside(&mut ensemble, id);
+    }
+    ensemble.run(3);
+    let leader = || ensemble.leader().filter(|id| future.contains(id));
+    let begin = Instant::now();
+    while leader().is_none() && begin.elapsed() < Duration::from_secs(5) {
+        thread::sleep(Duration::from_millis(20));
+    }
+    let is_written = leader().is_some_and(|id| ensemble.client(id).create("/after").unwrap() == 0);
+
+    ensemble.run(1);
+    ensemble.wait_until_serving(1);
+    let is_kept = ensemble.client(1).exists("/after").unwrap();
+    assert_eq!(is_kept, is_written, "an acknowledged write is lost");
+    wait("both follow again", || {
+        future.iter().all(|id| could_vote(&ensemble, *id))
+    });
 }

@@ -153,6 +153,15 @@ pub(crate) fn check_pair(dirs: &DataDirs) -> Result<(), StorageError> {
     Ok(())
 }
 
+/// True if a server has used the log's directory without these snapshots. It has left a note there or set files aside,
+/// and either would show beside the snapshots, too.
+pub(crate) fn was_elsewhere(dirs: &DataDirs) -> Result<bool, StorageError> {
+    let (log, snapshots) = (dirs.log_dir().names()?, dirs.snap_dir().names()?);
+    let has = |names: &[String], prefix: &str| names.iter().any(|name| name.starts_with(prefix));
+    let is_one_sided = |prefix: &str| has(&log, prefix) && !has(&snapshots, prefix);
+    Ok(is_one_sided(FILE) || is_one_sided(ASIDE))
+}
+
 /// Fails if there was a log, and both it and its marks are gone.
 pub(crate) fn check_log(dirs: &DataDirs) -> Result<(), StorageError> {
     let note = dirs.snap_dir().join(FILE);

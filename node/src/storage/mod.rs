@@ -250,6 +250,12 @@ pub enum StorageError {
         /// The contradiction.
         what: String,
     },
+    /// A server has used the log's directory while the disk of the snapshots was missing, or was another one.
+    #[error("the log in {} was used without these snapshots, so a part of it may be missing", dir.display())]
+    LogWasElsewhere {
+        /// The log's directory.
+        dir: PathBuf,
+    },
     /// A new epoch is smaller than the saved one.
     #[error("{} holds epoch {saved}; it cannot go back to {new}", path.display())]
     EpochBackwards {
@@ -319,6 +325,7 @@ impl StorageError {
             | Self::LogShort { .. }
             | Self::NoteLost { .. }
             | Self::LogLost { .. }
+            | Self::LogWasElsewhere { .. }
             | Self::HistoryLost { .. }
             | Self::Emptied { .. }
             | Self::LogForeign { .. }

@@ -164,6 +164,12 @@ pub(crate) fn set_aside(dirs: &DataDirs, why: &str) -> Result<(), StorageError> 
     if note != Some(NotVoting::SettingAside) {
         write(dirs, NotVoting::SettingAside, why)?;
     }
+    // The marks go first. Their loss shows that the log is incomplete, even if another disk then covers the note.
+    let log_dir = dirs.log_dir();
+    if log_dir.names()?.iter().any(|name| name == marks::FILE) {
+        keep(log_dir, ASIDE, marks::FILE)?;
+        log_dir.sync()?;
+    }
     for dir in [dirs.snap_dir(), dirs.log_dir()] {
         for name in history(dir)? {
             keep(dir, ASIDE, &name)?;

@@ -103,7 +103,7 @@ pub fn open(files: &Arc<dyn FileSystem>, options: &StoreOptions) -> Result<Opene
     }
     log_place::check_pair(&dirs)?;
     log_place::follow(&dirs)?;
-    if is_apaches(&dirs)? {
+    if is_apaches(&dirs)? && !log_place::was_elsewhere(&dirs)? {
         tracing::info!("an Apache server has run on these files: using them as it left them");
         forget_notes(&dirs)?;
         note = None;
@@ -178,8 +178,8 @@ fn forget_notes(dirs: &DataDirs) -> Result<(), StorageError> {
     let (log_dir, snap_dir) = (dirs.log_dir(), dirs.snap_dir());
     for (dir, note) in [
         (snap_dir, standalone::FILE),
-        (snap_dir, pair::FILE),
         (log_dir, pair::FILE),
+        (snap_dir, pair::FILE),
         (log_dir, log_ends::FILE),
         (log_dir, marks::FILE),
     ] {
@@ -271,6 +271,11 @@ fn load(
     if options.others {
         log_place::check_complete(dirs)?;
         log_place::check_marks(dirs)?;
+        // Only marks that are up to date could tell if such a log is complete.
+        if (known.is_none() || is_apaches(dirs)?) && log_place::was_elsewhere(dirs)? {
+            let dir = dirs.log_dir().path().to_owned();
+            return Err(StorageError::LogWasElsewhere { dir });
+        }
         let path = dirs.log_dir().join(log_ends::FILE);
         if known.is_some_and(|known| known.has_ends) && dirs.log_dir().content(&path)?.is_none() {
             return Err(StorageError::NoteLost { path });

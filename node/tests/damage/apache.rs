@@ -3,13 +3,14 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use node::storage::files::FileSystem;
+use node::storage::files::{FileSystem, Open};
+use node::storage::simulated::{Keep, SimDisk};
 use node::storage::store;
 use node_core::peer::standing::Standing;
 
-use crate::coincidences::{nothing_is_lost_if_member_3_is_late, start};
-use crate::ensemble::{DATA, Ensemble, MEMBERS, options};
-use crate::mounts::{copy, starts_whole_whenever_the_power_fails};
+use crate::coincidences::{nothing_is_lost_if_member_3_is_late, start, without_member_2};
+use crate::ensemble::{DATA, DATA_LOG, Ensemble, MEMBERS, options};
+use crate::mounts::{copy, mount, starts_whole_whenever_the_power_fails};
 use crate::stories::newest_log;
 
 /// Writes a member's epoch files as Apache's server does.
@@ -133,4 +134,80 @@ fn a_snapshot_that_apache_got_in_an_epoch_that_was_already_promised_is_missed() 
     let is_settled = ensemble.run(60_000, Ensemble::is_settled);
     assert_eq!(ensemble.missing(1), Vec::<&String>::new());
     assert!(is_settled);
+}
+
+/// Apache's server ran as member 1, and has acknowledged writes that member 2 lacks. Returns its disk, too.
+fn left_by_apache() -> (Ensemble, SimDisk) {
+    let mut ensemble = without_member_2();
+    let epoch = ensemble.running(1).unwrap().peer.current_epoch();
+    [1, 3].into_iter().for_each(|id| ensemble.stop(id, None));
+    let disk = ensemble.members[&1].disk.clone();
+    let mut notes = disk.paths();
+    notes.retain(|path| is_our_note(path));
+    notes.iter().for_each(|path| disk.lose(path));
+    begin_epoch(&ensemble, 1, epoch.0);
+    (ensemble, disk)
+}
+
+fn is_our_note(path: &Path) -> bool {
+    path.to_string_lossy().contains("/zookeeper-node.")
+}
+
+/// Their disk is not mounted at the first start of our server.
+#[test]
+fn apaches_snapshots_do_not_count_without_the_log_that_was_set_aside() {
+    let (mut ensemble, disk) = left_by_apache();
+    let whole = disk.duplicate();
+    mount(&disk, DATA, &SimDisk::new());
+    ensemble.start(1);
+    ensemble.stop(1, None);
+    mount(&disk, DATA, &whole);
+    nothing_is_lost_if_member_3_is_late(&mut ensemble);
+}
+
+#[test]
+fn apaches_snapshots_do_not_count_with_the_log_of_another_member() {
+    let (mut ensemble, disk) = left_by_apache();
+    mount(&disk, DATA_LOG, &ensemble.members[&2].disk);
+    nothing_is_lost_if_member_3_is_late(&mut ensemble);
+}
+
+#[test]
+fn apaches_snapshots_do_not_count_with_a_log_that_is_partly_set_aside() {
+    let (ensemble, disk) = left_by_apache();
+    interrupt_a_start_without_snapshots(&ensemble, &disk);
+    // Our server ran before Apache's. Member 2 has the notes of that epoch.
+    copy(&disk, &ensemble.members[&2].disk, is_our_note);
+    interrupt_a_start_without_snapshots(&ensemble, &disk);
+    // It had also been repaired once.
+    let kept = Path::new(DATA).join("version-2/damaged.snapshot.0");
+    disk.open_write(&kept, Open::Empty).unwrap();
+    disk.crash(Keep::All);
+    interrupt_a_start_without_snapshots(&ensemble, &disk);
+}
+
+/// Their disk is back at the next start. The member may vote only if it has everything.
+fn interrupt_a_start_without_snapshots(ensemble: &Ensemble, whole: &SimDisk) {
+    let open = |disk: &SimDisk| {
+        let files: Arc<dyn FileSystem> = Arc::new(disk.clone());
+        store::open(&files, &options(true))
+    };
+    for operations in 0..500 {
+        let disk = whole.duplicate();
+        mount(&disk, DATA, &SimDisk::new());
+        let until = disk.operations() + operations;
+        disk.set_faults(|faults| faults.power_until = Some(until));
+        let has_started = open(&disk).is_ok();
+        disk.crash(Keep::All);
+        mount(&disk, DATA, whole);
+        let opened = open(&disk).unwrap();
+        let mut paths = ensemble.acknowledged.iter();
+        let is_complete = paths.all(|path| opened.replica.tree().get(path).is_some());
+        let votes = opened.standing == Standing::Whole;
+        assert!(is_complete || !votes, "after {operations}");
+        if has_started {
+            return;
+        }
+    }
+    panic!("the member never started");
 }

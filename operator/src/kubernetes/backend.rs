@@ -82,6 +82,19 @@ impl<M: Members> KubernetesBackend<'_, M> {
         observed
     }
 
+    /// Forgets that a password was rejected if the Secret has another by now. Somebody may have restored the old one.
+    pub(super) async fn forget_outdated_rejection(&mut self) {
+        let Some(denied) = &self.memory.denied else {
+            return;
+        };
+        let name = names::super_secret(&self.cluster.name);
+        // The steps that need the Secret report why it cannot be read.
+        let stored = self.stored_password(&name).await.ok().flatten();
+        if stored.is_some_and(|stored| stored != denied.password) {
+            (self.memory.denied, self.memory.denied_since) = (None, None);
+        }
+    }
+
     /// Reads the volumes of pods that find no node. Which nodes can reach them decides whether their data is written
     /// off.
     async fn find_volumes(&mut self) {

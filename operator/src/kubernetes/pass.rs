@@ -178,6 +178,7 @@ async fn attempt<M: Members>(
         now,
         observed: None,
     };
+    certain.forget_outdated_rejection().await;
     certain.observe_or_halt().await?;
     finish(certain, &owned).await
 }

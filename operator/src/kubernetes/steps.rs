@@ -490,7 +490,7 @@ impl<M: Members> KubernetesBackend<'_, M> {
 
     /// The password in this ensemble's Secret, if that exists. The data is requested only after the metadata has shown
     /// whose Secret it is.
-    async fn stored_password(&self, name: &str) -> Result<Option<String>, BackendError> {
+    pub(super) async fn stored_password(&self, name: &str) -> Result<Option<String>, BackendError> {
         let api: Api<Secret> = self.api();
         let what = format!("reading Secret {name}");
         let Some(metadata) = call(&what, api.get_metadata_opt(name)).await? else {

@@ -1,10 +1,13 @@
 //! The members reject the superuser password, because its Secret was lost and created again.
 
+use std::cell::Cell;
+
+use k8s_openapi::api::core::v1::Secret;
 use k8s_openapi::jiff::Timestamp;
 use operator::kubernetes::context::{Context, Memory};
 use operator::kubernetes::members::Members;
 use operator::kubernetes::pass::pass;
-use operator::membership::{Membership, ServerId};
+use operator::membership::{Membership, Role, ServerId};
 use operator::observed::query::Report;
 use operator::observed::{Answer, State};
 use operator::plan::Step;
@@ -143,4 +146,81 @@ async fn a_voter_that_was_written_off_is_started_if_the_password_keeps_it_from_l
     }
     let ids = vec![ServerId(2)];
     assert_eq!(next, Some(Step::Start { ids }));
+}
+
+/// Member 1 as the only voter, with the password that it was started with. Observer 2 never runs.
+struct Single {
+    password: Vec<u8>,
+    has_observer: Cell<bool>,
+}
+
+impl Members for Single {
+    async fn ask(&self, address: &str) -> Option<Report> {
+        let mut report = Denying.ask(address).await?;
+        report.answer.state = State::Leader;
+        let servers = &mut report.membership.as_mut()?.servers;
+        servers.get_mut(&ServerId(2))?.role = Role::Observer;
+        servers.retain(|id, _| id.0 == 1 || (id.0 == 2 && self.has_observer.get()));
+        Some(report)
+    }
+
+    async fn reconfigure(
+        &self,
+        _: &[String],
+        password: &str,
+        change: &Change,
+    ) -> Result<(), ReconfigError> {
+        if password.as_bytes() != self.password.as_slice() {
+            return Err(ReconfigError::Refused(zookeeper_client::Error::NoAuth));
+        }
+        self.has_observer.set(change.leaving.is_empty());
+        Ok(())
+    }
+}
+
+#[tokio::test]
+async fn the_only_voter_is_not_restarted_after_the_secret_was_restored() {
+    let (api, ctx) = begin();
+    let scale = |count: u32| {
+        api.edit(ENSEMBLE, |it| {
+            it["spec"]["observers"] = json!({"replicas": count})
+        })
+    };
+    scale(1);
+    let mut memory = Memory::default();
+    step(&api, &ctx, &mut memory).await;
+    step(&api, &ctx, &mut memory).await;
+    api.edit("pods/demo-1", |it| {
+        let ready = json!([{"type": "Ready", "status": "True"}]);
+        it["metadata"]["uid"] = json!("pod-1");
+        it["status"] = json!({"podIP": "10.0.0.1", "conditions": ready});
+    });
+    api.edit("pods/demo-2", |it| {
+        let full = json!({"type": "PodScheduled", "status": "False", "reason": "Unschedulable"});
+        it["status"] = json!({"conditions": [full]});
+    });
+    let backup = api.object("secrets/demo-super");
+    let secret: Secret = serde_json::from_value(backup.clone()).unwrap();
+    let single = Single {
+        password: secret.data.unwrap().into_values().next().unwrap().0,
+        has_observer: Cell::new(true),
+    };
+    let ctx = Context::new(api.client(), single, ctx.settings.clone());
+    // The observer finds no node and is scaled away. That is rejected until the Secret is restored.
+    api.lose("secrets/demo-super");
+    scale(0);
+    for _ in 0..3 {
+        turn(&api, &ctx, &mut memory).await.unwrap();
+    }
+    assert!(ctx.members.has_observer.get());
+    api.put("secrets/demo-super", backup);
+    turn(&api, &ctx, &mut memory).await.unwrap();
+    assert!(!ctx.members.has_observer.get());
+    api.lose("pods/demo-2");
+    api.lose("persistentvolumeclaims/data-demo-2");
+    // Later there is room for it.
+    scale(1);
+    turn(&api, &ctx, &mut memory).await.unwrap();
+    let next = turn(&api, &ctx, &mut memory).await.unwrap().plan.next;
+    assert!(matches!(next, Some(Step::Join { .. })), "{next:?}");
 }

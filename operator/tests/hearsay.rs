@@ -391,3 +391,12 @@ fn copies_from_a_backup_wait_for_a_quorum_though_their_pods_were_refused() {
     world.remembered = world.committed.take();
     check(&world, CHANGED, expect!["restart member 3"]);
 }
+
+#[test]
+fn an_observer_learns_the_password_though_the_only_voter_is_called_not_ready() {
+    let mut world = at_rest("voters: {replicas: 1}, observers: {replicas: 1}");
+    (1..=2).for_each(|id| member(&mut world, id).old_password = true);
+    // Member 1 leads, but its kubelet is late or not heard.
+    member(&mut world, 1).pod.ready = Some(false);
+    check(&world, "voters: {replicas: 1}", expect!["restart member 2"]);
+}

@@ -80,12 +80,11 @@ pub(super) fn admit(cluster: &Cluster, desired: &Desired, observed: &Observed) -
     if !observed.password_overdue && observed.members.values().any(returns) {
         return Verdict::Pass;
     }
-    let first = running(observed)
-        .filter(is_old)
-        .min_by_key(|id| rank(observed, *id));
+    let order = |id: &ServerId| (is_in_every_quorum(observed, *id), rank(observed, *id));
+    let first = running(observed).filter(is_old).min_by_key(order);
     // The change needs a healthy member, and one that is not healthy now may never be.
     let healthy = running(observed).filter(|id| observed.healthy(*id));
-    let healthy = healthy.min_by_key(|id| rank(observed, *id));
+    let healthy = healthy.min_by_key(order);
     let spare = |id: &ServerId| {
         safety::may_restart(observed, *id, cluster.observers_at_once).is_ok()
             || safety::may_be_cured(observed, *id)

@@ -400,3 +400,18 @@ fn an_observer_learns_the_password_though_the_only_voter_is_called_not_ready() {
     member(&mut world, 1).pod.ready = Some(false);
     check(&world, "voters: {replicas: 1}", expect!["restart member 2"]);
 }
+
+#[test]
+fn the_only_voter_is_not_restarted_for_a_lost_file_while_its_node_is_not_heard() {
+    // It still serves, and its ConfigMap can be written again without a restart.
+    let to = cluster("voters: {replicas: 1}");
+    let mut world = at_rest("voters: {replicas: 1}");
+    dies(&mut world, 1);
+    world.remembered = world.committed.take();
+    let only = member(&mut world, 1);
+    (only.stale_file, only.pod.server_ready) = (true, true);
+    assert_eq!(next(&to, &desired(&to), &world).next, None);
+    // The kubelet is back, and says that the server does not run.
+    member(&mut world, 1).pod.server_ready = false;
+    check(&world, "voters: {replicas: 1}", expect!["restart member 1"]);
+}

@@ -19,7 +19,10 @@ pub(super) fn cure(_: &Cluster, desired: &Desired, observed: &Observed) -> Verdi
     let idle = |id: &ServerId| {
         member(id).is_some_and(|it| it.is_idle() && !keeps_its_pod(desired, observed, it))
     };
-    let stale = running(observed).filter(|id| member(id).is_some_and(|it| it.stale_file));
+    // Even the only voter needs no restart for its file if it serves unseen.
+    let has_quorum = safety::confirmed(observed).is_ok();
+    let needs_file = |it: &Member| it.stale_file && (has_quorum || !it.is_cut_off());
+    let stale = running(observed).filter(|id| member(id).is_some_and(needs_file));
     let mut curable = outdated(desired, observed).chain(stale).filter(idle);
     let id = curable.find(|id| safety::may_be_cured(observed, *id));
     id.map_or(Verdict::Pass, |id| Verdict::Do(Step::Restart { id }))

@@ -166,7 +166,7 @@ fn load(call: &Call, files: &Arc<dyn FileSystem>, started: Instant) -> anyhow::R
         },
     };
     find_addresses(&mut start.peer, &ensemble.config, proposed.as_ref());
-    dynamic::recall_committed(zoo_cfg, &mut peer_config, &start.peer)?;
+    let recalled = dynamic::recall_committed(zoo_cfg, &mut peer_config, &start.peer)?;
     tracing::info!(
         my_id = %ensemble.my_id,
         zxid = %start.peer.last_zxid,
@@ -175,7 +175,8 @@ fn load(call: &Call, files: &Arc<dyn FileSystem>, started: Instant) -> anyhow::R
         ms = u64::try_from(started.elapsed().as_millis()).unwrap_or(0),
         "data loaded"
     );
-    let member = member(&config, peer_config, start.peer, start.replica.last_zxid());
+    let applied = start.replica.last_zxid();
+    let member = member(&config, peer_config, start.peer, recalled, applied);
     let server = Server::new(member, keeps_disk, snapshots(&config));
     let shared = Arc::new(Shared {
         replica: RwLock::new(start.replica),
@@ -332,7 +333,13 @@ fn peer_config(config: &Config, ensemble: &Ensemble) -> PeerConfig {
     }
 }
 
-fn member(config: &Config, peer: PeerConfig, recovered: Recovered, applied: Zxid) -> Member {
+fn member(
+    config: &Config,
+    peer: PeerConfig,
+    recovered: Recovered,
+    config_version: Zxid,
+    applied: Zxid,
+) -> Member {
     let sessions = &config.sessions;
     let quorum = config.quorum.as_ref();
     let timeout = |ms: u32| i32::try_from(ms).unwrap_or(i32::MAX);
@@ -362,7 +369,9 @@ fn member(config: &Config, peer: PeerConfig, recovered: Recovered, applied: Zxid
         .map_or(0, |since| since.as_millis());
     let secret = config.access.session_secret.as_deref().map(Secret::new);
     let ids = SessionIds::new(peer.my_id, i64::try_from(now_ms).unwrap_or(0), secret);
-    Member::new(settings, Peer::new(peer, recovered, Time(0)), ids, applied)
+    let mut peer = Peer::new(peer, recovered, Time(0));
+    peer.recall_config_version(config_version);
+    Member::new(settings, peer, ids, applied)
 }
 
 fn snapshots(config: &Config) -> SnapshotSettings {

@@ -80,7 +80,9 @@ pub(super) fn newest(zoo_cfg: &Path) -> Result<Option<PathBuf>, ConfigError> {
     Ok(files.into_iter().max_by_key(|path| version_of(path)))
 }
 
-/// Gives a server with a reconfiguration in flight the committed configuration that it has saved, if its list has no version.
+/// Returns the version of the committed configuration that a server has saved, if a reconfiguration is in flight and its list
+/// has no version; otherwise zero. A server that is being promoted also gets that configuration. Others keep their list: an
+/// observer that was away for long may find the voters only through it.
 ///
 /// No server starts without its own line. So one that is outside the membership gets a new list, in which it observes. But any
 /// configuration with a version would replace that list, even the old one of a former voter. A quorum of that one could then
@@ -89,18 +91,18 @@ pub(crate) fn recall_committed(
     zoo_cfg: &Path,
     peer: &mut PeerConfig,
     recovered: &Recovered,
-) -> Result<(), ConfigError> {
+) -> Result<Zxid, ConfigError> {
     let Some(last_seen) = &recovered.last_seen_config else {
-        return Ok(());
+        return Ok(Zxid::ZERO);
     };
     if !peer.reconfig_enabled || !peer.is_observer() || peer.config.version != Zxid::ZERO {
-        return Ok(());
+        return Ok(Zxid::ZERO);
     }
     let absolute = std::path::absolute(zoo_cfg).map_err(io_error("resolve", zoo_cfg))?;
     let is_promoted = last_seen.is_voter(peer.my_id);
     let is_in_flight = |path: &PathBuf| is_promoted || version_of(path) < last_seen.version;
     let Some(path) = newest(&absolute)?.filter(is_in_flight) else {
-        return Ok(());
+        return Ok(Zxid::ZERO);
     };
     let line = |entry: &Entry| format!("{}={}", entry.key, entry.value);
     let lines: Vec<String> = read_list(&path)?.iter().map(line).collect();
@@ -109,14 +111,12 @@ pub(crate) fn recall_committed(
         let what = error.to_string();
         StorageError::MembershipLost { path, what }
     })?;
-    // An observer that was away for long may find the voters only through its new list.
-    let has_same_voters = saved.voters().eq(peer.config.voters());
-    if has_same_voters || (is_promoted && !saved.is_voter(peer.my_id)) {
+    if is_promoted && !saved.is_voter(peer.my_id) {
         peer.config = saved.with_version(version).at_addresses_of(&peer.config);
         // The configuration decides, as it did before the restart.
         peer.observer = false;
     }
-    Ok(())
+    Ok(version)
 }
 
 /// Copies `zoo.cfg` to `zoo.cfg.bak` before the first reconfiguration rewrites it, because that loses its comments.

@@ -128,6 +128,23 @@ fn future_voters_that_restart_do_not_take_an_old_membership_from_a_former_voter(
 /// has the proposal. In the old membership of server 3 it could lead, and commit the proposal without server 1.
 #[test]
 fn a_former_voter_that_restarts_does_not_commit_a_promotion_with_its_old_vote() {
+    only_server_4_keeps_the_promotion(|ensemble| run_outside(ensemble, 4));
+}
+
+/// The same, but server 4 is a removed observer that had got the id of a former voter. An observer starts from the operator's
+/// list, which is not rewritten when three voters become one.
+#[test]
+fn a_former_observer_with_an_old_list_does_not_commit_a_promotion() {
+    only_server_4_keeps_the_promotion(|ensemble| {
+        let voters = [1, 2, 5].map(|id| line(ensemble, id)).join("\n");
+        let list = format!("{voters}\n{}:observer", line(ensemble, 4));
+        set_list(ensemble, 4, &list);
+        ensemble.configure(4, "peerType=observer\n");
+        ensemble.run(4);
+    });
+}
+
+fn only_server_4_keeps_the_promotion(restart_it: impl FnOnce(&mut Ensemble)) {
     let mut ensemble = shrunk();
     let future = [2, 5];
     for id in future {
@@ -156,9 +173,10 @@ fn a_former_voter_that_restarts_does_not_commit_a_promotion_with_its_old_vote() 
         let _ = ending.join().unwrap();
     }
 
-    for id in [2, 5, 4] {
+    for id in future {
         run_outside(&mut ensemble, id);
     }
+    restart_it(&mut ensemble);
     ensemble.run(3);
     let leader = || ensemble.leader().filter(|id| future.contains(id));
     let begin = Instant::now();

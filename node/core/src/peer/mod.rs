@@ -87,6 +87,11 @@ impl Peer {
         peer
     }
 
+    /// Notes the version of the configuration that was committed before the restart. No older one is taken from a vote.
+    pub fn recall_config_version(&mut self, version: Zxid) {
+        self.local.configs.recall(version);
+    }
+
     /// Advances the peer by one input. Never blocks and never fails.
     pub fn step(&mut self, now: Time, input: Input, effects: &mut Effects) {
         effects.extend(std::mem::take(&mut self.started));
@@ -369,7 +374,7 @@ impl Roles {
         if cx.local.reconfig_enabled
             && n.config != cx.local.configs.text()
             && let Ok(config) = QuorumConfig::parse(&n.config)
-            && config.version > cx.local.configs.committed().version
+            && cx.local.configs.yields_to(config.version)
             // The sender may have got its vote while this server was down.
             && (is_voter || config.is_voter(from))
         {

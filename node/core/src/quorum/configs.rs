@@ -29,6 +29,8 @@ pub struct Configs {
     text: String,
     /// A newer one, not known to be committed.
     proposed: Option<Arc<QuorumConfig>>,
+    /// The version that was committed before a restart, as long as a list without a version stands in for it.
+    recalled: Zxid,
 }
 
 impl Configs {
@@ -38,7 +40,18 @@ impl Configs {
             text: committed.to_string(),
             committed: Arc::new(committed),
             proposed: None,
+            recalled: Zxid::ZERO,
         }
+    }
+
+    /// Notes the version that was committed before a restart.
+    pub(crate) fn recall(&mut self, version: Zxid) {
+        self.recalled = version;
+    }
+
+    /// True if another server's committed configuration of this version replaces this server's.
+    pub(crate) fn yields_to(&self, version: Zxid) -> bool {
+        version > self.committed.version && version >= self.recalled
     }
 
     /// The committed configuration.
@@ -116,6 +129,7 @@ impl Configs {
         self.proposed.take_if(|next| next.version <= config.version);
         self.text = config.to_string();
         self.committed = config;
+        self.recalled = Zxid::ZERO;
     }
 }
 

@@ -196,11 +196,17 @@ pub fn flush_shown(dir: &Dir) -> Result<(), StorageError> {
 
 /// The current epoch that an Apache server has saved in this directory, if it was the last to write both files.
 pub(crate) fn of_apache(dir: &Dir) -> Result<Option<Epoch>, StorageError> {
-    let saved = |name: &str| -> Result<Option<Epoch>, StorageError> {
-        let content = dir.content(&dir.join(name))?.unwrap_or_default();
-        Ok(String::from_utf8_lossy(&content).parse().ok().map(Epoch))
-    };
-    Ok(saved(CURRENT)?.min(saved(ACCEPTED)?))
+    Ok(read_apaches(dir, CURRENT)?.min(read_apaches(dir, ACCEPTED)?))
+}
+
+/// True if an Apache server was the last to write `currentEpoch`. It does so whenever it joins a leader.
+pub(crate) fn was_saved_by_apache(dir: &Dir) -> Result<bool, StorageError> {
+    Ok(read_apaches(dir, CURRENT)?.is_some())
+}
+
+fn read_apaches(dir: &Dir, name: &str) -> Result<Option<Epoch>, StorageError> {
+    let content = dir.content(&dir.join(name))?.unwrap_or_default();
+    Ok(String::from_utf8_lossy(&content).parse().ok().map(Epoch))
 }
 
 fn line(epoch: Epoch) -> String {

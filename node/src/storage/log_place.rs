@@ -41,7 +41,8 @@ pub(crate) fn note(dirs: &DataDirs, marks: &Marks) -> Result<(), StorageError> {
     let is_apart = log_dir.path() != snap_dir.path();
     let turns = if is_apart { marks.turns() } else { 0 };
     let is_incomplete = not_voting::read(dirs)?.is_some();
-    for (dir, turns) in [(log_dir, 0), (snap_dir, turns)] {
+    // The log's note comes last. Alone it would say that the log was used without these snapshots.
+    for (dir, turns) in [(snap_dir, turns), (log_dir, 0)] {
         let mut text = text(dirs, Note { pair, turns });
         if is_incomplete {
             text.extend_from_slice(INCOMPLETE);

@@ -271,8 +271,9 @@ fn load(
     if options.others {
         log_place::check_complete(dirs)?;
         log_place::check_marks(dirs)?;
-        // Only marks that are up to date could tell if such a log is complete.
-        if (known.is_none() || is_apaches(dirs)?) && log_place::was_elsewhere(dirs)? {
+        // Only marks that were written together with these epochs could tell if such a log is complete.
+        let is_unknown = known.is_none() || epoch::was_saved_by_apache(dirs.snap_dir())?;
+        if is_unknown && log_place::was_elsewhere(dirs)? {
             let dir = dirs.log_dir().path().to_owned();
             return Err(StorageError::LogWasElsewhere { dir });
         }

@@ -211,3 +211,33 @@ fn interrupt_a_start_without_snapshots(ensemble: &Ensemble, whole: &SimDisk) {
     }
     panic!("the member never started");
 }
+
+/// Members 1 and 3 acknowledge a write that member 2 lacks, in an epoch that all three have begun. Returns that epoch.
+fn stop_member_2_early(ensemble: &mut Ensemble) -> i64 {
+    start(ensemble, &MEMBERS);
+    ensemble.write(10);
+    ensemble.stop(2, None);
+    ensemble.write(10);
+    let epoch = ensemble.running(1).unwrap().peer.current_epoch();
+    [1, 3].into_iter().for_each(|id| ensemble.stop(id, None));
+    epoch.0
+}
+
+/// Removes every file that has `part` in its path.
+fn lose_all(disk: &SimDisk, part: &str) {
+    let mut paths = disk.paths();
+    paths.retain(|path| path.to_string_lossy().contains(part));
+    paths.iter().for_each(|path| disk.lose(path));
+}
+
+#[test]
+fn apaches_snapshots_do_not_count_with_another_log_of_the_same_epoch() {
+    let mut ensemble = written();
+    let epoch = stop_member_2_early(&mut ensemble);
+    let disk = ensemble.members[&1].disk.clone();
+    lose_all(&disk, "/zookeeper-node.");
+    begin_epoch(&ensemble, 1, epoch);
+    starts_whole_whenever_the_power_fails(&ensemble);
+    mount(&disk, DATA_LOG, &ensemble.members[&2].disk);
+    nothing_is_lost_if_member_3_is_late(&mut ensemble);
+}

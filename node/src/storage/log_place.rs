@@ -11,7 +11,7 @@ use super::files::Open;
 use super::marks::{self, Marks};
 use super::not_voting::{self, ASIDE, Half, NotVoting};
 use super::pair::{FILE, Note, PAIR, draw};
-use super::{StorageError, log_ends};
+use super::{StorageError, epoch, log_ends};
 
 /// Last line of both notes while there is a not-voting note, so that the loss of that one is noticed.
 const INCOMPLETE: &[u8] = b"This history is not complete yet.\n";
@@ -202,7 +202,8 @@ pub(crate) fn is_back(
 ) -> Result<Option<Half>, StorageError> {
     let half = match note {
         Some(NotVoting::TakingBack(half)) => return Ok(Some(half)),
-        Some(NotVoting::Lost) => Half::Snapshots,
+        // Apache's server ignores the note, and acknowledges writes.
+        Some(NotVoting::Lost) if !epoch::was_saved_by_apache(dirs.snap_dir())? => Half::Snapshots,
         None if has_begun_without_snapshots(dirs)? => Half::Log,
         _ => return Ok(None),
     };

@@ -241,3 +241,26 @@ fn apaches_snapshots_do_not_count_with_another_log_of_the_same_epoch() {
     mount(&disk, DATA_LOG, &ensemble.members[&2].disk);
     nothing_is_lost_if_member_3_is_late(&mut ensemble);
 }
+
+/// Member 1 starts without the disk of its log. Apache's server takes its place, and acknowledges writes. Then that
+/// disk is back, and so is our server.
+#[test]
+fn files_that_were_set_aside_are_not_taken_back_after_apache_has_run() {
+    let mut ensemble = written();
+    let disk = ensemble.members[&1].disk.clone();
+    let old = disk.duplicate();
+    mount(&disk, DATA_LOG, &SimDisk::new());
+    ensemble.start(1);
+    ensemble.stop(1, None);
+    let waiting = disk.duplicate();
+    let epoch = stop_member_2_early(&mut ensemble);
+    lose_all(&disk, "zookeeper-node.");
+    copy(&disk, &waiting, |path| {
+        path.to_string_lossy().contains("zookeeper-node.")
+    });
+    begin_epoch(&ensemble, 1, epoch);
+    mount(&disk, DATA_LOG, &old);
+    [1, 2].into_iter().for_each(|id| ensemble.start(id));
+    let leads = ensemble.run(10_000, |e| e.leader().is_some());
+    assert!(!leads, "only 3 has what was written last");
+}

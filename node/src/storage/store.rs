@@ -104,9 +104,8 @@ pub fn open(files: &Arc<dyn FileSystem>, options: &StoreOptions) -> Result<Opene
     log_place::check_pair(&dirs)?;
     log_place::follow(&dirs)?;
     if is_apaches(&dirs)? && !log_place::was_elsewhere(&dirs)? {
-        tracing::info!("an Apache server has run on these files: using them as it left them");
-        forget_notes(&dirs)?;
-        note = None;
+        take_over(&dirs, options)?;
+        note = not_voting::read(&dirs)?;
     }
     if note.is_none() && !not_voting::is_empty(&dirs)? {
         match load(&dirs, options) {
@@ -133,12 +132,7 @@ pub fn open(files: &Arc<dyn FileSystem>, options: &StoreOptions) -> Result<Opene
                 });
             }
             Err(error) if options.others && error.is_repairable() => {
-                tracing::error!(
-                    %error,
-                    "this server's data is damaged: it keeps the files under names that begin with {}, and asks the leader for everything; until it has that, it does not vote",
-                    not_voting::ASIDE
-                );
-                not_voting::set_aside(&dirs, &error.to_string())?;
+                give_up(&dirs, &error)?;
             }
             Err(error) if error.is_repairable() => {
                 let damage = Box::new(error);
@@ -148,6 +142,32 @@ pub fn open(files: &Arc<dyn FileSystem>, options: &StoreOptions) -> Result<Opene
         }
     }
     begin(dirs, options)
+}
+
+/// Sets damaged files aside, so that a leader repairs them.
+fn give_up(dirs: &DataDirs, error: &StorageError) -> Result<(), StorageError> {
+    tracing::error!(
+        %error,
+        "this server's data is damaged: it keeps the files under names that begin with {}, and asks the leader for everything; until it has that, it does not vote",
+        not_voting::ASIDE
+    );
+    not_voting::set_aside(dirs, &error.to_string())
+}
+
+/// Takes over files on which an Apache server has run. Unless it may have truncated the log, the old notes still tell
+/// what must be there. Its truncations leave at least one file.
+fn take_over(dirs: &DataDirs, options: &StoreOptions) -> Result<(), StorageError> {
+    let (dir, flushed) = (dirs.log_dir(), known(dirs)?.unwrap_or_default().flushed);
+    let has_old_end = matches!(recovery::logged(dir, flushed), Ok(Some(_)));
+    if options.others && (has_old_end || dirs::log_files(dir)?.is_empty()) {
+        match recover(dirs, None, options) {
+            Ok(_) => {}
+            Err(error) if error.is_repairable() => return give_up(dirs, &error),
+            Err(error) => return Err(error),
+        }
+    }
+    tracing::info!("an Apache server has run on these files: using them as it left them");
+    forget_notes(dirs)
 }
 
 /// True if an Apache server has written the history of a later epoch than this server ever heard of.

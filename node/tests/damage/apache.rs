@@ -264,3 +264,24 @@ fn files_that_were_set_aside_are_not_taken_back_after_apache_has_run() {
     let leads = ensemble.run(10_000, |e| e.leader().is_some());
     assert!(!leads, "only 3 has what was written last");
 }
+
+/// No truncation removes a file from the middle of the log, or all of its files.
+#[test]
+fn an_epoch_of_apache_does_not_hide_that_our_log_files_are_lost() {
+    let damages: [fn(&SimDisk, &Path); 2] = [SimDisk::lose, |disk, _| lose_all(disk, "/log.")];
+    for damage in damages {
+        let mut ensemble = without_member_2();
+        let disk = ensemble.members[&1].disk.clone();
+        let old = newest_log(&disk);
+        [1, 3].into_iter().for_each(|id| ensemble.stop(id, None));
+        start(&mut ensemble, &[1, 3]);
+        ensemble.write(10);
+        let epoch = ensemble.running(1).unwrap().peer.current_epoch();
+        for id in [1, 3] {
+            ensemble.stop(id, None);
+            begin_epoch(&ensemble, id, epoch.0 + 1);
+        }
+        damage(&disk, &old);
+        nothing_is_lost_if_member_3_is_late(&mut ensemble);
+    }
+}

@@ -103,7 +103,8 @@ pub fn open(files: &Arc<dyn FileSystem>, options: &StoreOptions) -> Result<Opene
     }
     log_place::check_pair(&dirs)?;
     log_place::follow(&dirs)?;
-    if is_apaches(&dirs)? && !log_place::was_elsewhere(&dirs)? {
+    let may_lack_files = note == Some(NotVoting::SettingAside) || log_place::was_elsewhere(&dirs)?;
+    if is_apaches(&dirs)? && !may_lack_files {
         take_over(&dirs, options)?;
         note = not_voting::read(&dirs)?;
     }

@@ -285,3 +285,28 @@ fn an_epoch_of_apache_does_not_hide_that_our_log_files_are_lost() {
         nothing_is_lost_if_member_3_is_late(&mut ensemble);
     }
 }
+
+/// Apache's server has got a snapshot as member 1. Our server starts without the disk of the log, and the power fails
+/// while it sets the files aside. Only the renaming of that snapshot survives.
+#[test]
+fn apaches_epochs_do_not_count_with_snapshots_that_are_partly_set_aside() {
+    let mut ensemble = written();
+    start(&mut ensemble, &[2, 3]);
+    ensemble.write(10);
+    ensemble.snapshot(2, false);
+    let zxid = ensemble.running(2).unwrap().replica.last_zxid();
+    let [disk, other] = [1, 2].map(|id| ensemble.members[&id].disk.clone());
+    let dir = Path::new(DATA).join("version-2");
+    let [snapshot, kept] =
+        ["", "damaged."].map(|word| dir.join(format!("{word}snapshot.{:x}", zxid.0)));
+    copy(&disk, &other, |path| path == snapshot);
+    begin_epoch(&ensemble, 1, zxid.epoch().0);
+    let note = disk.open_write(&dir.join("zookeeper-node.not-voting"), Open::Empty);
+    note.unwrap().write_at(b"setting aside\n", 0).unwrap();
+    disk.rename(&snapshot, &kept).unwrap();
+    disk.crash(Keep::All);
+    ensemble.start(1);
+    let votes = ensemble.members[&1].standing == Some(Standing::Whole);
+    assert!(ensemble.missing(1).is_empty() || !votes);
+    assert!(ensemble.run(60_000, Ensemble::is_settled));
+}

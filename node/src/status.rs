@@ -19,7 +19,7 @@ pub struct Status {
     pub standalone: bool,
     /// True if clients are served.
     pub serving: bool,
-    /// True if its history does not count as whole, so that it could not vote.
+    /// True if its history is not known to be complete, so it may not vote.
     pub cannot_vote: bool,
     /// The epoch of its history.
     pub epoch: Epoch,

@@ -31,7 +31,7 @@ thread_local! {
 }
 
 /// Lets the others on this thread run first if its clients' tasks have worked for long. They take turns: the first one that
-/// comes back begins a new round, and those that do not fit into it let the others run again. Returns the time.
+/// comes back begins a new round, and those that do not fit into it let the others run again. Returns the current time.
 pub async fn join_round() -> Instant {
     loop {
         let began = ROUND_BEGAN.get();

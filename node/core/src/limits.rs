@@ -26,7 +26,7 @@ pub enum Limit {
     Request,
     /// [`OUTBOX_CLOSE_BYTES`]: the connection closes.
     Unread,
-    /// [`TRANSACTION_EVENTS`] or [`BACKLOG`]: the connections close that would get more.
+    /// [`TRANSACTION_EVENTS`] or [`BACKLOG`]: connections that would get more events are closed.
     Events,
     /// `ephemeralLimitInKb`: the request fails.
     Ephemerals,
@@ -177,8 +177,8 @@ pub const TRANSACTION_EVENT_BYTES: usize = 128 * 1024 * 1024;
 /// The same for the watches that are examined to find these events. Many may be of another kind, or of the same connection.
 pub const TRANSACTION_WATCHES: u64 = 10_000_000;
 
-/// How long it may take to apply the committed transactions that wait at one moment. Then the connections with watches are
-/// closed. The other servers do not have to send these events, so they would commit more until this one runs out of memory.
+/// The time allowed for applying a backlog of committed transactions. After that, connections with watches are closed.
+/// The other servers do not have to send these events, so they would commit more until this one runs out of memory.
 pub const BACKLOG: Duration = Duration::from_secs(2);
 
 /// Unanswered requests of one connection. At this number, its socket is not read any more.
@@ -196,13 +196,15 @@ pub const fn reads_behind_writes(frame_max: usize) -> [usize; 2] {
 /// The most bytes that such a read may have and may ask for when it arrives, and that the writes before it may have.
 pub const READ_BEHIND_WRITES_BYTES: usize = 8 * 1024;
 
-/// Bytes of write requests that may wait for their commits, on all connections together, with what decoding and `auth` add.
+/// Bytes of write requests that may wait for their commits, on all connections together, including the memory that
+/// decoding and `auth` entries add.
 pub const OUTSTANDING_BYTES: usize = 100 * 1024 * 1024;
 
 /// The same on a server that does not lead. The writes of all these servers wait in the leader's memory, too.
 pub const FORWARDED_BYTES: usize = OUTSTANDING_BYTES / 8;
 
-/// The approximate memory for an operation of a `multi`, or for an ACL entry, until it is applied. It may arrive in 20 bytes.
+/// The approximate memory for an operation of a `multi`, or for an ACL entry, until it is applied. On the wire it can
+/// be as small as 20 bytes.
 pub const DECODED_PART_BYTES: usize = 256;
 
 /// The most bytes to read from a client's socket at once.
@@ -305,8 +307,8 @@ pub const SNAPSHOT_PROGRESS: Duration = Duration::from_millis(500);
 /// How long to wait, after closing a quorum connection, for the other side to close it too, in ms.
 pub const LINK_CLOSE_MS: u64 = 2_000;
 
-/// An ephemeral node counts towards `ephemeralLimitInKb` with its path and this many bytes. The end of a session cannot be
-/// divided, so its size must be limited.
+/// An ephemeral node counts towards `ephemeralLimitInKb` with its path and this many bytes. A session's nodes are all
+/// deleted in one step, so their total size must be limited.
 pub const EPHEMERAL_BYTES: usize = 100;
 
 /// Once the sessions that end in one tick have had this many ephemeral nodes, the others wait for a moment.
@@ -328,6 +330,6 @@ pub const TURN_MESSAGES: usize = 512;
 /// would take this one for dead. No turn should take more than 20 ms, and its last message may need most of that.
 pub const TURN: Duration = Duration::from_millis(5);
 
-/// Maximum number of changes to the tree under one lock, unless they are of one transaction. The driver also looks at the clock
-/// after each transaction, because it may have thousands of watchers.
+/// Maximum number of changes to the tree under one lock, unless they belong to one transaction. The driver also looks
+/// at the clock after each transaction, because it may have thousands of watchers.
 pub const TURN_CHANGES: usize = 100;

@@ -44,7 +44,7 @@ impl Unsent {
         &self.bytes[self.sent..]
     }
 
-    /// The bytes in memory. Those that the socket has taken are only freed with the last one.
+    /// The bytes in memory. Sent bytes are freed only when the whole buffer has been sent.
     #[must_use]
     pub fn held(&self) -> usize {
         self.bytes.len()

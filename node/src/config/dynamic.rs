@@ -80,9 +80,9 @@ pub(super) fn newest(zoo_cfg: &Path) -> Result<Option<PathBuf>, ConfigError> {
     Ok(files.into_iter().max_by_key(|path| version_of(path)))
 }
 
-/// Returns the version of the committed configuration that a server has saved, if a reconfiguration is in flight and its list
-/// has no version; otherwise zero. A server that is being promoted also gets that configuration. Others keep their list: an
-/// observer that was away for long may find the voters only through it.
+/// Returns the version of the committed configuration that a server has saved, if a reconfiguration is in flight and
+/// its list has no version; otherwise zero. A server that is being promoted also gets that configuration. Others keep
+/// their list: an observer that was away for a long time may find the voters only through it.
 ///
 /// No server starts without its own line. So one that is outside the membership gets a new list, in which it observes. But any
 /// configuration with a version would replace that list, even the old one of a former voter. A quorum of that one could then

@@ -117,7 +117,7 @@ fn kept(copy: &Path, id: i64, given: &[Entry]) -> Result<Option<Vec<Entry>>, Con
         true => read_file(copy).map_err(|error| lost(&error))?,
         false => Vec::new(),
     };
-    // A damaged list counts as none. With a part of it, this server could be a quorum by itself.
+    // Ignore a damaged list. With only part of it, this server could be a quorum by itself.
     let has_list =
         entries.iter().any(|entry| is_member_key(&entry.key)) && is_sealed(&read_bytes(copy)?);
     if !has_list && last(&entries, "dynamicConfigFile").is_none() {

@@ -72,7 +72,7 @@ pub struct Driver {
     output: Output,
     /// Lets the other tasks of this thread run while there is always another message.
     on_thread: threads::Turn,
-    /// The pieces that are left of the work that waited at some moment, and the time spent on that work.
+    /// The backlog being timed for [`limits::BACKLOG`]: the work items left, and the time spent so far.
     backlog: (usize, Duration),
     /// The unanswered writes of closed connections. They still take up memory, here or on the leader.
     abandoned: Vec<(SessionId, Vec<Write>)>,
@@ -179,7 +179,7 @@ impl Driver {
     fn deadline(&self) -> Instant {
         let due = self.started + Duration::from_millis(self.server.member().next_deadline().0);
         if self.has_more_to_do() {
-            // A timer for now fires only in the next millisecond, so a waiting message always comes first. An earlier one is ready.
+            // Keep an overdue deadline: it fires at once. A timer set to now takes a millisecond, so messages would starve it.
             return due.min(Instant::now());
         }
         let due = due.min(Instant::now() + Duration::from_secs(60));

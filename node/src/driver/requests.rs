@@ -1,7 +1,7 @@
 //! The requests of clients, from this server and from its learners. They keep their order, but all other messages go first.
 //!
-//! The leader's checks of those that wait can take minutes. Behind them, the followers' packets would commit nothing, and
-//! would not show that there is still a quorum.
+//! A leader can take minutes to check all queued requests. If the followers' packets waited behind them, it would
+//! commit nothing, and would not see that it still has a quorum.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -27,7 +27,7 @@ const LONG_WAIT: Duration = Duration::from_millis(50);
 #[derive(Default)]
 pub(super) struct Requests {
     queue: VecDeque<Waiting>,
-    /// Apart from the queue, so that each is freed when its client leaves.
+    /// Stored outside the queue, so that each is freed when its client leaves.
     handshakes: BTreeMap<ConnectionId, ConnectRequest>,
     /// The end of the driver's last long wait for the disk, if there was one.
     stalled_until: Option<Instant>,
@@ -90,7 +90,7 @@ impl Driver {
         self.event(Event::Touched(heard)).await
     }
 
-    /// Passes requests to the server for the time of a turn.
+    /// Passes requests to the server for at most one turn.
     pub(super) async fn take_requests(&mut self) -> anyhow::Result<()> {
         let begun = Instant::now();
         self.clock = clock(self.started);

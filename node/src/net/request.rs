@@ -230,7 +230,7 @@ fn decoded_bytes(request: &Request) -> usize {
         Request::Multi(ops) => return ops.iter().map(of_op).sum(),
         _ => return 0,
     };
-    // Text that is not UTF-8 has become three times as long.
+    // Decoding can triple the length of text that is not valid UTF-8.
     let of_entry = |entry: &Acl| limits::DECODED_PART_BYTES + entry.id.encoded_len();
     let kept = acl.iter().filter(|entry| entry.id.scheme != "auth");
     kept.map(of_entry).sum()

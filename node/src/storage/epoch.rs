@@ -55,10 +55,10 @@ impl EpochFiles {
         let mut wanted = current.max(lowest).unwrap_or(of_log);
         let promised = accepted.max(promised);
         if of_log > wanted {
-            // Apache writes `.tmp`, then logs, then renames: after a crash in between, `.tmp` has the right value.
-            // This server saves an epoch after its history: after a crash in between, the log holds transactions of
-            // an epoch that was promised but is not saved as current. It counts, because a log with one of its
-            // transactions has all that it began with. A damaged file looks the same, and would lose to a shorter log.
+            // Apache writes `.tmp`, then logs, then renames: after a crash in between, `.tmp` has the right value. This
+            // server saves an epoch after its history: after a crash in between, the log holds transactions of an epoch that
+            // was promised but is not saved as current. Use that epoch: a log with one of its transactions has its whole
+            // initial history. A damaged file looks the same, and its older epoch would lose an election to a shorter log.
             let unfinished = read(dir, &dir.join("currentEpoch.tmp")).ok().flatten();
             let has_begun =
                 unfinished.filter(|epoch| *epoch == of_log || (*epoch > of_log && known.is_none()));

@@ -59,7 +59,8 @@ pub(crate) fn begin_mark(offset: u64) -> [u8; 8] {
     (marks::sum(&offset.to_be_bytes()) << OFFSET_BITS | offset).to_be_bytes()
 }
 
-/// Offset at which the last flush began, if the header holds one. A damaged one may have been any, so it is the greatest.
+/// Offset at which the last flush began, if the header holds one. A damaged offset could have had any value, so it is
+/// read as `u64::MAX`.
 fn begin_in(header: &[u8]) -> Option<u64> {
     let mark: &[u8; 8] = header.get(8..)?.first_chunk()?;
     if *mark == [0; 8] {

@@ -13,7 +13,7 @@ use super::not_voting::{self, ASIDE, Half, NotVoting};
 use super::pair::{FILE, Note, PAIR, draw};
 use super::{StorageError, epoch, log_ends};
 
-/// Last line of both notes while there is a not-voting note, so that the loss of that one is noticed.
+/// Last line of both notes while there is a not-voting note, so that its loss is noticed.
 const INCOMPLETE: &[u8] = b"This history is not complete yet.\n";
 
 fn text(dirs: &DataDirs, note: Note) -> Vec<u8> {
@@ -41,7 +41,7 @@ pub(crate) fn note(dirs: &DataDirs, marks: &Marks) -> Result<(), StorageError> {
     let is_apart = log_dir.path() != snap_dir.path();
     let turns = if is_apart { marks.turns() } else { 0 };
     let is_incomplete = not_voting::read(dirs)?.is_some();
-    // The log's note comes last. Alone it would say that the log was used without these snapshots.
+    // Write the log's note last. On its own, it would mean that the log was used without these snapshots.
     for (dir, turns) in [(snap_dir, turns), (log_dir, 0)] {
         let mut text = text(dirs, Note { pair, turns });
         if is_incomplete {

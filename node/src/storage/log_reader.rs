@@ -17,7 +17,7 @@ pub struct LogReader {
     from: Zxid,
     files: VecDeque<DataFile>,
     ends: Vec<End>,
-    /// True if the marks speak of this log. Until they do, a copy counts as far as it goes.
+    /// True if the marks cover this log. Until they do, a copied log is accepted wherever it ends.
     has_marks: bool,
     current: Option<LogFileReader>,
     /// The zxid in the name of the current file.
@@ -77,7 +77,7 @@ impl LogReader {
                 },
             };
             let is_first = file.last() == Zxid::ZERO;
-            // Apache's files say nothing of flushes. Only they may repeat a record.
+            // Apache's files do not record flushes. Only they may repeat a record.
             let is_ours = self.has_marks && file.was_flushed_beyond(0);
             let offset = file.position();
             match file.next_record()? {
@@ -114,7 +114,7 @@ impl LogReader {
                         let what = format!("the file ended with {} when it was closed", end.last);
                         return Err(file.damaged(file.position(), what));
                     }
-                    // The header speaks for the newest file, and for a needed one that the list of ends lacks.
+                    // Check the end against the header in the newest file, and in a needed file with no listed end.
                     let is_unlisted = |next: &DataFile| {
                         end.is_none() && next.zxid.0 > self.from.0.saturating_add(1)
                     };

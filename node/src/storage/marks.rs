@@ -94,7 +94,7 @@ pub fn read(dir: &Dir) -> Result<Option<Known>, StorageError> {
     }
 }
 
-/// True if the marks speak of the log in `dir`.
+/// True if the marks record a flush of the log in `dir`, or are too damaged to tell.
 pub(crate) fn cover_log(dir: &Dir) -> Result<bool, StorageError> {
     match read(dir) {
         Err(StorageError::MarksDamaged { .. }) => Ok(true),

@@ -96,7 +96,7 @@ pub(crate) fn write(dirs: &DataDirs, note: NotVoting, why: &str) -> Result<(), S
 /// Notes that a leader has sent everything. Files that were set aside stay for anyone who wants to look at them. The
 /// note stays beside them under another name: it shows that they may be removed when there is new damage.
 pub(crate) fn settle(dirs: &DataDirs) -> Result<(), StorageError> {
-    // Others rely on this server from now on. Without their number, the old files are never taken back.
+    // Others rely on this server from now on. Remove the old files' pair number, so they are never restored.
     let number = format!("{ASIDE}{}", pair::FILE);
     for dir in [dirs.log_dir(), dirs.snap_dir()] {
         if dir.names()?.contains(&number) {
@@ -164,7 +164,7 @@ pub(crate) fn set_aside(dirs: &DataDirs, why: &str) -> Result<(), StorageError> 
     if note != Some(NotVoting::SettingAside) {
         write(dirs, NotVoting::SettingAside, why)?;
     }
-    // The marks go first. Their loss shows that the log is incomplete, even if another disk then covers the note.
+    // Move the marks first. Their absence shows that the log is incomplete, even if a mount later hides the note.
     let log_dir = dirs.log_dir();
     if log_dir.names()?.iter().any(|name| name == marks::FILE) {
         keep(log_dir, ASIDE, marks::FILE)?;

@@ -86,7 +86,7 @@ pub fn open(files: &Arc<dyn FileSystem>, options: &StoreOptions) -> Result<Opene
         &options.data_log_dir,
         options.autocreate,
     )?;
-    // A process that was killed may have left names that a power failure would still take away.
+    // A process that was killed may have left directory entries that are not flushed yet.
     dirs.snap_dir().sync()?;
     dirs.log_dir().sync()?;
     let mut note = not_voting::read(&dirs)?;
@@ -342,8 +342,8 @@ fn load(
     Ok((recovered, epochs, marks))
 }
 
-/// Fails if the log file is lost that was written last. A snapshot cannot stand in for it: after a power failure the marks
-/// may be behind, so only that file tells where it ended.
+/// Fails if the newest log file is lost. A snapshot cannot stand in for it: after a power failure the marks may be
+/// behind, so only that file tells where it ended.
 fn check_newest_log(dirs: &DataDirs, known: Known) -> Result<(), StorageError> {
     let (dir, flushed) = (dirs.log_dir(), known.flushed);
     let listed = log_ends::read(dir)?.pop().map(|end| end.last);
@@ -364,8 +364,8 @@ fn create_marks(dirs: &DataDirs, known: Known) -> Result<Marks, StorageError> {
     Ok(marks)
 }
 
-/// Reads the newest snapshot and the log after it. Fails if something is missing that is known to have been there.
-/// Without `known`, the marks on disk must say that: files can also be damaged while the server runs.
+/// Reads the newest snapshot and the log after it. Fails if something is missing that is known to have been there. Without
+/// `known`, reads the marks from disk and fails if they are gone: files can also be damaged while the server runs.
 pub fn recover(
     dirs: &DataDirs,
     known: Option<Known>,

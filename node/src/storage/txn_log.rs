@@ -244,7 +244,7 @@ impl TxnLog {
             dir: self.dir.path().to_owned(),
             to,
         };
-        // Nothing tells if the files before the base are complete.
+        // The files before the base are not known to be complete.
         if self
             .marks
             .as_ref()
@@ -481,7 +481,7 @@ pub fn finish_install(log_dir: &Dir, snap_dir: &Dir, at: Zxid) -> Result<(), Sto
 fn cut_file(dir: &Dir, path: &Path, len: u64) -> Result<(), StorageError> {
     let file = dir.write(path, Open::Existing)?;
     if LogFileReader::open(dir, path)?.was_flushed_beyond(len) {
-        // The header goes first, because a file that is shorter than it says is damaged.
+        // Update the header first, because a file that is shorter than it says is damaged.
         file.write_at(&begin_mark(len), BEGIN_MARK_AT)
             .map_err(StorageError::io("write", path))?;
         file.sync_data().map_err(StorageError::flush(path))?;

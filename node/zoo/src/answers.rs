@@ -57,7 +57,7 @@ impl Srvr<'_> {
         u64::from_str_radix(field(self.0, ZXID)?.strip_prefix("0x")?, 16).ok()
     }
 
-    /// True if its history does not count as whole, so that it could not vote.
+    /// True if its history is not known to be complete, so it may not vote.
     #[must_use]
     pub fn is_unconfirmed(self) -> bool {
         field(self.0, UNCONFIRMED) == Some("")
@@ -113,7 +113,7 @@ pub const NOT_SERVING: &str = "not currently serving";
 pub const MODE: &str = "Mode:";
 /// In `srvr`: the label of the last zxid.
 pub const ZXID: &str = "Zxid:";
-/// In `srvr`: the line of a server that could not vote. Apache's servers do not have it.
+/// In `srvr`: the line of a server that may not vote yet. Apache's servers do not have it.
 pub const UNCONFIRMED: &str = "History: unconfirmed";
 /// In `srvr`: the start of `Disk is full` and `Disk hangs`. Apache's servers do not have it.
 pub const DISK: &str = "Disk ";

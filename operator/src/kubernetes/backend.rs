@@ -82,7 +82,7 @@ impl<M: Members> KubernetesBackend<'_, M> {
         observed
     }
 
-    /// Forgets that a password was rejected if the Secret has another by now. Somebody may have restored the old one.
+    /// Forgets that a password was rejected if the Secret now holds a different one. Somebody may have restored the old one.
     pub(super) async fn forget_outdated_rejection(&mut self) {
         let Some(denied) = &self.memory.denied else {
             return;
@@ -514,12 +514,12 @@ fn with_wrong_manifest(
 
 /// How long a member must be silent before that says anything about it. Single answers may be lost.
 const SILENCE: Duration = Duration::from_secs(10);
-/// How long the kubelet may take to start a server again in the pod that it has.
+/// How long the kubelet may take to restart a server in its existing pod.
 const START_WAIT: Duration = Duration::from_secs(300);
 /// How long a member that knows the superuser password may take to become healthy, before another one is restarted.
 const PASSWORD_WAIT: Duration = Duration::from_secs(300);
-/// How long the result of reading a volume counts. A missing right may be granted, and a volume may be created again
-/// under its name for another node.
+/// How long the result of reading a volume is cached. A missing permission may be granted, and a volume may be created
+/// again under its name for another node.
 const VOLUME_AGE_MAX: Duration = Duration::from_secs(60);
 /// Reason of the conditions while the manifest is invalid.
 pub(super) const INVALID_SPEC: &str = "InvalidSpec";

@@ -20,8 +20,8 @@ use crate::observed::{Condemned, Instance, Observed};
 use crate::wanted::validate::bytes;
 
 impl<M: Members> KubernetesBackend<'_, M> {
-    /// Creates the claims of a new member. A home that was begun for the other role and never finished is deleted first. It
-    /// has no data, and would keep its role and its storage.
+    /// Creates the claims of a new member. Unfinished claims for the other role are deleted first. They have no data,
+    /// and would keep the wrong role and storage settings.
     pub(super) async fn create_home(&self, id: ServerId, role: Role) -> Result<(), BackendError> {
         let name = names::data_claim(&self.cluster.name, id);
         let is_in_the_way = self
@@ -112,8 +112,8 @@ impl<M: Members> KubernetesBackend<'_, M> {
         self.annotate(claim, json!({ names::RETIRED: why })).await
     }
 
-    /// Takes back the write-off of members that cannot be removed because the password is rejected, if they could be
-    /// started. Their node may be back, and no other voter may be spared to restart with the new password.
+    /// Reinstates written-off members that cannot be removed because the password is rejected, if they could be
+    /// started. Their node may be back, and there may be no other voter that can safely restart with the new password.
     pub(super) async fn take_back(
         &self,
         observed: &Observed,

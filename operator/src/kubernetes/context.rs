@@ -98,7 +98,7 @@ pub struct Memory {
     pub(super) denied: Option<Denied>,
     /// Since when they have rejected it at every attempt, without a restart in between.
     pub(super) denied_since: Option<Now>,
-    /// Since when the servers of these members have not run, though their nodes are heard.
+    /// Since when the servers of these members have not run, though their nodes are reachable.
     pub(super) unstarted: BTreeMap<ServerId, Now>,
 }
 

@@ -144,7 +144,7 @@ async fn attempt<M: Members>(
         };
         let observed = glance.observe_or_halt().await?;
         plan = plan::next(cluster, desired, &observed);
-        // Taking over the data of an earlier ensemble is no step, but the status records it for good.
+        // Taking over the data of an earlier ensemble is not a step, but the status records it permanently.
         let recorded = ensemble
             .status
             .as_ref()

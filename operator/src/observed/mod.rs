@@ -64,8 +64,8 @@ pub struct Member {
     pub template_hash: Option<String>,
     /// The part of that hash that depends on the manifest alone, if known.
     pub manifest_hash: Option<String>,
-    /// The restart count of its pod when that was first seen serving though the current template should replace it. So
-    /// that template was not written because this pod could not serve.
+    /// The pod's restart count when it was first seen serving with the current template still pending. If set, that
+    /// template was not meant as a fix for this pod.
     pub served_outdated_at: Option<i32>,
     /// True if its `zoo.cfg` has the wrong role, might not lead it to the current voters, or would let it begin a
     /// second history.
@@ -107,13 +107,13 @@ pub struct PodFacts {
     pub restarts: i32,
     /// True if the kubelet's readiness probe succeeds; `None` if there is no probe.
     pub ready: Option<bool>,
-    /// True if the kubelet's last word is that the server's container is ready. The pod may still be called not ready,
-    /// because its node is not heard or because of another container.
+    /// True if the kubelet last reported the server's container as ready. The pod may still be marked not ready,
+    /// because its node is unreachable or because of another container.
     pub server_ready: bool,
     /// True if its server has started so recently that it may still be looking for the others, or waiting for its vote. Or
     /// its node has come back, or its last answer came, so recently that it may serve though nobody says so.
     pub is_joining: bool,
-    /// True if it was deleted so recently that it may still end in order. Later it may be stuck, for example on its volume.
+    /// True if it was deleted so recently that it may still shut down normally. Later it may be stuck, for example on its volume.
     pub is_just_deleted: bool,
 }
 
@@ -193,7 +193,7 @@ pub enum State {
     Follower,
     /// Observing, in sync and serving.
     Observer,
-    /// The same, but it could not vote yet. It began with an empty or damaged disk, and has not heard from every voter.
+    /// The same, but it may not vote yet. It began with an empty or damaged disk, and its history is not confirmed.
     /// Outside the membership such a server calls itself a follower.
     Unconfirmed,
     /// Running but not serving: looking for a leader, or still catching up.
@@ -386,8 +386,8 @@ impl Member {
         }
     }
 
-    /// True if neither it nor its node is heard. The cluster then calls its pod not ready without knowing. Nodes come
-    /// from a cache, so it is enough that the pod is called not ready against the kubelet's last word about the server.
+    /// True if neither it nor its node is reachable. Kubernetes then marks its pod not ready, even if it serves. The
+    /// node cache may lag, so a pod that is not ready also counts if the kubelet last reported its server as ready.
     pub fn is_cut_off(&self) -> bool {
         let trouble = self.trouble.as_ref().map(|trouble| trouble.kind);
         let is_overruled = self.pod.server_ready && self.pod.ready == Some(false);

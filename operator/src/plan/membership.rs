@@ -113,8 +113,8 @@ fn set_copies_aside(_: &Target<'_>, observed: &Observed, committed: &Membership)
 /// Removes a server from the membership if its data is gone, or is a voter's copy from a backup. A new member will
 /// replace it. Those that still serve go last, because the quorum may need them until then.
 ///
-/// While voters are missing, one that serves stays until new ones have copied its data. But it leaves if the only other
-/// voter keeps its data: that one could never lead again if this one ended.
+/// While voters are missing, one that serves stays until new ones have copied its data. The exception: if servers 1 and 2 are the
+/// only voters and server 1 keeps its data, server 2 leaves first. Otherwise server 1 could never lead again once server 2 stopped.
 fn forget(
     Target { cluster, .. }: &Target<'_>,
     observed: &Observed,

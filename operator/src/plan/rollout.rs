@@ -19,7 +19,7 @@ pub(super) fn cure(_: &Cluster, desired: &Desired, observed: &Observed) -> Verdi
     let idle = |id: &ServerId| {
         member(id).is_some_and(|it| it.is_idle() && !keeps_its_pod(desired, observed, it))
     };
-    // Even the only voter needs no restart for its file if it serves unseen.
+    // A member that is cut off may still serve. Without a quorum, a stale file is no reason to restart it.
     let has_quorum = safety::confirmed(observed).is_ok();
     let needs_file = |it: &Member| it.stale_file && (has_quorum || !it.is_cut_off());
     let stale = running(observed).filter(|id| member(id).is_some_and(needs_file));
@@ -29,7 +29,7 @@ pub(super) fn cure(_: &Cluster, desired: &Desired, observed: &Observed) -> Verdi
 }
 
 /// True if there is no leader, and a voter cannot run because of the current template. The others may recover in the pods
-/// that they have, but not in new ones. A voter that answers with that template shows that the cause is another.
+/// that they have, but not in new ones. A voter that answers with that template shows that the cause lies elsewhere.
 pub(super) fn would_prolong_outage(desired: &Desired, observed: &Observed) -> bool {
     let fails = |member: &Member| {
         let trouble = member.trouble.as_ref().map(|trouble| trouble.kind);
@@ -45,9 +45,9 @@ pub(super) fn would_prolong_outage(desired: &Desired, observed: &Observed) -> bo
     observed.leader().is_none() && !voters().any(works) && voters().any(fails)
 }
 
-/// True if no quorum is healthy or the rollout has stopped, and a member's pod has served since the current template was
-/// asked for. That template is no answer to the member's trouble, and may be wrong. The pod is known to work, unless its
-/// server is silent and either keeps crashing or needs another `zoo.cfg`.
+/// True if no quorum is healthy or the rollout has stopped, and a member's pod has served since the current template
+/// was asked for. That template was not meant to fix this member, and may be wrong. The pod is known to work, unless
+/// its server is silent and either keeps crashing or needs another `zoo.cfg`.
 pub(super) fn keeps_its_pod(desired: &Desired, observed: &Observed, member: &Member) -> bool {
     let is_stable = |before: i32| member.pod.restarts.saturating_sub(before) <= CRASHES_MAX;
     let works = |before: i32| member.answer.is_some() || (is_stable(before) && !member.stale_file);
@@ -162,7 +162,7 @@ fn is_release_update(desired: &Desired, observed: &Observed, id: ServerId) -> bo
     })
 }
 
-/// True if a member is one of two voters that a replacement has left. Neither can be spared until the third is there.
+/// True if a member is one of two voters that remain during a replacement. Neither can be spared until the third is there.
 fn waits_for_third_voter(cluster: &Cluster, observed: &Observed, id: ServerId) -> bool {
     let is_one_of_two =
         |it: &Membership| it.role(id) == Some(Role::Voter) && it.voters().count() == 2;

@@ -133,8 +133,8 @@ pub(super) fn may_serve_unseen(observed: &Observed, id: ServerId) -> bool {
 /// True if the voters that say that they serve keep their leader, whatever happens to a voter that does not.
 fn quorum_stays(observed: &Observed, known: &Membership) -> bool {
     let member = |id: ServerId| observed.members.get(&id);
-    // A leader counts even if its disk is blocked. It would have handed over if the others were a quorum without it.
-    // So does a follower, which would soon be dropped then. Otherwise both stay for ever, and writes wait for that voter.
+    // A leader counts even if its disk is blocked. It would have handed over if the others were a quorum without it. So
+    // does a blocked follower, which would have been dropped. Otherwise both stay, and writes wait for the missing voter.
     let is_blocked = |it: &Member| it.state() == Some(State::Follower) && it.is_ready_but_blocked();
     let counts = |id: &ServerId| {
         observed.in_sync(*id)

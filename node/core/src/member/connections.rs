@@ -59,7 +59,7 @@ impl Connections {
         Some(client)
     }
 
-    /// Counts a question to the leader about a session.
+    /// Counts a revalidation request to the leader.
     pub(super) fn begin_revalidation(&mut self, session: SessionId) {
         *self.revalidations.entry(session).or_default() += 1;
     }
@@ -74,7 +74,7 @@ impl Connections {
         self.reconnecting(session)
     }
 
-    /// Forgets the questions to a leader that is lost.
+    /// Forgets the revalidations that were sent to a lost leader.
     pub(super) fn forget_revalidations(&mut self) {
         self.revalidations.clear();
     }
@@ -83,8 +83,8 @@ impl Connections {
     /// still accept that. Suppose the leader has not heard server 2, and the client has gone on to server 1: the next
     /// leader would give the session back to the abandoned connection.
     ///
-    /// Returns true if the handshake must be closed now. Those that were held reach the leader in any order, so they are only
-    /// accepted if the session has made no move but their own.
+    /// Returns true if the handshake must be closed now. Handshakes that waited for a leader reach it in any order, so
+    /// one is accepted only if no other handshake has moved the session.
     pub(super) fn note_move(&mut self, session: SessionId) -> bool {
         let waiting = self.reconnecting.get(&session);
         let client = waiting.and_then(|id| self.clients.get_mut(id));
@@ -160,7 +160,8 @@ pub(super) struct Client {
     saw_move: bool,
     /// True if it came back with its session, and the handshake had to wait for a leader.
     was_held: bool,
-    /// When this server began to serve, as of the handshake. That renews the session, so earlier silence does not count.
+    /// The start of the serving period in which the handshake was handled. A handshake renews the session, so the
+    /// leader's silence before that period does not count for this client.
     pub(super) served_from: Time,
 }
 

@@ -27,7 +27,7 @@ impl Member {
     }
 
     /// Tells a new leader which clients have stayed here. Otherwise it would learn that only from their next pings, and
-    /// would not wait for them if this server fell silent before.
+    /// would not wait for them if this server fell silent before then.
     pub(super) fn touch_connected(&mut self, now: Time) {
         let established = self.connections.all_established();
         let clients = established.filter_map(|(_, id)| self.connections.client(id));

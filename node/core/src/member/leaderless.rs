@@ -228,8 +228,8 @@ impl Member {
 
     /// There is a leader again, and all of its history is applied: lets the clients go on.
     pub(super) fn resume(&mut self, cx: &mut Context<'_>) {
-        // A handshake takes the session from wherever it is. So it must not have waited under a leader that records no
-        // moves, and the leader of a skipped epoch may have been one.
+        // A handshake takes the session from any other server, so a stale one must be closed. Only recorded moves
+        // reveal that it is stale, and the leader of a skipped epoch may not have recorded them.
         let epoch = self.peer.current_epoch();
         let has_skipped = |leaderless: &Leaderless| epoch > leaderless.epoch.next();
         if !self.records_moves || self.leaderless.as_ref().is_some_and(has_skipped) {

@@ -118,7 +118,7 @@ impl Member {
             && let Service::Leader(leading) = &mut self.service
             && let Some(session) = leading.sessions.next_expired(session_time, uncollected_ms)
         {
-            // A node with a long path counts like many.
+            // A node with a long path counts as several.
             nodes += 1 + cx.replica.tree().ephemeral_bytes(session) / limits::EPHEMERAL_BYTES;
             self.close_session(cx, session);
         }
@@ -151,8 +151,8 @@ impl Member {
         }
     }
 
-    /// Up to this time, a quorum has reported which clients it heard from. That is at least two beats ago, even if this
-    /// server is a quorum by itself, because leases are dated that far ahead.
+    /// Up to this time, a quorum has reported which clients it heard from. That is at least two ping intervals ago,
+    /// even if this server is a quorum by itself, because leases are dated that far ahead.
     fn sessions_known_until(&self, now: Time) -> Time {
         let answered = self.peer.sessions_known_until();
         let reported = answered.0.saturating_sub(self.uncollected_ms());

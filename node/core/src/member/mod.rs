@@ -204,7 +204,7 @@ pub struct Member {
     records_moves: bool,
     /// The last transaction that was passed on as work.
     committed: Zxid,
-    /// Empty between two steps. Kept for their memory.
+    /// Buffers that are empty between steps, kept to reuse their allocations.
     inputs: VecDeque<Input>,
     effects: Effects,
 }

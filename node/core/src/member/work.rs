@@ -86,7 +86,7 @@ impl Work {
             Self::Apply { entry, .. } => match &entry.txn {
                 Txn::Multi(txns) => txns.len(),
                 Txn::CloseSession { paths: Some(paths) } => paths.len(),
-                // They are too many to list.
+                // The session has too many nodes to list.
                 Txn::CloseSession { paths: None } => limits::TURN_CHANGES,
                 _ => 1,
             },

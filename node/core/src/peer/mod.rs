@@ -147,7 +147,7 @@ impl Peer {
             return;
         }
         let is_pause = late_ms >= self.local.timing.beat_ms();
-        // A long batch of inputs holds up the tick in many small steps. A leader asks for no reports then, and reads none.
+        // A long batch of inputs delays the tick, too. Meanwhile a leader neither requests nor reads session reports.
         if now >= due.after(self.local.timing.beat_ms()) {
             self.suspended_ms += late_ms;
         }
@@ -164,7 +164,7 @@ impl Peer {
     }
 }
 
-/// The current role, and the state needed to start the next. It is apart from [`Local`], which the [`Context`] borrows.
+/// The current role, and the state needed to start the next. Separate from [`Local`], which the [`Context`] borrows.
 struct Roles {
     current: Role,
     links_dialled: u64,
@@ -547,7 +547,7 @@ impl Roles {
         self.start_election(cx, why, None);
     }
 
-    /// Looks for a leader. A server that has resigned is no candidate before `abstain_until`.
+    /// Looks for a leader. A server that has resigned is not a candidate before `abstain_until`.
     fn start_election(&mut self, cx: &mut Context<'_>, why: String, abstain_until: Option<Time>) {
         if self.is_serving() {
             cx.effects.push(Notice::StopServing);

@@ -45,8 +45,8 @@ impl Peer {
         }
     }
 
-    /// The start of its lease: when a leader with a quorum last heard this server, as far as it knows. On a leader: up to a
-    /// beat after it sent the last ping that a quorum has answered.
+    /// The start of its lease: when a leader with a quorum last heard this server, as far as it knows. On a leader: up
+    /// to a ping interval after it sent the last ping that a quorum has answered.
     #[must_use]
     pub fn leader_heard_at(&self) -> Time {
         self.local.leader_heard_at

@@ -15,7 +15,7 @@ use crate::proto::data::{Acl, AclList, Id};
 /// The name of the super user, who passes every check.
 pub const SUPER: &str = "super";
 
-/// Up to this number of identities, or of entries in an ACL, each is compared with each. Hardly any client has more.
+/// Up to this number of identities, or of entries in an ACL, all pairs are compared. Hardly any client has more.
 const FEW_IDENTITIES: usize = 4;
 
 /// True if a caller with `ids` has one of the permission bits in `wanted` on a node with this ACL.
@@ -70,7 +70,7 @@ impl<W: Ord> CheckedAcls<W> {
         }
         let checked = self.answers.entry((who, acl.as_ptr().addr()));
         let answer = checked.or_insert_with(|| {
-            // A caller with many identities costs as much as some more entries.
+            // Add an allowance for the cost of a caller with many identities.
             self.entries += acl.len() + (3 * acl.len()).min(32);
             (acl.clone(), check())
         });

@@ -222,7 +222,7 @@ impl Server {
         }
     }
 
-    /// Takes back the end of the work from [`end_turn`](Self::end_turn), for which there was no time.
+    /// Puts work at the front of the queue, such as work from [`end_turn`](Self::end_turn) that was not done in time.
     pub fn put_back(&mut self, rest: impl DoubleEndedIterator<Item = Work>) {
         rest.rev().for_each(|work| self.work.push_front(work));
     }

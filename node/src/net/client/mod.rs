@@ -347,8 +347,8 @@ impl Task {
         has < end || has < limits::SOCKET_READ_BYTES && (is_due || self.state == State::Connecting)
     }
 
-    /// Counts what has arrived since the last call as a sign of life. The client may send pings behind requests that are not
-    /// read yet. While these wait for the server, they count themselves, because they may leave no room for a ping.
+    /// Counts what has arrived since the last call as a sign of life. The client may send pings behind requests that
+    /// are not read yet. Requests that wait for the server count, too, because they may leave no room for a ping.
     fn notice_unread(&mut self, pause: Pause) {
         let unread = rustix::io::ioctl_fionread(&self.stream).unwrap_or_default();
         let has_grown = unread > std::mem::replace(&mut self.unread, unread);

@@ -1,4 +1,4 @@
-//! Divides a large `setWatches`, so that others are served in between. Java's client does the same before it sends one.
+//! Splits a large `setWatches`, so that others are served in between. Java's client does the same before it sends one.
 
 use bytes::{BufMut, Bytes};
 use node_core::limits::LARGE_REQUEST_BYTES;
@@ -12,7 +12,7 @@ pub(super) fn last_part(frame: &[u8]) -> usize {
     frame.len() / LARGE_REQUEST_BYTES
 }
 
-/// A frame with only the paths that begin in this part of the whole one. `None` if that is no large, valid `setWatches`.
+/// A frame with only the paths that begin in this part of the whole one. `None` if the frame is not a large, valid `setWatches`.
 pub(super) fn part(op: OpCode, frame: &[u8], part: usize) -> Option<Bytes> {
     let lists = match op {
         _ if last_part(frame) == 0 => return None,

@@ -63,7 +63,7 @@ impl Check<'_> {
     /// is no list, every server finds the same nodes by their owner.
     pub(super) fn close_session(&mut self) -> Txn {
         let tree = self.replica.tree();
-        // Without a list, all pending changes are examined. They can be far more than the session's nodes.
+        // Without a list, all pending changes are examined. They can far outnumber the session's nodes.
         let most = LISTED_NODES.max(self.overlay.len());
         if tree.count_ephemerals(self.session, most + 1) > most {
             self.note_end_of_session();

@@ -102,8 +102,8 @@ impl Local {
     /// True if this voter is `leader`, or has said that it neither leads nor has a later epoch. If it follows another leader, it
     /// may still begin that one's epoch, even if that leader is dead.
     ///
-    /// It must also know that the last reconfiguration is committed. Otherwise it may still follow a candidate that has lost its
-    /// vote by that, and is not asked.
+    /// It must also know that the last reconfiguration is committed. Otherwise it may still follow a candidate that the
+    /// reconfiguration removed from the voters, and this server asks only voters.
     fn needs_no_promise(&self, id: ServerId, leader: Option<ServerId>) -> bool {
         let version = self.configs.committed().version;
         let is_bound = |word: &Word| {
@@ -246,7 +246,7 @@ impl Local {
     /// Restores the vote of a server that has lost its leader, if the others have said in the meantime that no forgotten promise
     /// matters. Returns true if the vote was restored just now.
     pub(crate) fn restore_without_leader(&mut self, effects: &mut Effects) -> bool {
-        // They cannot speak for former voters. So if they can elect a leader by themselves, wait for its proof.
+        // The others cannot vouch for former voters. If they can elect a leader themselves, wait for its proof.
         let waits = self.was_reconfigured() && self.configs.is_quorum(|id| id != self.my_id);
         let becomes = !self.is_whole() && self.is_restored && !waits && self.is_free(None);
         if becomes {

@@ -111,8 +111,8 @@ impl LearnerLink {
         self.until_first_report == 1
     }
 
-    /// Its next ping, with a lease. A quorum still followed at `followed_at`. Apache's learners have no use for a lease, nor
-    /// have those that do not serve.
+    /// Builds its next ping, with a lease. A quorum still followed at `followed_at`. Apache's learners have no use for
+    /// a lease, nor have those that do not serve.
     pub(crate) fn ping(
         &mut self,
         now: Time,

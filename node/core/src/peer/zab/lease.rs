@@ -1,11 +1,11 @@
 //! A learner's lease: the evidence that its leader hears it, and that a quorum follows that leader.
 //!
-//! The arrival of a packet proves neither, because it may have been held up. So a lease dates from when a server sent
-//! something that the other side has confirmed. A leader's ping names the last answer that it has got, and gives the start of
-//! the lease relative to the arrival of that answer. The learner counts from when it sent the answer, which was no later.
+//! The arrival of a packet proves neither, because it may have been held up. So a lease dates from when a server sent something
+//! that the other side has confirmed. A leader's ping names the last answer that it has received, and gives the start of the
+//! lease relative to the arrival of that answer. The learner counts from when it sent the answer, which was no later.
 //!
-//! Evidence is a beat old before the next is due, and two beats if the leader passes it on from its quorum. That age is not
-//! held against the lease. Sessions have it to spare: see "Sessions" in docs/architecture.md.
+//! A confirmation is one ping interval old before the next is due, or two if the leader relays it from its quorum. Leases
+//! are dated ahead by that much, and sessions expire later to make up for it: see "Sessions" in docs/architecture.md.
 
 use std::collections::VecDeque;
 
@@ -32,8 +32,8 @@ impl Answers {
     }
 }
 
-/// Grants a lease from `start` on. The learner's last answer arrived at `answered_at`, and `open` earlier pings have none.
-/// This has the form of a session's entry, which all learners can decode.
+/// Grants a lease from `start` on. The learner's last answer arrived at `answered_at`, and `open` earlier pings are
+/// unanswered. This has the form of a session's entry, which all learners can decode.
 pub(super) fn grant(open: usize, answered_at: Time, start: Time) -> SessionTimeout {
     let offset_ms = i128::from(start.0) - i128::from(answered_at.0);
     SessionTimeout {

@@ -84,7 +84,7 @@ pub struct DataTree {
     ephemeral_bytes: BTreeMap<SessionId, usize>,
     /// Containers and TTL nodes.
     expiring: BTreeSet<NodeId>,
-    /// True if a change must look for its quota.
+    /// True if the tree may contain a quota. Otherwise changes skip the lookup.
     has_had_quotas: bool,
     digest: i64,
     /// Cached hashes of path and data, for changed nodes with much data. Each new or deleted child changes its parent's

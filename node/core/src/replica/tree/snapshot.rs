@@ -45,7 +45,7 @@ struct Snapshot {
     pending: Vec<u8>,
     /// The copies that wait for their turn, each with its parent. Their slots may be vacant or used again.
     saved: BTreeMap<NodeId, (NodeId, Vec<u8>)>,
-    /// The node at the cursor and its ancestors, as far as they were not written. The last one is next.
+    /// The node at the cursor and its unwritten ancestors. The last one is next.
     due: Vec<NodeId>,
 }
 

@@ -158,7 +158,7 @@ impl WatchTable {
             .collect()
     }
 
-    /// The work of all triggers so far, in watches. A long path counts like several.
+    /// The work of all triggers so far, in watches. A long path counts as several.
     pub(crate) fn examined(&self) -> u64 {
         self.examined
     }
@@ -227,7 +227,7 @@ impl WatchTable {
     pub(super) fn forget_path_if_unwatched(&mut self, at: u32) {
         let watched = &mut self.watched[at as usize];
         if !watched.watchers.is_empty() {
-            // The room of those that have left counts for no connection. Shrinking in place would leave holes.
+            // Spare capacity is charged to no connection, so free it. Shrinking in place would fragment the heap.
             if watched.watchers.capacity() > 4 * watched.watchers.len() {
                 watched.watchers = watched.watchers.to_vec();
             }

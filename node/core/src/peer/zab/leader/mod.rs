@@ -46,7 +46,7 @@ pub(crate) struct Leader {
     /// Connections that have not introduced themselves, each with its deadline to do so.
     unidentified: BTreeMap<LinkId, Time>,
     learners: BTreeMap<LinkId, LearnerLink>,
-    /// Voters that have lost their disks and are not taken in yet.
+    /// Voters that have lost their disks and are not admitted yet.
     turned_away: BTreeMap<ServerId, admission::Wait>,
     /// The deadline for a quorum to connect, and after that for the leader to be established.
     establish_by: Time,
@@ -282,7 +282,7 @@ impl Leader {
         let Some(learner) = self.learners.get_mut(&link) else {
             return Ok(());
         };
-        // A client's request may have waited here for long. It has counted when it arrived.
+        // A client's request may have been queued for a long time. It counted as a sign of life when it arrived.
         if !packet.is_of_client() {
             learner.silent_at = cx.now.after(learner.limit_ms(cx.local));
             learner.silence.heard(cx.now);

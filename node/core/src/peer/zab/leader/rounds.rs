@@ -65,7 +65,7 @@ impl Leader {
         }
     }
 
-    /// Dates this leader's own lease by the last ping that a quorum has answered.
+    /// Renews this leader's own lease from the last ping that a quorum has answered.
     pub(crate) fn renew_lease(&self, now: Time, local: &mut Local) {
         if self.is_established() {
             let heard_at = self.followed_at(local).after(local.timing.beat_ms());

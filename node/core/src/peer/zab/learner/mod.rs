@@ -364,7 +364,7 @@ impl Learner {
         }
     }
 
-    /// Apache's leaders do not say whom they hear, so each of their packets counts.
+    /// Apache's leaders grant no leases, so each of their packets renews the lease on arrival.
     fn renew_lease(&mut self, cx: &mut Context<'_>, packet: &Packet) {
         if !self.records_moves {
             cx.local.leader_heard_at = cx.now;

@@ -46,7 +46,7 @@ impl Learner {
         if cx.local.is_whole() {
             return self.check_role(cx.local);
         }
-        // The words of the others may have made the question due.
+        // The other voters' replies may have ended the wait for asking the leader.
         self.ask(cx);
         Ok(())
     }

@@ -123,8 +123,8 @@ fn crash(api: &Api, id: u32, restarts: i32) {
 }
 
 #[tokio::test]
-async fn voters_do_not_get_an_image_that_runs_but_never_joins() {
-    let spec = json!({"image": "deaf:1", "voters": {"replicas": 3}, "observers": {"replicas": 1}});
+async fn voters_do_not_get_a_template_that_runs_but_never_joins() {
+    let spec = with_cpu("1m");
     let status = json!({"podIP": "10.0.1.1"});
     assert_eq!(
         step_without_leader(spec.clone(), 1, status.clone()).await,
@@ -184,8 +184,7 @@ async fn pods_that_cannot_start_any_more_get_the_template() {
         ("ImagePullBackOff", Step::Start { ids }),
         ("ContainerCreating", Step::Restart { id: ServerId(2) }),
     ] {
-        let spec =
-            json!({"image": "moved:1", "voters": {"replicas": 3}, "observers": {"replicas": 1}});
+        let spec = with_cpu("2");
         let (api, led, mut memory) = rollout(spec, 1, json!({"podIP": "10.0.1.1"})).await;
         set_others_ready(&api, 1, "False");
         for id in 2..=3 {

@@ -11,7 +11,7 @@
 //! 5. there is no leader: wait
 //! 6. a `zoo.cfg` would not lead its member to the current voters: rewrite it
 //! 7. `repair`: replace members whose data is lost
-//! 8. no member knows the current superuser password: restart one
+//! 8. `password`: no member knows the current superuser password: restart one
 //! 9. `membership`: promote, join, leave, create; while that waits, members that lag get the new template
 //! 10. `rollout`: restart members that run with an old template
 //! 11. discard the data of replaced members, grow volumes
@@ -23,6 +23,7 @@
 
 mod forecast;
 mod membership;
+mod password;
 mod repair;
 mod rollout;
 pub mod safety;
@@ -234,7 +235,7 @@ pub fn next(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Plan {
         lead,
         render,
         repair::concern,
-        rollout::admit,
+        password::concern,
         membership::concern,
         rollout::concern,
         repair::discard,

@@ -2,7 +2,7 @@
 //! member. If one does not come back, the rollout stops. A member that is known to serve nobody may be restarted at any
 //! time, except with a template that would keep the voters from electing a leader.
 
-use super::{Reason, Step, Verdict, membership};
+use super::{Reason, Step, Verdict};
 use crate::membership::{Membership, Role, ServerId};
 use crate::observed::{Instance, LAG_MAX, Member, Observed, TroubleKind, Turn};
 use crate::plan::safety;
@@ -67,43 +67,6 @@ pub(super) fn cure_lag(cluster: &Cluster, desired: &Desired, observed: &Observed
         .map(|id| Step::Restart { id })
 }
 
-/// Restarts one member if none knows the current superuser password, as after the Secret was lost and created again.
-/// The membership can only be changed through a member that knows it, and one is enough. This does not wait for members
-/// that are down: the membership may have to change because they never come back. If no member can be spared the other
-/// concerns go on, since somebody may still restore the old password.
-pub(super) fn admit(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
-    let member = |id: &ServerId| observed.members.get(id);
-    let is_old = |id: &ServerId| member(id).is_some_and(|member| member.old_password);
-    let may_help = |id: ServerId| observed.healthy(id) || !observed.password_overdue;
-    if running(observed).any(|id| !is_old(&id) && may_help(id)) {
-        return Verdict::Pass;
-    }
-    // A member that is ending comes back with the password.
-    let returns = |it: &Member| it.ends_soon() && !it.retired && it.condemned.is_none();
-    if !observed.password_overdue && observed.members.values().any(returns) {
-        return Verdict::Pass;
-    }
-    let order = |id: &ServerId| (is_in_every_quorum(observed, *id), rank(observed, *id));
-    let first = running(observed).filter(is_old).min_by_key(order);
-    // The change needs a healthy member, and one that is not healthy now may never be.
-    let healthy = running(observed).filter(|id| observed.healthy(*id));
-    let healthy = healthy.min_by_key(order);
-    let spare = |id: &ServerId| {
-        safety::may_restart(observed, *id, cluster.observers_at_once).is_ok()
-            || safety::may_be_cured(observed, *id)
-    };
-    // A restart that stops the service must be needed now. The password may be accepted again, the rejected change may
-    // be done, or it may wait for members that can be restarted instead.
-    let is_due = |id: &ServerId| match waits_for_third_voter(cluster, observed, *id) {
-        true => observed.password_overdue,
-        false => !is_in_every_quorum(observed, *id) || needs_password(cluster, desired, observed),
-    };
-    match healthy.into_iter().chain(first).filter(is_due).find(spare) {
-        Some(id) => Verdict::Do(Step::Restart { id }),
-        None => Verdict::Pass,
-    }
-}
-
 pub(super) fn concern(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
     let waits = matches!(observed.turn, Turn::Behind(_));
     let due = outdated(desired, observed)
@@ -163,26 +126,10 @@ fn is_release_update(desired: &Desired, observed: &Observed, id: ServerId) -> bo
 }
 
 /// True if a member is one of two voters that remain during a replacement. Neither can be spared until the third is there.
-fn waits_for_third_voter(cluster: &Cluster, observed: &Observed, id: ServerId) -> bool {
+pub(super) fn waits_for_third_voter(cluster: &Cluster, observed: &Observed, id: ServerId) -> bool {
     let is_one_of_two =
         |it: &Membership| it.role(id) == Some(Role::Voter) && it.voters().count() == 2;
     cluster.voters.replicas > 2 && observed.committed.as_ref().is_some_and(is_one_of_two)
-}
-
-/// True if a member is the only voter, or one of two.
-fn is_in_every_quorum(observed: &Observed, id: ServerId) -> bool {
-    let needs = |it: &Membership| it.role(id) == Some(Role::Voter) && it.voters().count() <= 2;
-    observed.committed.as_ref().is_some_and(needs)
-}
-
-/// True if the next step towards the wanted membership is one that only the superuser may take.
-fn needs_password(cluster: &Cluster, desired: &Desired, observed: &Observed) -> bool {
-    matches!(
-        membership::concern(cluster, desired, observed),
-        Verdict::Do(
-            Step::Join { .. } | Step::Promote { .. } | Step::Rename { .. } | Step::Remove { .. }
-        )
-    )
 }
 
 /// Members that run with an old template.
@@ -196,7 +143,7 @@ pub(super) fn is_outdated(desired: &Desired, member: &Member) -> bool {
 }
 
 /// Members that run and would come back after a restart. Condemned members would not.
-fn running(observed: &Observed) -> impl Iterator<Item = ServerId> {
+pub(super) fn running(observed: &Observed) -> impl Iterator<Item = ServerId> {
     let runs = |member: &Member| {
         !member.retired && member.condemned.is_none() && member.instance == Instance::Running
     };
@@ -208,7 +155,7 @@ fn running(observed: &Observed) -> impl Iterator<Item = ServerId> {
 
 /// The order of restarts: first members that do not serve (the new configuration may be the cure), then observers, then
 /// followers, and the leader last.
-fn rank(observed: &Observed, id: ServerId) -> (bool, bool, bool, ServerId) {
+pub(super) fn rank(observed: &Observed, id: ServerId) -> (bool, bool, bool, ServerId) {
     let committed = observed
         .committed
         .as_ref()

@@ -175,8 +175,7 @@ fn load(call: &Call, files: &Arc<dyn FileSystem>, started: Instant) -> anyhow::R
         ms = u64::try_from(started.elapsed().as_millis()).unwrap_or(0),
         "data loaded"
     );
-    let applied = start.replica.last_zxid();
-    let member = member(&config, peer_config, start.peer, recalled, applied);
+    let member = member(&config, peer_config, start.peer, recalled);
     let server = Server::new(member, keeps_disk, snapshots(&config));
     let shared = Arc::new(Shared {
         replica: RwLock::new(start.replica),
@@ -333,13 +332,7 @@ fn peer_config(config: &Config, ensemble: &Ensemble) -> PeerConfig {
     }
 }
 
-fn member(
-    config: &Config,
-    peer: PeerConfig,
-    recovered: Recovered,
-    config_version: Zxid,
-    applied: Zxid,
-) -> Member {
+fn member(config: &Config, peer: PeerConfig, found: Recovered, recalled: Zxid) -> Member {
     let sessions = &config.sessions;
     let quorum = config.quorum.as_ref();
     let timeout = |ms: u32| i32::try_from(ms).unwrap_or(i32::MAX);
@@ -369,8 +362,9 @@ fn member(
         .map_or(0, |since| since.as_millis());
     let secret = config.access.session_secret.as_deref().map(Secret::new);
     let ids = SessionIds::new(peer.my_id, i64::try_from(now_ms).unwrap_or(0), secret);
-    let mut peer = Peer::new(peer, recovered, Time(0));
-    peer.recall_config_version(config_version);
+    let applied = found.last_zxid;
+    let mut peer = Peer::new(peer, found, Time(0));
+    peer.recall_config_version(recalled);
     Member::new(settings, peer, ids, applied)
 }
 

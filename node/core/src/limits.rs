@@ -70,7 +70,7 @@ impl Limit {
     #[must_use]
     pub fn meaning(self) -> &'static str {
         match self {
-            Self::Acl => "request refused: its ACL is too long, or those of its nodes are",
+            Self::Acl => "request refused: too many ACL entries to store or to check",
             Self::Identities => "connection closed: too many or too long identities",
             Self::LostLeaders => {
                 "connection closed: two leaders were lost while they had its request, which is not sent again"

@@ -164,7 +164,7 @@ pub enum StorageError {
     },
     /// A member of an ensemble was started standalone, and nothing tells if clients wrote to it.
     #[error(
-        "this server was started alone, and {} is damaged, which tells what it wrote then. If the other servers have gone on without it, empty version-2 in this server's dataDir and dataLogDir. Only if they are new, and this server's data is the data to keep, remove that file", note.display()
+        "this server was started alone, and {} is damaged, so it is unknown what it wrote then. If the other servers have gone on without it, empty version-2 in this server's dataDir and dataLogDir. Only if they are new, and this server's data is the data to keep, remove that file", note.display()
     )]
     AloneNoteDamaged {
         /// The file.

@@ -27,7 +27,7 @@ use crate::proto::client::{ConnectRequest, OpCode, Request, Response};
 use crate::proto::code::ErrorCode;
 use crate::proto::data::SessionTimeout;
 use crate::proto::election::PeerState;
-use crate::proto::quorum::{ForwardedRequest, Proposal};
+use crate::proto::quorum::{ForwardedRequest, Packet, Proposal};
 use crate::proto::txn::{TxnEntry, TxnHeader};
 use crate::quorum::config::QuorumConfig;
 use crate::replica::Replica;
@@ -281,6 +281,13 @@ impl Member {
         // This comes first: the clock of the sessions stops while the process is suspended.
         self.peer.notice_pause(cx.clock.now);
         match event {
+            Event::Peer(Input::Packet {
+                link,
+                packet: Packet::Request(request),
+            }) if self.peer.takes_requests_of(link) => {
+                self.learner_request(cx, link, request);
+                self.run(cx);
+            }
             Event::Peer(input) => {
                 let is_tick = matches!(input, Input::Tick);
                 if let Input::Truncated(end) = input {
@@ -387,9 +394,6 @@ impl Member {
                     zxid,
                     sessions,
                 });
-            }
-            Notice::LearnerRequest { link, request } => {
-                self.learner_request(cx, link, request);
             }
             Notice::LearnerRevalidate { link, session } => {
                 self.client_moved(

@@ -244,13 +244,6 @@ pub enum Notice {
     },
     /// Stop serving clients: this server has no leader any more.
     StopServing,
-    /// On the leader: a request from a learner's client.
-    LearnerRequest {
-        /// The learner's connection.
-        link: LinkId,
-        /// The request.
-        request: ForwardedRequest,
-    },
     /// On the leader: a client has moved to a learner with its session.
     LearnerRevalidate {
         /// The learner's connection.

@@ -206,6 +206,13 @@ impl Peer {
         }
     }
 
+    /// True if this server leads, and the learner on this connection serves clients. The caller checks its requests and proposes
+    /// the results. A request that reaches the peer itself ends its connection.
+    #[must_use]
+    pub fn takes_requests_of(&self, link: LinkId) -> bool {
+        matches!(&self.roles.current, Role::Leading(leader) if leader.takes_requests_of(link))
+    }
+
     /// On the leader: true if a learner accepts the answer to a sync after later commits.
     #[must_use]
     pub fn takes_late_syncs(&self, link: LinkId) -> bool {

@@ -349,6 +349,9 @@ impl Net {
     pub(crate) fn step(&mut self, id: ServerId, input: Input) {
         let mut inputs = VecDeque::from([input]);
         while let Some(input) = inputs.pop_front() {
+            let Some(input) = self.check_request(id, input) else {
+                continue;
+            };
             let mut effects = Effects::default();
             let Some(peer) = &mut self.servers.get_mut(&id).unwrap().peer else {
                 return;
@@ -442,9 +445,6 @@ impl Net {
                     Some(last) => *last = proposal.zxid,
                     None => inputs.push_back(Input::Flushed(proposal.zxid)),
                 }
-            }
-            Output::Notice(Notice::LearnerRequest { request, .. }) => {
-                inputs.extend(self.failed_write(id, &request));
             }
             Output::Notice(Notice::LearnerRevalidate { link, session }) => {
                 let server = self.servers.get_mut(&id).unwrap();

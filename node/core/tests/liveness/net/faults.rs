@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 
 use node_core::peer::effect::Input;
-use node_core::proto::quorum::{ForwardedRequest, Proposal};
+use node_core::proto::quorum::{Packet, Proposal};
 use node_core::proto::txn::{Txn, TxnEntry};
 use node_core::zxid::ServerId;
 
@@ -113,9 +113,17 @@ impl Net {
         self.at(ms, id, What::Wake);
     }
 
-    /// A write that fails is committed, too.
-    pub(super) fn failed_write(&self, id: ServerId, request: &ForwardedRequest) -> Option<Input> {
-        let zxid = self.servers[&id].peer.as_ref()?.next_zxid()?;
+    /// Turns a forwarded request into a proposal, as a member does: a write that fails is committed, too. Other inputs pass.
+    pub(super) fn check_request(&self, id: ServerId, input: Input) -> Option<Input> {
+        let peer = self.servers[&id].peer.as_ref()?;
+        let request = match input {
+            Input::Packet {
+                link,
+                packet: Packet::Request(request),
+            } if peer.takes_requests_of(link) => request,
+            other => return Some(other),
+        };
+        let zxid = peer.next_zxid()?;
         let txn = Txn::Error { code: 0 };
         let data = TxnEntry::new(request.session, request.xid, zxid, 0, txn).encode();
         Some(Input::Propose(Proposal { zxid, data }))

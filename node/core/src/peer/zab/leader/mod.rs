@@ -111,6 +111,11 @@ impl Leader {
         self.learners.get(&link).map(|l| l.id)
     }
 
+    pub(crate) fn takes_requests_of(&self, link: LinkId) -> bool {
+        let learner = self.learners.get(&link);
+        learner.is_some_and(|l| l.state == LearnerState::Active)
+    }
+
     /// True if a learner accepts the answer to a sync after later commits.
     pub(crate) fn takes_late_syncs(&self, link: LinkId) -> bool {
         self.learners.get(&link).is_some_and(|l| l.late_syncs)
@@ -311,15 +316,8 @@ impl Leader {
                 self.ping_if_requested(cx);
                 Ok(())
             }
-            // Only a learner that serves has clients.
-            Packet::Request(_) | Packet::Revalidate(_) if learner.state != LearnerState::Active => {
-                self.drop_link(cx, link)
-            }
-            Packet::Request(request) => {
-                cx.effects.push(Notice::LearnerRequest { link, request });
-                Ok(())
-            }
-            Packet::Revalidate(session) => {
+            // Only a learner that serves has clients. Their requests go to the member directly.
+            Packet::Revalidate(session) if learner.state == LearnerState::Active => {
                 cx.effects.push(Notice::LearnerRevalidate { link, session });
                 Ok(())
             }

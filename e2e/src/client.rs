@@ -14,7 +14,7 @@ use node_core::proto::data::{Acl, Stat};
 /// Xid of every ping.
 const PING_XID: i32 = -2;
 /// Xid of every `setWatches`.
-const SET_WATCHES_XID: i32 = -8;
+pub(crate) const SET_WATCHES_XID: i32 = -8;
 
 /// Timeout for a server to accept a connection.
 const CONNECT: Duration = Duration::from_secs(2);
@@ -161,6 +161,14 @@ impl Request {
             op: op::CLOSE,
             body: BytesMut::new(),
         }
+    }
+
+    /// The request as a frame with this xid.
+    #[must_use]
+    pub fn frame(&self, xid: i32) -> Bytes {
+        let mut out = BytesMut::new();
+        self.write_frame(xid, &mut out);
+        out.freeze()
     }
 
     /// Appends the request to `out` as a frame with this xid.

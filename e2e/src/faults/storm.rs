@@ -4,7 +4,7 @@
 use std::io::{ErrorKind, Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
@@ -16,7 +16,8 @@ use node_core::proto::data::Acl;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 use crate::client::{
-    Client, ConnectError, Request, Session, code, connect_frame, flags, granted_session,
+    Client, ConnectError, Request, SET_WATCHES_XID, Session, code, connect_frame, flags,
+    granted_session,
 };
 use crate::report::millis;
 use crate::servers::wait_for;
@@ -28,6 +29,10 @@ const PING: Duration = Duration::from_secs(8);
 const HELLO: Duration = Duration::from_secs(10);
 /// Pause between two connection attempts of a session.
 const RETRY: Duration = Duration::from_millis(100);
+/// Interval between two searches for sessions that have something due.
+const SCAN: Duration = Duration::from_millis(50);
+/// Open files that this process needs besides the sessions.
+const OTHER_FILES: u64 = 200;
 const PING_FRAME: [u8; 12] = [0, 0, 0, 8, 0xff, 0xff, 0xff, 0xfe, 0, 0, 0, 11];
 /// Part of the sessions that must be connected, as numerator and denominator. A few are always late.
 const ALL: [usize; 2] = [99, 100];
@@ -40,6 +45,8 @@ struct Counts {
     lost: AtomicUsize,
     /// Time of the last [`Storm::mark`].
     marked: Mutex<Option<Instant>>,
+    /// The frames of [`Storm::set_watches`].
+    watches: OnceLock<Vec<Bytes>>,
 }
 
 /// A large number of running sessions.
@@ -53,7 +60,10 @@ pub struct Storm {
 impl Storm {
     /// Starts to open `count` sessions, spread over the members.
     pub fn start(addresses: &[SocketAddr], count: usize) -> Result<Self> {
-        raise_limit(count)?;
+        ensure!(
+            room_for(count) == count,
+            "the limit of open files is too low for {count} sessions"
+        );
         let counts = Arc::new(Counts::default());
         let mut crowd = Crowd {
             addresses: addresses.to_vec(),
@@ -68,6 +78,27 @@ impl Storm {
         };
         storm.mark();
         Ok(storm)
+    }
+
+    /// Makes each session send one of these `setWatches` after every later handshake. It then counts as connected
+    /// only when it has the reply. Only the first call has an effect.
+    pub fn set_watches(&self, requests: &[Request]) {
+        let frames = requests
+            .iter()
+            .map(|request| request.frame(SET_WATCHES_XID));
+        self.counts.watches.get_or_init(|| frames.collect());
+    }
+
+    /// Number of sessions that are connected now.
+    #[must_use]
+    pub fn connected(&self) -> usize {
+        self.counts.connected.load(Ordering::Relaxed)
+    }
+
+    /// Number of sessions that have expired since the last mark.
+    #[must_use]
+    pub fn expired(&self) -> usize {
+        self.counts.expired.load(Ordering::Relaxed)
     }
 
     /// Resets the clock and the counts.
@@ -117,6 +148,24 @@ impl Storm {
     }
 }
 
+/// Raises the limit of open files as far as allowed. Returns how many of `count` connections fit below it.
+#[must_use]
+pub fn room_for(count: usize) -> usize {
+    if raise_limit(count).is_err() {
+        let maximum = getrlimit(Resource::Nofile).maximum;
+        // If this fails too, the old limit counts.
+        let _ = setrlimit(
+            Resource::Nofile,
+            Rlimit {
+                current: maximum,
+                maximum,
+            },
+        );
+    }
+    let limit = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
+    count.min(limit.saturating_sub(OTHER_FILES) as usize)
+}
+
 /// Raises the limit of open files for this process and the servers that it starts.
 pub(super) fn raise_limit(count: usize) -> Result<()> {
     let limit = getrlimit(Resource::Nofile);
@@ -134,6 +183,8 @@ enum State {
     Connecting(Instant),
     /// The handshake was sent at this time.
     Hello(Instant),
+    /// Setting watches since this time. The bytes are not sent yet.
+    Watching(Instant, Bytes),
     /// Connected with a session. The next ping is due at this time.
     Open(Instant),
 }
@@ -174,6 +225,25 @@ impl Guest {
         }
     }
 
+    /// Sends as much of the watches as the connection takes.
+    fn flush(&mut self) -> std::io::Result<()> {
+        while let (State::Watching(_, rest), Some(stream)) = (&mut self.state, &mut self.stream)
+            && !rest.is_empty()
+        {
+            match stream.write(rest) {
+                Ok(n) => rest.advance(n),
+                Err(error) if error.kind() == ErrorKind::WouldBlock => break,
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(())
+    }
+
+    fn open(&mut self, counts: &Counts) {
+        self.state = State::Open(Instant::now() + PING);
+        counts.connected.fetch_add(1, Ordering::Relaxed);
+    }
+
     fn frame(&mut self) -> Option<Bytes> {
         let len = u32::from_be_bytes(*self.input.first_chunk::<4>()?) as usize;
         if self.input.len() < len + 4 {
@@ -194,12 +264,15 @@ struct Crowd {
 impl Crowd {
     fn run(&mut self) -> Result<()> {
         let mut events = Events::with_capacity(4096);
-        while !self.counts.stop.load(Ordering::Relaxed) {
-            for number in 0..self.guests.len() {
-                self.advance(number)?;
+        let mut next_scan = Instant::now();
+        // The thread also ends if its storm was dropped.
+        while !self.counts.stop.load(Ordering::Relaxed) && Arc::strong_count(&self.counts) > 1 {
+            if next_scan <= Instant::now() {
+                (0..self.guests.len()).try_for_each(|number| self.advance(number))?;
+                next_scan = Instant::now() + SCAN;
             }
-            self.poll
-                .poll(&mut events, Some(Duration::from_millis(50)))?;
+            let pause = next_scan.saturating_duration_since(Instant::now());
+            self.poll.poll(&mut events, Some(pause))?;
             for event in &events {
                 self.serve(event.token().0, event.is_writable());
             }
@@ -229,6 +302,8 @@ impl Crowd {
             State::Connecting(since) | State::Hello(since) if now - since > HELLO => {
                 self.lose(number)
             }
+            // Apache's client waits this long for a reply.
+            State::Watching(since, _) if now - since > SESSION_TIMEOUT * 2 / 3 => self.lose(number),
             State::Open(due) if due <= now => {
                 guest.state = State::Open(now + PING);
                 let sent = guest
@@ -239,7 +314,11 @@ impl Crowd {
                     self.lose(number);
                 }
             }
-            State::Waiting(_) | State::Connecting(_) | State::Hello(_) | State::Open(_) => {}
+            State::Waiting(_)
+            | State::Connecting(_)
+            | State::Hello(_)
+            | State::Watching(..)
+            | State::Open(_) => {}
         }
         Ok(())
     }
@@ -266,12 +345,22 @@ impl Crowd {
         }
         let filled = guest.fill();
         while let Some(frame) = guest.frame() {
-            if matches!(guest.state, State::Hello(_)) {
+            if matches!(guest.state, State::Watching(..)) {
+                let is_reply = frame.starts_with(&SET_WATCHES_XID.to_be_bytes());
+                if is_reply && frame.get(12..16) == Some(&[0; 4][..]) {
+                    guest.open(&self.counts);
+                }
+            } else if matches!(guest.state, State::Hello(_)) {
                 match granted_session(frame, guest.session.as_ref()) {
                     Ok((session, _)) => {
                         guest.session = Some(session);
-                        guest.state = State::Open(Instant::now() + PING);
-                        self.counts.connected.fetch_add(1, Ordering::Relaxed);
+                        match self.counts.watches.get() {
+                            Some(all) => {
+                                let frame = all[number % all.len()].clone();
+                                guest.state = State::Watching(Instant::now(), frame);
+                            }
+                            None => guest.open(&self.counts),
+                        }
                     }
                     Err(ConnectError::Expired) => {
                         self.counts.expired.fetch_add(1, Ordering::Relaxed);
@@ -282,7 +371,7 @@ impl Crowd {
                 }
             }
         }
-        if filled.is_err() {
+        if filled.is_err() || guest.flush().is_err() {
             self.lose(number);
         }
     }

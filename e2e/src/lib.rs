@@ -14,6 +14,7 @@ pub mod histogram;
 pub mod kube;
 pub mod load;
 pub mod membership;
+pub mod mix;
 pub mod operator;
 pub mod outage;
 pub mod python;

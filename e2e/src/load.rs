@@ -10,17 +10,11 @@ use anyhow::{Result, bail, ensure};
 use bytes::{Buf, BufMut, BytesMut};
 use mio::net::TcpStream as MioStream;
 use mio::{Events, Interest, Poll, Token};
-use node_core::proto::data::Acl;
 
-use crate::client::{Client, Request, code, flags};
+use crate::client::{Client, Request};
 use crate::histogram::Histogram;
-use fastrand::Rng;
+use crate::mix::{Frames, Mix, OwnNode};
 
-const ROOT: &str = "/bench";
-/// The parent of the nodes that loads create.
-const NEW: &str = "/bench/new";
-const KEYS: u64 = 1000;
-const DATA: [u8; 100] = [b'x'; 100];
 const SESSION_TIMEOUT: Duration = Duration::from_secs(30);
 const READ_SIZE: usize = 16 << 10;
 
@@ -33,19 +27,8 @@ pub struct Load {
     pub connections: usize,
     /// Number of requests in flight on each connection.
     pub depth: usize,
-    /// Percentage of writes; the rest are getData.
-    pub write_percent: u64,
-    /// The kind of the writes.
-    pub write: Write,
-}
-
-/// The kind of a load's writes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Write {
-    /// setData of an existing node.
-    Set,
-    /// create2 of a node with a sequential name.
-    Create,
+    /// The requests.
+    pub mix: Mix,
 }
 
 /// Result of a measurement.
@@ -61,29 +44,6 @@ pub struct Measured {
     pub operations: u64,
 }
 
-/// Creates the nodes that all loads read and write.
-pub fn prepare(address: SocketAddr) -> Result<()> {
-    let mut client = Client::connect(address, SESSION_TIMEOUT)?;
-    let parent = |path| Request::create(path, b"", &[Acl::open()], flags::PERSISTENT);
-    let mut requests = vec![parent(ROOT), parent(NEW)];
-    requests.extend(
-        (0..KEYS).map(|key| Request::create(&path(key), &DATA, &[Acl::open()], flags::PERSISTENT)),
-    );
-    for reply in client.pipeline(&requests)? {
-        ensure!(
-            matches!(reply.err, 0 | code::NODE_EXISTS),
-            "cannot create the keys: error {}",
-            reply.err
-        );
-    }
-    client.close()?;
-    Ok(())
-}
-
-fn path(key: u64) -> String {
-    format!("{ROOT}/key-{key:04}")
-}
-
 /// A connection and its requests in flight.
 struct Connection {
     stream: MioStream,
@@ -95,61 +55,13 @@ struct Connection {
     sent: Vec<u64>,
     oldest: usize,
     xid: i32,
-}
-
-/// Prepared frames: a `getData` and a write for each key, with space for the xid.
-struct Frames {
-    get: Vec<Vec<u8>>,
-    write: Vec<Vec<u8>>,
-    write_percent: u64,
-    random: Rng,
-}
-
-impl Frames {
-    fn new(load: &Load) -> Self {
-        let frame = |request: Request| {
-            let mut out = BytesMut::new();
-            request.write_frame(0, &mut out);
-            out.to_vec()
-        };
-        Self {
-            get: (0..KEYS)
-                .map(|key| frame(Request::get(&path(key))))
-                .collect(),
-            write: (0..KEYS)
-                .map(|key| match load.write {
-                    Write::Set => frame(Request::set(&path(key), &DATA, -1)),
-                    Write::Create => frame(Request::create(
-                        &format!("{NEW}/n-"),
-                        &DATA,
-                        &[Acl::open()],
-                        flags::SEQUENTIAL,
-                    )),
-                })
-                .collect(),
-            write_percent: load.write_percent,
-            random: Rng::with_seed(load.write_percent + 1),
-        }
-    }
-
-    #[inline]
-    fn append(&mut self, xid: i32, out: &mut BytesMut) {
-        let number = self.random.u64(..);
-        let key = (((number >> 40) * KEYS) >> 24) as usize;
-        let frame = if (number & 0xffff) * 100 < self.write_percent << 16 {
-            &self.write[key]
-        } else {
-            &self.get[key]
-        };
-        out.put_slice(&frame[..4]);
-        out.put_i32(xid);
-        out.put_slice(&frame[8..]);
-    }
+    own: OwnNode,
 }
 
 impl Connection {
     fn open(address: SocketAddr, depth: usize) -> Result<Self> {
         let client = Client::connect(address, SESSION_TIMEOUT)?;
+        let own = OwnNode::new(client.session().id);
         let stream: TcpStream = client.into_stream();
         stream.set_nonblocking(true)?;
         Ok(Self {
@@ -160,6 +72,7 @@ impl Connection {
             sent: vec![0; depth],
             oldest: 0,
             xid: 0,
+            own,
         })
     }
 
@@ -169,7 +82,10 @@ impl Connection {
         } else {
             self.xid + 1
         };
-        frames.append(self.xid, &mut self.output);
+        let frame = frames.choose(&mut self.own);
+        self.output.put_slice(&frame[..4]);
+        self.output.put_i32(self.xid);
+        self.output.put_slice(&frame[8..]);
         self.sent[slot] = now;
     }
 
@@ -238,15 +154,17 @@ impl Connection {
 }
 
 /// Runs `load` for `warm_up`, then measures it for `time`. Calls `mark` at the start and at the end of the measurement.
+/// The load reads and sets the nodes at `paths`.
 pub fn run(
     load: &Load,
+    paths: &[String],
     addresses: &[SocketAddr],
     warm_up: Duration,
     time: Duration,
     mut mark: impl FnMut() -> Result<()>,
 ) -> Result<Measured> {
     let mut poll = Poll::new()?;
-    let mut run = Run::start(load, addresses, &poll)?;
+    let mut run = Run::start(load, paths, addresses, &poll)?;
     let (begin, end) = (
         warm_up.as_nanos() as u64,
         (warm_up + time).as_nanos() as u64,
@@ -305,7 +223,7 @@ struct Run {
 }
 
 impl Run {
-    fn start(load: &Load, addresses: &[SocketAddr], poll: &Poll) -> Result<Self> {
+    fn start(load: &Load, paths: &[String], addresses: &[SocketAddr], poll: &Poll) -> Result<Self> {
         let mut connections = Vec::new();
         for index in 0..load.connections {
             let mut connection = Connection::open(addresses[index % addresses.len()], load.depth)?;
@@ -316,7 +234,7 @@ impl Run {
         }
         let mut run = Self {
             connections,
-            frames: Frames::new(load),
+            frames: Frames::new(load.mix, paths),
             start: Instant::now(),
             phase: Phase::WarmUp,
             begin: 0,
@@ -369,8 +287,9 @@ impl Run {
         }
         let operations = self.latency.total();
         let rate = operations as f64 / ((self.end - self.begin) as f64 / 1e9);
-        let whole = self.seconds.iter().take(time.as_secs().max(1) as usize);
-        let worst_second = whole.min().copied().unwrap_or_default();
+        // A stall at the end leaves seconds without an entry.
+        self.seconds.resize(time.as_secs().max(1) as usize, 0);
+        let worst_second = self.seconds.iter().min().copied().unwrap_or_default();
         Ok(Measured {
             rate,
             worst_second,

@@ -1,0 +1,125 @@
+//! The command line.
+
+use std::path::PathBuf;
+
+use clap::{Parser, ValueEnum};
+use serde::Serialize;
+
+/// Compares the performance of Apache ZooKeeper and our server.
+#[derive(Debug, Parser)]
+pub(crate) struct Args {
+    /// Parts to run
+    #[arg(long, value_enum, value_delimiter = ',', default_values_t = Part::value_variants().to_vec())]
+    pub(crate) parts: Vec<Part>,
+    /// Run only cases whose name contains this text; may be repeated
+    #[arg(long)]
+    only: Vec<String>,
+    /// Systems to measure, in the order of each round
+    #[arg(long, value_enum, value_delimiter = ',', default_values_t = [System::Apache, System::ApacheTuned, System::Ours])]
+    pub(crate) systems: Vec<System>,
+    /// Another build of our server, for `--systems before,ours`
+    #[arg(
+        long,
+        value_name = "ZOOKEEPER_NODE",
+        required_if_eq("systems", "before")
+    )]
+    pub(crate) before: Option<PathBuf>,
+    /// Add this etcd to the part `failover`; `e2e/cluster/build etcd` builds one
+    #[arg(long, value_name = "PATH")]
+    pub(crate) etcd: Option<PathBuf>,
+    /// Number of rounds; the tables show the medians
+    #[arg(long, default_value_t = 5)]
+    pub(crate) rounds: usize,
+    /// Seconds of each measurement; three times as many in the part `large`
+    #[arg(long, default_value_t = 3)]
+    pub(crate) seconds: u64,
+    /// Seconds of load before each measurement
+    #[arg(long, default_value_t = 1)]
+    pub(crate) warm_up: u64,
+    /// Seconds of load for new Java servers, which compile code only after it has run often
+    #[arg(long, default_value_t = 20)]
+    pub(crate) java_warm_up: u64,
+    /// Seconds after which a system counts as never recovering
+    #[arg(long, default_value_t = 60)]
+    pub(crate) deadline: u64,
+    /// Nodes in the parts `large` and `memory`; `growth` goes from a hundredth to ten times as many
+    #[arg(long, default_value_t = 1_000_000)]
+    pub(crate) nodes: usize,
+    /// Clients in the parts `storm` and `growth`, if the limit of open files allows so many
+    #[arg(long, default_value_t = 20_000)]
+    pub(crate) clients: usize,
+    /// Write the figures of all rounds to this file
+    #[arg(long, value_name = "FILE")]
+    pub(crate) json: Option<PathBuf>,
+    /// Draw the first figure of each case into this file
+    #[arg(long, value_name = "FILE.svg")]
+    pub(crate) plot: Option<PathBuf>,
+}
+
+impl Args {
+    pub(crate) fn selects(&self, case: &str) -> bool {
+        self.only.is_empty() || self.only.iter().any(|text| case.contains(text))
+    }
+}
+
+/// A group of cases that share a table.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ValueEnum)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Part {
+    /// Gets, sets and creates
+    Loads,
+    /// The loads of RaftKeeper and keeper-bench
+    Published,
+    /// A large tree: latency during snapshots, then a restart of all servers
+    Large,
+    /// Memory of an idle server, a session, a node and a watch
+    Memory,
+    /// One client's writes through a follower, then `kill -9` of the leader
+    Failover,
+    /// New sessions per second
+    Sessions,
+    /// All clients come back at once and set their watches again
+    Storm,
+    /// Our server with more and more nodes, voters, observers and sessions
+    Growth,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ValueEnum)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum System {
+    Apache,
+    /// Apache ZooKeeper with its best settings for few cores
+    ApacheTuned,
+    /// The build of our server that `--before` names
+    Before,
+    Ours,
+    #[value(skip)]
+    Etcd,
+}
+
+impl System {
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Self::Apache => "Apache",
+            Self::ApacheTuned => "Apache, tuned",
+            Self::Before => "before",
+            Self::Ours => "ours",
+            Self::Etcd => "etcd",
+        }
+    }
+
+    pub(crate) fn is_java(self) -> bool {
+        matches!(self, Self::Apache | Self::ApacheTuned)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_earlier_build_needs_a_path() {
+        assert!(Args::try_parse_from(["bench"]).is_ok());
+        assert!(Args::try_parse_from(["bench", "--systems", "before,ours"]).is_err());
+    }
+}

@@ -1,0 +1,180 @@
+//! The time until clients are served again after servers were killed. A missed deadline is a result, not an error.
+
+use std::net::SocketAddr;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, ensure};
+
+use e2e::client::{Client, Request, Session};
+use e2e::faults::storm::Storm;
+use e2e::histogram::Histogram;
+use e2e::mix::DATA;
+use e2e::report::say;
+use e2e::servers::{Ensemble, MAX_WAIT, Server, four_letter_word, wait_for};
+
+use crate::args::{Args, System};
+use crate::etcd::Etcd;
+use crate::results::{NEVER, Sample};
+use crate::rounds::Rounds;
+use crate::{loads, setup};
+
+/// Measures one client's writes through a follower, and its next write after `kill -9` of the leader.
+pub(crate) fn failover(cx: &mut Rounds<'_>) {
+    let args = cx.args;
+    let mut systems = args.systems.clone();
+    systems.extend(args.etcd.is_some().then_some(System::Etcd));
+    cx.run("one writer, leader killed", &systems, |system| {
+        if let (System::Etcd, Some(program)) = (system, &args.etcd) {
+            let mut etcd = Etcd::start(program)?;
+            let leader = etcd.wait_leader()?;
+            let mut writer = etcd.writer((leader + 1) % 3);
+            return write_and_kill(args, || writer.put(), || etcd.kill(leader));
+        }
+        let mut ensemble = loads::start_warm(args, system)?;
+        let leader = ensemble.wait_leader()?;
+        let mut writer = Writer::new(setup::followers_first(&ensemble)?[..2].to_vec());
+        let sample = write_and_kill(args, || writer.set(), || ensemble.server(leader).kill())?;
+        ensemble.passed()?;
+        Ok(sample)
+    });
+}
+
+/// Kills all servers, and measures the time from their start to a new client's first write.
+pub(crate) fn restart(args: &Args, ensemble: &mut Ensemble) -> Result<Sample> {
+    ensemble.kill_all()?;
+    let start = Instant::now();
+    ensemble.servers.iter_mut().try_for_each(Server::start)?;
+    let mut writer = Writer::new(ensemble.addresses());
+    Ok(vec![(
+        "restart to write s",
+        seconds_until(args, start, || writer.set().is_ok()),
+    )])
+}
+
+/// Restarts all servers under many clients, as in apache/dubbo issue 12189. A client is back when its watches are
+/// confirmed. The servers get the watches only after the restart, since they would lose them anyway.
+pub(crate) fn storm(args: &Args, system: System, clients: usize) -> Result<Sample> {
+    let mut ensemble = setup::start(&setup::spec(args, system), STORM_NODES)?;
+    let mut storm = Storm::start(&ensemble.addresses(), clients)?;
+    say(format!("  connected after {}", storm.settle(2 * MAX_WAIT)?));
+    // If fewer clients fit than were asked for, each has more watches.
+    let each = (args.clients * STORM_WATCHES).div_ceil(clients);
+    let requests: Vec<_> = (0..STORM_NODES / each)
+        .map(|n| setup::watches(n * each..(n + 1) * each))
+        .collect();
+    storm.set_watches(&requests);
+    ensemble.kill_all()?;
+    wait_for("the clients to notice", MAX_WAIT, || {
+        Ok((storm.connected() == 0).then_some(()))
+    })?;
+    storm.mark();
+    let start = Instant::now();
+    ensemble.servers.iter_mut().try_for_each(Server::start)?;
+    let mut writer = Writer::new(ensemble.addresses());
+    let most = seconds_until(args, start, || storm.connected() * 100 >= clients * 99);
+    let all = seconds_until(args, start, || {
+        storm.connected() == clients && writer.set().is_ok()
+    });
+    let mut sample = vec![
+        ("all back and a write s", all),
+        ("99 % back s", most),
+        ("clients back", storm.connected() as f64),
+        ("sessions expired", storm.expired() as f64),
+    ];
+    let watches: Option<f64> = ensemble.servers.iter().map(watch_count).sum();
+    sample.extend(watches.map(|count| ("watches", count)));
+    // Killing first means that a server that died in the storm is no error.
+    ensemble.kill_all()?;
+    storm.stop();
+    ensemble.passed()?;
+    Ok(sample)
+}
+
+fn write_and_kill(
+    args: &Args,
+    mut write: impl FnMut() -> Result<()>,
+    kill: impl FnOnce() -> Result<()>,
+) -> Result<Sample> {
+    let mut latency = Histogram::default();
+    for seconds in [args.warm_up, args.seconds] {
+        latency = Histogram::default();
+        let end = Instant::now() + Duration::from_secs(seconds);
+        while Instant::now() < end {
+            let took = seconds_until(args, Instant::now(), || write().is_ok());
+            if took == NEVER {
+                write().context("cannot write although the leader lives")?;
+            } else {
+                latency.add((took * 1e9) as u64);
+            }
+        }
+    }
+    let start = Instant::now();
+    kill()?;
+    Ok(vec![
+        (
+            "kill to write ms",
+            1e3 * seconds_until(args, start, || write().is_ok()),
+        ),
+        ("write p50 ms", latency.quantile(0.5) as f64 / 1e6),
+        ("write p99 ms", latency.quantile(0.99) as f64 / 1e6),
+    ])
+}
+
+/// Seconds from `start` until `done` is true, or [`NEVER`]. Pauses grow with the time, so that asking is no load.
+fn seconds_until(args: &Args, start: Instant, mut done: impl FnMut() -> bool) -> f64 {
+    while start.elapsed().as_secs() < args.deadline {
+        if done() {
+            return start.elapsed().as_secs_f64();
+        }
+        std::thread::sleep((start.elapsed() / 100).max(Duration::from_millis(1)));
+    }
+    NEVER
+}
+
+fn watch_count(server: &Server) -> Option<f64> {
+    let text = four_letter_word(server.address(), "mntr").ok()?;
+    text.lines()
+        .find_map(|line| line.strip_prefix("zk_watch_count")?.trim().parse().ok())
+}
+
+/// A client that takes its session to the next member after a failure.
+struct Writer {
+    addresses: Vec<SocketAddr>,
+    session: Option<Session>,
+    client: Option<Client>,
+}
+
+impl Writer {
+    fn new(addresses: Vec<SocketAddr>) -> Self {
+        Self {
+            addresses,
+            session: None,
+            client: None,
+        }
+    }
+
+    fn set(&mut self) -> Result<()> {
+        let mut client = match self.client.take() {
+            Some(client) => client,
+            None => {
+                self.addresses.rotate_left(1);
+                Client::open_within(
+                    REPLY_WAIT,
+                    self.addresses[0],
+                    setup::SESSION_TIMEOUT,
+                    self.session.as_ref(),
+                )?
+            }
+        };
+        let reply = client.call(&Request::set("/bench", DATA, -1))?;
+        ensure!(reply.err == 0, "error code {}", reply.err);
+        self.session = Some(client.session().clone());
+        self.client = Some(client);
+        Ok(())
+    }
+}
+
+const REPLY_WAIT: Duration = Duration::from_secs(5);
+const STORM_NODES: usize = 330_000;
+/// Watches of each client: 9 million for 20,000 clients.
+const STORM_WATCHES: usize = 450;

@@ -1,0 +1,129 @@
+//! Starts ensembles, and fills them with nodes, sessions and watches. Measures nothing.
+
+use std::net::{SocketAddr, TcpStream};
+use std::ops::Range;
+use std::time::Duration;
+
+use anyhow::Result;
+use node_core::proto::client::{Request as Op, SetWatches};
+use node_core::zxid::Zxid;
+
+use e2e::client::{Client, Request};
+use e2e::mix;
+use e2e::servers::{Ensemble, Kind, MAX_WAIT, Spec};
+
+use crate::args::{Args, System};
+
+/// Three voters of a ZooKeeper system.
+pub(crate) fn spec(args: &Args, system: System) -> Spec {
+    let kind = if system.is_java() {
+        Kind::Apache
+    } else {
+        Kind::Ours
+    };
+    let spec = Spec::new(kind, 3, 0)
+        .java(&JAVA)
+        .setting(format!("maxSessionTimeout={}", SESSION_TIMEOUT.as_millis()));
+    match (system, &args.before) {
+        (System::ApacheTuned, _) => spec.java(&[&JAVA[..], &TUNED].concat()),
+        (System::Before, Some(binary)) => spec.binary(binary.clone()),
+        _ => spec,
+    }
+}
+
+/// Starts an ensemble with the nodes that loads need, and `nodes` more.
+pub(crate) fn start(spec: &Spec, nodes: usize) -> Result<Ensemble> {
+    let ensemble = Ensemble::start(spec)?;
+    fill(&ensemble, nodes)?;
+    Ok(ensemble)
+}
+
+/// Creates the nodes that loads need, and `nodes` more. Waits until every member has them.
+pub(crate) fn fill(ensemble: &Ensemble, nodes: usize) -> Result<()> {
+    let mut client = connect(ensemble.servers[0].address())?;
+    mix::prepare(&mut client)?;
+    let parents = (0..nodes).step_by(CHILDREN).map(parent);
+    mix::create_all(&mut client, parents.chain((0..nodes).map(path)))?;
+    client.close()?;
+    for address in ensemble.addresses() {
+        // A member confirms the end of a session only after all earlier writes.
+        connect(address)?.close()?;
+    }
+    Ok(())
+}
+
+/// Up to 100,000 paths, spread evenly over a filled tree.
+pub(crate) fn spread(nodes: usize) -> Vec<String> {
+    (0..nodes)
+        .step_by(nodes.div_ceil(100_000))
+        .map(path)
+        .collect()
+}
+
+/// A request for data watches on these nodes of a filled tree. None of them fires at once.
+pub(crate) fn watches(nodes: Range<usize>) -> Request {
+    Request::of(&Op::SetWatches(SetWatches {
+        relative_zxid: Zxid(i64::MAX),
+        data: nodes.map(path).collect(),
+        ..SetWatches::default()
+    }))
+}
+
+/// The members' addresses with the leader's last, so that a single client always has a follower.
+pub(crate) fn followers_first(ensemble: &Ensemble) -> Result<Vec<SocketAddr>> {
+    let mut addresses = ensemble.addresses();
+    addresses.rotate_left(ensemble.wait_leader()? as usize);
+    Ok(addresses)
+}
+
+pub(crate) fn connect(address: SocketAddr) -> Result<Client> {
+    Ok(Client::open_within(
+        MAX_WAIT,
+        address,
+        SESSION_TIMEOUT,
+        None,
+    )?)
+}
+
+/// Opens 12,000 sessions, 60 at a time, spread over the members.
+pub(crate) fn open_sessions(ensemble: &Ensemble) -> Result<Vec<TcpStream>> {
+    let open = |address| -> Vec<Result<TcpStream>> {
+        (0..200)
+            .map(|_| connect(address).map(Client::into_stream))
+            .collect()
+    };
+    std::thread::scope(|scope| {
+        let addresses = ensemble.addresses().into_iter().cycle().take(60);
+        let threads: Vec<_> = addresses
+            .map(|address| scope.spawn(move || open(address)))
+            .collect();
+        threads
+            .into_iter()
+            .flat_map(|thread| thread.join().expect("connecting does not panic"))
+            .collect()
+    })
+}
+
+fn parent(node: usize) -> String {
+    format!("/bench/p{:04}", node / CHILDREN)
+}
+
+fn path(node: usize) -> String {
+    format!("{}/n{node:07}", parent(node))
+}
+
+/// So long that sessions need no pings, and none expires during a measurement.
+pub(crate) const SESSION_TIMEOUT: Duration = Duration::from_secs(600);
+const CHILDREN: usize = 1000;
+const JAVA: [&str; 3] = [
+    "-Xms1g",
+    "-Xmx2g",
+    "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn",
+];
+/// Settings of Apache's server with the fewest hand-offs between threads.
+const TUNED: [&str; 4] = [
+    "-Dzookeeper.commitProcessor.numWorkerThreads=0",
+    "-Dzookeeper.commitProcessor.maxCommitBatchSize=200",
+    "-Dzookeeper.nio.numSelectorThreads=1",
+    "-Dzookeeper.nio.numWorkerThreads=0",
+];

@@ -216,7 +216,7 @@ fn pom() -> String {
 }
 
 /// Makes sure that `program` is installed. If it is missing, installs the Debian package, which needs root.
-fn need(program: &str, package: &str) -> Result<()> {
+pub fn need(program: &str, package: &str) -> Result<()> {
     if on_path(program) {
         return Ok(());
     }

@@ -1,0 +1,227 @@
+//! Counts the instructions of the core's hot paths with callgrind, so that a regression shows on a noisy machine too.
+//! A request is decoded, checked, applied and answered. Sockets, the log and the broadcast are not counted.
+//!
+//! The figures depend on the compiler and the profile. The recorded ones are from the build of `e2e/cluster/images`.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::hint::black_box;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::sync::Arc;
+
+use anyhow::{Context, Result, bail, ensure};
+use bytes::{Bytes, BytesMut};
+use clap::Parser;
+use node_core::member::prep::{Prep, PrepSettings, ReconfigView, Stamp, WriteRequest};
+use node_core::member::session::SessionTracker;
+use node_core::proto::client::{OpCode, ReplyHeader, write_reply};
+use node_core::proto::data::{Acl, Id};
+use node_core::proto::txn::TxnEntry;
+use node_core::quorum::config::QuorumConfig;
+use node_core::replica::Replica;
+use node_core::replica::read::read_plainly;
+use node_core::replica::tree::TreeOptions;
+use node_core::replica::watch::WatchTable;
+use node_core::zxid::{SessionId, Time, Zxid};
+
+use e2e::client::{Request, flags};
+use e2e::mix::{self, DATA};
+
+/// Counts the instructions of a get, a set and a create.
+#[derive(Debug, Parser)]
+enum Args {
+    /// Fail if a count is more than 5 % above its figure in this file
+    Check { file: PathBuf },
+    /// Write the counts to this file
+    Record { file: PathBuf },
+    /// Only run the requests, as is done under callgrind
+    Run { name: String, requests: usize },
+}
+
+fn main() -> Result<()> {
+    match Args::parse() {
+        Args::Check { file } => check(&file),
+        Args::Record { file } => Ok(fs::write(
+            file,
+            serde_json::to_string_pretty(&counts()?)? + "\n",
+        )?),
+        Args::Run { name, requests } => run(&name, requests),
+    }
+}
+
+fn check(file: &Path) -> Result<()> {
+    let recorded: BTreeMap<String, u64> = serde_json::from_slice(&fs::read(file)?)?;
+    let mut slower = Vec::new();
+    for (name, count) in counts()? {
+        let figure = recorded
+            .get(name)
+            .with_context(|| format!("{name} has no figure; run `instructions record`"))?;
+        println!("{name}: {count} instructions; recorded are {figure}");
+        if count * 100 > figure * 105 {
+            slower.push(name);
+        }
+    }
+    ensure!(
+        slower.is_empty(),
+        "{slower:?} grew by more than 5 %; if that is intended, run `instructions record`"
+    );
+    Ok(())
+}
+
+/// Instructions for each request. A run without requests shows the cost of the set-up.
+fn counts() -> Result<BTreeMap<&'static str, u64>> {
+    e2e::tools::need("valgrind", "valgrind")?;
+    let count = |name| {
+        Ok((
+            name,
+            (callgrind(name, REQUESTS)? - callgrind(name, 0)?) / REQUESTS,
+        ))
+    };
+    NAMES.into_iter().map(count).collect()
+}
+
+fn callgrind(name: &str, requests: u64) -> Result<u64> {
+    let profile = tempfile::NamedTempFile::new()?;
+    let status = Command::new("valgrind")
+        .args(["--quiet", "--tool=callgrind"])
+        .arg(format!("--callgrind-out-file={}", profile.path().display()))
+        .arg(std::env::current_exe()?)
+        .args(["run", name, &requests.to_string()])
+        .status()?;
+    ensure!(status.success(), "callgrind failed: {status}");
+    let text = fs::read_to_string(profile.path())?;
+    let total = text.lines().find_map(|line| line.strip_prefix("summary: "));
+    Ok(total.context("callgrind wrote no summary")?.parse()?)
+}
+
+fn run(name: &str, requests: usize) -> Result<()> {
+    let create = |path: &str, flags| Request::create(path, DATA, &[Acl::open()], flags);
+    let mut server = Server::new();
+    server.write(
+        OpCode::Create2,
+        &create("/bench", flags::PERSISTENT).frame(1),
+    )?;
+    let mut frames = Vec::new();
+    for key in mix::keys() {
+        server.write(OpCode::Create2, &create(&key, flags::PERSISTENT).frame(1))?;
+        let (op, request) = match name {
+            "get" => (OpCode::GetData, Request::get(&key)),
+            "set" => (OpCode::SetData, Request::set(&key, DATA, -1)),
+            "create" => (OpCode::Create2, create("/bench/n-", flags::SEQUENTIAL)),
+            _ => bail!("{name} is not one of {NAMES:?}"),
+        };
+        frames.push((op, request.frame(1)));
+    }
+    for (op, frame) in frames.iter().cycle().take(requests) {
+        if op.is_write() {
+            server.write(*op, frame)?;
+        } else {
+            server.read(frame)?;
+        }
+        black_box(&mut server.replies).clear();
+    }
+    // Freeing the tree is no part of a request.
+    std::mem::forget(server);
+    Ok(())
+}
+
+struct Server {
+    prep: Prep,
+    sessions: SessionTracker,
+    replica: Replica,
+    watches: WatchTable,
+    config: QuorumConfig,
+    ids: Arc<[Id]>,
+    replies: BytesMut,
+}
+
+impl Server {
+    fn new() -> Self {
+        let options = TreeOptions::default();
+        let settings = PrepSettings {
+            skip_acl: false,
+            extended_types: false,
+            enforce_quota: false,
+            ephemeral_bytes: 1 << 20,
+        };
+        Self {
+            prep: Prep::new(settings, options.seed),
+            sessions: SessionTracker::new(Time(0), 100, std::iter::once((SESSION, 1000))),
+            watches: WatchTable::with_seed(options.seed),
+            replica: Replica::new(options),
+            config: QuorumConfig::new(BTreeMap::new(), Zxid::ZERO),
+            ids: Arc::default(),
+            replies: BytesMut::new(),
+        }
+    }
+
+    fn read(&mut self, frame: &[u8]) -> Result<()> {
+        let answered = read_plainly(&self.replica, &self.ids, &frame[4..], &mut self.replies);
+        ensure!(answered, "the read did not take the fast path");
+        Ok(())
+    }
+
+    fn write(&mut self, op: OpCode, frame: &Bytes) -> Result<()> {
+        let zxid = Zxid(self.replica.last_zxid().0 + 1);
+        let stamp = Stamp {
+            zxid,
+            time: 0,
+            now: Time(0),
+        };
+        let write = WriteRequest {
+            session: SESSION,
+            xid: 1,
+            op,
+            body: frame.slice(12..),
+            ids: Arc::clone(&self.ids),
+        };
+        let reconfig = ReconfigView {
+            enabled: false,
+            current: &self.config,
+            in_progress: false,
+            synced: &BTreeSet::new(),
+            min_voters: 1,
+        };
+        let txn = self.prep.prepare(
+            stamp,
+            &write,
+            None,
+            &self.replica,
+            &mut self.sessions,
+            &reconfig,
+        );
+        // The transaction takes the way from a leader to a follower.
+        let entry = TxnEntry::decode(TxnEntry::new(SESSION, 1, zxid, 0, txn).encode())?;
+        let applied = self.replica.apply(&entry.header, &entry.txn);
+        self.watches
+            .trigger(&applied.changes, |_, _| true, &mut Vec::new());
+        let response = applied.result.ok().context("the write failed")?;
+        write_reply(
+            ReplyHeader {
+                xid: 1,
+                zxid,
+                err: 0,
+            },
+            Some(&response),
+            &mut self.replies,
+        );
+        Ok(())
+    }
+}
+
+const NAMES: [&str; 3] = ["get", "set", "create"];
+const REQUESTS: u64 = 10_000;
+const SESSION: SessionId = SessionId(1);
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_counted_request_succeeds() {
+        for name in NAMES {
+            run(name, 10).unwrap();
+        }
+    }
+}

@@ -30,11 +30,13 @@ pub enum Limit {
     Events,
     /// `ephemeralLimitInKb`: the request fails.
     Ephemerals,
+    /// [`OUTSTANDING_BYTES`] or [`FORWARDED_BYTES`]: the connection waits.
+    Writes,
 }
 
 impl Limit {
     /// All limits.
-    pub const ALL: [Self; 11] = [
+    pub const ALL: [Self; 12] = [
         Self::Connections,
         Self::Acl,
         Self::Identities,
@@ -46,6 +48,7 @@ impl Limit {
         Self::Unread,
         Self::Events,
         Self::Ephemerals,
+        Self::Writes,
     ];
 
     /// The name in the metrics.
@@ -63,6 +66,7 @@ impl Limit {
             Self::Unread => "unread",
             Self::Events => "events",
             Self::Ephemerals => "ephemerals",
+            Self::Writes => "writes",
         }
     }
 
@@ -84,6 +88,7 @@ impl Limit {
             Self::Ephemerals => {
                 "create refused: the session has too many ephemeral nodes. Use more sessions, or raise ephemeralLimitInKb"
             }
+            Self::Writes => "a write waits: clients send more than the ensemble can commit",
             Self::Events => {
                 "connections closed: watch events take too much work. Use smaller multis, fewer watches or shorter ACLs"
             }
@@ -202,6 +207,10 @@ pub const OUTSTANDING_BYTES: usize = 100 * 1024 * 1024;
 
 /// The same on a server that does not lead. The writes of all these servers wait in the leader's memory, too.
 pub const FORWARDED_BYTES: usize = OUTSTANDING_BYTES / 8;
+
+/// Room above these limits for connections that have no write under way. There is as much again for their small writes, so
+/// that ordinary clients go on while hundreds of others send a megabyte each.
+pub const FIRST_WRITES_BYTES: usize = FORWARDED_BYTES;
 
 /// The approximate memory for an operation of a `multi`, or for an ACL entry, until it is applied. On the wire it can
 /// be as small as 20 bytes.

@@ -92,15 +92,19 @@ impl Outstanding {
         self.forwards.store(forwards, Ordering::Relaxed);
     }
 
-    /// True if one more write may wait. Then counts its size until [`answered`](Self::answered). A connection without a
-    /// waiting write may always send one, so that no client waits for ever.
+    /// True if one more write may wait. Then counts its size until [`answered`](Self::answered). Some room is reserved for
+    /// connections without a waiting write, so that long pipelines of others do not keep them out.
     pub fn admit_write(&self, bytes: usize, is_first: bool) -> bool {
         let before = self.write_bytes.fetch_add(bytes, Ordering::Relaxed);
         let most = match self.forwards.load(Ordering::Relaxed) {
             true => limits::FORWARDED_BYTES,
             false => limits::OUTSTANDING_BYTES,
         };
-        let is_admitted = is_first || before + bytes <= most;
+        let is_admitted = match (is_first, bytes < limits::UNCOUNTED_BYTES) {
+            (false, _) => before + bytes <= most,
+            (true, false) => before < most + limits::FIRST_WRITES_BYTES,
+            (true, true) => before < most + 2 * limits::FIRST_WRITES_BYTES,
+        };
         if !is_admitted {
             self.forget_write(bytes);
         }

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use node_core::limits;
 use node_core::proto::client::{OpCode, Request};
+use node_core::proto::code::ErrorCode;
 use node_core::proto::data::{Acl, Id};
 use node_core::proto::txn::Txn;
 
@@ -136,4 +137,29 @@ fn a_follower_takes_only_a_share_of_the_writes_that_its_leader_can_hold() {
     let waiting = number_after(&ensemble.ask(follower, "mntr"), "zk_outstanding_requests");
     let bytes = waiting.unwrap_or(taken) * 1_000_000;
     assert!(4 * bytes <= limits::OUTSTANDING_BYTES, "{bytes}");
+}
+
+#[test]
+fn many_clients_with_one_large_write_each_wait_for_room_and_a_small_write_does_not() {
+    let ensemble = Ensemble::start_with(1, "maxClientCnxns=0\n");
+    let set = |bytes: usize| Request::SetData {
+        path: "/none".into(),
+        data: Some(vec![7; bytes].into()),
+        version: -1,
+    };
+    let most = (limits::OUTSTANDING_BYTES + limits::FIRST_WRITES_BYTES).div_ceil(1_000_000);
+    let mut clients: Vec<_> = (0..most + 5).map(|_| ensemble.client(1)).collect();
+    let mut modest = ensemble.client(1);
+    ensemble.disk(1).set_faults(|faults| faults.hangs = true);
+    for client in &mut clients {
+        client.send(&set(1_000_000)).unwrap();
+    }
+    wait("there is no more room", || outstanding(&ensemble) >= most);
+    offer(&mut modest, &set(10), 1);
+    assert_eq!(outstanding(&ensemble), most + 1);
+
+    ensemble.disk(1).set_faults(|faults| faults.hangs = false);
+    for client in &mut clients {
+        assert_eq!(client.answer().unwrap(), ErrorCode::NO_NODE.0);
+    }
 }

@@ -46,6 +46,11 @@ fn after(pause: Duration) -> tokio::time::Instant {
     tokio::time::Instant::now() + pause
 }
 
+/// Waits until a write that found no room may try again. The timer is boxed, because few tasks ever need it.
+async fn before_retry() {
+    Box::pin(tokio::time::sleep(Duration::from_millis(20))).await;
+}
+
 /// Accepts clients.
 pub async fn listen(
     listener: TcpListener,
@@ -136,10 +141,19 @@ enum Pause {
     Input,
     /// The next request waits for the driver's answer, or for the server to have a leader.
     Outbox,
+    /// The next request is a write, and too much is waiting for commits already.
+    Room,
     /// Queued answers must be sent first: a client that does not read gets no more answers.
     Sending,
     /// The server must hear its leader first or, if it leads, its followers.
     Freshness,
+}
+
+impl Pause {
+    /// True if a request has arrived, and waits for the driver.
+    fn is_for_driver(self) -> bool {
+        matches!(self, Self::Outbox | Self::Room)
+    }
 }
 
 /// The event that a task has waited for.
@@ -213,7 +227,7 @@ impl Task {
                 timeout.as_mut().reset(after(FAREWELL));
             }
             parting |= closing;
-            let waits = !unsent.is_empty() || pause == Pause::Outbox || self.has_left && is_owed;
+            let waits = !unsent.is_empty() || pause.is_for_driver() || self.has_left && is_owed;
             let was_early = !listen_again.is_elapsed();
             let listens = match waits {
                 true => self.listens_while_waiting(pause, listen_again.as_mut()),
@@ -226,6 +240,7 @@ impl Task {
                 tokio::select! {
                     () = self.connection.changed.notified() => Woken::ToGoOn,
                     () = renewed, if pause == Pause::Freshness => Woken::ToGoOn,
+                    () = before_retry(), if pause == Pause::Room => Woken::ToGoOn,
                     () = &mut listen_again, if looks_again => Woken::ToGoOn,
                     _ = self.stream.writable(), if !unsent.is_empty() => Woken::ToGoOn,
                     ready = self.stream.readable(), if listens => Woken::Readable(ready.is_ok()),
@@ -352,7 +367,7 @@ impl Task {
     fn notice_unread(&mut self, pause: Pause) {
         let unread = rustix::io::ioctl_fionread(&self.stream).unwrap_or_default();
         let has_grown = unread > std::mem::replace(&mut self.unread, unread);
-        if has_grown || unread > 0 && pause == Pause::Outbox {
+        if has_grown || unread > 0 && pause.is_for_driver() {
             self.connection.touch();
         }
     }

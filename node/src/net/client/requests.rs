@@ -168,7 +168,8 @@ impl Task {
                 return Ok(Some(Pause::Outbox));
             }
             if is_write && !self.is_admitted(&ids, &outbox) {
-                return Ok(Some(Pause::Outbox));
+                shared.metrics.reached(Limit::Writes, &connection.peer);
+                return Ok(Some(Pause::Room));
             }
             if waits {
                 outbox.unanswered.read(self.frame());

@@ -342,6 +342,7 @@ fn member(config: &Config, peer: PeerConfig, found: Recovered, recalled: Zxid) -
             extended_types: config.features.extended_types,
             enforce_quota: false,
             ephemeral_bytes: sessions.ephemeral_bytes,
+            multi_operations: limits::multi_operations(sessions.frame_max_bytes),
         },
         tick_ms: sessions.tick_time_ms.into(),
         min_session_timeout_ms: timeout(sessions.min_session_timeout_ms),

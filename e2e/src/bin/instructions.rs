@@ -144,6 +144,7 @@ impl Server {
             extended_types: false,
             enforce_quota: false,
             ephemeral_bytes: 1 << 20,
+            multi_operations: usize::MAX,
         };
         Self {
             prep: Prep::new(settings, options.seed),

@@ -293,14 +293,14 @@ pub fn deep_tree(addresses: &[SocketAddr]) -> Result<String> {
     let paths = (1..=5_000).map(|depth| format!("{ROOT}{}", "/d".repeat(depth)));
     in_multis(
         &mut client,
-        90,
+        16,
         paths
             .clone()
             .map(|path| ask_create(path, flags::PERSISTENT)),
     )?;
     in_multis(
         &mut client,
-        90,
+        16,
         paths.rev().map(|path| Ask::Delete { path, version: -1 }),
     )?;
     Ok(format!(

@@ -7,7 +7,6 @@ use std::net::{IpAddr, SocketAddr, TcpStream};
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use bytes::BytesMut;
 use node_core::limits;
 use node_core::proto::client::{Request as Ask, SetWatches};
 use node_core::proto::data::Acl;
@@ -19,11 +18,13 @@ use crate::client::{Client, Request, flags};
 const SESSION_TIMEOUT: Duration = Duration::from_secs(40);
 /// Nearly the largest size of a request, and of an answer that clients accept.
 const BYTES: usize = 1_000_000;
+/// The default of `jute.maxbuffer`.
+const FRAME_BYTES: usize = 0xfffff;
 /// Limits for long turns of the main loop, in ms. The servers' histogram has the same ones.
 const LONG_MS: [u64; 4] = [20, 50, 200, 1000];
 /// Each operation is played below each of these nodes. Its shortest time counts: a turn also gets long if the system lets
 /// another process run.
-const ROOTS: [&str; 5] = ["/a", "/b", "/c", "/d", "/e"];
+const ROOTS: [&str; 3] = ["/a", "/b", "/c"];
 
 struct Meter<'a> {
     addresses: &'a [SocketAddr],
@@ -106,36 +107,40 @@ impl Meter<'_> {
         self.request("delete", &Request::delete(&long))
     }
 
-    /// Multis with as many operations as fit into a request.
+    /// Multis with as many operations as are allowed, and with as many as fit into a request.
     fn multis(&mut self, root: &str) -> Result<()> {
+        let most = limits::multi_operations(FRAME_BYTES);
         let full = |make: fn(String) -> Ask| -> Vec<Ask> {
-            let nth = |n| make(format!("{root}/{n:05}"));
-            let mut body = BytesMut::new();
-            nth(0).encode(&mut body);
-            (0..BYTES / (9 + body.len())).map(nth).collect()
+            (0..most).map(|n| make(format!("{root}/{n:045}"))).collect()
         };
+        let check = |path| Ask::Check { path, version: -1 };
+        let get = |path| Ask::GetData { path, watch: false };
+        let delete = |path| Ask::Delete { path, version: -1 };
         let creates = full(|path| ask_create(path, flags::PERSISTENT));
-        let more = (creates.len()..50_000)
-            .map(|n| ask_create(format!("{root}/{n:05}"), flags::PERSISTENT));
         self.multi("a multi of creates", creates)?;
-        in_multis(&mut self.client, 1_000, more)?;
         self.multi("a multi of changes", full(set))?;
-        self.multi(
-            "a multi of checks",
-            full(|path| Ask::Check { path, version: -1 }),
-        )?;
-        let reads = full(|path| Ask::GetData { path, watch: false });
-        self.request("multiRead", &Request::of(&Ask::MultiRead(reads)))?;
-        self.multi(
-            "a multi of deletes",
-            full(|path| Ask::Delete { path, version: -1 }),
-        )
+        self.multi("a multi of checks", full(check))?;
+        self.request("multiRead", &Request::of(&Ask::MultiRead(full(get))))?;
+        self.multi("a multi of deletes", full(delete))?;
+        let reads = Ask::MultiRead(vec![get(root.to_owned()); BYTES / 16]);
+        self.request("a multiRead that is cut short", &Request::of(&reads))?;
+        let checks = Ask::Multi(vec![check(root.to_owned()); BYTES / 19]);
+        self.measure("a multi that is refused", |client| {
+            let reply = client.call(&Request::of(&checks))?;
+            ensure!(reply.err != 0, "it was accepted");
+            Ok(())
+        })
     }
 
     fn many_nodes(&mut self, root: &str) -> Result<()> {
-        let nodes = (0..BYTES / 11).map(|n| ask_create(format!("{root}/n{n}"), flags::PERSISTENT));
+        let most = limits::LIST_BYTES / limits::CHILD_BYTES;
+        // The node "big" is there already.
+        let nodes = (1..most).map(|n| ask_create(format!("{root}/n{n}"), flags::PERSISTENT));
         in_multis(&mut self.client, 1_000, nodes)?;
         self.request("getChildren", &Request::children(root))?;
+        let (path, watch) = (root.to_owned(), true);
+        let watching = Request::of(&Ask::GetChildren { path, watch });
+        self.request("getChildren with a watch", &watching)?;
         let path = root.to_owned();
         self.request(
             "getAllChildrenNumber",

@@ -14,7 +14,7 @@ pub enum Limit {
     Identities,
     /// [`LEADERS_PER_REQUEST`]: the connection closes.
     LostLeaders,
-    /// [`ANSWER_FRAMES`]: the remaining reads fail and can be requested again.
+    /// [`ANSWER_FRAMES`]: the list of children fails, or the remaining reads of a `multiRead` do.
     Answer,
     /// `maxClientCnxns`, `maxCnxns`, or the system's limit of open files: a connection is closed, at once or soon.
     Connections,
@@ -30,13 +30,15 @@ pub enum Limit {
     Events,
     /// `ephemeralLimitInKb`: the request fails.
     Ephemerals,
+    /// [`multi_operations`]: the request fails.
+    Multi,
     /// [`OUTSTANDING_BYTES`] or [`FORWARDED_BYTES`]: the connection waits.
     Writes,
 }
 
 impl Limit {
     /// All limits.
-    pub const ALL: [Self; 12] = [
+    pub const ALL: [Self; 13] = [
         Self::Connections,
         Self::Acl,
         Self::Identities,
@@ -48,6 +50,7 @@ impl Limit {
         Self::Unread,
         Self::Events,
         Self::Ephemerals,
+        Self::Multi,
         Self::Writes,
     ];
 
@@ -66,6 +69,7 @@ impl Limit {
             Self::Unread => "unread",
             Self::Events => "events",
             Self::Ephemerals => "ephemerals",
+            Self::Multi => "multi",
             Self::Writes => "writes",
         }
     }
@@ -80,7 +84,9 @@ impl Limit {
                 "connection closed: two leaders were lost while they had its request, which is not sent again"
             }
             Self::Connections => "connection closed: too many from this address or in total",
-            Self::Answer => "some reads of a multiRead refused: the reply would be too long",
+            Self::Answer => {
+                "a list of children or a part of a multiRead refused: the reply would be too long. Raise jute.maxbuffer on this server to allow it"
+            }
             Self::Request => {
                 "connection closed: a request is longer than jute.maxbuffer, or the client speaks another protocol"
             }
@@ -89,6 +95,9 @@ impl Limit {
                 "create refused: the session has too many ephemeral nodes. Use more sessions, or raise ephemeralLimitInKb"
             }
             Self::Writes => "a write waits: clients send more than the ensemble can commit",
+            Self::Multi => {
+                "multi refused: too many operations. Split it, or raise jute.maxbuffer on all servers"
+            }
             Self::Events => {
                 "connections closed: watch events take too much work. Use smaller multis, fewer watches or shorter ACLs"
             }
@@ -155,6 +164,24 @@ pub const OUTBOX_KEPT_BYTES: usize = 64 * 1024;
 /// The longest reply to a `multiRead`, as a multiple of `jute.maxbuffer`. Clients refuse replies longer than their own
 /// `jute.maxbuffer`, so hardly any could read more.
 pub const ANSWER_FRAMES: usize = 4;
+
+/// The least that each read of a `multiRead` counts towards that. So about 10,000 are answered by default.
+pub const READ_BYTES: usize = 400;
+
+/// A list of children may be as long as the reply to a `multiRead`, and this long in any case.
+pub const LIST_BYTES: usize = ANSWER_FRAMES * 1024 * 1024;
+
+/// A list may have one child for this many of its allowed bytes. So about 200,000 are listed by default.
+pub const CHILD_BYTES: usize = 20;
+
+/// Operations of one `multi`, if a request may have `frame_max` bytes: about 10,000 by default. All are applied in one step.
+#[must_use]
+pub fn multi_operations(frame_max: usize) -> usize {
+    frame_max.max(1_000_000) / 100
+}
+
+/// An operation of a `multi` or `multiRead` counts once more for this many levels of its path, because each level is looked up.
+pub const LEVELS_PER_OPERATION: usize = 8;
 
 /// The system's memory is divided by this to get what clients may use together, unless `clientMemoryLimitInMb` is set.
 pub const CLIENT_MEMORY_PART: u64 = 4;

@@ -40,6 +40,7 @@ impl Leader {
             extended_types: false,
             enforce_quota: false,
             ephemeral_bytes: 2 << 20,
+            multi_operations: usize::MAX,
         };
         let options = TreeOptions {
             digest: false,

@@ -27,6 +27,7 @@ const SETTINGS: MemberSettings = MemberSettings {
         extended_types: false,
         enforce_quota: false,
         ephemeral_bytes: usize::MAX,
+        multi_operations: usize::MAX,
     },
     tick_ms: 2000,
     min_session_timeout_ms: 4000,

@@ -53,6 +53,7 @@ impl Leader {
             extended_types: false,
             enforce_quota: false,
             ephemeral_bytes: usize::MAX,
+            multi_operations: usize::MAX,
         };
         let options = TreeOptions {
             digest: false,

@@ -144,6 +144,7 @@ impl Leader {
             enforce_quota: false,
             // Room for two nodes.
             ephemeral_bytes: 250,
+            multi_operations: usize::MAX,
         };
         let options = TreeOptions {
             extended_types: true,

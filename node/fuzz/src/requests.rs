@@ -55,6 +55,7 @@ impl Server {
             extended_types: OPTIONS.extended_types,
             enforce_quota: true,
             ephemeral_bytes: 500,
+            multi_operations: 50,
         };
         let sessions = (0..SESSIONS).map(|id| (SessionId(id), 1000));
         Self {

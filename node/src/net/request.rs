@@ -8,7 +8,6 @@ use bytes::Bytes;
 use node_core::jute::Reader;
 use node_core::limits::{self, Limit};
 use node_core::member::prep::{WriteRequest, ids_len};
-use node_core::proto::client::multi::MultiResult;
 use node_core::proto::client::{
     OpCode, PING_XID, ReplyHeader, Request, RequestHeader, Response, write_event, write_reply,
 };
@@ -155,9 +154,7 @@ impl OneRequest<'_> {
         for (event, path) in missed {
             write_event(Zxid(-1), event, &path, &mut self.outbox.bytes);
         }
-        if let Ok(Response::Multi(results)) = &answer
-            && results.last() == Some(&MultiResult::Error(ErrorCode::THROTTLED_OP))
-        {
+        if read::is_too_long(request, &answer) {
             self.shared.metrics.reached(Limit::Answer, &connection.peer);
         }
         answer

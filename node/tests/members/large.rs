@@ -143,3 +143,40 @@ fn a_set_watches_in_several_parts_loses_no_path_and_has_one_answer() {
         );
     }
 }
+
+#[test]
+fn a_multi_with_too_many_operations_is_refused_unless_jute_maxbuffer_is_raised() {
+    let refused = ErrorCode::BAD_ARGUMENTS.0;
+    for (settings, expected) in [("", refused), ("jute.maxbuffer=2000000\n", 0)] {
+        let ensemble = Ensemble::start_with(1, settings);
+        let mut client = ensemble.client(1);
+        let mut checks = |levels: usize, count: usize| {
+            let (path, version) = ("/a".repeat(levels), -1);
+            let multi = Request::Multi(vec![Request::Check { path, version }; count]);
+            client.send(&multi).unwrap();
+            client.answer().unwrap()
+        };
+        assert_eq!(checks(7, 11_000), expected);
+        assert_eq!(checks(8, 6_000), expected);
+        assert_eq!(checks(7, 10_000), 0);
+    }
+}
+
+#[test]
+fn a_list_that_is_too_long_is_refused_unless_jute_maxbuffer_is_raised() {
+    let refused = ErrorCode::MARSHALLING_ERROR.0;
+    for (settings, expected) in [("", refused), ("jute.maxbuffer=2000000\n", 0)] {
+        let ensemble = Ensemble::start_with(1, settings);
+        let mut client = ensemble.client(1);
+        for n in 0..5 {
+            let path = format!("/{n}{}", "x".repeat(1_000_000));
+            client.send(&crate::turns::create(path, None)).unwrap();
+            assert_eq!(client.answer().unwrap(), 0);
+        }
+        for watch in [false, true] {
+            let path = "/".into();
+            client.send(&Request::GetChildren { path, watch }).unwrap();
+            assert_eq!(client.answer().unwrap(), expected);
+        }
+    }
+}

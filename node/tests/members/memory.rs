@@ -85,7 +85,7 @@ fn the_writes_of_a_closed_connection_count_until_they_are_committed() {
 #[test]
 fn an_answer_counts_in_full_until_its_end_is_sent() {
     const NAMES: usize = 24;
-    let ensemble = Ensemble::start(1);
+    let ensemble = Ensemble::start_with(1, "jute.maxbuffer=8000000\n");
     let mut client = ensemble.client(1);
     for n in 0..NAMES {
         let path = format!("/{n}{}", "x".repeat(1_000_000));

@@ -3,18 +3,22 @@
 //! [`read`] answers every read request and registers its watch in the same step. [`read_plainly`] is the fast path: it
 //! answers the most common reads directly from request bytes to reply bytes.
 
-use bytes::{BufMut, Bytes, BytesMut};
+use bytes::{BufMut, BytesMut};
 
 use crate::jute::Jute;
-use crate::proto::client::multi::MultiResult;
+use crate::limits;
+use crate::proto::client::multi::{self, MultiResult};
 use crate::proto::client::{EventType, OpCode, ReplyHeader, Request, Response, write_frame};
 use crate::proto::code::ErrorCode;
-use crate::proto::data::{Id, perms};
+use crate::proto::data::{Id, Stat, perms};
 use crate::replica::Replica;
 use crate::replica::acl::{self, CheckedAcls};
 use crate::replica::tree::Node;
 use crate::replica::watch::{ConnectionId, WatchKind, WatchTable, WatcherType};
 use crate::zxid::SessionId;
+
+/// The error for a list of too many children. Every client knows this one.
+const LIST_TOO_LONG: ErrorCode = ErrorCode::MARSHALLING_ERROR;
 
 /// The client that sent a request.
 #[derive(Clone, Copy, Debug)]
@@ -25,7 +29,7 @@ pub struct Caller<'a> {
     pub session: SessionId,
     /// The identities that the connection has authenticated as.
     pub ids: &'a [Id],
-    /// The most bytes of data that the reply to a `multiRead` may hold.
+    /// The most bytes of data that the reply to a `multiRead` or a list of children may hold.
     pub answer_bytes: usize,
 }
 
@@ -85,19 +89,19 @@ pub fn read(
     match request {
         Request::Exists { path, watch } => exists(replica, watches, caller, path, *watch),
         Request::GetData { path, watch } => {
-            let kind = watch.then_some(WatchKind::Data);
-            let node = readable_watched(replica, watches, caller, path, kind)?;
+            let node = readable(replica, caller, path)?;
+            if *watch {
+                watches.add(connection, path, WatchKind::Data);
+            }
             Ok(Response::Data(node.data_bytes(), node.stat()))
         }
         Request::GetChildren { path, watch } => {
-            let kind = watch.then_some(WatchKind::Child);
-            let node = readable_watched(replica, watches, caller, path, kind)?;
-            Ok(Response::Names(names(&node)))
+            let (names, _) = children(replica, watches, caller, path, *watch)?;
+            Ok(Response::Names(names))
         }
         Request::GetChildren2 { path, watch } => {
-            let kind = watch.then_some(WatchKind::Child);
-            let node = readable_watched(replica, watches, caller, path, kind)?;
-            Ok(Response::NamesStat(names(&node), node.stat()))
+            let (names, stat) = children(replica, watches, caller, path, *watch)?;
+            Ok(Response::NamesStat(names, stat))
         }
         Request::GetAcl { path } => get_acl(replica, caller, path),
         Request::GetAllChildrenNumber { path } => {
@@ -168,18 +172,21 @@ fn readable_cached<'a>(
     }
 }
 
-fn readable_watched<'a>(
-    replica: &'a Replica,
+/// A list that is too long is refused, and sets no watch.
+fn children(
+    replica: &Replica,
     watches: &mut WatchTable,
     caller: &Caller<'_>,
     path: &str,
-    kind: Option<WatchKind>,
-) -> Result<Node<'a>, ErrorCode> {
+    watch: bool,
+) -> Result<(Vec<String>, Stat), ErrorCode> {
     let node = readable(replica, caller, path)?;
-    if let Some(kind) = kind {
-        watches.add(caller.connection, path, kind);
+    let names = names(&node, caller.answer_bytes.max(limits::LIST_BYTES));
+    let names = names.ok_or(LIST_TOO_LONG)?;
+    if watch {
+        watches.add(caller.connection, path, WatchKind::Child);
     }
-    Ok(node)
+    Ok((names, node.stat()))
 }
 
 /// Matches the prefix as text, not by path segments.
@@ -192,19 +199,21 @@ fn ephemerals(replica: &Replica, caller: &Caller<'_>, prefix: Option<&str>) -> V
     paths
 }
 
-fn names(node: &Node<'_>) -> Vec<String> {
-    node.children().map(str::to_owned).collect()
+/// The names of the children, if they fit into `room` bytes of a reply.
+fn names(node: &Node<'_>, room: usize) -> Option<Vec<String>> {
+    let mut names = Vec::with_capacity(node.num_children().min(room / limits::CHILD_BYTES));
+    list(node, room, |name| names.push(name.to_owned()))?;
+    Some(names)
 }
 
-/// The names of the children, up to the first one that does not fit into `most` bytes of a reply.
-fn names_until(node: &Node<'_>, most: usize) -> Vec<String> {
-    let mut bytes = 0;
-    let names = node.children().take_while(|name| {
-        let had_room = bytes <= most;
-        bytes += 4 + name.len();
-        had_room
-    });
-    names.map(str::to_owned).collect()
+/// Passes on the names of the children. Gives up if they do not fit into `room` bytes of a reply.
+fn list(node: &Node<'_>, mut room: usize, mut take: impl FnMut(&str)) -> Option<()> {
+    room.checked_sub(node.num_children() * limits::CHILD_BYTES)?;
+    for name in node.children() {
+        room = room.checked_sub(4 + name.len())?;
+        take(name);
+    }
+    Some(())
 }
 
 /// Unlike other reads, `exists` can set a watch on a node that does not exist yet.
@@ -242,34 +251,44 @@ fn get_acl(replica: &Replica, caller: &Caller<'_>, path: &str) -> Result<Respons
     Ok(Response::Acl(list, node.stat()))
 }
 
+/// Once the reply is full, the other reads fail, and the client may ask for them again.
 fn multi_read(replica: &Replica, caller: &Caller<'_>, ops: &[Request]) -> Vec<MultiResult> {
-    let mut checked = CheckedAcls::new();
-    let mut readable = |path: &str| readable_cached(replica, caller, path, &mut checked);
-    let mut one = |op: &Request| match op {
-        Request::GetData { path, .. } => {
-            readable(path).map(|node| MultiResult::GetData(node.data_bytes(), node.stat()))
+    let (mut checked, mut room) = (CheckedAcls::new(), caller.answer_bytes);
+    let one = |op: &Request| {
+        let (Request::GetData { path, .. } | Request::GetChildren { path, .. }) = op else {
+            return Some(MultiResult::Error(ErrorCode::UNIMPLEMENTED));
+        };
+        let (bytes, result) = match readable_cached(replica, caller, path, &mut checked) {
+            Err(code) => (0, MultiResult::Error(code)),
+            Ok(node) if op.op() == OpCode::GetData => (
+                node.data().unwrap_or_default().len(),
+                MultiResult::GetData(node.data_bytes(), node.stat()),
+            ),
+            Ok(node) => {
+                let names = names(&node, room)?;
+                let bytes: usize = names.iter().map(|name| 4 + name.len()).sum();
+                let least = names.len() * limits::CHILD_BYTES;
+                (bytes.max(least), MultiResult::GetChildren(names))
+            }
+        };
+        room = room.checked_sub(bytes.max(multi::weight(op) * limits::READ_BYTES))?;
+        Some(result)
+    };
+    let mut results: Vec<_> = ops.iter().map_while(one).collect();
+    results.resize(ops.len(), MultiResult::Error(ErrorCode::THROTTLED_OP));
+    results
+}
+
+/// True if this answer says that the client has asked for too much at once.
+#[must_use]
+pub fn is_too_long(request: &Request, answer: &Result<Response, ErrorCode>) -> bool {
+    match (request.op(), answer) {
+        (OpCode::GetChildren | OpCode::GetChildren2, Err(code)) => *code == LIST_TOO_LONG,
+        (_, Ok(Response::Multi(results))) => {
+            results.last() == Some(&MultiResult::Error(ErrorCode::THROTTLED_OP))
         }
-        Request::GetChildren { path, .. } => readable(path)
-            .map(|node| MultiResult::GetChildren(names_until(&node, caller.answer_bytes))),
-        _ => Err(ErrorCode::UNIMPLEMENTED),
-    };
-    let bytes = |result: &MultiResult| match result {
-        MultiResult::GetData(data, _) => data.as_ref().map_or(0, Bytes::len),
-        MultiResult::GetChildren(names) => names.iter().map(|name| 4 + name.len()).sum(),
-        _ => 0,
-    };
-    // Once the reply is full, the other reads fail, and the client may ask for them again.
-    let mut room = Some(caller.answer_bytes);
-    ops.iter()
-        .map(|op| {
-            let result = room.map(|_| one(op).unwrap_or_else(MultiResult::Error));
-            room = room
-                .zip(result.as_ref())
-                .and_then(|(room, result)| room.checked_sub(bytes(result)));
-            let result = result.filter(|_| room.is_some());
-            result.unwrap_or(MultiResult::Error(ErrorCode::THROTTLED_OP))
-        })
-        .collect()
+        _ => false,
+    }
 }
 
 fn watcher(number: i32) -> Result<WatcherType, ErrorCode> {
@@ -351,7 +370,7 @@ pub fn is_plain_and_small(replica: &Replica, frame: &[u8], bytes_max: usize) -> 
 }
 
 /// Answers a request frame (without its length) that reads one node and sets no watch, by appending the whole reply to
-/// `out`. Returns false, with nothing appended, for any other request; use [`read`] for those.
+/// `out`. Returns false, with nothing appended, for any other request and for a very long list; use [`read`] for those.
 pub fn read_plainly(replica: &Replica, ids: &[Id], frame: &[u8], out: &mut BytesMut) -> bool {
     let Some(PlainRead { xid, op, path }) = PlainRead::parse(frame) else {
         return false;
@@ -364,6 +383,7 @@ pub fn read_plainly(replica: &Replica, ids: &[Id], frame: &[u8], out: &mut Bytes
     };
     let err = result.as_ref().err().map_or(0, |code| code.0);
     out.reserve(96 + node.and_then(|node| node.data()).unwrap_or_default().len());
+    let (start, mut fits) = (out.len(), true);
     write_frame(out, |out| {
         ReplyHeader {
             xid,
@@ -372,13 +392,16 @@ pub fn read_plainly(replica: &Replica, ids: &[Id], frame: &[u8], out: &mut Bytes
         }
         .write(out);
         if let Ok(node) = result {
-            write_body(op, &node, out);
+            fits = write_body(op, &node, out).is_some();
         }
     });
-    true
+    if !fits {
+        out.truncate(start);
+    }
+    fits
 }
 
-fn write_body(op: OpCode, node: &Node<'_>, out: &mut BytesMut) {
+fn write_body(op: OpCode, node: &Node<'_>, out: &mut BytesMut) -> Option<()> {
     match op {
         OpCode::GetData => {
             let data = node.data();
@@ -387,14 +410,15 @@ fn write_body(op: OpCode, node: &Node<'_>, out: &mut BytesMut) {
         }
         OpCode::GetChildren | OpCode::GetChildren2 => {
             out.put_i32(node.num_children() as i32);
-            for name in node.children() {
+            list(node, limits::LIST_BYTES, |name| {
                 out.put_i32(name.len() as i32);
                 out.put_slice(name.as_bytes());
-            }
+            })?;
         }
         _ => {}
     }
     if op != OpCode::GetChildren {
         node.stat().write(out);
     }
+    Some(())
 }

@@ -383,6 +383,7 @@ fn settings(reconfig_enabled: bool) -> MemberSettings {
             extended_types: false,
             enforce_quota: false,
             ephemeral_bytes: usize::MAX,
+            multi_operations: usize::MAX,
         },
         tick_ms: TIMING.tick_ms,
         min_session_timeout_ms: 400,

@@ -41,6 +41,8 @@ pub struct PrepSettings {
     pub enforce_quota: bool,
     /// `ephemeralLimitInKb`, in bytes.
     pub ephemeral_bytes: usize,
+    /// See [`limits::multi_operations`].
+    pub multi_operations: usize,
 }
 
 /// A request that only a leader can answer: a write, a `sync`, or the end of a session. It is the same value from the

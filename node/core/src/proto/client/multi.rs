@@ -4,6 +4,7 @@ use bytes::{Bytes, BytesMut};
 
 use super::{CreateMode, CreateRequest, Kind, OpCode, Request};
 use crate::jute::{DecodeError, Jute, Reader};
+use crate::limits::LEVELS_PER_OPERATION;
 use crate::proto::code::ErrorCode;
 use crate::proto::data::Stat;
 use crate::record;
@@ -67,6 +68,20 @@ fn fit_mode(create: &mut CreateRequest) -> Result<(), DecodeError> {
         create.op = OpCode::CreateContainer;
     }
     Ok(())
+}
+
+/// The number of times that an operation counts towards the limit of its `multi` or `multiRead`.
+pub(crate) fn weight(op: &Request) -> usize {
+    let path = match op {
+        Request::Create(CreateRequest { path, .. })
+        | Request::Delete { path, .. }
+        | Request::SetData { path, .. }
+        | Request::Check { path, .. }
+        | Request::GetData { path, .. }
+        | Request::GetChildren { path, .. } => path,
+        _ => return 1,
+    };
+    1 + path.bytes().filter(|byte| *byte == b'/').count() / LEVELS_PER_OPERATION
 }
 
 /// Appends the operations and the closing header.

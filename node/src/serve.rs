@@ -1,6 +1,6 @@
 //! Starting a server: configuration, disk, ports, tasks.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 use std::hash::{BuildHasher, RandomState};
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -181,7 +181,7 @@ fn load(call: &Call, files: &Arc<dyn FileSystem>, started: Instant) -> anyhow::R
         replica: RwLock::new(start.replica),
         generation: AtomicU64::new(0),
         watches: Mutex::new(WatchTable::with_seed(tree_options.seed)),
-        connections: Mutex::new(HashMap::new()),
+        connections: Mutex::default(),
         last_touches: Mutex::new(Vec::new()),
         serving: AtomicBool::new(false),
         freshness: Freshness::new(started),

@@ -2,11 +2,11 @@
 //!
 //! Lock order: replica, then watches, then a connection's outbox. Only the driver changes the replica.
 
-use std::collections::HashMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
+use foldhash::HashMap;
 use node_core::proto::data::SessionTimeout;
 use node_core::replica::Replica;
 use node_core::replica::tree::{SnapshotId, TreeOptions};

@@ -186,7 +186,7 @@ pub const LEVELS_PER_OPERATION: usize = 8;
 /// The system's memory is divided by this to get what clients may use together, unless `clientMemoryLimitInMb` is set.
 pub const CLIENT_MEMORY_PART: u64 = 4;
 
-/// Smaller buffers of a connection do not count towards that.
+/// The buffers of a connection count towards that in steps of this size. Smaller ones do not count.
 pub const UNCOUNTED_BYTES: usize = 4 * 1024;
 
 /// The approximate size of a watch without its path.

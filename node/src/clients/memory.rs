@@ -87,12 +87,8 @@ impl Memory {
 
     /// Notes how much of one kind a connection holds now. Returns false if all connections hold too much together.
     pub fn note(&self, connection: &Held, part: Part, bytes: usize) -> bool {
-        // Most answers are small and sent at once. Not counting them saves a write to memory that all threads share.
-        let bytes = if bytes < limits::UNCOUNTED_BYTES {
-            0
-        } else {
-            bytes
-        };
+        // Most answers are small and sent at once. Rounding down saves writes to memory that all threads share.
+        let bytes = bytes - bytes % limits::UNCOUNTED_BYTES;
         let part = &connection.parts[part as usize];
         if part.load(Ordering::Relaxed) != bytes {
             let before = part.swap(bytes, Ordering::Relaxed);

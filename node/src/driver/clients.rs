@@ -101,7 +101,7 @@ impl LocalClients {
 
 impl Clients for LocalClients {
     fn may_read(&self, connection: ConnectionId, acl: &[Acl]) -> bool {
-        if self.shared.config.access.skip_acl {
+        if self.shared.config.access.skip_acl || acl::permits(acl, perms::READ, &[]) {
             return true;
         }
         let connections = self.shared.connections.lock();

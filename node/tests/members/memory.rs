@@ -101,7 +101,7 @@ fn an_answer_counts_in_full_until_its_end_is_sent() {
         read += reader.read_some(64 * 1024).unwrap();
     }
     let counted = number_after(&ensemble.metrics(1), "client_memory_bytes");
-    assert!(counted >= Some(NAMES * 1_000_000), "{counted:?}");
+    assert!(counted >= Some(NAMES * 999_000), "{counted:?}");
 }
 
 /// Each operation arrives in 17 bytes. All that wait can be committed, and so decoded, in one step.

@@ -165,6 +165,8 @@ pub struct Disk {
     dirs: Arc<DataDirs>,
     epochs: EpochFiles,
     log: LogWriter,
+    /// Transactions that the log has not been given yet.
+    appends: Vec<Proposal>,
     options: StoreOptions,
     /// Last attempt to write the epoch files, if they still lag behind the marks.
     epochs_behind: Option<Instant>,
@@ -211,6 +213,7 @@ impl Disk {
             dirs: Arc::new(dirs),
             epochs,
             log,
+            appends: Vec::new(),
             options,
             epochs_behind: None,
             epochs_unflushed: None,
@@ -257,22 +260,34 @@ impl Disk {
         }
     }
 
-    /// Carries out a request to the log.
+    /// Carries out a request to the log. Appends wait for [`submit`](Self::submit), or for a request of another kind.
     pub fn carry_out(&mut self, command: LogCommand) {
+        if !matches!(command, LogCommand::Append(_)) {
+            self.submit();
+        }
         match command {
-            LogCommand::Append(Proposal { zxid, data }) => self.log.append(zxid, data),
+            LogCommand::Append(proposal) => self.appends.push(proposal),
             LogCommand::Truncate(to) => self.log.truncate(to),
             LogCommand::Replace(_) => self.write_in_background(Purpose::Replacement),
         }
     }
 
+    /// Passes the waiting appends to the log's thread. If it got them one by one, it would flush the first one alone.
+    pub fn submit(&mut self) {
+        if !self.appends.is_empty() {
+            self.log.append(std::mem::take(&mut self.appends));
+        }
+    }
+
     /// Replaces the history by a snapshot that is written.
     pub fn install(&mut self, zxid: Zxid) {
+        self.submit();
         self.log.install(zxid);
     }
 
     /// Takes a periodic snapshot.
     pub fn take_snapshot(&mut self) {
+        self.submit();
         self.log.roll();
         self.write_in_background(Purpose::Periodic);
     }
@@ -352,8 +367,9 @@ impl Disk {
     }
 
     /// Flushes pending appends and ends the log thread.
-    pub fn stop(self) {
+    pub fn stop(mut self) {
         flush_epochs(&self.dirs);
+        self.submit();
         self.log.stop();
     }
 }

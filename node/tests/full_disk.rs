@@ -18,6 +18,7 @@ use node::storage::simulated::{Keep, SimDisk};
 use node::storage::snapshot::{SnapshotTrailer, SnapshotWriter};
 use node::storage::store::{self, StoreOptions};
 use node::storage::txn_log::{LogOptions, TxnLog};
+use node_core::proto::quorum::Proposal;
 use node_core::replica::tree::TreeOptions;
 use node_core::zxid::{Epoch, Zxid};
 
@@ -34,6 +35,11 @@ fn txn(zxid: i64) -> Bytes {
     let mut txn = vec![0; 40];
     txn[12..20].copy_from_slice(&zxid.to_be_bytes());
     Bytes::from(txn)
+}
+
+fn one(zxid: i64) -> Vec<Proposal> {
+    let (zxid, data) = (Zxid(zxid), txn(zxid));
+    vec![Proposal { zxid, data }]
 }
 
 /// A log that starts a new file after each transaction.
@@ -75,7 +81,7 @@ fn every_log_operation_resumes_when_a_full_disk_has_room_again() {
     empty.finish(SnapshotTrailer::default()).unwrap();
     let (log, events) = start(&dir);
     for zxid in 1..=3 {
-        log.append(Zxid(zxid), txn(zxid));
+        log.append(one(zxid));
         log.barrier(0);
         expect(&events, &format!("Flushed({:?})", Zxid(zxid)));
         expect(&events, "Barrier");
@@ -83,13 +89,13 @@ fn every_log_operation_resumes_when_a_full_disk_has_room_again() {
     // The end of a closed file is noted before the next file begins, and that needs room, too.
     for left in [0, 20, 40, 60] {
         disk.fill(left);
-        log.append(Zxid(4), txn(4));
+        log.append(one(4));
         expect(&events, "Full(true)");
         assert_eq!(log.stats().disk_state(), DiskState::Full);
         disk.set_faults(|faults| faults.capacity = None);
         expect(&events, "Full(false)");
         expect(&events, "Flushed(0x4)");
-        log.append(Zxid(5), txn(5));
+        log.append(one(5));
         expect(&events, "Flushed(0x5)");
         disk.fill(0);
         log.truncate(Zxid(3));
@@ -108,7 +114,7 @@ fn every_log_operation_resumes_when_a_full_disk_has_room_again() {
     expect(&events, "Full(false)");
     expect(&events, "Installed(0x9)");
     assert_eq!(log.stats().disk_state(), DiskState::Works);
-    log.append(Zxid(10), txn(10));
+    log.append(one(10));
     log.stop();
     disk.crash(Keep::Nothing);
     assert_eq!(read(&dir), [Zxid(10)]);
@@ -119,7 +125,7 @@ fn a_disk_that_hangs_is_told_after_a_while_and_works_again() {
     let (disk, dir) = disk();
     let (log, events) = start(&dir);
     disk.set_faults(|faults| faults.hangs = true);
-    log.append(Zxid(1), txn(1));
+    log.append(one(1));
     let stuck_at = loop {
         if let Some(at) = log.stats().stuck_at() {
             break at;

@@ -14,6 +14,7 @@ use node::storage::log_writer::{LogEvent, LogWriter};
 use node::storage::simulated::{Keep, SimDisk};
 use node::storage::snapshot::{SnapshotTrailer, SnapshotWriter};
 use node::storage::txn_log::{LogOptions, TxnLog};
+use node_core::proto::quorum::Proposal;
 use node_core::zxid::Zxid;
 
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -41,6 +42,11 @@ fn txn(zxid: i64) -> Bytes {
     Bytes::from(txn)
 }
 
+fn one(zxid: i64) -> Vec<Proposal> {
+    let (zxid, data) = (Zxid(zxid), txn(zxid));
+    vec![Proposal { zxid, data }]
+}
+
 fn count(dir: &Path) -> usize {
     LogReader::open(&Dir::real(dir), Zxid::ZERO)
         .unwrap()
@@ -54,7 +60,7 @@ fn every_transaction_is_on_the_disk_when_it_is_reported() {
     let (log, events) = start(dir.path());
     let stats = log.stats().clone();
     for zxid in 1..=1000 {
-        log.append(Zxid(zxid), txn(zxid));
+        log.append(one(zxid));
     }
     log.barrier(7);
     let mut last = 0;
@@ -80,9 +86,9 @@ fn every_transaction_is_on_the_disk_when_it_is_reported() {
 fn dropping_the_writer_flushes_what_waits() {
     let dir = tempfile::tempdir().unwrap();
     let (log, _events) = start(dir.path());
-    log.append(Zxid(1), txn(1));
+    log.append(one(1));
     log.roll();
-    log.append(Zxid(2), txn(2));
+    log.append(one(2));
     log.stop();
     assert_eq!(count(dir.path()), 2);
     assert!(dir.path().join("log.2").exists(), "the log was rolled");
@@ -97,11 +103,11 @@ fn a_truncation_is_reported_in_its_place() {
         .unwrap();
     let (log, events) = start(dir.path());
     for zxid in 1..=3 {
-        log.append(Zxid(zxid), txn(zxid));
+        log.append(one(zxid));
     }
     log.truncate(Zxid(2));
     log.truncate(Zxid(9));
-    log.append(Zxid(3), txn(3));
+    log.append(one(3));
     log.stop();
     let seen: Vec<String> = events.iter().map(|event| format!("{event:?}")).collect();
     let place = |what: &str| {
@@ -125,13 +131,13 @@ fn a_failure_is_fatal_reported_once_and_ends_the_thread() {
     // Root may write anywhere, but a directory in the file's place fails for everyone.
     std::fs::create_dir(dir.path().join("log.1")).unwrap();
     std::fs::set_permissions(dir.path(), PermissionsExt::from_mode(0o555)).unwrap();
-    log.append(Zxid(1), txn(1));
+    log.append(one(1));
     let event = events.recv_timeout(TIMEOUT).unwrap();
     assert!(
         matches!(&event, LogEvent::Fatal(error) if error.to_string().contains("log.1")),
         "{event:?}"
     );
-    log.append(Zxid(2), txn(2));
+    log.append(one(2));
     log.barrier(1);
     assert!(events.recv_timeout(TIMEOUT).is_err(), "the thread is gone");
     std::fs::set_permissions(dir.path(), PermissionsExt::from_mode(0o755)).unwrap();
@@ -147,13 +153,13 @@ fn a_full_disk_holds_the_log_up_until_there_is_room() {
     let log = TxnLog::open(&dir, LogOptions::default()).unwrap();
     let report = move |event| report.send(event).unwrap_or(());
     let log = LogWriter::start(log, dir.clone(), Duration::from_secs(1), report).unwrap();
-    log.append(Zxid(1), txn(1));
+    log.append(one(1));
     let event = events.recv_timeout(TIMEOUT).unwrap();
     assert!(matches!(event, LogEvent::Flushed(Zxid(1))), "{event:?}");
-    log.append(Zxid(2), txn(2));
+    log.append(one(2));
     let event = events.recv_timeout(TIMEOUT).unwrap();
     assert!(matches!(event, LogEvent::Full(true)), "{event:?}");
-    log.append(Zxid(3), txn(3));
+    log.append(one(3));
     disk.set_faults(|faults| faults.capacity = None);
     let event = events.recv_timeout(TIMEOUT).unwrap();
     assert!(matches!(event, LogEvent::Full(false)), "{event:?}");
@@ -179,7 +185,7 @@ fn a_failed_flush_is_fatal_and_never_repeated() {
     let log = TxnLog::open(&disk.dir("/d"), LogOptions::default()).unwrap();
     let report = move |event| report.send(event).unwrap_or(());
     let log = LogWriter::start(log, disk.dir("/d"), Duration::from_secs(1), report).unwrap();
-    log.append(Zxid(1), txn(1));
+    log.append(one(1));
     let event = events.recv_timeout(TIMEOUT).unwrap();
     assert!(
         matches!(&event, LogEvent::Fatal(error) if error.is_damage() && error.to_string().starts_with("cannot flush /d/log.1")),

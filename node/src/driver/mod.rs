@@ -440,6 +440,7 @@ impl Driver {
         self.watch_the_disk().await?;
         // Packets go first, so that other servers do not wait for pings while this one applies a lot.
         self.links.wake();
+        self.disk.iter_mut().for_each(Disk::submit);
         // They are sent by tasks of this thread.
         let took = begun.elapsed();
         if self.on_thread.end_if_long().await {

@@ -12,7 +12,7 @@ use std::sync::mpsc::{Receiver, Sender, channel};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use bytes::Bytes;
+use node_core::proto::quorum::Proposal;
 use node_core::zxid::Zxid;
 use parking_lot::Mutex;
 
@@ -26,7 +26,7 @@ const MARK_EVERY: Duration = Duration::from_millis(50);
 
 /// A command for the log thread.
 enum Command {
-    Append { zxid: Zxid, txn: Bytes },
+    Append(Vec<Proposal>),
     Roll,
     Truncate { to: Zxid },
     Install { at: Zxid },
@@ -212,12 +212,11 @@ impl LogWriter {
         })
     }
 
-    /// Appends a transaction (header, body, digest). [`LogEvent::Flushed`] with its zxid, or a later one, follows.
-    pub fn append(&self, zxid: Zxid, txn: Bytes) {
-        self.stats
-            .queued_bytes
-            .fetch_add(txn.len(), Ordering::Relaxed);
-        self.send(Command::Append { zxid, txn });
+    /// Appends transactions. [`LogEvent::Flushed`] with the last zxid, or a later one, follows.
+    pub fn append(&self, all: Vec<Proposal>) {
+        let bytes = all.iter().map(|proposal| proposal.data.len()).sum();
+        self.stats.queued_bytes.fetch_add(bytes, Ordering::Relaxed);
+        self.send(Command::Append(all));
     }
 
     /// Starts a new log file with the next append.
@@ -313,16 +312,7 @@ impl<R: FnMut(LogEvent)> Thread<R> {
 
     fn carry_out(&mut self, command: Command) -> Result<(), StorageError> {
         match command {
-            Command::Append { zxid, txn } => {
-                self.log.append(zxid, &txn);
-                self.stats
-                    .queued_bytes
-                    .fetch_sub(txn.len(), Ordering::Relaxed);
-                self.unreported = Some(zxid);
-                if self.log.waiting_bytes() >= limits::LOG_BATCH_BYTES {
-                    self.flush()?;
-                }
-            }
+            Command::Append(all) => all.into_iter().try_for_each(|one| self.append(one))?,
             Command::Roll => {
                 self.flush()?;
                 self.on_disk(|log, _| log.roll())?;
@@ -350,6 +340,18 @@ impl<R: FnMut(LogEvent)> Thread<R> {
                 self.flush()?;
                 self.on_disk(|log, _| log.close())?;
             }
+        }
+        Ok(())
+    }
+
+    fn append(&mut self, Proposal { zxid, data }: Proposal) -> Result<(), StorageError> {
+        self.log.append(zxid, &data);
+        self.stats
+            .queued_bytes
+            .fetch_sub(data.len(), Ordering::Relaxed);
+        self.unreported = Some(zxid);
+        if self.log.waiting_bytes() >= limits::LOG_BATCH_BYTES {
+            self.flush()?;
         }
         Ok(())
     }

@@ -440,7 +440,7 @@ impl Learner {
         Ok(())
     }
 
-    /// Acks each proposal that is on disk, in order.
+    /// Acks the proposals that are on disk, in order. Apache's leaders need each ack, ours only the last.
     fn ack(&mut self, history: &History, effects: &mut Effects) {
         if self.observer {
             return;
@@ -449,11 +449,11 @@ impl Learner {
             true => history.last(),
             false => history.flushed(),
         };
-        for proposal in history.after(self.acked).take_while(|p| p.zxid <= flushed) {
-            effects.push(Effect::Send {
-                link: self.link,
-                packet: Packet::Ack(proposal.zxid),
-            });
+        let durable = || history.after(self.acked).take_while(|p| p.zxid <= flushed);
+        let ack = |proposal: &Proposal| self.send(Packet::Ack(proposal.zxid), effects);
+        match self.records_moves {
+            true => durable().last().into_iter().for_each(ack),
+            false => durable().for_each(ack),
         }
         self.acked = self.acked.max(flushed);
     }

@@ -109,9 +109,9 @@ pub(crate) async fn accept(listener: &TcpListener) -> Option<(TcpStream, SocketA
 
 /// Makes room to read from a socket. A frame keeps its whole buffer alive while it waits for its commit, so a buffer that is
 /// still in use is filled before another is allocated.
-fn make_room(input: &mut BytesMut) {
-    let has_some = input.capacity() - input.len() >= limits::SOCKET_READ_BYTES / 4;
-    if !input.try_reclaim(limits::SOCKET_READ_BYTES) && !has_some {
-        input.reserve(limits::SOCKET_READ_BYTES);
+fn make_room(input: &mut BytesMut, bytes: usize) {
+    let has_some = input.capacity() - input.len() >= bytes / 4;
+    if !input.try_reclaim(bytes) && !has_some {
+        input.reserve(bytes);
     }
 }

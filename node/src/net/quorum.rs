@@ -160,7 +160,7 @@ fn invalid(error: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> io::Er
 }
 
 async fn fill(stream: &mut OwnedReadHalf, input: &mut BytesMut) -> io::Result<()> {
-    super::make_room(input);
+    super::make_room(input, limits::SOCKET_READ_BYTES);
     match stream.read_buf(input).await? {
         0 => Err(io::ErrorKind::UnexpectedEof.into()),
         _ => Ok(()),

@@ -39,6 +39,9 @@ const WATCHES_AT_ONCE: usize = 1_000;
 /// that brings requests.
 const LISTEN_PAUSE: Duration = Duration::from_millis(100);
 
+/// The size of a connection's first buffer for input. A handshake fits.
+const FIRST_READ_BYTES: usize = 128;
+
 /// Time for the last answers to a client that may be gone.
 const FAREWELL: Duration = Duration::from_millis(limits::FAREWELL_MS);
 
@@ -81,6 +84,7 @@ pub async fn listen(
                 place,
                 stream,
                 input: BytesMut::new(),
+                read_bytes: FIRST_READ_BYTES,
                 state: State::New,
                 has_left: false,
                 unread: 0,
@@ -123,6 +127,8 @@ struct Task {
     place: Place,
     stream: TcpStream,
     input: BytesMut,
+    /// The size of the next buffer for input. Most clients send little but pings, so it starts small.
+    read_bytes: usize,
     state: State,
     /// True if the client sends nothing more. Its earlier requests are still carried out.
     has_left: bool,
@@ -440,12 +446,18 @@ impl Task {
     /// `poll` notices by a short read that the socket is empty. After `try_read`, the task would be woken once more for each
     /// request, only to find that out.
     fn receive(&mut self) -> bool {
-        super::make_room(&mut self.input);
+        super::make_room(&mut self.input, self.read_bytes);
         let read = pin!(self.stream.read_buf(&mut self.input));
         match read.poll(&mut Context::from_waker(Waker::noop())) {
             Poll::Ready(Ok(n)) if n > 0 => {
                 self.shared.metrics.bytes_received(n);
                 self.connection.touch();
+                let is_full = self.input.len() == self.input.capacity();
+                if is_full && self.read_bytes < limits::SOCKET_READ_BYTES {
+                    self.read_bytes = limits::SOCKET_READ_BYTES.min(8 * self.read_bytes);
+                    // If the client has left, the next call finds that again, after these requests.
+                    self.receive();
+                }
                 true
             }
             Poll::Ready(_) => false,

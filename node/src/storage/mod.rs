@@ -37,6 +37,7 @@ pub mod standalone;
 pub mod store;
 pub mod txn_log;
 
+mod apache;
 mod atomic;
 mod xerial;
 

@@ -23,8 +23,8 @@ use crate::storage::not_voting::{self, NotVoting};
 use crate::storage::recovery::{self, Start};
 use crate::storage::snapshot::{Fed, SnapshotBody, SnapshotTrailer, SnapshotWriter};
 use crate::storage::{
-    ConsumerError, StorageError, initialize, log_ends, log_place, pair, snapshot, standalone,
-    txn_log,
+    ConsumerError, StorageError, apache, initialize, log_ends, log_place, pair, snapshot,
+    standalone, txn_log,
 };
 
 /// Options for opening the files.
@@ -155,13 +155,12 @@ fn give_up(dirs: &DataDirs, error: &StorageError) -> Result<(), StorageError> {
     not_voting::set_aside(dirs, &error.to_string())
 }
 
-/// Takes over files on which an Apache server has run. Unless it may have truncated the log, the old notes still tell
-/// what must be there. Its truncations leave at least one file.
+/// Takes over files on which an Apache server has run. The old notes still tell what must be there, except for what it may
+/// have removed.
 fn take_over(dirs: &DataDirs, options: &StoreOptions) -> Result<(), StorageError> {
-    let (dir, flushed) = (dirs.log_dir(), known(dirs)?.unwrap_or_default().flushed);
-    let has_old_end = matches!(recovery::logged(dir, flushed), Ok(Some(_)));
-    if options.others && (has_old_end || dirs::log_files(dir)?.is_empty()) {
-        match recover(dirs, None, options) {
+    if options.others {
+        let left = apache::allow_removals(dirs.log_dir(), known(dirs)?.unwrap_or_default());
+        match left.and_then(|left| recover(dirs, Some(left), options)) {
             Ok(_) => {}
             Err(error) if error.is_repairable() => return give_up(dirs, &error),
             Err(error) => return Err(error),

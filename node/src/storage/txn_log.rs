@@ -478,7 +478,8 @@ pub fn finish_install(log_dir: &Dir, snap_dir: &Dir, at: Zxid) -> Result<(), Sto
     Ok(())
 }
 
-fn cut_file(dir: &Dir, path: &Path, len: u64) -> Result<(), StorageError> {
+/// Shortens a log file durably, and makes its header agree.
+pub(super) fn cut_file(dir: &Dir, path: &Path, len: u64) -> Result<(), StorageError> {
     let file = dir.write(path, Open::Existing)?;
     if LogFileReader::open(dir, path)?.was_flushed_beyond(len) {
         // Update the header first, because a file that is shorter than it says is damaged.

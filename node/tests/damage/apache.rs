@@ -1,6 +1,6 @@
 //! Directories in which Apache's servers have run in the meantime. They leave our own files as they are.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use node::storage::files::{FileSystem, Open};
@@ -309,4 +309,56 @@ fn apaches_epochs_do_not_count_with_snapshots_that_are_partly_set_aside() {
     let votes = ensemble.members[&1].standing == Some(Standing::Whole);
     assert!(ensemble.missing(1).is_empty() || !votes);
     assert!(ensemble.run(60_000, Ensemble::is_settled));
+}
+
+/// Members 1 and 3 write in two epochs without member 2, and Apache's servers begin a third. Returns the disk of member 1,
+/// the log files of both epochs, and the end of the first record in the newer one.
+fn with_two_epochs_before_apache() -> (Ensemble, SimDisk, [PathBuf; 2], usize) {
+    let mut ensemble = without_member_2();
+    let disk = ensemble.members[&1].disk.clone();
+    let old = newest_log(&disk);
+    [1, 3].into_iter().for_each(|id| ensemble.stop(id, None));
+    start(&mut ensemble, &[1, 3]);
+    ensemble.write(10);
+    let new = newest_log(&disk);
+    let bytes = disk.content(&new).unwrap();
+    let end = bytes.iter().rposition(|byte| *byte != 0).unwrap() + 1;
+    (0..2).for_each(|_| ensemble.write(10));
+    let epoch = ensemble.running(1).unwrap().peer.current_epoch();
+    for id in [1, 3] {
+        ensemble.stop(id, None);
+        begin_epoch(&ensemble, id, epoch.0 + 1);
+    }
+    (ensemble, disk, [old, new], end)
+}
+
+#[test]
+fn a_truncation_by_apache_does_not_hide_that_an_earlier_epoch_is_lost() {
+    let (mut ensemble, disk, [old, new], end) = with_two_epochs_before_apache();
+    assert!(disk.rot(&new, |bytes| bytes.truncate(end)));
+    disk.lose(&old);
+    nothing_is_lost_if_member_3_is_late(&mut ensemble);
+    let (mut ensemble, disk, files, _) = with_two_epochs_before_apache();
+    files.iter().for_each(|file| disk.lose(file));
+    nothing_is_lost_if_member_3_is_late(&mut ensemble);
+}
+
+#[test]
+fn zeros_at_the_end_of_our_log_are_no_truncation_by_apache() {
+    let (mut ensemble, disk, [_, new], end) = with_two_epochs_before_apache();
+    assert!(disk.rot(&new, |bytes| bytes[end..].fill(0)));
+    nothing_is_lost_if_member_3_is_late(&mut ensemble);
+}
+
+#[test]
+fn a_truncation_by_apache_is_no_damage() {
+    let (_, disk, [_, new], end) = with_two_epochs_before_apache();
+    let without_file = disk.duplicate();
+    without_file.lose(&new);
+    assert!(disk.rot(&new, |bytes| bytes.truncate(end)));
+    for disk in [disk, without_file] {
+        let files: Arc<dyn FileSystem> = Arc::new(disk);
+        let opened = store::open(&files, &options(true)).unwrap();
+        assert_eq!(opened.standing, Standing::Whole);
+    }
 }

@@ -145,6 +145,7 @@ pub fn store_options(config: &Config, tree: TreeOptions) -> StoreOptions {
             config.storage.trust_empty
         },
         others,
+        is_reconfiguring: may_have_others,
         is_alone: config.quorum.is_none(),
         recent: config.storage.commit_log_count as usize,
         tree,

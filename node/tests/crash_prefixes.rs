@@ -30,6 +30,7 @@ fn options() -> StoreOptions {
         trust_empty_snapshot: false,
         trust_empty: Some(true),
         others: true,
+        is_reconfiguring: false,
         is_alone: false,
         recent: 10,
         tree: TreeOptions::default(),

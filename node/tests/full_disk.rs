@@ -205,6 +205,7 @@ fn a_start_needs_no_room() {
         trust_empty_snapshot: false,
         trust_empty: Some(true),
         others: false,
+        is_reconfiguring: false,
         is_alone: true,
         recent: 10,
         tree: TreeOptions::default(),

@@ -42,6 +42,8 @@ pub struct StoreOptions {
     pub trust_empty: Option<bool>,
     /// True if other servers vote, so that they can have a good copy.
     pub others: bool,
+    /// True if the only voter has not saved the outcome of a reconfiguration, so that others may vote by now.
+    pub is_reconfiguring: bool,
     /// True for a standalone server. A server that is the only member of an ensemble is not standalone.
     pub is_alone: bool,
     /// Number of transactions at the end of the log that are kept in memory.
@@ -288,7 +290,7 @@ fn load(
     log_place::check_log(dirs)?;
     let mut known = marks::read(dirs.log_dir())?;
     // The only voter goes on with what it has: a person removes a damaged note to make it start.
-    if options.others {
+    if options.others || options.is_reconfiguring {
         log_place::check_complete(dirs)?;
         log_place::check_marks(dirs)?;
         // Only marks that were written together with these epochs could tell if such a log is complete.

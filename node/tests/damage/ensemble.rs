@@ -91,6 +91,7 @@ pub(crate) fn options(others: bool) -> StoreOptions {
         trust_empty_snapshot: false,
         trust_empty: None,
         others,
+        is_reconfiguring: false,
         is_alone: false,
         recent: 20,
         tree: TreeOptions::default(),

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use node::storage::files::{FileSystem, Open};
 use node::storage::simulated::{Keep, SimDisk};
 use node::storage::txn_log::TxnLog;
-use node::storage::{marks, store};
+use node::storage::{log_ends, marks, store};
 use node_core::zxid::Epoch;
 
 use crate::coincidences::{
@@ -102,4 +102,30 @@ fn a_damaged_temporary_epoch_file_wins_no_election() {
         .unwrap();
     start(&mut ensemble, &MEMBERS);
     has_all(&ensemble);
+}
+
+/// The lost file may hold the reconfiguration. Without it, this server would lead alone beside the new voters.
+#[test]
+fn a_voter_that_was_adding_the_others_misses_its_notes() {
+    for note in [marks::FILE, log_ends::FILE] {
+        let mut ensemble = without_member_2();
+        let disk = ensemble.members[&1].disk.clone();
+        let log = newest_log(&disk);
+        [1, 3].into_iter().for_each(|id| ensemble.stop(id, None));
+        if note == log_ends::FILE {
+            start(&mut ensemble, &[1, 3]);
+            ensemble.write(10);
+            ensemble.stop(1, None);
+        }
+        disk.lose(&log);
+        disk.lose(&Path::new(DATA_LOG).join("version-2").join(note));
+        let files: Arc<dyn FileSystem> = Arc::new(disk);
+        let adding = store::StoreOptions {
+            trust_empty: Some(false),
+            is_reconfiguring: true,
+            ..options(false)
+        };
+        let opened = store::open(&files, &adding);
+        assert!(opened.is_err_and(|error| error.is_damage()), "{note}");
+    }
 }

@@ -137,6 +137,7 @@ fn options(recent: usize, is_new: bool, others: bool) -> StoreOptions {
         trust_empty_snapshot: false,
         trust_empty: is_new.then_some(true),
         others,
+        is_reconfiguring: false,
         is_alone: false,
         recent,
         tree: TreeOptions::default(),

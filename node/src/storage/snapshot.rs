@@ -150,7 +150,11 @@ pub(crate) fn check_new(
         match dir.files().open_read(path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}
             Err(error) => return Err(StorageError::io("open", path)(error)),
-            Ok(_) => return read(dir, path, body).map(drop),
+            Ok(_) => {
+                let trailer = read(dir, path, body)?;
+                let path = path.clone();
+                return check_name(&DataFile { zxid, path }, trailer).map(drop);
+            }
         }
     }
     Err(StorageError::SnapshotInvalid {
@@ -241,7 +245,14 @@ pub fn load_newest<B: SnapshotBody>(
 /// Checks that a snapshot holds at least what its name says. Apache's can hold more, because they are written while
 /// the tree changes.
 fn check_name(file: &DataFile, trailer: SnapshotTrailer) -> Result<SnapshotTrailer, StorageError> {
-    match trailer.last_zxid.filter(|last| *last < file.zxid) {
+    // Apache's digest has the zxid 0 until the tree changes, and does not move to the beginning of an epoch.
+    let of_digest = trailer.digest.map(|(zxid, _)| zxid);
+    let of_digest = of_digest.filter(|zxid| *zxid > Zxid::ZERO && file.zxid.counter() != 0);
+    match trailer
+        .last_zxid
+        .or(of_digest)
+        .filter(|last| *last < file.zxid)
+    {
         Some(last) => Err(StorageError::SnapshotInvalid {
             path: file.path.clone(),
             what: format!("it is an older snapshot, which ends with {last}"),

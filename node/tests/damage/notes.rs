@@ -129,3 +129,43 @@ fn a_voter_that_was_adding_the_others_misses_its_notes() {
         assert!(opened.is_err_and(|error| error.is_damage()), "{note}");
     }
 }
+
+/// As with `serializeLastProcessedZxid.enabled=false`, or from Apache's server before 3.9.
+#[test]
+fn an_older_snapshot_without_its_last_zxid_does_not_count_as_a_newer_one() {
+    let mut ensemble = without_member_2();
+    let disk = ensemble.members[&1].disk.clone();
+    let [old, new] = [10; 2].map(|size| {
+        ensemble.write(size);
+        ensemble.snapshot(1, false);
+        let zxid = ensemble.running(1).unwrap().replica.last_zxid();
+        Path::new(DATA).join(format!("version-2/snapshot.{:x}", zxid.0))
+    });
+    ensemble.stop(1, None);
+    let mut older = disk.content(&old).unwrap();
+    older.truncate(older.len() - 21);
+    assert!(disk.rot(&new, |bytes| bytes.clone_from(&older)));
+    ensemble.start(1);
+    assert_eq!(ensemble.missing(1), Vec::<&String>::new());
+}
+
+#[test]
+fn the_log_is_not_deleted_for_an_older_snapshot_under_the_name_of_a_new_history() {
+    let disk = stopped().members[&1].disk.clone();
+    let log = disk.content(&newest_log(&disk));
+    let files: Arc<dyn FileSystem> = Arc::new(disk.clone());
+    let mut own = store::open(&files, &options(true)).unwrap();
+    let zxid = own.replica.last_zxid();
+    store::save_to_install(&own.dirs, &mut own.replica).unwrap();
+    own.marks.begin_install(zxid).unwrap();
+    let first = store::snapshots(&own.dirs).unwrap()[0];
+    drop(own);
+    let dir = Path::new(DATA).join("version-2");
+    let older = disk
+        .content(&dir.join(format!("snapshot.{:x}", first.0)))
+        .unwrap();
+    let new = dir.join(format!("snapshot.{:x}.new", zxid.0));
+    assert!(disk.rot(&new, |bytes| bytes.clone_from(&older)));
+    store::open(&files, &options(true)).unwrap();
+    assert!(disk.paths().iter().any(|path| disk.content(path) == log));
+}

@@ -151,7 +151,16 @@ pub(crate) fn set_aside(dirs: &DataDirs, why: &str) -> Result<(), StorageError> 
     let settled = dirs.snap_dir().join(SETTLED);
     if note.is_none() {
         let is_settled = dirs.snap_dir().content(&settled)?.is_some();
-        for dir in [dirs.snap_dir(), dirs.log_dir()] {
+        // A log without marks may have been set aside after that repair, while the disk of the snapshots was missing.
+        let has_marks = dirs
+            .log_dir()
+            .names()?
+            .iter()
+            .any(|name| name == marks::FILE);
+        for (dir, is_settled) in [
+            (dirs.snap_dir(), is_settled),
+            (dirs.log_dir(), is_settled && has_marks),
+        ] {
             for kept in dir.names()? {
                 match kept.strip_prefix(ASIDE) {
                     Some(_) if is_settled => dir.remove(&dir.join(kept))?,

@@ -169,3 +169,36 @@ fn the_log_is_not_deleted_for_an_older_snapshot_under_the_name_of_a_new_history(
     store::open(&files, &options(true)).unwrap();
     assert!(disk.paths().iter().any(|path| disk.content(path) == log));
 }
+
+/// Member 1 was repaired long ago. It starts without the disk of its snapshots, and the power fails while it sets the log
+/// aside. Then that disk is back, with the note of the old repair.
+#[test]
+fn the_note_of_an_old_repair_does_not_delete_a_log_that_was_set_aside_later() {
+    let mut ensemble = stopped();
+    let whole = ensemble.members[&1].disk.clone();
+    whole.lose(&newest_log(&whole));
+    start(&mut ensemble, &MEMBERS);
+    ensemble.write(10);
+    ensemble.stop(1, None);
+    let log = whole.content(&newest_log(&whole));
+    let starts = |disk: &SimDisk| {
+        let files: Arc<dyn FileSystem> = Arc::new(disk.clone());
+        store::open(&files, &options(true)).is_ok()
+    };
+    for operations in 0..500 {
+        let disk = whole.duplicate();
+        mount(&disk, DATA, &SimDisk::new());
+        let until = disk.operations() + operations;
+        disk.set_faults(|faults| faults.power_until = Some(until));
+        let has_started = starts(&disk);
+        disk.crash(Keep::All);
+        mount(&disk, DATA, &whole);
+        starts(&disk);
+        let is_kept = disk.paths().iter().any(|path| disk.content(path) == log);
+        assert!(is_kept, "after {operations}");
+        if has_started {
+            return;
+        }
+    }
+    panic!("the member never started");
+}

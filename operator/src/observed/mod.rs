@@ -274,6 +274,12 @@ impl Observed {
         self.healthy(id) && member.is_some_and(|member| member.pod.ready != Some(false))
     }
 
+    /// True if a member would come back with its data after it has stopped.
+    pub(crate) fn keeps_data(&self, id: ServerId) -> bool {
+        let member = self.members.get(&id);
+        member.is_some_and(|member| !member.retired && member.condemned.is_none())
+    }
+
     /// True if a voter serves without a vote, as an observer. It has lost its data, and votes again only after a while.
     pub fn lacks_vote(&self, id: ServerId) -> bool {
         let member = self.members.get(&id);

@@ -92,7 +92,7 @@ fn leave(
     else {
         return Verdict::Pass;
     };
-    let data = cluster.role(member.role).storage.when_scaled_down;
+    let data = safety::retention(cluster, observed, member);
     Verdict::Do(Step::Retire { id, data })
 }
 
@@ -120,12 +120,8 @@ fn forget(
     observed: &Observed,
     committed: &Membership,
 ) -> Verdict {
-    let keeps_data = |id: ServerId| {
-        let member = observed.members.get(&id);
-        member.is_some_and(|member| !member.retired && member.condemned.is_none())
-    };
     let voters = committed.voters().count();
-    let is_safer_alone = voters == 2 && committed.voters().any(keeps_data);
+    let is_safer_alone = voters == 2 && committed.voters().any(|id| observed.keeps_data(id));
     let grows_first = voters < cluster.voters.replicas && !is_safer_alone;
     let stays = |id: ServerId| {
         grows_first && committed.role(id) == Some(Role::Voter) && observed.healthy(id)

@@ -7,7 +7,7 @@ use super::{Reason, Step, Verdict};
 use crate::crd::spec::Retention;
 use crate::membership::{Membership, Role, ServerId};
 use crate::observed::{Condemned, Instance, Member, Observed};
-use crate::plan::safety::{Unsafe, confirmed, may_leave, unsettled};
+use crate::plan::safety::{Unsafe, confirmed, may_leave, retention, unsettled};
 use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::Desired;
 
@@ -126,7 +126,7 @@ pub(super) fn discard(cluster: &Cluster, _: &Desired, observed: &Observed) -> Ve
     let Some(committed) = &observed.committed else {
         return Verdict::Pass;
     };
-    let policy = |member: &Member| cluster.role(member.role).storage.when_scaled_down;
+    let policy = |member: &Member| retention(cluster, observed, member);
     let mut members = observed.members.iter();
     let over = members.find(|(id, member)| {
         let over = matches!(member.instance, Instance::New | Instance::Stopped);

@@ -3,8 +3,10 @@
 use std::fmt;
 
 use super::{Reason, Verdict};
+use crate::crd::spec::Retention;
 use crate::membership::{Membership, Role, ServerId};
 use crate::observed::{Instance, Member, Observed, State};
+use crate::wanted::cluster::Cluster;
 
 /// Why a member must stay up for now, or why a change of the membership must wait.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -177,6 +179,16 @@ pub fn may_grow(observed: &Observed) -> Result<(), Unsafe> {
         Ok(())
     } else {
         Err(Unsafe::NotServing(away))
+    }
+}
+
+/// The policy for the data of a member that has left. The manifest decides, unless no healthy voter keeps its own data. If
+/// servers 1 and 2 have left and the claim of server 3 is being deleted, theirs will be the last copies.
+pub(super) fn retention(cluster: &Cluster, observed: &Observed, member: &Member) -> Retention {
+    let mut voters = observed.committed.iter().flat_map(|it| it.voters());
+    match voters.any(|id| observed.healthy(id) && observed.keeps_data(id)) {
+        true => cluster.role(member.role).storage.when_scaled_down,
+        false => Retention::Retain,
     }
 }
 

@@ -229,3 +229,29 @@ fn voters_without_claims_hand_their_data_to_new_ones() {
         assert!(plan.at_rest(), "{from}: {plan}");
     }
 }
+
+/// Members 1 and 2 have just left, and the claim of member 3 is deleted. Its data ends with its pod.
+#[test]
+fn the_last_copies_on_lasting_volumes_are_not_deleted() {
+    let to = cluster("voters: {replicas: 1}");
+    let kept = [false, true].map(|were_replaced| {
+        let mut world = at_rest(&cluster(""));
+        let servers = &mut world.committed.as_mut().unwrap().servers;
+        servers.retain(|id, _| id.0 == 3);
+        for id in 1..=2 {
+            let gone = member(&mut world, id);
+            (gone.retired, gone.replaced) = (were_replaced, were_replaced);
+        }
+        member(&mut world, 3).condemned = Some(Condemned::VolumeDeleted);
+        carry_out(&to, &desired(&to), &mut world);
+        let kept = world.members.len();
+        // The plan names a cure, and it works.
+        let plan = next(&to, &desired(&to), &world).to_string();
+        assert!(plan.contains("raise spec.voters.replicas"), "{plan}");
+        let more = cluster("");
+        carry_out(&more, &desired(&more), &mut world);
+        assert!(next(&more, &desired(&more), &world).at_rest());
+        kept
+    });
+    assert_eq!(kept, [3, 3]);
+}

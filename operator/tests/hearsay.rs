@@ -415,3 +415,25 @@ fn the_only_voter_is_not_restarted_for_a_lost_file_while_its_node_is_not_heard()
     member(&mut world, 1).pod.server_ready = false;
     check(&world, "voters: {replicas: 1}", expect!["restart member 1"]);
 }
+
+#[test]
+fn a_silent_voter_is_not_restarted_because_a_deposed_leader_calls_it_an_observer() {
+    // Member 3 proposed to promote member 4 and was cut off. The others have committed that, and each is needed. Member 4
+    // leads them. Nothing has been written since, and its answers are lost.
+    let mut world = at_rest("observers: {replicas: 1}");
+    let promoted = member(&mut world, 4);
+    (promoted.role, promoted.answer) = (Role::Voter, None);
+    for id in 1..=2 {
+        let answer = member(&mut world, id).answer.as_mut().unwrap();
+        (answer.zxid, answer.config_version) = ((1 << 32) + 1, Some((1 << 32) + 1));
+    }
+    // A wrong probe says that it is not ready, and the manifest corrects that.
+    let mut unready = world.clone();
+    let promoted = member(&mut unready, 4);
+    (promoted.pod.ready, promoted.template_hash) = (Some(false), Some("wrong".into()));
+    // Or the Secret was lost, and a retry of the promotion was rejected.
+    (1..=4).for_each(|id| member(&mut world, id).old_password = true);
+    let to = cluster("voters: {replicas: 5}");
+    let steps = [unready, world].map(|world| next(&to, &desired(&to), &world).next);
+    assert_eq!(steps, [None, None]);
+}

@@ -59,8 +59,11 @@ pub fn may_restart(
     if !away.is_empty() {
         return Err(Unsafe::NotServing(away));
     }
-    if committed.role(id) != Some(Role::Voter) {
+    if !may_vote(observed, committed, id) {
         return Ok(());
+    }
+    if committed.role(id) != Some(Role::Voter) {
+        return confirmed(observed);
     }
     let (total, quorum) = (committed.voters().count(), committed.quorum());
     let left = committed
@@ -98,7 +101,7 @@ pub fn may_be_cured(observed: &Observed, id: ServerId) -> bool {
         let others = committed.voters().filter(|other| *other != id);
         let healthy = others.filter(|other| observed.healthy(*other)).count();
         let is_idle = observed.members.get(&id).is_some_and(Member::is_idle);
-        return committed.role(id) != Some(Role::Voter)
+        return !may_vote(observed, committed, id)
             || healthy >= committed.quorum()
             || (is_idle && quorum_stays(observed, committed));
     }
@@ -124,12 +127,16 @@ pub(super) fn may_serve_unseen(observed: &Observed, id: ServerId) -> bool {
     let may_serve = |it: &Member| it.serves() || is_unheard(it);
     // A node that is cut off reports no recovery, and would not end the pod before it is back.
     let is_cut_off = member(id).is_some_and(Member::is_cut_off);
-    // A future voter may have been promoted since the membership was last heard.
-    let may_vote =
-        known.role(id) == Some(Role::Voter) || member(id).is_some_and(|it| it.role == Role::Voter);
-    may_vote
+    may_vote(observed, known, id)
         && (is_cut_off || voting.filter_map(member).any(may_serve))
         && !quorum_stays(observed, known)
+}
+
+/// True if a member is a voter or a future one. It may have been promoted since the membership was last heard, or since the
+/// leader that reports it was deposed.
+fn may_vote(observed: &Observed, known: &Membership, id: ServerId) -> bool {
+    let member = observed.members.get(&id);
+    known.role(id) == Some(Role::Voter) || member.is_some_and(|it| it.role == Role::Voter)
 }
 
 /// True if the voters that say that they serve keep their leader, whatever happens to a voter that does not.

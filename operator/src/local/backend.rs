@@ -427,8 +427,8 @@ impl Backend for LocalBackend {
             let Ok((id, Some(answer))) = answer else {
                 continue;
             };
-            let member = self.members.get(&id);
-            if member.is_some_and(|member| answer.is_of(id, &member.record.address)) {
+            let address_of = |id: ServerId| Some(self.members.get(&id)?.record.address.clone());
+            if answer.is_of(id, address_of) {
                 reports.insert(id, answer);
             }
         }

@@ -10,7 +10,7 @@ use tokio::net::TcpStream;
 use tokio::time::timeout;
 use zoo::answers::{Conf, Mode, Srvr};
 
-use crate::membership::{Address, Membership, ServerId};
+use crate::membership::{Address, Membership, Server, ServerId};
 use crate::observed::{Answer, State};
 
 /// A member's answers.
@@ -25,12 +25,16 @@ pub struct Report {
 }
 
 impl Report {
-    /// True if this is the answer of member `id`, reached at `address`. By now the address may lead to another process,
-    /// of this ensemble or of another.
-    pub fn is_of(&self, id: ServerId, address: &Address) -> bool {
-        let own = self.membership.as_ref().and_then(|it| it.servers.get(&id));
+    /// True if this is the answer of member `id` of the ensemble whose members have these addresses. By now its address may
+    /// lead to another process, of this ensemble or of another. Any server in the membership shows which ensemble it is:
+    /// one that joins a single voter does not list itself.
+    pub fn is_of(&self, id: ServerId, address_of: impl Fn(ServerId) -> Option<Address>) -> bool {
+        let is_ours = |(id, server): (&ServerId, &Server)| {
+            address_of(*id).is_some_and(|ours| ours.is_same_place(&server.address))
+        };
+        let membership = self.membership.as_ref();
         self.id.is_none_or(|said| said == id)
-            && own.is_none_or(|own| own.address.is_same_place(address))
+            && membership.is_none_or(|it| it.servers.iter().any(is_ours))
     }
 }
 

@@ -358,6 +358,24 @@ fn an_address_that_leads_to_another_by_now_is_no_answer() {
 }
 
 #[test]
+fn a_server_that_joins_another_ensemble_is_no_spare_voter() {
+    let step = |scene: &Scene| {
+        let cluster = scene.cluster();
+        let plan = next(&cluster, &desired(&cluster), &scene.look().unwrap());
+        plan.to_string()
+    };
+    let mut scene = three();
+    assert_eq!(step(&scene), "restart member 1");
+    // Member 2 is down, and the kubelet has not said so yet. Its address now leads to server 2 of another ensemble, which
+    // follows a single voter and is not in the membership yet. The first version of a membership is the same everywhere.
+    scene.hear(2, 2, "another", State::Follower);
+    let report = scene.reports.get_mut(&ServerId(2)).unwrap();
+    let servers = &mut report.membership.as_mut().unwrap().servers;
+    servers.retain(|id, _| id.0 == 1);
+    assert_eq!(step(&scene), "restart member 2");
+}
+
+#[test]
 fn a_member_that_answers_runs_whatever_the_kubelet_said_last() {
     let mut scene = scene("");
     scene.claim(1, json!({}));

@@ -125,8 +125,8 @@ pub fn observed(
 ) -> Result<Observed, Contradiction> {
     let claims_of = adoption::earlier(ensemble, cluster, seen)?;
     let parts = sort(ensemble, cluster, seen, claims_of.as_ref())?;
-    let own =
-        |(id, report): &(&ServerId, &Report)| report.is_of(**id, &settings.address(cluster, **id));
+    let address_of = |id: ServerId| Some(settings.address(cluster, id));
+    let own = |(id, report): &(&ServerId, &Report)| report.is_of(**id, address_of);
     let reports: BTreeMap<&ServerId, &Report> = reports.iter().filter(own).collect();
     let status = ensemble.status.as_ref();
     let place = |recorded: &MembershipStatus| placed(recorded, cluster, settings);

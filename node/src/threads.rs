@@ -8,9 +8,11 @@
 use std::cell::Cell;
 use std::future::poll_fn;
 use std::pin::pin;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use tokio::runtime::{Builder, Handle, Runtime};
+use tokio::sync::Mutex;
 
 /// Up to this number of processors, clients have no threads of their own.
 const FEW_PROCESSORS: usize = 2;
@@ -28,29 +30,34 @@ const ROUND: Duration = Duration::from_millis(10);
 thread_local! {
     /// When the clients' tasks of this thread began their round; `None` if the thread has rested since.
     static ROUND_BEGAN: Cell<Option<Instant>> = const { Cell::new(None) };
+    /// The tasks that wait for a round queue up at this lock. Thousands that all kept asking would use up each round.
+    static LINE: Arc<Mutex<()>> = Arc::default();
 }
 
-/// Lets the others on this thread run first if its clients' tasks have worked for long. They take turns: the first one that
-/// comes back begins a new round, and those that do not fit into it let the others run again. Returns the current time.
+/// Lets the others on this thread run first if its clients' tasks have worked for long. Then they go on in the order in which
+/// they came. Returns the current time.
 pub async fn join_round() -> Instant {
-    loop {
-        let began = ROUND_BEGAN.get();
-        let now = Instant::now();
-        match began {
-            Some(began) if now - began >= ROUND => {}
-            Some(_) => return now,
-            None => {
-                ROUND_BEGAN.set(Some(now));
-                return now;
-            }
-        }
-        // Twice, because the runtime may reverse the order of those that yield. Then the same ones would always come back first.
-        tokio::task::yield_now().await;
-        tokio::task::yield_now().await;
-        if ROUND_BEGAN.get() == began {
-            ROUND_BEGAN.set(None);
-        }
+    if let Some(now) = within_round() {
+        return now;
     }
+    let _first_in_line = LINE.with(Arc::clone).lock_owned().await;
+    loop {
+        if let Some(now) = within_round() {
+            return now;
+        }
+        // Twice, because the runtime may run this task before those that it has just found ready.
+        tokio::task::yield_now().await;
+        tokio::task::yield_now().await;
+        ROUND_BEGAN.set(None);
+    }
+}
+
+/// The current time, unless the round is over. Begins a round if there is none.
+fn within_round() -> Option<Instant> {
+    let now = Instant::now();
+    let began = ROUND_BEGAN.get().unwrap_or(now);
+    ROUND_BEGAN.set(Some(began));
+    (now - began < ROUND).then_some(now)
 }
 
 /// The turn of a task on its thread. A task that never has to wait must end its turn by itself, because others share the

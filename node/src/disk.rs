@@ -52,16 +52,23 @@ fn write_snapshot(
         Purpose::Replacement => SnapshotWriter::create_new(dirs.snap_dir(), zxid)?,
         Purpose::Periodic => SnapshotWriter::create(dirs.snap_dir(), zxid)?,
     };
-    let mut piece = Vec::new();
+    let (mut piece, mut unflushed, mut begun) = (Vec::new(), 0, Instant::now());
     loop {
         let Some(done) = snapshot.chunk(&mut piece) else {
             // The tree was replaced. The file does not have its final name yet, and is removed.
             return Ok(Written::Superseded);
         };
         file.write(&piece)?;
+        unflushed += piece.len();
         piece.clear();
         if done {
             break;
+        }
+        if purpose == Purpose::Periodic && unflushed >= limits::SNAPSHOT_STEP_BYTES {
+            file.flush()?;
+            // Clients get the disk, the processor and the tree for three quarters of the time.
+            std::thread::sleep(limits::SNAPSHOT_PAUSE.min(3 * begun.elapsed()));
+            (unflushed, begun) = (0, Instant::now());
         }
     }
     let with_last_zxid = config.storage.serialize_last_zxid;

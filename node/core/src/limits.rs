@@ -302,6 +302,12 @@ pub const LOG_FILES_GONE: usize = 1000;
 /// The most bytes of a snapshot to read or write at once.
 pub const SNAPSHOT_CHUNK_BYTES: usize = 64 * 1024;
 
+/// A periodic snapshot is flushed in steps of this size. A flush of the log may have to wait for all of it.
+pub const SNAPSHOT_STEP_BYTES: usize = 1024 * 1024;
+
+/// The longest pause after such a step.
+pub const SNAPSHOT_PAUSE: Duration = Duration::from_millis(20);
+
 /// Snapshots to try at startup, newest first, until one loads.
 pub const SNAPSHOT_CANDIDATES: usize = 100;
 

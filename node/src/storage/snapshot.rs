@@ -86,6 +86,12 @@ impl SnapshotWriter {
             .map_err(StorageError::io("write", &self.tmp))
     }
 
+    /// Flushes most of what was written so far, so that [`finish`](Self::finish) has little left to flush.
+    pub fn flush(&self) -> Result<(), StorageError> {
+        let file = self.out.get_ref().file();
+        file.sync_data().map_err(StorageError::flush(&self.tmp))
+    }
+
     /// Seals the snapshot, flushes it and gives it its name. Returns its path and length.
     pub fn finish(mut self, trailer: SnapshotTrailer) -> Result<(PathBuf, u64), StorageError> {
         self.seal()?;

@@ -7,7 +7,9 @@ use std::sync::atomic::Ordering;
 use node_core::proto::election::PeerState;
 use node_core::replica::watch::ConnectionId;
 use node_core::zxid::SessionId;
-use zoo::answers::{MEMBERSHIP, MODE, NOT_SERVING, PROPOSED_VERSION, SERVER_ID, UNCONFIRMED, ZXID};
+use zoo::answers::{
+    EPOCH, MEMBERSHIP, MODE, NOT_SERVING, PROPOSED_VERSION, SERVER_ID, UNCONFIRMED, ZXID,
+};
 use zoo::server_list::PeerAddress;
 
 use crate::clients::outbox::Connection;
@@ -126,6 +128,9 @@ fn summary(shared: &Shared, status: &Status) -> String {
                 format!("{last}/{min}/{max}")
             });
         text += &format!("Proposal sizes last/min/max: {sizes}\n");
+    }
+    if !status.standalone {
+        text += &format!("{EPOCH} {}\n", status.epoch.0);
     }
     if status.cannot_vote {
         text += &format!("{UNCONFIRMED}\n");

@@ -204,40 +204,36 @@ fn members_that_cannot_keep_up_do_not_wait_for_each_other() {
     }
 }
 
-/// Answers four-letter words as a follower does whose disk has no room. It acknowledges nothing.
-async fn full_follower(listener: TcpListener) {
+/// Answers `srvr` with this text, and `conf` with a membership of this version.
+async fn serve(listener: TcpListener, srvr: &str, version: u64) {
+    let conf = format!("membership: \nserver.1=a:1:2:participant\nversion={version:x}");
     loop {
         let (mut stream, _) = listener.accept().await.unwrap();
         let mut word = [0; 4];
         stream.read_exact(&mut word).await.unwrap();
-        let answer = match &word {
-            b"srvr" => {
-                "Outstanding: 0\nZxid: 0x100000000\nMode: follower\nNode count: 5\nDisk is full\n"
-            }
-            _ => {
-                "serverId=2\nmembership: \nserver.1=a:1:2:participant\nserver.2=b:1:2:participant\nserver.3=c:1:2:participant\nversion=0"
-            }
-        };
+        let answer = if &word == b"srvr" { srvr } else { &conf };
         stream.write_all(answer.as_bytes()).await.unwrap();
     }
 }
 
-#[tokio::test]
-async fn a_follower_whose_disk_is_full_is_no_spare_voter() {
+/// Makes a member give this answer to `srvr`.
+async fn answers(world: &mut Observed, id: u32, srvr: &str) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap().to_string();
     let report = tokio::select! {
         report = ask(&address) => report,
-        () = full_follower(listener) => None,
+        () = serve(listener, srvr, world.committed.as_ref().unwrap().version) => None,
     };
+    member(world, id).answer = Some(report.unwrap().answer);
+}
+
+#[tokio::test]
+async fn a_follower_whose_disk_is_full_is_no_spare_voter() {
     let mut world = at_rest("");
     let before = said(&world, CHANGED);
     assert_eq!(before, "restart member 1");
-    world.committed.as_mut().unwrap().version = 0;
-    for member in world.members.values_mut() {
-        member.answer.as_mut().unwrap().config_version = Some(0);
-    }
-    member(&mut world, 2).answer = report.map(|report| report.answer);
+    let full = "Zxid: 0x100000000\nMode: follower\nNode count: 5\nDisk is full\n";
+    answers(&mut world, 2, full).await;
     // Without member 1 nothing could be committed.
     assert_eq!(said(&world, CHANGED), "restart member 2");
     let to = cluster(CHANGED);
@@ -436,4 +432,39 @@ fn a_silent_voter_is_not_restarted_because_a_deposed_leader_calls_it_an_observer
     let to = cluster("voters: {replicas: 5}");
     let steps = [unready, world].map(|world| next(&to, &desired(&to), &world).next);
     assert_eq!(steps, [None, None]);
+}
+
+/// The answer of a follower in epoch 2, in which nothing has been written.
+const NEW_FOLLOWER: &str = "Zxid: 0x100000000\nMode: follower\nEpoch: 2\n";
+
+#[tokio::test]
+async fn a_follower_of_a_silent_deposed_leader_is_no_spare_voter_before_the_first_write() {
+    // Members 4 and 5 are cut off from the others, which have elected member 3. The answer of member 5 is lost.
+    let mut world = at_rest("voters: {replicas: 5}");
+    answers(&mut world, 1, NEW_FOLLOWER).await;
+    answers(&mut world, 2, NEW_FOLLOWER).await;
+    answers(&mut world, 3, "Zxid: 0x200000000\nMode: leader\nEpoch: 2\n").await;
+    answers(
+        &mut world,
+        4,
+        "Zxid: 0x100000000\nMode: follower\nEpoch: 1\n",
+    )
+    .await;
+    member(&mut world, 5).answer = None;
+    (1..=5).for_each(|id| member(&mut world, id).old_password = true);
+    check(&world, "voters: {replicas: 5}", expect!["restart member 4"]);
+    // It needs no write to count again.
+    answers(&mut world, 4, NEW_FOLLOWER).await;
+    check(&world, "voters: {replicas: 5}", expect!["restart member 1"]);
+}
+
+#[tokio::test]
+async fn a_follower_of_a_silent_new_leader_does_not_confirm_the_deposed_one() {
+    // Member 3 is cut off from the others. Member 2 leads now, but its kubelet is late and its answer is lost.
+    let mut world = at_rest("");
+    answers(&mut world, 1, NEW_FOLLOWER).await;
+    dies(&mut world, 2);
+    member(&mut world, 2).instance = Instance::Failed;
+    let to = cluster(CHANGED);
+    assert_eq!(next(&to, &desired(&to), &world).next, None);
 }

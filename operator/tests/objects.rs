@@ -262,6 +262,7 @@ fn a_future_voter_counts_when_it_has_caught_up() {
     let answer = |state: State| Answer {
         state,
         zxid: 1 << 32,
+        epoch: None,
         config_version: Some(0),
         disk_blocked: false,
     };
@@ -471,6 +472,7 @@ fn no_voter_is_drained_while_another_is_ready_with_a_blocked_disk() {
         member.answer = Some(Answer {
             state,
             zxid: 1 << 32,
+            epoch: None,
             config_version: Some(0),
             disk_blocked: id == 2,
         });

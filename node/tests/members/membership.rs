@@ -1,6 +1,7 @@
 //! Servers tell what an operator must know before it changes the membership.
 
 use node_core::proto::client::Request;
+use zoo::answers::Srvr;
 
 use crate::ensemble::{Ensemble, wait};
 
@@ -24,6 +25,22 @@ fn a_new_observer_says_that_it_could_not_vote_yet() {
     let said = ensemble.ask(4, "srvr");
     assert!(said.contains("\nHistory: unconfirmed\n"), "{said}");
     assert!(!ensemble.ask(leader, "srvr").contains("History:"));
+}
+
+#[test]
+fn learners_report_a_new_epoch_before_anything_is_written_in_it() {
+    let mut ensemble = Ensemble::prepared(4);
+    for id in 1..=4 {
+        ensemble.edit(id, |text| format!("{}:observer\n", text.trim_end()));
+        ensemble.run(id);
+    }
+    (1..=4).for_each(|id| ensemble.wait_until_serving(id));
+    wait("all report the epoch of the leader's zxid", || {
+        let leader = ensemble.leader();
+        let zxid = leader.and_then(|id| Srvr(&ensemble.ask(id, "srvr")).zxid());
+        let epoch = |id| Srvr(&ensemble.ask(id, "srvr")).epoch();
+        zxid.is_some_and(|zxid| (1..=4).all(|id| epoch(id) == Some(zxid >> 32)))
+    });
 }
 
 #[test]

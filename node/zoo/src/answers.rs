@@ -57,6 +57,12 @@ impl Srvr<'_> {
         u64::from_str_radix(field(self.0, ZXID)?.strip_prefix("0x")?, 16).ok()
     }
 
+    /// The epoch in which it serves.
+    #[must_use]
+    pub fn epoch(self) -> Option<u64> {
+        field(self.0, EPOCH)?.parse().ok()
+    }
+
     /// True if its history is not known to be complete, so it may not vote.
     #[must_use]
     pub fn is_unconfirmed(self) -> bool {
@@ -113,6 +119,8 @@ pub const NOT_SERVING: &str = "not currently serving";
 pub const MODE: &str = "Mode:";
 /// In `srvr`: the label of the last zxid.
 pub const ZXID: &str = "Zxid:";
+/// In `srvr`: the label of the epoch in which a member of an ensemble serves. Apache's servers do not have it.
+pub const EPOCH: &str = "Epoch:";
 /// In `srvr`: the line of a server that may not vote yet. Apache's servers do not have it.
 pub const UNCONFIRMED: &str = "History: unconfirmed";
 /// In `srvr`: the start of `Disk is full` and `Disk hangs`. Apache's servers do not have it.

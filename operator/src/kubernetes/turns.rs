@@ -240,6 +240,7 @@ mod tests {
             answer: Answer {
                 state: State::Leader,
                 zxid: 1 << 32,
+                epoch: None,
                 config_version: Some(0),
                 disk_blocked: false,
             },

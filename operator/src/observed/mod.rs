@@ -177,6 +177,8 @@ pub struct Answer {
     pub state: State,
     /// Last transaction that it has applied.
     pub zxid: u64,
+    /// The epoch in which it serves, which a learner's zxid shows only after a write. `None` if it did not report one.
+    pub epoch: Option<u64>,
     /// Version of the membership that it has; `None` if it did not report one, or is the only voter and has proposed
     /// another.
     pub config_version: Option<u64>,
@@ -209,10 +211,7 @@ impl Observed {
     pub fn leader(&self) -> Option<ServerId> {
         let members = self.members.iter();
         let serving = members.filter(|(_, member)| member.serves());
-        let newest = serving
-            .clone()
-            .map(|(_, member)| epoch(member.zxid()))
-            .max()?;
+        let newest = serving.clone().map(|(_, member)| member.epoch()).max()?;
         let mut leaders = serving.filter(|(_, member)| member.state() == Some(State::Leader));
         leaders
             .find(|(_, member)| epoch(member.zxid()) == newest)
@@ -257,12 +256,13 @@ impl Observed {
             None => answer.state != State::NotServing,
         };
         // Only the epoch shows that a member follows a deposed leader.
-        let follows = self.deposed().is_none_or(|old| epoch(answer.zxid) > old);
-        // That leader may be silent. So once something is written in the current epoch, a member must have some of it.
-        let is_in_epoch = self.leader_zxid().map(epoch) == Some(epoch(answer.zxid));
+        let follows = self.deposed().is_none_or(|old| member.epoch() > old);
+        // That leader may be silent. So a member that reports no epoch must have some of what is written in the current one.
+        let is_in_epoch = self.leader_zxid().map(epoch) == Some(member.epoch());
         let lag_max = if is_in_epoch { LAG_MAX } else { 0 };
         in_role
             && follows
+            && (is_in_epoch || answer.epoch.is_none())
             && !answer.disk_blocked
             && answer.config_version == Some(committed.version)
             && self.lag(id).is_some_and(|lag| lag <= lag_max)
@@ -419,6 +419,12 @@ impl Member {
     /// The state that it reported.
     pub fn state(&self) -> Option<State> {
         self.answer.as_ref().map(|answer| answer.state)
+    }
+
+    /// The newest epoch that its answer shows.
+    fn epoch(&self) -> u64 {
+        let reported = self.answer.as_ref().and_then(|answer| answer.epoch);
+        epoch(self.zxid()).max(reported.unwrap_or(0))
     }
 
     fn zxid(&self) -> u64 {

@@ -62,6 +62,7 @@ pub async fn ask(address: &str) -> Option<Report> {
         answer: Answer {
             state,
             zxid,
+            epoch: Srvr(&srvr).epoch(),
             config_version,
             disk_blocked: Srvr(&srvr).is_disk_blocked(),
         },

@@ -154,6 +154,7 @@ fn settle(world: &mut Observed) {
         let answer = |state| Answer {
             state,
             zxid: 1 << 32,
+            epoch: None,
             config_version: Some(committed.version),
             disk_blocked: false,
         };

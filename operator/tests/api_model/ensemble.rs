@@ -337,6 +337,7 @@ impl World {
         let answer = Answer {
             state,
             zxid: disk.zxid,
+            epoch: None,
             config_version: Some(server.view.version),
             disk_blocked: full,
         };

@@ -40,6 +40,7 @@ impl Members for Alone {
         let answer = Answer {
             state: State::Leader,
             zxid: 1 << 32,
+            epoch: None,
             config_version: Some(1 << 32),
             disk_blocked: false,
         };

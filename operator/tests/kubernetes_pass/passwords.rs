@@ -38,6 +38,7 @@ impl Members for Denying {
                     State::Follower
                 },
                 zxid: 1 << 32,
+                epoch: None,
                 config_version: Some(1 << 32),
                 disk_blocked: false,
             },

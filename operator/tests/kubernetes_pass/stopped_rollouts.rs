@@ -25,6 +25,7 @@ impl Members for Looking {
             answer: Answer {
                 state: State::NotServing,
                 zxid: 0,
+                epoch: None,
                 config_version: None,
                 disk_blocked: false,
             },

@@ -128,6 +128,7 @@ impl World {
             let answer = Answer {
                 state,
                 zxid: self.zxid,
+                epoch: None,
                 config_version: Some(node.config_version),
                 disk_blocked: false,
             };

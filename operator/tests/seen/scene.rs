@@ -163,6 +163,7 @@ impl Scene {
             answer: Answer {
                 state,
                 zxid: 1 << 32,
+                epoch: None,
                 config_version: Some(1 << 32),
                 disk_blocked: false,
             },

@@ -468,3 +468,20 @@ async fn a_follower_of_a_silent_new_leader_does_not_confirm_the_deposed_one() {
     let to = cluster(CHANGED);
     assert_eq!(next(&to, &desired(&to), &world).next, None);
 }
+
+#[test]
+fn an_observer_that_serves_shows_that_silent_voters_have_a_quorum() {
+    // Member 2 is dead. Member 3 leads on a node that is cut off from the control plane. Member 1 follows it again, but
+    // its kubelet is late and its answer is lost.
+    let mut world = at_rest("observers: {replicas: 1}");
+    (1..=3).for_each(|id| dies(&mut world, id));
+    world.remembered = world.committed.take();
+    member(&mut world, 1).instance = Instance::Failed;
+    member(&mut world, 3).pod.server_ready = true;
+    let to = format!("observers: {{replicas: 1}}, {CHANGED}");
+    let waits = expect!["waiting for members 1, 2 and 3 to elect a leader"];
+    check(&world, &to, waits);
+    // Now the node may be lost for good, and the new template may be the only way to a quorum.
+    looks_for_a_leader(&mut world, 4, true);
+    check(&world, &to, expect!["start member 1"]);
+}

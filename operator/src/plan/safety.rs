@@ -119,17 +119,16 @@ pub(super) fn may_serve_unseen(observed: &Observed, id: ServerId) -> bool {
         return false;
     };
     let member = |id: ServerId| observed.members.get(&id);
-    let voting = known.voters().filter(|id| !observed.lacks_vote(*id));
     let is_unheard = |it: &Member| {
         let joins = it.instance == Instance::Running && it.pod.is_joining;
         it.answer.is_none() && (it.pod.ready == Some(true) || joins)
     };
-    let may_serve = |it: &Member| it.serves() || is_unheard(it);
+    // Any member that serves has a leader, even an observer.
+    let may_be_led = observed.members.values().any(Member::serves)
+        || known.voters().filter_map(member).any(is_unheard);
     // A node that is cut off reports no recovery, and would not end the pod before it is back.
     let is_cut_off = member(id).is_some_and(Member::is_cut_off);
-    may_vote(observed, known, id)
-        && (is_cut_off || voting.filter_map(member).any(may_serve))
-        && !quorum_stays(observed, known)
+    may_vote(observed, known, id) && (is_cut_off || may_be_led) && !quorum_stays(observed, known)
 }
 
 /// True if a member is a voter or a future one. It may have been promoted since the membership was last heard, or since the

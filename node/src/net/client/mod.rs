@@ -84,6 +84,7 @@ pub async fn listen(
                 place,
                 stream,
                 input: BytesMut::new(),
+                input_capacity: 0,
                 read_bytes: FIRST_READ_BYTES,
                 state: State::New,
                 has_left: false,
@@ -127,6 +128,8 @@ struct Task {
     place: Place,
     stream: TcpStream,
     input: BytesMut,
+    /// The greatest capacity of `input` since it was last shrunk. Taking a frame lowers its capacity, but frees nothing.
+    input_capacity: usize,
     /// The size of the next buffer for input. Most clients send little but pings, so it starts small.
     read_bytes: usize,
     state: State,
@@ -222,6 +225,7 @@ impl Task {
                 true => self.process().await,
                 false => Pause::Sending,
             };
+            self.shrink_input();
             let (closing, is_owed) = match self.deliver(&mut unsent, pause) {
                 Delivery::Over => return,
                 Delivery::More => continue,
@@ -322,6 +326,14 @@ impl Task {
         let id = self.connection.id;
         while self.shared.watches.lock().remove_some(id, WATCHES_AT_ONCE) {
             tokio::task::yield_now().await;
+        }
+    }
+
+    /// Replaces a large buffer that is mostly empty, because only its content counts towards the memory of clients.
+    fn shrink_input(&mut self) {
+        if self.input_capacity > 2 * (self.input.len() + limits::SOCKET_READ_BYTES) {
+            self.input = BytesMut::from(&self.input[..]);
+            self.input_capacity = self.input.capacity();
         }
     }
 
@@ -447,6 +459,7 @@ impl Task {
     /// request, only to find that out.
     fn receive(&mut self) -> bool {
         super::make_room(&mut self.input, self.read_bytes);
+        self.input_capacity = self.input_capacity.max(self.input.capacity());
         let read = pin!(self.stream.read_buf(&mut self.input));
         match read.poll(&mut Context::from_waker(Waker::noop())) {
             Poll::Ready(Ok(n)) if n > 0 => {

@@ -328,3 +328,21 @@ fn watches_that_come_back_hear_what_they_missed() {
     let counts = watches.counts();
     assert_eq!((counts.paths, counts.data, counts.child), (4, 4, 2));
 }
+
+/// Only the length of unread answers counts towards the memory of clients.
+#[test]
+fn a_list_that_is_too_long_leaves_no_large_buffer() {
+    let mut replica = replica();
+    for n in 0..5 {
+        let path = format!("/a/{n}{}", "x".repeat(1_000_000));
+        apply(&mut replica, &create(&path, None, Acl::open(), false));
+    }
+    let (path, watch, mut frame) = ("/a".into(), false, BytesMut::new());
+    frame.put_i32(1);
+    frame.put_i32(OpCode::GetChildren as i32);
+    Request::GetChildren { path, watch }.encode(&mut frame);
+    let mut out = BytesMut::from("an earlier answer");
+    assert!(!read_plainly(&replica, &[], &frame, &mut out));
+    assert_eq!(out, "an earlier answer");
+    assert!(out.capacity() < 4_096, "{}", out.capacity());
+}

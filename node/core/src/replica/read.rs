@@ -396,7 +396,8 @@ pub fn read_plainly(replica: &Replica, ids: &[Id], frame: &[u8], out: &mut Bytes
         }
     });
     if !fits {
-        out.truncate(start);
+        // Truncating would keep megabytes that no limit counts, until the client reads its answers.
+        *out = BytesMut::from(&out[..start]);
     }
     fits
 }

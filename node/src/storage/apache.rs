@@ -1,10 +1,13 @@
-//! The parts of our log that an Apache server may have removed while it used the directories. It leaves our notes as they
-//! are, so they claim too much then. This module checks nothing: a recovery does that afterwards.
+//! Files that an Apache server has used. It leaves our notes as they are. So they claim too much if it has removed parts of
+//! our log, and too little if it has got a snapshot from a leader.
 
+use node_core::zxid::{Epoch, Zxid};
+
+use super::dirs::DataDirs;
 use super::files::Dir;
 use super::log_file::{LogFileReader, Next};
 use super::marks::Known;
-use super::{StorageError, dirs, log_ends, txn_log};
+use super::{StorageError, dirs, log_ends, recovery, snapshot, txn_log};
 
 /// Returns what must still be there. If the log looks truncated, updates the list of ends and the file's header.
 pub(super) fn allow_removals(dir: &Dir, mut known: Known) -> Result<Known, StorageError> {
@@ -31,4 +34,29 @@ pub(super) fn allow_removals(dir: &Dir, mut known: Known) -> Result<Known, Stora
     log_ends::cut(dir, known.flushed)?;
     txn_log::cut_file(dir, &file.path, reader.position())?;
     Ok(known)
+}
+
+/// Fails if a snapshot that could not be loaded may have come from a leader. Apache's server keeps the older files then,
+/// and nothing shows the gap if it ends with an epoch. The log was replayed from the snapshot of `from` up to `last`.
+pub(super) fn check_skipped(
+    dirs: &DataDirs,
+    from: Zxid,
+    last: Zxid,
+    current: Epoch,
+) -> Result<(), StorageError> {
+    let dir = dirs.snap_dir();
+    for file in dirs::snapshot_files(dir)? {
+        let lost = file.zxid;
+        if lost <= from || recovery::logged(dirs.log_dir(), lost)?.is_some() {
+            continue;
+        }
+        // A crash leaves half a snapshot. It may be named after the beginning of an epoch, or be ahead of the log.
+        let is_ahead = lost.epoch() == last.epoch() && last.epoch() >= current;
+        let is_finished = snapshot::has_seal(dir, &file.path);
+        if is_finished || !(lost.counter() == 0 || is_ahead) {
+            let (dir, found) = (dir.path().to_owned(), from);
+            return Err(StorageError::SnapshotLost { dir, found, lost });
+        }
+    }
+    Ok(())
 }

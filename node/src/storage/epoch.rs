@@ -31,7 +31,8 @@ impl EpochFiles {
     ///
     /// The marks are saved before the files, so they are never behind unless another program has written here. A later
     /// epoch in a file is believed only if the log confirms it. With too great a `currentEpoch`, a server could win an
-    /// election with an incomplete history; with too great an `acceptedEpoch`, it would never follow a leader.
+    /// election with an incomplete history. The exception is an epoch that an Apache server has promised but not begun.
+    /// If that is too great, the leader begins a later one.
     pub fn open(dir: &Dir, last: Zxid, known: Option<&Marks>) -> Result<Self, StorageError> {
         let of_log = last.epoch();
         let found = |name: &str| match read(dir, &dir.join(name)) {
@@ -42,6 +43,8 @@ impl EpochFiles {
         let saved = known.map(|marks| marks.known().epochs());
         let (accepted, current) = (found(ACCEPTED)?, found(CURRENT)?);
         let (promised, lowest) = (saved.map(|s| s.accepted), saved.map(|s| s.current));
+        let of_apache = read_apaches(dir, ACCEPTED)?.filter(|_| current == lowest);
+        let promised = promised.map(|saved| saved.max(of_apache.unwrap_or(saved)));
         for (name, found, saved) in [(ACCEPTED, accepted, promised), (CURRENT, current, lowest)] {
             if let (Some(found), Some(saved)) = (found, saved)
                 && found > saved.max(of_log)

@@ -11,7 +11,7 @@ use super::files::Open;
 use super::marks::{self, Marks};
 use super::not_voting::{self, ASIDE, Half, NotVoting};
 use super::pair::{FILE, Note, PAIR, draw};
-use super::{StorageError, epoch, log_ends};
+use super::{StorageError, log_ends};
 
 /// Last line of both notes while there is a not-voting note, so that its loss is noticed.
 const INCOMPLETE: &[u8] = b"This history is not complete yet.\n";
@@ -29,6 +29,12 @@ pub(crate) fn is_restored(dirs: &DataDirs) -> Result<bool, StorageError> {
     let of_log = Note::read(log_dir, FILE)?.map(|note| note.pair);
     let here = Note::read(snap_dir, FILE)?.map(|note| note.pair);
     Ok(begun.is_some() && here.is_some() && here == of_log && here != begun)
+}
+
+/// True if the log and its marks were begun under the present not-voting note.
+pub(crate) fn has_begun_log(dirs: &DataDirs) -> Result<bool, StorageError> {
+    let begun = Note::read(dirs.snap_dir(), not_voting::FILE)?.map(|note| note.pair);
+    Ok(Note::read(dirs.log_dir(), FILE)?.is_some_and(|note| Some(note.pair) == begun))
 }
 
 /// Writes both notes. If the disk is full, a later start does so.
@@ -202,8 +208,7 @@ pub(crate) fn is_back(
 ) -> Result<Option<Half>, StorageError> {
     let half = match note {
         Some(NotVoting::TakingBack(half)) => return Ok(Some(half)),
-        // Apache's server ignores the note, and acknowledges writes.
-        Some(NotVoting::Lost) if !epoch::was_saved_by_apache(dirs.snap_dir())? => Half::Snapshots,
+        Some(NotVoting::Lost) => Half::Snapshots,
         None if has_begun_without_snapshots(dirs)? => Half::Log,
         _ => return Ok(None),
     };

@@ -96,14 +96,7 @@ pub(crate) fn write(dirs: &DataDirs, note: NotVoting, why: &str) -> Result<(), S
 /// Notes that a leader has sent everything. Files that were set aside stay for anyone who wants to look at them. The
 /// note stays beside them under another name: it shows that they may be removed when there is new damage.
 pub(crate) fn settle(dirs: &DataDirs) -> Result<(), StorageError> {
-    // Others rely on this server from now on. Remove the old files' pair number, so they are never restored.
-    let number = format!("{ASIDE}{}", pair::FILE);
-    for dir in [dirs.log_dir(), dirs.snap_dir()] {
-        if dir.names()?.contains(&number) {
-            dir.remove(&dir.join(&number))?;
-            dir.sync()?;
-        }
-    }
+    forbid_taking_back(dirs)?;
     let dir = dirs.snap_dir();
     let mut names = dir.names()?;
     names.extend(dirs.log_dir().names()?);
@@ -114,10 +107,26 @@ pub(crate) fn settle(dirs: &DataDirs) -> Result<(), StorageError> {
     remove(dirs)
 }
 
-/// Removes the note, because the history can be trusted.
+/// Removes the pair number of the files that were set aside, because others rely on what this server has got since.
+pub(crate) fn forbid_taking_back(dirs: &DataDirs) -> Result<(), StorageError> {
+    let number = format!("{ASIDE}{}", pair::FILE);
+    remove_durably(dirs.log_dir(), &number)?;
+    remove_durably(dirs.snap_dir(), &number)
+}
+
+/// Removes the note, because the history can be trusted. The note of an earlier repair goes first. It may have come with a
+/// backup, and says nothing about the files that were set aside since.
 pub(crate) fn remove(dirs: &DataDirs) -> Result<(), StorageError> {
-    dirs.snap_dir().remove(&dirs.snap_dir().join(FILE))?;
-    dirs.snap_dir().sync()
+    remove_durably(dirs.snap_dir(), SETTLED)?;
+    remove_durably(dirs.snap_dir(), FILE)
+}
+
+fn remove_durably(dir: &Dir, name: &str) -> Result<(), StorageError> {
+    if dir.names()?.iter().any(|found| found == name) {
+        dir.remove(&dir.join(name))?;
+        dir.sync()?;
+    }
+    Ok(())
 }
 
 /// True if a file of this name holds history.

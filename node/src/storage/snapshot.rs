@@ -437,6 +437,14 @@ fn check_plausible(dir: &Dir, path: &Path) -> Result<(), StorageError> {
     })
 }
 
+/// True if the file ends like a finished snapshot. The end of a compressed one does not tell.
+pub(super) fn has_seal(dir: &Dir, path: &Path) -> bool {
+    let is_compressed = path
+        .extension()
+        .is_some_and(|end| end == "gz" || end == "snappy");
+    !is_compressed && check_plausible(dir, path).is_ok()
+}
+
 /// The newest `keep` snapshots that look whole, newest first.
 pub(crate) fn plausible(dir: &Dir, keep: usize) -> Result<Vec<DataFile>, StorageError> {
     let files = dirs::snapshot_files(dir)?.into_iter().rev();

@@ -98,6 +98,10 @@ pub fn open(files: &Arc<dyn FileSystem>, options: &StoreOptions) -> Result<Opene
         not_voting::remove(&dirs)?;
         note = None;
     }
+    // Apache's server ignores the note, and acknowledges writes.
+    if note == Some(NotVoting::Lost) && epoch::was_saved_by_apache(dirs.snap_dir())? {
+        not_voting::forbid_taking_back(&dirs)?;
+    }
     if let Some(half) = log_place::is_back(&dirs, note)? {
         tracing::info!("a missing disk is back: this server's history is complete again");
         not_voting::take_back(&dirs, half)?;
@@ -134,21 +138,25 @@ pub fn open(files: &Arc<dyn FileSystem>, options: &StoreOptions) -> Result<Opene
                     standing: Standing::Whole,
                 });
             }
-            Err(error) if options.others && error.is_repairable() => {
-                give_up(&dirs, &error)?;
-            }
-            Err(error) if error.is_repairable() => {
-                let damage = Box::new(error);
-                return Err(StorageError::NoOtherCopy { damage });
-            }
-            Err(error) => return Err(error),
+            Err(error) => give_up(&dirs, options, error)?,
         }
     }
     begin(dirs, options)
 }
 
-/// Sets damaged files aside, so that a leader repairs them.
-fn give_up(dirs: &DataDirs, error: &StorageError) -> Result<(), StorageError> {
+/// Sets damaged files aside, so that a leader repairs them. Fails if no leader can.
+fn give_up(
+    dirs: &DataDirs,
+    options: &StoreOptions,
+    error: StorageError,
+) -> Result<(), StorageError> {
+    if !error.is_repairable() {
+        return Err(error);
+    }
+    if !options.others {
+        let damage = Box::new(error);
+        return Err(StorageError::NoOtherCopy { damage });
+    }
     tracing::error!(
         %error,
         "this server's data is damaged: it keeps the files under names that begin with {}, and asks the leader for everything; until it has that, it does not vote",
@@ -160,14 +168,16 @@ fn give_up(dirs: &DataDirs, error: &StorageError) -> Result<(), StorageError> {
 /// Takes over files on which an Apache server has run. The old notes still tell what must be there, except for what it may
 /// have removed.
 fn take_over(dirs: &DataDirs, options: &StoreOptions) -> Result<(), StorageError> {
-    if options.others {
-        let left = apache::allow_removals(dirs.log_dir(), known(dirs)?.unwrap_or_default());
-        match left.and_then(|left| recover(dirs, Some(left), options)) {
-            Ok(_) => {}
-            Err(error) if error.is_repairable() => return give_up(dirs, &error),
-            Err(error) => return Err(error),
-        }
+    let mut known = known(dirs)?.unwrap_or_default();
+    let checked = check_ends(dirs, known, options)
+        .and_then(|()| apache::allow_removals(dirs.log_dir(), known))
+        .and_then(|left| recover(dirs, Some(left), options));
+    if let Err(error) = checked {
+        return give_up(dirs, options, error);
     }
+    // The list is removed before the marks. After a crash in between, it must not count as lost.
+    known.has_ends = false;
+    Marks::create(dirs.log_dir(), known)?;
     tracing::info!("an Apache server has run on these files: using them as it left them");
     forget_notes(dirs)
 }
@@ -188,7 +198,8 @@ fn known(dirs: &DataDirs) -> Result<Option<Known>, StorageError> {
 
 /// True if there are files that this server has not written since it began with no data.
 fn has_strays(dirs: &DataDirs) -> Result<bool, StorageError> {
-    let written = known(dirs)?.unwrap_or_default().flushed;
+    let is_own = log_place::has_begun_log(dirs)?;
+    let written = known(dirs)?.filter(|_| is_own).unwrap_or_default().flushed;
     let mut files = dirs::log_files(dirs.log_dir())?;
     files.extend(dirs::snapshot_files(dirs.snap_dir())?);
     Ok(files.iter().any(|file| file.zxid > written))
@@ -299,11 +310,8 @@ fn load(
             let dir = dirs.log_dir().path().to_owned();
             return Err(StorageError::LogWasElsewhere { dir });
         }
-        let path = dirs.log_dir().join(log_ends::FILE);
-        if known.is_some_and(|known| known.has_ends) && dirs.log_dir().content(&path)?.is_none() {
-            return Err(StorageError::NoteLost { path });
-        }
     }
+    check_ends(dirs, known.unwrap_or_default(), options)?;
     if let Some(known) = &mut known
         && let Some(zxid) = known.installing
     {
@@ -328,7 +336,8 @@ fn load(
         && last.counter() != 0
         && recovery::logged(dirs.log_dir(), last)?.is_none();
     // Without marks of the last epoch, nothing tells if the log connects an older snapshot with this one.
-    if is_ahead || known.is_none_or(|known| known.current < last.epoch()) {
+    let is_unmarked = known.is_none_or(|known| known.current < last.epoch());
+    if is_ahead || is_unmarked {
         sure.base = recovered.from;
     }
     if known.is_none() {
@@ -336,11 +345,24 @@ fn load(
         let found = EpochFiles::open(dirs.snap_dir(), last, None)?.epochs();
         (sure.accepted, sure.current) = (found.accepted, found.current);
     }
+    if is_unmarked && !options.is_alone {
+        apache::check_skipped(dirs, recovered.from, last, sure.current)?;
+    }
     // Anything else that was read may not be on stable storage until the log is opened for writing.
     let marks = create_marks(dirs, sure)?;
     let epochs = EpochFiles::open(dirs.snap_dir(), last, known.map(|_| &marks))?;
     let epochs = epochs.with_marks(&marks)?;
     Ok((recovered, epochs, marks))
+}
+
+/// Fails if the list of ends is lost, unless this is the only voter.
+fn check_ends(dirs: &DataDirs, known: Known, options: &StoreOptions) -> Result<(), StorageError> {
+    let path = dirs.log_dir().join(log_ends::FILE);
+    let is_needed = known.has_ends && (options.others || options.is_reconfiguring);
+    if is_needed && dirs.log_dir().content(&path)?.is_none() {
+        return Err(StorageError::NoteLost { path });
+    }
+    Ok(())
 }
 
 /// Fails if the newest log file is lost. A snapshot cannot stand in for it: after a power failure the marks may be

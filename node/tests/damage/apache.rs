@@ -246,6 +246,20 @@ fn apaches_snapshots_do_not_count_with_another_log_of_the_same_epoch() {
 /// disk is back, and so is our server.
 #[test]
 fn files_that_were_set_aside_are_not_taken_back_after_apache_has_run() {
+    bring_back_the_log_after_apache(|_| {});
+}
+
+/// That start replaces Apache's epoch files.
+#[test]
+fn another_start_without_the_log_does_not_hide_that_apache_has_run() {
+    bring_back_the_log_after_apache(|ensemble| {
+        mount(&ensemble.members[&1].disk, DATA_LOG, &SimDisk::new());
+        ensemble.start(1);
+        ensemble.stop(1, None);
+    });
+}
+
+fn bring_back_the_log_after_apache(before: fn(&mut Ensemble)) {
     let mut ensemble = written();
     let disk = ensemble.members[&1].disk.clone();
     let old = disk.duplicate();
@@ -259,6 +273,7 @@ fn files_that_were_set_aside_are_not_taken_back_after_apache_has_run() {
         path.to_string_lossy().contains("zookeeper-node.")
     });
     begin_epoch(&ensemble, 1, epoch);
+    before(&mut ensemble);
     mount(&disk, DATA_LOG, &old);
     [1, 2].into_iter().for_each(|id| ensemble.start(id));
     let leads = ensemble.run(10_000, |e| e.leader().is_some());
@@ -361,4 +376,88 @@ fn a_truncation_by_apache_is_no_damage() {
         let opened = store::open(&files, &options(true)).unwrap();
         assert_eq!(opened.standing, Standing::Whole);
     }
+}
+
+#[test]
+fn an_epoch_of_apache_does_not_hide_a_lost_log_file_from_the_only_voter() {
+    for is_reconfiguring in [true, false] {
+        let (_, disk, [old, _], _) = with_two_epochs_before_apache();
+        let only = store::StoreOptions {
+            is_reconfiguring,
+            trust_empty: is_reconfiguring.then_some(false),
+            ..options(false)
+        };
+        let open = |disk: SimDisk| store::open(&(Arc::new(disk) as Arc<dyn FileSystem>), &only);
+        assert_eq!(open(disk.duplicate()).unwrap().standing, Standing::Whole);
+        disk.lose(&old);
+        assert!(open(disk).is_err_and(|error| error.is_damage()));
+    }
+}
+
+#[test]
+fn an_epoch_of_apache_does_not_hide_that_the_list_of_ends_is_lost() {
+    let (mut ensemble, disk, [old, _], _) = with_two_epochs_before_apache();
+    starts_whole_whenever_the_power_fails(&ensemble);
+    disk.lose(&old);
+    lose_all(&disk, "zookeeper-node.ends");
+    nothing_is_lost_if_member_3_is_late(&mut ensemble);
+}
+
+/// Apache's servers were stopped before their first synchronization was complete.
+#[test]
+fn an_epoch_that_apache_has_only_promised_is_no_damage() {
+    let mut ensemble = written();
+    let path = Path::new(DATA).join("version-2/acceptedEpoch");
+    for member in ensemble.members.values() {
+        assert!(member.disk.rot(&path, |bytes| *bytes = b"3".to_vec()));
+    }
+    has_all(&mut ensemble);
+    assert!(ensemble.running(1).unwrap().peer.current_epoch().0 > 3);
+}
+
+/// Apache's server misses an epoch as member 1, and gets a snapshot in the next one. It keeps the older files.
+#[test]
+fn older_files_do_not_stand_in_for_a_damaged_snapshot_that_apache_got() {
+    let flip: fn(&mut Vec<u8>) = |bytes| bytes[40] ^= 1;
+    for (damage, has_log, is_at_start) in [
+        (flip, true, false),
+        (flip, true, true),
+        (Vec::clear, false, false),
+    ] {
+        let mut ensemble = written();
+        start(&mut ensemble, &[2, 3]);
+        ensemble.write(10);
+        ensemble.snapshot(3, false);
+        let zxid = ensemble.running(3).unwrap().replica.last_zxid();
+        [2, 3].into_iter().for_each(|id| ensemble.stop(id, None));
+        start(&mut ensemble, &[2, 3]);
+        ensemble.write(10);
+        let epoch = ensemble.running(3).unwrap().peer.current_epoch();
+        let [disk, other] = [1, 3].map(|id| ensemble.members[&id].disk.clone());
+        let [snapshot, at_start] = [zxid, epoch.start()]
+            .map(|zxid| Path::new(DATA).join(format!("version-2/snapshot.{:x}", zxid.0)));
+        let log = newest_log(&other);
+        copy(&disk, &other, |path| {
+            path == snapshot || (has_log && path == log)
+        });
+        begin_epoch(&ensemble, 1, epoch.0);
+        assert!(disk.rot(&snapshot, damage));
+        if is_at_start {
+            disk.rename(&snapshot, &at_start).unwrap();
+        }
+        ensemble.start(1);
+        assert_eq!(ensemble.members[&1].standing, Some(Standing::Lost));
+    }
+}
+
+/// It writes them under their final names, and its tree can be ahead of its log.
+#[test]
+fn snapshots_that_apache_did_not_finish_are_no_damage() {
+    let (ensemble, disk) = left_by_apache();
+    for zxid in ["100000002", "200000000", "2000000ff"] {
+        let path = Path::new(DATA).join(format!("version-2/snapshot.{zxid}"));
+        disk.open_write(&path, Open::New).unwrap();
+    }
+    disk.crash(Keep::All);
+    starts_whole_whenever_the_power_fails(&ensemble);
 }

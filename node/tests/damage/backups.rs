@@ -9,6 +9,7 @@ use node::storage::store::{self, StoreOptions};
 use node_core::peer::standing::Standing;
 use node_core::zxid::Zxid;
 
+use crate::coincidences::start;
 use crate::ensemble::{DATA, DATA_LOG, Ensemble, MEMBERS, options};
 use crate::mounts::{copy, live, mount, starts_whole_whenever_the_power_fails, stopped};
 use crate::stories::newest_log;
@@ -287,4 +288,41 @@ fn a_copy_that_ends_early_counts_whenever_the_power_fails() {
     copy(&ensemble.members[&1].disk, copied, |path| !is_note(path));
     ensemble.acknowledged = backup.acknowledged[..1].to_vec();
     starts_whole_whenever_the_power_fails(&ensemble);
+}
+
+#[test]
+fn the_note_of_a_repair_in_a_backup_costs_nothing_that_was_set_aside() {
+    let mut ensemble = stopped();
+    let disk = ensemble.members[&1].disk.clone();
+    disk.lose(&newest_log(&disk));
+    start(&mut ensemble, &MEMBERS);
+    ensemble.write(300);
+    let backup = disk.duplicate();
+    backup.lose(&newest_log(&backup));
+    ensemble.write(300);
+    MEMBERS.into_iter().for_each(|id| ensemble.stop(id, None));
+    assert!(disk.rot(&newest_log(&disk), |bytes| bytes[100] ^= 1));
+    let log = disk.content(&newest_log(&disk)).unwrap();
+    ensemble.start(1);
+    ensemble.stop(1, None);
+    copy(&disk, &backup, |_| true);
+    assert!(history(&disk).contains(&log));
+    ensemble.start(1);
+    assert!(history(&disk).contains(&log), "the log was removed");
+}
+
+#[test]
+fn a_backup_with_a_damaged_log_place_is_kept_beside_a_member_that_had_begun() {
+    for dir in [DATA, DATA_LOG] {
+        let backup = stopped().members[&1].disk.clone();
+        let note = Path::new(dir).join("version-2/zookeeper-node.log-place");
+        assert!(backup.rot(&note, |bytes| bytes.fill(0)));
+        let mut ensemble = Ensemble::new();
+        ensemble.start(1);
+        ensemble.stop(1, None);
+        copy(&ensemble.members[&1].disk, &backup, |_| true);
+        ensemble.start(1);
+        let kept = history(&ensemble.members[&1].disk);
+        assert!(history(&backup).iter().all(|file| kept.contains(file)));
+    }
 }

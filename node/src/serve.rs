@@ -30,7 +30,6 @@ use zoo::server_list::Member as ServerEntry;
 
 use crate::clients::admission::Admission;
 use crate::clients::memory::Memory;
-use crate::clients::unanswered::Outstanding;
 use crate::config::home::{self, Home};
 use crate::config::{Config, HostPort, Role, dynamic};
 use crate::disk::{self, Disk, Files};
@@ -185,7 +184,8 @@ fn load(call: &Call, files: &Arc<dyn FileSystem>, started: Instant) -> anyhow::R
         last_touches: Mutex::new(Vec::new()),
         serving: AtomicBool::new(false),
         freshness: Freshness::new(started),
-        outstanding: Outstanding::default(),
+        write_queue: Default::default(),
+        outstanding: Default::default(),
         status: Mutex::new(Status {
             standalone: config.quorum.is_none(),
             config: server.member().peer().config().to_string(),

@@ -19,6 +19,7 @@ use crate::clients::admission::Admission;
 use crate::clients::memory::{Memory, Part};
 use crate::clients::outbox::Connection;
 use crate::clients::unanswered::Outstanding;
+use crate::clients::write_queue::WriteQueue;
 use crate::config::Config;
 use crate::metrics::Metrics;
 use crate::status::Status;
@@ -51,6 +52,8 @@ pub struct Shared {
     pub freshness: Freshness,
     /// Requests of all clients that wait for the driver.
     pub outstanding: Outstanding,
+    /// Connections that wait for room among them.
+    pub write_queue: WriteQueue,
     /// Limits for the number of connections.
     pub admission: Admission,
     /// Memory that clients take up.

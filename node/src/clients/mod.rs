@@ -4,3 +4,4 @@ pub mod admission;
 pub mod memory;
 pub mod outbox;
 pub mod unanswered;
+pub mod write_queue;

@@ -7,6 +7,7 @@ mod blocked_disk;
 mod busy;
 mod client_port;
 mod ensemble;
+mod fairness;
 mod full_sockets;
 mod gate;
 mod large;

@@ -88,11 +88,13 @@ pub async fn listen(
                 read_bytes: FIRST_READ_BYTES,
                 state: State::New,
                 has_left: false,
+                is_queued: false,
                 unread: 0,
                 unreadable: None,
                 parts_done: 0,
             };
             task.run().await;
+            task.set_queued(false);
             task.forget_watches().await;
             task.see_off().await;
         });
@@ -135,6 +137,8 @@ struct Task {
     state: State,
     /// True if the client sends nothing more. Its earlier requests are still carried out.
     has_left: bool,
+    /// True if the connection is in the queue of those that wait for room for a write.
+    is_queued: bool,
     /// Bytes that were in the socket when the server last looked without reading them.
     unread: u64,
     /// The xid of a write that cannot be decoded. Its answer comes after those of earlier writes.
@@ -193,6 +197,7 @@ enum Delivery {
 /// Removes every trace of a connection, however it ended.
 impl Drop for Task {
     fn drop(&mut self) {
+        self.set_queued(false);
         let (connection, shared) = (&self.connection, &self.shared);
         shared.metrics.disconnected();
         if connection.outbox.lock().has_overflowed {
@@ -212,10 +217,8 @@ impl Task {
         let _ = self.stream.set_nodelay(true);
         let mut unsent = Unsent::default();
         // For the handshake, and later for sending the last answers.
-        let timeout = tokio::time::sleep(self.handshake_timeout());
-        tokio::pin!(timeout);
-        let listen_again = tokio::time::sleep(Duration::ZERO);
-        tokio::pin!(listen_again);
+        let mut timeout = pin!(tokio::time::sleep(self.handshake_timeout()));
+        let mut listen_again = pin!(tokio::time::sleep(Duration::ZERO));
         let mut parting = false;
         let shared = self.shared.clone();
         let mut turn = Turn::new(TURN);
@@ -225,6 +228,7 @@ impl Task {
                 true => self.process().await,
                 false => Pause::Sending,
             };
+            self.set_queued(self.is_queued && pause == Pause::Room);
             self.shrink_input();
             let (closing, is_owed) = match self.deliver(&mut unsent, pause) {
                 Delivery::Over => return,

@@ -167,7 +167,7 @@ impl Task {
             if waits && !(serving && self.may_wait_behind_writes(&outbox, &replica)) {
                 return Ok(Some(Pause::Outbox));
             }
-            if is_write && !self.is_admitted(&ids, &outbox) {
+            if is_write && !self.admit(&ids, &outbox) {
                 shared.metrics.reached(Limit::Writes, &connection.peer);
                 return Ok(Some(Pause::Room));
             }
@@ -269,11 +269,24 @@ impl Task {
     }
 
     /// True if the write in the next whole frame may be processed now. It counts with the identities that are sent with
-    /// it.
-    fn is_admitted(&self, ids: &[Id], outbox: &Outbox) -> bool {
+    /// it. A small first write has room of its own, so it need not wait for its turn.
+    fn admit(&mut self, ids: &[Id], outbox: &Outbox) -> bool {
         let bytes = self.body_len() + ids_len(ids);
         let is_first = outbox.unanswered.is_empty();
-        self.shared.outstanding.admit_write(bytes, is_first)
+        let may_try = is_first && bytes < limits::UNCOUNTED_BYTES
+            || self.shared.write_queue.is_next(self.connection.id);
+        let is_admitted = may_try && self.shared.outstanding.admit_write(bytes, is_first);
+        self.set_queued(is_first && !is_admitted);
+        is_admitted
+    }
+
+    /// Joins or leaves the queue of connections that wait for room.
+    pub(super) fn set_queued(&mut self, is_queued: bool) {
+        match (std::mem::replace(&mut self.is_queued, is_queued), is_queued) {
+            (false, true) => self.shared.write_queue.join(self.connection.clone()),
+            (true, false) => self.shared.write_queue.leave(self.connection.id),
+            (false, false) | (true, true) => {}
+        }
     }
 
     /// Length of the next whole frame without its header.

@@ -19,8 +19,9 @@ use crate::backend::{BackendError, Class};
 use crate::crd::spec::Retention;
 use crate::membership::{Role, ServerId};
 use crate::observed::Observed;
-use crate::plan::Step;
+use crate::plan::{Step, safety};
 use crate::reconfigure::{Change, ReconfigError, new_password};
+use crate::wanted::cluster::Cluster;
 use crate::wanted::render::{super_digest, with_kept_session_secret};
 
 use super::api::{ApiError, call};
@@ -96,7 +97,7 @@ impl<M: Members> KubernetesBackend<'_, M> {
             }
             Step::GrowVolume { id } => self.grow(observed, *id).await,
             // Its file is rewritten when it starts. Until then the old file shows that this is still to be done.
-            Step::Restart { id } => match a_drain_may_take_another(observed, *id) {
+            Step::Restart { id } => match a_drain_may_take_another(self.cluster, observed, *id) {
                 true => self.evict_pod(*id).await,
                 false => self.delete_pod(*id).await,
             },
@@ -556,9 +557,9 @@ impl<M: Members> KubernetesBackend<'_, M> {
 }
 
 /// True if the budget would still let a drain evict another voter while this one restarts. The budget counts ready
-/// pods, whatever the members say. If one is already away, lacks its vote or cannot write, it allows no further
-/// eviction; then our restart, which was found to be safe, does not need its permission.
-fn a_drain_may_take_another(observed: &Observed, id: ServerId) -> bool {
+/// pods, whatever the members say. If one is already away, lacks its vote or cannot write, or if only two are left, it
+/// allows no further eviction; then our restart, which was found to be safe, does not need its permission.
+fn a_drain_may_take_another(cluster: &Cluster, observed: &Observed, id: ServerId) -> bool {
     let counts = |id: ServerId| {
         let member = observed.members.get(&id);
         member
@@ -567,7 +568,7 @@ fn a_drain_may_take_another(observed: &Observed, id: ServerId) -> bool {
     };
     observed.committed.as_ref().is_some_and(|committed| {
         committed.role(id) == Some(Role::Voter) && committed.voters().all(counts)
-    })
+    }) && !safety::lacks_third_voter(cluster, observed)
 }
 
 /// Preconditions that only match the object as it was read.

@@ -10,7 +10,7 @@ use super::model::run;
 use super::nodes::{find_nodes, lose_node, node_of};
 use super::process::Watch;
 use super::scenarios::{Scenario, delete_pod, kill, observers, someone, spec, voters};
-use super::second_thoughts::say_ready;
+use super::second_thoughts::{lose_password, say_ready};
 use super::sim::Sim;
 use super::stories::installed;
 
@@ -500,4 +500,50 @@ fn drains_leave_a_quorum_though_the_leader_does_not_answer_after_a_promotion() {
             }
         });
     }
+}
+
+/// Lets time pass until member 2 of three has left to be replaced.
+async fn lose_voter(sim: &mut Sim, lose: fn(&mut World, u32)) {
+    lose(&mut sim.world.lock(), 2);
+    for _ in 0..200 {
+        sim.step().await.unwrap();
+        if sim.world.lock().voters().len() == 2 {
+            return;
+        }
+    }
+    fail(sim, "member 2 does not leave")
+}
+
+/// A drain retries its eviction until the budget allows it.
+#[test]
+fn a_drain_waits_until_the_third_voter_is_replaced() {
+    for lose in [World::damage, delete_claim] {
+        run(async {
+            let mut sim = ensemble(spec(3, 0)).await;
+            lose_voter(&mut sim, lose).await;
+            for _ in 0..100 {
+                if sim.world.lock().voters().len() == 3 {
+                    break;
+                }
+                if sim.world.lock().evict(&World::pod_key(1)).is_ok() {
+                    fail(&sim, "a drain took one of two voters, and the quorum");
+                }
+                sim.step().await.unwrap();
+            }
+            sim.converge().await.unwrap_or_else(|why| fail(&sim, &why));
+            assert!(sim.world.lock().evict(&World::pod_key(1)).is_ok());
+        });
+    }
+}
+
+/// One of the two others must restart to learn the new password, though their budget allows no eviction.
+#[test]
+fn the_third_voter_is_replaced_though_the_password_is_lost() {
+    run(async {
+        let mut sim = ensemble(spec(3, 0)).await;
+        lose_voter(&mut sim, World::damage).await;
+        lose_password(&mut sim.world.lock());
+        sim.steps(400).await.unwrap_or_else(|why| fail(&sim, &why));
+        sim.converge().await.unwrap_or_else(|why| fail(&sim, &why));
+    });
 }

@@ -9,7 +9,8 @@ use super::scenarios::{
     voters,
 };
 
-fn lose_password(world: &mut World) {
+/// Deletes the Secret with the superuser's password.
+pub fn lose_password(world: &mut World) {
     world.note("somebody deletes the Secret with the superuser's password");
     delete(world, &Key::new("secrets", "ns", "demo-super"));
 }

@@ -24,6 +24,7 @@ use crate::kubernetes::Settings;
 use crate::kubernetes::objects::pod::{DATA, LOG};
 use crate::membership::{Membership, Role, Server, ServerId};
 use crate::observed::Observed;
+use crate::plan::safety::lacks_third_voter;
 use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::Desired;
 use crate::wanted::render::{MembershipSource, NO_NEW_HISTORY, Place, zoo_cfg};
@@ -320,7 +321,8 @@ impl Scope<'_> {
                 .iter()
                 .filter(|id| observed.may_lack_vote(**id) || blocked(**id))
                 .count();
-            let least = i32::try_from(voters.len() - 1 + lacking).unwrap_or(i32::MAX);
+            let spare = usize::from(!lacks_third_voter(self.cluster, observed));
+            let least = i32::try_from(voters.len() - spare + lacking).unwrap_or(i32::MAX);
             let spec = PodDisruptionBudgetSpec {
                 min_available: Some(IntOrString::Int(least)),
                 selector: Some(names::members_selector(name, &voters)),

@@ -24,7 +24,7 @@ fn a_connection_does_not_keep_the_buffer_of_a_large_request() {
     let mut clients: Vec<_> = (0..200).map(|_| ensemble.client(1)).collect();
     let set = Request::SetData {
         path: "/none".into(),
-        data: Some(vec![7; 1_000_000].into()),
+        data: Some(vec![7; 60_000].into()),
         version: -1,
     };
     let before = resident();
@@ -34,5 +34,5 @@ fn a_connection_does_not_keep_the_buffer_of_a_large_request() {
         assert!(client.exists("/").unwrap());
     }
     let each = resident().saturating_sub(before) / clients.len();
-    assert!(each < 250_000, "{each}");
+    assert!(each < 30_000, "{each}");
 }

@@ -159,7 +159,7 @@ pub const LEADERS_PER_REQUEST: u8 = 2;
 pub const OUTBOX_PAUSE_BYTES: usize = 256 * 1024;
 
 /// The largest buffer that a connection keeps after everything is sent.
-pub const OUTBOX_KEPT_BYTES: usize = 64 * 1024;
+pub const OUTBOX_KEPT_BYTES: usize = 16 * 1024;
 
 /// The longest reply to a `multiRead`, as a multiple of `jute.maxbuffer`. Clients refuse replies longer than their own
 /// `jute.maxbuffer`, so hardly any could read more.

@@ -132,7 +132,7 @@ struct Task {
     input: BytesMut,
     /// The greatest capacity of `input` since it was last shrunk. Taking a frame lowers its capacity, but frees nothing.
     input_capacity: usize,
-    /// The size of the next buffer for input. Most clients send little but pings, so it starts small.
+    /// The size of the next buffer for input. It starts small, and follows what the client sends.
     read_bytes: usize,
     state: State,
     /// True if the client sends nothing more. Its earlier requests are still carried out.
@@ -335,7 +335,7 @@ impl Task {
 
     /// Replaces a large buffer that is mostly empty, because only its content counts towards the memory of clients.
     fn shrink_input(&mut self) {
-        if self.input_capacity > 2 * (self.input.len() + limits::SOCKET_READ_BYTES) {
+        if self.input_capacity > 2 * (self.input.len() + limits::UNCOUNTED_BYTES) {
             self.input = BytesMut::from(&self.input[..]);
             self.input_capacity = self.input.capacity();
         }
@@ -470,7 +470,9 @@ impl Task {
                 self.shared.metrics.bytes_received(n);
                 self.connection.touch();
                 let is_full = self.input.len() == self.input.capacity();
-                if is_full && self.read_bytes < limits::SOCKET_READ_BYTES {
+                if !is_full {
+                    self.read_bytes = self.read_bytes.min(limits::UNCOUNTED_BYTES.max(4 * n));
+                } else if self.read_bytes < limits::SOCKET_READ_BYTES {
                     self.read_bytes = limits::SOCKET_READ_BYTES.min(8 * self.read_bytes);
                     // If the client has left, the next call finds that again, after these requests.
                     self.receive();

@@ -7,9 +7,7 @@ use std::sync::atomic::Ordering;
 use node_core::proto::election::PeerState;
 use node_core::replica::watch::ConnectionId;
 use node_core::zxid::SessionId;
-use zoo::answers::{
-    EPOCH, MEMBERSHIP, MODE, NOT_SERVING, PROPOSED_VERSION, SERVER_ID, UNCONFIRMED, ZXID,
-};
+use zoo::answers::{MEMBERSHIP, MODE, NOT_SERVING, PROPOSED_VERSION, SERVER_ID, ZXID};
 use zoo::server_list::PeerAddress;
 
 use crate::clients::outbox::Connection;
@@ -129,13 +127,7 @@ fn summary(shared: &Shared, status: &Status) -> String {
             });
         text += &format!("Proposal sizes last/min/max: {sizes}\n");
     }
-    if !status.standalone {
-        text += &format!("{EPOCH} {}\n", status.epoch.0);
-    }
-    if status.cannot_vote {
-        text += &format!("{UNCONFIRMED}\n");
-    }
-    text + &status.disk_line()
+    text + &status.own_lines()
 }
 
 fn all_connections(shared: &Shared) -> Vec<std::sync::Arc<Connection>> {

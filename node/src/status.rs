@@ -6,7 +6,7 @@ use std::sync::Arc;
 use node_core::proto::election::PeerState;
 use node_core::quorum::config::QuorumConfig;
 use node_core::zxid::{Epoch, ServerId, Zxid};
-use zoo::answers::{DISK, Mode};
+use zoo::answers::{DISK, EPOCH, Mode, UNCONFIRMED};
 
 use crate::storage::log_writer::DiskState;
 
@@ -83,6 +83,20 @@ impl Status {
             PeerState::Leading if !self.standalone => applied.max(self.epoch.start()),
             _ => applied,
         }
+    }
+
+    /// The lines at the end of `srvr` that Apache's servers do not have. The epoch is last, and shows that none is missing.
+    #[must_use]
+    pub fn own_lines(&self) -> String {
+        let mut text = String::new();
+        if self.cannot_vote {
+            text += &format!("{UNCONFIRMED}\n");
+        }
+        text += &self.disk_line();
+        if !self.standalone {
+            text += &format!("{EPOCH} {}\n", self.epoch.0);
+        }
+        text
     }
 
     /// A line about the disk, or nothing while it works.

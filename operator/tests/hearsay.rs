@@ -6,6 +6,9 @@
 mod demo;
 
 use expect_test::{Expect, expect};
+use node::four_letter::VERSION;
+use node::status::Status;
+use node::storage::log_writer::DiskState;
 use operator::membership::{Role, ServerId};
 use operator::observed::query::ask;
 use operator::observed::{Condemned, Instance, Member, Observed, State, Trouble, TroubleKind};
@@ -224,7 +227,7 @@ async fn answers(world: &mut Observed, id: u32, srvr: &str) {
         report = ask(&address) => report,
         () = serve(listener, srvr, world.committed.as_ref().unwrap().version) => None,
     };
-    member(world, id).answer = Some(report.unwrap().answer);
+    member(world, id).answer = report.map(|report| report.answer);
 }
 
 #[tokio::test]
@@ -484,4 +487,53 @@ fn an_observer_that_serves_shows_that_silent_voters_have_a_quorum() {
     // Now the node may be lost for good, and the new template may be the only way to a quorum.
     looks_for_a_leader(&mut world, 4, true);
     check(&world, &to, expect!["start member 1"]);
+}
+
+/// The answer to `srvr` of a server in epoch 1, with its last lines as the server writes them.
+fn srvr(mode: &str, change: fn(&mut Status)) -> String {
+    let mut status = Status::default();
+    status.epoch.0 = 1;
+    change(&mut status);
+    let own = status.own_lines();
+    format!("Zookeeper version: {VERSION}\nZxid: 0x100000000\nMode: {mode}\nNode count: 5\n{own}")
+}
+
+/// Checks that a step is not taken, wherever the answer of a member ends.
+async fn no_part_allows(world: &mut Observed, id: u32, srvr: &str, to: &str, step: &str) {
+    for end in (0..=srvr.len()).rev() {
+        answers(world, id, &srvr[..end]).await;
+        assert_ne!(said(world, to), step, "after {:?}", &srvr[..end]);
+    }
+}
+
+#[tokio::test]
+async fn an_answer_that_is_cut_short_hides_no_full_disk() {
+    let mut world = at_rest("");
+    let full = srvr("follower", |it| it.disk = DiskState::Full);
+    no_part_allows(&mut world, 2, &full, CHANGED, "restart member 1").await;
+    answers(&mut world, 2, &srvr("follower", |_| ())).await;
+    check(&world, CHANGED, expect!["restart member 1"]);
+}
+
+#[tokio::test]
+async fn an_answer_that_is_cut_short_hides_no_unconfirmed_history() {
+    let (to, step) = ("voters: {replicas: 5}", "promote member 4 to voter");
+    let mut world = at_rest("observers: {replicas: 1}");
+    member(&mut world, 4).role = Role::Voter;
+    let unconfirmed = srvr("observer", |it| it.cannot_vote = true);
+    no_part_allows(&mut world, 4, &unconfirmed, to, step).await;
+    answers(&mut world, 4, &srvr("observer", |_| ())).await;
+    assert_eq!(said(&world, to), step);
+}
+
+#[tokio::test]
+async fn an_answer_that_is_cut_short_hides_no_new_epoch() {
+    // Member 3 is cut off from the others. Member 2 leads now, but its kubelet is late and its answer is lost.
+    let mut world = at_rest("");
+    dies(&mut world, 2);
+    member(&mut world, 2).instance = Instance::Failed;
+    let newer = srvr("follower", |it| it.epoch.0 = 12);
+    no_part_allows(&mut world, 1, &newer, CHANGED, "start member 2").await;
+    answers(&mut world, 1, &srvr("follower", |_| ())).await;
+    check(&world, CHANGED, expect!["start member 2"]);
 }

@@ -96,7 +96,7 @@ fn a_follower_whose_disk_is_full_serves_until_it_is_dropped_and_again_when_there
     wait("its state is told", || {
         ensemble.ask(full, "mntr").contains("zk_disk_full\t1\n")
     });
-    assert!(ensemble.ask(full, "srvr").ends_with("Disk is full\n"));
+    assert!(ensemble.ask(full, "srvr").contains("Disk is full\n"));
     // It acknowledges nothing, so the leader drops it after syncLimit. Its clients should then go elsewhere.
     assert!(client.answer().is_err());
     wait("it does not serve", || !ensemble.serves(full));
@@ -150,7 +150,7 @@ fn a_server_that_is_alone_reads_starts_again_and_writes_when_there_is_room() {
     client.ask_for("/waits").unwrap();
     assert!(client.hears_nothing_for(Duration::from_secs(3)));
     assert!(reader.exists("/before").unwrap());
-    assert!(ensemble.ask(1, "srvr").ends_with("Disk is full\n"));
+    assert!(ensemble.ask(1, "srvr").contains("Disk is full\n"));
     ensemble.disk(1).set_faults(|faults| faults.capacity = None);
     assert_eq!(client.answer().unwrap(), 0);
     wait("the disk works", || {
@@ -268,7 +268,7 @@ fn a_leader_s_snapshot_waits_for_room() {
     ensemble.disk(far).fill(100_000);
     ensemble.run(far);
     wait("it has no room for the snapshot", || {
-        ensemble.ask(far, "srvr").ends_with("Disk is full\n")
+        ensemble.ask(far, "srvr").contains("Disk is full\n")
     });
     assert!(!ensemble.serves(far));
     assert!(ensemble.all_live());

@@ -38,6 +38,13 @@ impl Srvr<'_> {
         self.0.contains(NOT_SERVING)
     }
 
+    /// True if one of our servers began this answer, and the line with the epoch is missing or incomplete. A member of an
+    /// ensemble sends that line last, so a warning about its history or its disk may be missing, too.
+    #[must_use]
+    pub fn is_cut_short(self) -> bool {
+        self.0.contains(OUR_NAME) && (self.epoch().is_none() || !self.0.ends_with('\n'))
+    }
+
     /// The mode in which it serves.
     #[must_use]
     pub fn mode(self) -> Option<Mode> {
@@ -115,6 +122,8 @@ fn field<'a>(answer: &'a str, label: &str) -> Option<&'a str> {
 
 /// The words by which the answer of a server without a leader is recognized.
 pub const NOT_SERVING: &str = "not currently serving";
+/// In `srvr`: the part of the version that tells our servers from Apache's.
+const OUR_NAME: &str = "zookeeper-node";
 /// In `srvr`: the label of the [`Mode`].
 pub const MODE: &str = "Mode:";
 /// In `srvr`: the label of the last zxid.

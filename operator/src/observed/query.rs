@@ -102,6 +102,9 @@ fn parse_srvr(answer: &str) -> Option<(State, u64)> {
     if srvr.is_not_serving() {
         return Some((State::NotServing, 0));
     }
+    if srvr.is_cut_short() {
+        return None;
+    }
     let state = match srvr.mode()? {
         Mode::Leader => State::Leader,
         Mode::Follower | Mode::Observer if srvr.is_unconfirmed() => State::Unconfirmed,

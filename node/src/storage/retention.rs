@@ -11,9 +11,13 @@ use super::{StorageError, snapshot};
 pub const SNAPSHOTS_MIN: usize = 3;
 
 /// Keeps the newest `keep` snapshots that look whole, and every log file that a recovery from the oldest of them can
-/// need. Returns the removed files.
+/// need. Removes nothing if all of those snapshots are damaged. Returns the removed files.
 pub fn purge(dirs: &DataDirs, keep: usize) -> Result<Vec<PathBuf>, StorageError> {
     let keep = keep.max(SNAPSHOTS_MIN);
+    // This takes long, so the files to remove are chosen afterwards.
+    if !has_whole_snapshot(dirs, keep)? {
+        return Ok(Vec::new());
+    }
     let kept = snapshot::plausible(dirs.snap_dir(), keep)?;
     let Some(oldest) = kept.last().filter(|_| kept.len() == keep) else {
         return Ok(Vec::new());
@@ -33,6 +37,19 @@ pub fn purge(dirs: &DataDirs, keep: usize) -> Result<Vec<PathBuf>, StorageError>
     }
     dirs.log_dir().sync()?;
     Ok(removed)
+}
+
+/// True if one of the newest `keep` snapshots has the right checksum.
+fn has_whole_snapshot(dirs: &DataDirs, keep: usize) -> Result<bool, StorageError> {
+    for file in snapshot::plausible(dirs.snap_dir(), keep)? {
+        match snapshot::check_sum(dirs.snap_dir(), &file.path) {
+            Ok(()) => return Ok(true),
+            Err(error) => {
+                tracing::warn!(%error, "a purge cannot rely on this snapshot: check the disk")
+            }
+        }
+    }
+    Ok(false)
 }
 
 /// The log files that end before the transaction after `zxid`.

@@ -273,23 +273,21 @@ pub fn read(
     path: &Path,
     body: &mut impl SnapshotBody,
 ) -> Result<SnapshotTrailer, StorageError> {
-    let file = dir.read(path)?;
-    let input: Box<dyn Read> = match path.extension().and_then(|extension| extension.to_str()) {
-        Some("gz") => Box::new(flate2::read::MultiGzDecoder::new(file)),
-        Some("snappy") => Box::new(super::xerial::XerialReader::new(file)),
-        _ => Box::new(file),
-    };
-    let mut reader = SealedReader {
-        path,
-        input,
-        chunk: Vec::new(),
-        sum: Adler32::new(),
-        ended: false,
-    };
+    let mut reader = SealedReader::open(dir, path)?;
     reader.header()?;
     reader.body(body)?;
     reader.seal("body")?;
     reader.trailer()
+}
+
+/// Checks the last seal, which covers the whole file. Does not parse the body, so it needs no memory for a tree.
+pub(super) fn check_sum(dir: &Dir, path: &Path) -> Result<(), StorageError> {
+    let mut reader = SealedReader::open(dir, path)?;
+    while !reader.ended {
+        reader.fill(SEAL + 1)?;
+        reader.take(reader.chunk.len().saturating_sub(SEAL))?;
+    }
+    reader.seal("content")
 }
 
 struct SealedReader<'a> {
@@ -301,7 +299,23 @@ struct SealedReader<'a> {
     ended: bool,
 }
 
-impl SealedReader<'_> {
+impl<'a> SealedReader<'a> {
+    fn open(dir: &Dir, path: &'a Path) -> Result<Self, StorageError> {
+        let file = dir.read(path)?;
+        let input: Box<dyn Read> = match path.extension().and_then(|extension| extension.to_str()) {
+            Some("gz") => Box::new(flate2::read::MultiGzDecoder::new(file)),
+            Some("snappy") => Box::new(super::xerial::XerialReader::new(file)),
+            _ => Box::new(file),
+        };
+        Ok(Self {
+            path,
+            input,
+            chunk: Vec::new(),
+            sum: Adler32::new(),
+            ended: false,
+        })
+    }
+
     fn invalid(&self, what: impl Into<String>) -> StorageError {
         StorageError::SnapshotInvalid {
             path: self.path.to_owned(),

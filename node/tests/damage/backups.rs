@@ -4,6 +4,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use node::storage::files::FileSystem;
+use node::storage::retention;
 use node::storage::simulated::{Keep, SimDisk};
 use node::storage::store::{self, StoreOptions};
 use node_core::peer::standing::Standing;
@@ -324,5 +325,28 @@ fn a_backup_with_a_damaged_log_place_is_kept_beside_a_member_that_had_begun() {
         ensemble.start(1);
         let kept = history(&ensemble.members[&1].disk);
         assert!(history(&backup).iter().all(|file| kept.contains(file)));
+    }
+}
+
+/// The only voter starts from its fourth snapshot, because the newer ones are damaged. A purge follows each start.
+#[test]
+fn a_purge_keeps_the_last_snapshot_that_is_whole() {
+    let mut ensemble = stopped();
+    let disk = ensemble.members[&1].disk.clone();
+    start(&mut ensemble, &MEMBERS);
+    let mut last = Zxid::ZERO;
+    for _ in 0..3 {
+        ensemble.write(10);
+        ensemble.snapshot(1, false);
+        last = ensemble.running(1).unwrap().replica.last_zxid();
+        let path = Path::new(DATA).join(format!("version-2/snapshot.{:x}", last.0));
+        assert!(disk.rot(&path, |bytes| bytes[40] ^= 1));
+    }
+    ensemble.stop(1, None);
+    let files: Arc<dyn FileSystem> = Arc::new(disk);
+    for when in ["before the purge", "after the purge"] {
+        let opened = store::open(&files, &options(false)).expect(when);
+        assert_eq!(opened.replica.last_zxid(), last);
+        retention::purge(&opened.dirs, 3).unwrap();
     }
 }

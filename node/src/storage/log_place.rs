@@ -111,12 +111,14 @@ pub(crate) fn remove(dirs: &DataDirs) -> Result<(), StorageError> {
 }
 
 /// Resets the count in the note, because the marks are gone and new ones start from zero. Until they exist, the note names
-/// no directory: after a crash, they would count as lost there.
+/// no directory: after a crash, they would count as lost there. If the log has left its note behind, too, the number
+/// changes, because the count can no longer show that the old directory holds an older copy.
 pub(crate) fn forget_turns(dirs: &DataDirs) -> Result<(), StorageError> {
     let dir = dirs.snap_dir();
     match Note::read(dir, FILE)? {
-        Some(note) => {
-            let text = format!("{PAIR}{}\n", Note { turns: 0, ..note }.sealed());
+        Some(_) => {
+            let pair = Note::read(dirs.log_dir(), FILE)?.map_or_else(draw, |note| note.pair);
+            let text = format!("{PAIR}{}\n", Note { pair, turns: 0 }.sealed());
             dir.replace(&dir.join(FILE), text.as_bytes())
         }
         None => Ok(()),
@@ -216,6 +218,14 @@ pub(crate) fn is_back(
     let aside = Note::read(dir, &format!("{ASIDE}{FILE}"))?.map(|note| note.pair);
     let there = Note::read(other, FILE)?.map(|note| note.pair);
     Ok(Some(half).filter(|_| aside.is_some() && aside == there))
+}
+
+/// True if the log was set aside at an earlier start, nothing was written since, and the snapshots' directory is empty
+/// again. To set files aside once more would bury that log, so that it is never taken back.
+pub(crate) fn is_still_missing(dirs: &DataDirs) -> Result<bool, StorageError> {
+    Ok(dirs.snap_dir().names()?.is_empty()
+        && Note::read(dirs.log_dir(), &format!("{ASIDE}{FILE}"))?.is_some()
+        && has_begun_without_snapshots(dirs)?)
 }
 
 /// True if nothing was ever written to the log, and it does not belong to these snapshots.

@@ -157,6 +157,11 @@ fn give_up(
         let damage = Box::new(error);
         return Err(StorageError::NoOtherCopy { damage });
     }
+    if log_place::is_still_missing(dirs)? {
+        let why = "The disk of dataDir is still missing, or was emptied. Mount it if you can.";
+        tracing::error!("{why}");
+        return not_voting::write(dirs, NotVoting::Lost, why);
+    }
     tracing::error!(
         %error,
         "this server's data is damaged: it keeps the files under names that begin with {}, and asks the leader for everything; until it has that, it does not vote",

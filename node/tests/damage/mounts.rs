@@ -12,7 +12,9 @@ use node_core::peer::standing::Standing;
 use node_core::proto::txn::{Txn, TxnEntry};
 use node_core::zxid::{Epoch, SessionId, Zxid};
 
+use crate::coincidences::start;
 use crate::ensemble::{DATA, DATA_LOG, Ensemble, LOG, MEMBERS, options};
+use crate::stories::newest_log;
 
 /// Replaces everything below `dir` by what `from` has there.
 pub(crate) fn mount(disk: &SimDisk, dir: &str, from: &SimDisk) {
@@ -352,4 +354,54 @@ pub(crate) fn live(disk: &SimDisk, log: &str, writes: bool) {
         log.flush().unwrap();
     }
     log.close().unwrap();
+}
+
+/// A container gets a new empty directory at each start, so the note of the first one is gone at the second.
+#[test]
+fn disks_that_were_not_mounted_at_several_starts_are_there_at_the_next() {
+    for dir in [DATA_LOG, DATA] {
+        let mut ensemble = stopped();
+        for id in MEMBERS {
+            let disk = ensemble.members[&id].disk.clone();
+            let whole = disk.duplicate();
+            for _ in 0..3 {
+                mount(&disk, dir, &SimDisk::new());
+                ensemble.start(id);
+                assert_eq!(ensemble.members[&id].standing, Some(Standing::Lost));
+                ensemble.stop(id, None);
+            }
+            mount(&disk, dir, &whole);
+        }
+        start(&mut ensemble, &MEMBERS);
+        has_all(&ensemble);
+    }
+}
+
+/// A person copies the log files to a new `dataLogDir`. Later in the same epoch, the old `zoo.cfg` is back.
+#[test]
+fn the_directory_that_a_log_was_copied_from_is_an_older_copy() {
+    let disk = stopped().members[&1].disk.clone();
+    let files: Arc<dyn FileSystem> = Arc::new(disk.clone());
+    let (old, dir) = (newest_log(&disk), Path::new("/new/version-2"));
+    disk.create_dir_all(dir).unwrap();
+    let new = disk.open_write(&dir.join(old.file_name().unwrap()), Open::New);
+    let content = disk.content(&old).unwrap();
+    new.unwrap().write_at(&content, 0).unwrap();
+    let moved = StoreOptions {
+        data_log_dir: "/new".into(),
+        ..options(true)
+    };
+    let opened = store::open(&files, &moved).unwrap();
+    assert_eq!(opened.standing, Standing::Whole);
+    let zxid = opened.replica.last_zxid().next().unwrap();
+    let log = TxnLog::open(opened.dirs.log_dir(), LOG).unwrap();
+    let mut log = log.with_marks(opened.marks.clone()).unwrap();
+    let entry = TxnEntry::new(SessionId(1), 1, zxid, 1, Txn::Error { code: -1 });
+    log.append(zxid, &entry.encode());
+    log.flush().unwrap();
+    drop((log, opened));
+    let votes = store::open(&files, &options(true)).is_ok_and(|o| o.standing == Standing::Whole);
+    assert!(!votes, "it has forgotten {zxid}");
+    let opened = store::open(&files, &moved).unwrap();
+    assert_eq!(opened.replica.last_zxid(), zxid);
 }

@@ -20,7 +20,7 @@ use crate::storage::log_writer::DiskState;
 pub const VERSION: &str = concat!(
     "3.9.5-zookeeper-node-",
     env!("CARGO_PKG_VERSION"),
-    ", built on 2026-11-24 00:00 UTC"
+    ", built on 2026-12-25 00:00 UTC"
 );
 
 macro_rules! commands {

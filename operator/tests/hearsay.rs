@@ -537,3 +537,12 @@ async fn an_answer_that_is_cut_short_hides_no_new_epoch() {
     answers(&mut world, 1, &srvr("follower", |_| ())).await;
     check(&world, CHANGED, expect!["start member 2"]);
 }
+
+#[tokio::test]
+async fn an_older_server_that_reports_no_epoch_can_be_updated() {
+    let mut world = at_rest("");
+    let version = "3.9.5-zookeeper-node-0.1.0, built on 2026-11-24 00:00 UTC";
+    let old = format!("Zookeeper version: {version}\nZxid: 0x100000000\nMode: follower\n");
+    answers(&mut world, 2, &old).await;
+    check(&world, CHANGED, expect!["restart member 1"]);
+}

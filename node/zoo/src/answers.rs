@@ -42,7 +42,8 @@ impl Srvr<'_> {
     /// ensemble sends that line last, so a warning about its history or its disk may be missing, too.
     #[must_use]
     pub fn is_cut_short(self) -> bool {
-        self.0.contains(OUR_NAME) && (self.epoch().is_none() || !self.0.ends_with('\n'))
+        let has_epoch = self.0.contains(OUR_NAME) && !self.0.contains(BUILT_WITHOUT_EPOCH);
+        has_epoch && (self.epoch().is_none() || !self.0.ends_with('\n'))
     }
 
     /// The mode in which it serves.
@@ -124,6 +125,8 @@ fn field<'a>(answer: &'a str, label: &str) -> Option<&'a str> {
 pub const NOT_SERVING: &str = "not currently serving";
 /// In `srvr`: the part of the version that tells our servers from Apache's.
 const OUR_NAME: &str = "zookeeper-node";
+/// In `srvr`: the date of our older builds, which report no epoch. The operator must still be able to update them.
+const BUILT_WITHOUT_EPOCH: &str = "built on 2026-11-24";
 /// In `srvr`: the label of the [`Mode`].
 pub const MODE: &str = "Mode:";
 /// In `srvr`: the label of the last zxid.

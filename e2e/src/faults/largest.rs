@@ -123,10 +123,14 @@ impl Meter<'_> {
         self.request("multiRead", &Request::of(&Ask::MultiRead(full(get))))?;
         self.multi("a multi of deletes", full(delete))?;
         let reads = Ask::MultiRead(vec![get(root.to_owned()); BYTES / 16]);
-        self.request("a multiRead that is cut short", &Request::of(&reads))?;
+        self.refused("too long a multiRead", &reads)?;
         let checks = Ask::Multi(vec![check(root.to_owned()); BYTES / 19]);
-        self.measure("a multi that is refused", |client| {
-            let reply = client.call(&Request::of(&checks))?;
+        self.refused("too long a multi", &checks)
+    }
+
+    fn refused(&mut self, name: &'static str, request: &Ask) -> Result<()> {
+        self.measure(name, |client| {
+            let reply = client.call(&Request::of(request))?;
             ensure!(reply.err != 0, "it was accepted");
             Ok(())
         })

@@ -85,7 +85,7 @@ impl Limit {
             }
             Self::Connections => "connection closed: too many from this address or in total",
             Self::Answer => {
-                "a list of children or a part of a multiRead refused: the reply would be too long. Raise jute.maxbuffer on this server to allow it"
+                "a list of children or reads of a multiRead refused: the reply would be too long. Raise jute.maxbuffer on this server to allow it"
             }
             Self::Request => {
                 "connection closed: a request is longer than jute.maxbuffer, or the client speaks another protocol"
@@ -165,16 +165,13 @@ pub const OUTBOX_KEPT_BYTES: usize = 16 * 1024;
 /// `jute.maxbuffer`, so hardly any could read more.
 pub const ANSWER_FRAMES: usize = 4;
 
-/// The least that each read of a `multiRead` counts towards that. So about 10,000 are answered by default.
-pub const READ_BYTES: usize = 400;
-
 /// A list of children may be as long as the reply to a `multiRead`, and this long in any case.
 pub const LIST_BYTES: usize = ANSWER_FRAMES * 1024 * 1024;
 
 /// A list may have one child for this many of its allowed bytes. So about 200,000 are listed by default.
 pub const CHILD_BYTES: usize = 20;
 
-/// Operations of one `multi`, if a request may have `frame_max` bytes: about 10,000 by default. All are applied in one step.
+/// Operations of one `multi` or `multiRead`, if a request may have `frame_max` bytes: about 10,000 by default.
 #[must_use]
 pub fn multi_operations(frame_max: usize) -> usize {
     frame_max.max(1_000_000) / 100

@@ -180,3 +180,15 @@ fn a_list_that_is_too_long_is_refused_unless_jute_maxbuffer_is_raised() {
         }
     }
 }
+
+#[test]
+fn a_multi_read_with_too_many_reads_is_refused() {
+    let ensemble = Ensemble::start(1);
+    let mut client = ensemble.client(1);
+    for (count, expected) in [(11_000, ErrorCode::MARSHALLING_ERROR.0), (10_000, 0)] {
+        let (path, watch) = ("/".into(), false);
+        let reads = vec![Request::GetData { path, watch }; count];
+        client.send(&Request::MultiRead(reads)).unwrap();
+        assert_eq!(client.answer().unwrap(), expected);
+    }
+}

@@ -17,8 +17,8 @@ use crate::replica::tree::Node;
 use crate::replica::watch::{ConnectionId, WatchKind, WatchTable, WatcherType};
 use crate::zxid::SessionId;
 
-/// The error for a list of too many children. Every client knows this one.
-const LIST_TOO_LONG: ErrorCode = ErrorCode::MARSHALLING_ERROR;
+/// The error for a list of too many children, or a `multiRead` of too many reads. Every client knows this one.
+const TOO_LONG: ErrorCode = ErrorCode::MARSHALLING_ERROR;
 
 /// The client that sent a request.
 #[derive(Clone, Copy, Debug)]
@@ -113,6 +113,7 @@ pub fn read(
             caller,
             prefix.as_deref(),
         ))),
+        Request::MultiRead(ops) if has_too_many(caller, ops) => Err(TOO_LONG),
         Request::MultiRead(ops) => Ok(Response::Multi(multi_read(replica, caller, ops))),
         Request::WhoAmI => Ok(Response::Clients(
             caller.ids.iter().map(Into::into).collect(),
@@ -182,7 +183,7 @@ fn children(
 ) -> Result<(Vec<String>, Stat), ErrorCode> {
     let node = readable(replica, caller, path)?;
     let names = names(&node, caller.answer_bytes.max(limits::LIST_BYTES));
-    let names = names.ok_or(LIST_TOO_LONG)?;
+    let names = names.ok_or(TOO_LONG)?;
     if watch {
         watches.add(caller.connection, path, WatchKind::Child);
     }
@@ -251,6 +252,11 @@ fn get_acl(replica: &Replica, caller: &Caller<'_>, path: &str) -> Result<Respons
     Ok(Response::Acl(list, node.stat()))
 }
 
+fn has_too_many(caller: &Caller<'_>, ops: &[Request]) -> bool {
+    let most = limits::multi_operations(caller.answer_bytes / limits::ANSWER_FRAMES);
+    multi::exceeds(ops, most)
+}
+
 /// Once the reply is full, the other reads fail, and the client may ask for them again.
 fn multi_read(replica: &Replica, caller: &Caller<'_>, ops: &[Request]) -> Vec<MultiResult> {
     let (mut checked, mut room) = (CheckedAcls::new(), caller.answer_bytes);
@@ -271,7 +277,7 @@ fn multi_read(replica: &Replica, caller: &Caller<'_>, ops: &[Request]) -> Vec<Mu
                 (bytes.max(least), MultiResult::GetChildren(names))
             }
         };
-        room = room.checked_sub(bytes.max(multi::weight(op) * limits::READ_BYTES))?;
+        room = room.checked_sub(bytes)?;
         Some(result)
     };
     let mut results: Vec<_> = ops.iter().map_while(one).collect();
@@ -283,7 +289,9 @@ fn multi_read(replica: &Replica, caller: &Caller<'_>, ops: &[Request]) -> Vec<Mu
 #[must_use]
 pub fn is_too_long(request: &Request, answer: &Result<Response, ErrorCode>) -> bool {
     match (request.op(), answer) {
-        (OpCode::GetChildren | OpCode::GetChildren2, Err(code)) => *code == LIST_TOO_LONG,
+        (OpCode::GetChildren | OpCode::GetChildren2 | OpCode::MultiRead, Err(code)) => {
+            *code == TOO_LONG
+        }
         (_, Ok(Response::Multi(results))) => {
             results.last() == Some(&MultiResult::Error(ErrorCode::THROTTLED_OP))
         }

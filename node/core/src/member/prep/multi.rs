@@ -10,7 +10,7 @@ impl Check<'_> {
     /// Each operation sees the changes of those before it. If one fails, it becomes an error in the transaction, those
     /// after it become "runtime inconsistency", and none of them is applied (docs/protocol.md §5.3).
     pub(super) fn multi(&mut self, ops: Vec<Request>) -> Txn {
-        if ops.iter().map(multi::weight).sum::<usize>() > self.settings.multi_operations {
+        if multi::exceeds(&ops, self.settings.multi_operations) {
             *self.reached = Some(Limit::Multi);
             return error(ErrorCode::BAD_ARGUMENTS);
         }

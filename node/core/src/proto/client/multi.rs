@@ -70,8 +70,12 @@ fn fit_mode(create: &mut CreateRequest) -> Result<(), DecodeError> {
     Ok(())
 }
 
-/// The number of times that an operation counts towards the limit of its `multi` or `multiRead`.
-pub(crate) fn weight(op: &Request) -> usize {
+/// True if these operations count as more than `most`.
+pub(crate) fn exceeds(ops: &[Request], most: usize) -> bool {
+    ops.len() > most || ops.iter().map(weight).sum::<usize>() > most
+}
+
+fn weight(op: &Request) -> usize {
     let path = match op {
         Request::Create(CreateRequest { path, .. })
         | Request::Delete { path, .. }

@@ -208,11 +208,7 @@ impl DataTree {
             .nodes
             .find(parent_path.as_bytes())
             .ok_or(ErrorCode::NO_NODE)?;
-        if zxid > self.nodes.stat(parent).pzxid {
-            self.update(parent, parent_path, |tree| {
-                tree.nodes.set_pzxid(parent, zxid)
-            });
-        }
+        self.count_deletion(parent, parent_path, zxid);
         let id = self
             .nodes
             .child(parent, name.as_bytes())
@@ -224,6 +220,14 @@ impl DataTree {
         }
         self.remove_leaf(id, path, changes);
         Ok(())
+    }
+
+    fn count_deletion(&mut self, parent: NodeId, parent_path: &str, zxid: Zxid) {
+        if zxid > self.nodes.stat(parent).pzxid {
+            self.update(parent, parent_path, |tree| {
+                tree.nodes.set_pzxid(parent, zxid)
+            });
+        }
     }
 
     fn first_leaf_below(&self, id: NodeId) -> Option<NodeId> {
@@ -313,8 +317,20 @@ impl DataTree {
         for path in listed {
             let _already_gone = self.delete(path, zxid, changes);
         }
-        for path in self.ephemerals(session) {
-            let _already_gone = self.delete(&path, zxid, changes);
+        let owned = self.ephemerals_of(session).map(|id| (self.path_of(id), id));
+        let mut owned: Vec<_> = owned.collect();
+        owned.sort();
+        changes.reserve(owned.len());
+        for (path, id) in owned {
+            // Only a fuzzy snapshot has ephemeral nodes with children.
+            let is_leaf = !self.nodes.is_vacant(id) && self.nodes.num_children(id) == 0;
+            match self.nodes.parent(id).filter(|_| is_leaf) {
+                Some(parent) => {
+                    self.count_deletion(parent, path::parent(&path), zxid);
+                    self.remove_leaf(id, &path, changes);
+                }
+                None => drop(self.delete(&path, zxid, changes)),
+            }
         }
     }
 }

@@ -5,7 +5,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::BytesMut;
-use node_core::limits::Limit;
+use node_core::limits::{self, Limit};
 use node_core::member::work::Clients;
 use node_core::proto::client::{
     ConnectResponse, EventType, ReplyHeader, Response, write_event, write_frame, write_reply,
@@ -114,19 +114,22 @@ impl Clients for LocalClients {
     fn event(&mut self, to: &[ConnectionId], zxid: Zxid, event: EventType, path: &str) {
         let mut frame = BytesMut::new();
         write_event(zxid, event, path, &mut frame);
-        let open: Vec<_> = {
-            let connections = self.shared.connections.lock();
-            let open = to.iter().filter_map(|id| connections.get(id));
-            open.cloned().collect()
-        };
-        self.shared.metrics.sent(open.len() as u64);
-        for connection in open {
+        let (connections, mut grown) = (self.shared.connections.lock(), Vec::new());
+        let mut sent = 0;
+        for connection in to.iter().filter_map(|id| connections.get(id)) {
             let waiting = connection.push(|out| out.extend_from_slice(&frame));
-            self.shared.count_memory(&connection, Part::Outbox, waiting);
-            // One transaction can cause thousands of events for each client, and the first one wakes its task.
-            if waiting <= frame.len() {
-                self.touched.push(connection);
+            sent += 1;
+            // One transaction can cause thousands of events for each client. The first one wakes its task, and their
+            // memory is counted in steps.
+            if waiting % limits::UNCOUNTED_BYTES <= frame.len() {
+                grown.push((connection.clone(), waiting));
             }
+        }
+        drop(connections);
+        self.shared.metrics.sent(sent);
+        for (connection, waiting) in grown {
+            self.shared.count_memory(&connection, Part::Outbox, waiting);
+            self.touched.push(connection);
         }
     }
 

@@ -36,12 +36,17 @@ pub enum DecodeError {
     /// Bytes after the end of the record.
     #[error("{0} extra bytes after the end of the record")]
     Trailing(usize),
+    /// More operations than [`Reader::limit_operations`] allows.
+    #[error("too many operations")]
+    TooMany,
 }
 
 /// Reads records from a buffer. The buffers it returns share the memory of the input.
 #[derive(Clone, Debug)]
 pub struct Reader {
     input: Bytes,
+    /// The operations of a multi that may still be read.
+    operations: usize,
 }
 
 impl Reader {
@@ -49,7 +54,23 @@ impl Reader {
     pub fn new(input: impl Into<Bytes>) -> Self {
         Self {
             input: input.into(),
+            operations: usize::MAX,
         }
+    }
+
+    /// Limits the operations of a multi. Merely to decode all that fit into a request would take too long.
+    #[must_use]
+    pub fn limit_operations(self, operations: usize) -> Self {
+        Self { operations, ..self }
+    }
+
+    /// Counts operations that were read.
+    pub(crate) fn count_operations(&mut self, count: usize) -> Result<(), DecodeError> {
+        self.operations = self
+            .operations
+            .checked_sub(count)
+            .ok_or(DecodeError::TooMany)?;
+        Ok(())
     }
 
     /// The number of bytes left.

@@ -5,7 +5,7 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use node_core::jute::Reader;
+use node_core::jute::{DecodeError, Reader};
 use node_core::limits::{self, Limit};
 use node_core::member::prep::{WriteRequest, ids_len};
 use node_core::proto::client::{
@@ -49,6 +49,19 @@ impl OneRequest<'_> {
         SessionId(self.connection.session.load(Ordering::Relaxed))
     }
 
+    fn operations_max(&self) -> usize {
+        limits::multi_operations(self.shared.config.sessions.frame_max_bytes)
+    }
+
+    /// Reports a request that cannot be decoded only because of a limit.
+    fn report(&self, error: &DecodeError) {
+        if *error == DecodeError::TooMany {
+            self.shared
+                .metrics
+                .reached(Limit::Multi, &self.connection.peer);
+        }
+    }
+
     /// Queues a write for the driver. Returns its xid if it cannot be decoded; the leader never gets such a write.
     pub(super) fn write(
         &mut self,
@@ -67,7 +80,8 @@ impl OneRequest<'_> {
             ids: self.ids.clone(),
         };
         let bytes = write.encoded_len();
-        let Ok(request) = Request::decode(op, write.body.clone()) else {
+        let decoded = write.decode(self.operations_max());
+        let Ok(request) = decoded.inspect_err(|error| self.report(error)) else {
             self.shared.outstanding.forget_write(bytes);
             return Ok(Some(header.xid));
         };
@@ -95,10 +109,10 @@ impl OneRequest<'_> {
             self.count_sent();
             return Ok(());
         }
-        let mut input = Reader::new(frame);
+        let mut input = Reader::new(frame).limit_operations(self.operations_max());
         let RequestHeader { mut xid, .. } = input.read().map_err(drop)?;
         let mut zxid = replica.last_zxid();
-        let answer = match Request::read(op, &mut input) {
+        let answer = match Request::read(op, &mut input).inspect_err(|error| self.report(error)) {
             _ if op == OpCode::Ping => {
                 xid = PING_XID;
                 Ok(None)

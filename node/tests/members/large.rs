@@ -146,7 +146,7 @@ fn a_set_watches_in_several_parts_loses_no_path_and_has_one_answer() {
 
 #[test]
 fn a_multi_with_too_many_operations_is_refused_unless_jute_maxbuffer_is_raised() {
-    let refused = ErrorCode::BAD_ARGUMENTS.0;
+    let refused = ErrorCode::MARSHALLING_ERROR.0;
     for (settings, expected) in [("", refused), ("jute.maxbuffer=2000000\n", 0)] {
         let ensemble = Ensemble::start_with(1, settings);
         let mut client = ensemble.client(1);

@@ -107,7 +107,7 @@ fn an_answer_counts_in_full_until_its_end_is_sent() {
 /// Each operation arrives in 17 bytes. All that wait can be committed, and so decoded, in one step.
 #[test]
 fn a_multi_counts_with_its_decoded_operations() {
-    const OPERATIONS: usize = 50_000;
+    const OPERATIONS: usize = 10_000;
     let ensemble = Ensemble::start(1);
     let mut client = ensemble.client(1);
     let (path, version) = (String::new(), -1);

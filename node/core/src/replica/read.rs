@@ -7,7 +7,7 @@ use bytes::{BufMut, BytesMut};
 
 use crate::jute::Jute;
 use crate::limits;
-use crate::proto::client::multi::{self, MultiResult};
+use crate::proto::client::multi::MultiResult;
 use crate::proto::client::{EventType, OpCode, ReplyHeader, Request, Response, write_frame};
 use crate::proto::code::ErrorCode;
 use crate::proto::data::{Id, Stat, perms};
@@ -17,7 +17,7 @@ use crate::replica::tree::Node;
 use crate::replica::watch::{ConnectionId, WatchKind, WatchTable, WatcherType};
 use crate::zxid::SessionId;
 
-/// The error for a list of too many children, or a `multiRead` of too many reads. Every client knows this one.
+/// The error for a list of too many children. Every client knows this one.
 const TOO_LONG: ErrorCode = ErrorCode::MARSHALLING_ERROR;
 
 /// The client that sent a request.
@@ -113,7 +113,6 @@ pub fn read(
             caller,
             prefix.as_deref(),
         ))),
-        Request::MultiRead(ops) if has_too_many(caller, ops) => Err(TOO_LONG),
         Request::MultiRead(ops) => Ok(Response::Multi(multi_read(replica, caller, ops))),
         Request::WhoAmI => Ok(Response::Clients(
             caller.ids.iter().map(Into::into).collect(),
@@ -252,11 +251,6 @@ fn get_acl(replica: &Replica, caller: &Caller<'_>, path: &str) -> Result<Respons
     Ok(Response::Acl(list, node.stat()))
 }
 
-fn has_too_many(caller: &Caller<'_>, ops: &[Request]) -> bool {
-    let most = limits::multi_operations(caller.answer_bytes / limits::ANSWER_FRAMES);
-    multi::exceeds(ops, most)
-}
-
 /// Once the reply is full, the other reads fail, and the client may ask for them again.
 fn multi_read(replica: &Replica, caller: &Caller<'_>, ops: &[Request]) -> Vec<MultiResult> {
     let (mut checked, mut room) = (CheckedAcls::new(), caller.answer_bytes);
@@ -289,9 +283,7 @@ fn multi_read(replica: &Replica, caller: &Caller<'_>, ops: &[Request]) -> Vec<Mu
 #[must_use]
 pub fn is_too_long(request: &Request, answer: &Result<Response, ErrorCode>) -> bool {
     match (request.op(), answer) {
-        (OpCode::GetChildren | OpCode::GetChildren2 | OpCode::MultiRead, Err(code)) => {
-            *code == TOO_LONG
-        }
+        (OpCode::GetChildren | OpCode::GetChildren2, Err(code)) => *code == TOO_LONG,
         (_, Ok(Response::Multi(results))) => {
             results.last() == Some(&MultiResult::Error(ErrorCode::THROTTLED_OP))
         }

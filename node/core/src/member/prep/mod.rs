@@ -16,6 +16,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use crate::hash::Seed;
+use crate::jute::{DecodeError, Reader};
 use crate::limits::{self, Limit};
 use crate::member::session::{Owner, SessionCheck, SessionTracker};
 use crate::proto::client::{OpCode, Request};
@@ -62,6 +63,12 @@ pub struct WriteRequest {
 }
 
 impl WriteRequest {
+    /// Decodes the body. A `multi` may have this many operations.
+    pub fn decode(&self, operations: usize) -> Result<Request, DecodeError> {
+        let mut input = Reader::new(self.body.clone()).limit_operations(operations);
+        Request::read(self.op, &mut input)
+    }
+
     /// Approximate size on the way to the leader, in bytes.
     #[must_use]
     pub fn encoded_len(&self) -> usize {
@@ -170,6 +177,9 @@ impl Prep {
         if let Some(why) = refusal(request, owner, sessions) {
             return error(why);
         }
+        let Some(decoded) = self.decode(request) else {
+            return error(ErrorCode::MARSHALLING_ERROR);
+        };
         let mut check = Check {
             settings: self.settings,
             overlay: &mut self.overlay,
@@ -182,9 +192,6 @@ impl Prep {
             last_acl: None,
             checked: CheckedAcls::new(),
             reached: &mut self.reached,
-        };
-        let Ok(decoded) = Request::decode(request.op, request.body.clone()) else {
-            return error(ErrorCode::MARSHALLING_ERROR);
         };
         match decoded {
             Request::CreateSession { timeout_ms } => {
@@ -220,6 +227,14 @@ impl Prep {
             }
             other => check.single(other).unwrap_or_else(error),
         }
+    }
+
+    fn decode(&mut self, request: &WriteRequest) -> Option<Request> {
+        let decoded = request.decode(self.settings.multi_operations);
+        if matches!(decoded, Err(DecodeError::TooMany)) {
+            self.reached = Some(Limit::Multi);
+        }
+        decoded.ok()
     }
 }
 

@@ -1,8 +1,7 @@
 //! `multi`: all or nothing.
 
 use super::{Check, error};
-use crate::limits::Limit;
-use crate::proto::client::{Request, multi};
+use crate::proto::client::Request;
 use crate::proto::code::ErrorCode;
 use crate::proto::txn::Txn;
 
@@ -10,10 +9,6 @@ impl Check<'_> {
     /// Each operation sees the changes of those before it. If one fails, it becomes an error in the transaction, those
     /// after it become "runtime inconsistency", and none of them is applied (docs/protocol.md §5.3).
     pub(super) fn multi(&mut self, ops: Vec<Request>) -> Txn {
-        if multi::exceeds(&ops, self.settings.multi_operations) {
-            *self.reached = Some(Limit::Multi);
-            return error(ErrorCode::BAD_ARGUMENTS);
-        }
         let changes = self.overlay.len();
         let mut failed = false;
         let mut txns = Vec::with_capacity(ops.len());

@@ -46,6 +46,7 @@ pub fn read_ops(input: &mut Reader, kind: Kind) -> Result<Vec<Request>, DecodeEr
         if let Request::Create(create) = &mut request {
             fit_mode(create)?;
         }
+        input.count_operations(weight(&request))?;
         ops.push(request);
     }
 }
@@ -70,20 +71,16 @@ fn fit_mode(create: &mut CreateRequest) -> Result<(), DecodeError> {
     Ok(())
 }
 
-/// True if these operations count as more than `most`.
-pub(crate) fn exceeds(ops: &[Request], most: usize) -> bool {
-    ops.len() > most || ops.iter().map(weight).sum::<usize>() > most
-}
-
+/// The number of times that an operation counts towards the limit.
 fn weight(op: &Request) -> usize {
-    let path = match op {
-        Request::Create(CreateRequest { path, .. })
-        | Request::Delete { path, .. }
-        | Request::SetData { path, .. }
-        | Request::Check { path, .. }
-        | Request::GetData { path, .. }
-        | Request::GetChildren { path, .. } => path,
-        _ => return 1,
+    let (Request::Create(CreateRequest { path, .. })
+    | Request::Delete { path, .. }
+    | Request::SetData { path, .. }
+    | Request::Check { path, .. }
+    | Request::GetData { path, .. }
+    | Request::GetChildren { path, .. }) = op
+    else {
+        return 1;
     };
     1 + path.bytes().filter(|byte| *byte == b'/').count() / LEVELS_PER_OPERATION
 }

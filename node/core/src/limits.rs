@@ -196,9 +196,9 @@ pub const OUTBOX_CLOSE_BYTES: usize = 64 * 1024 * 1024;
 /// A longer `setWatches` is carried out in parts of this size. Any longer request is the last of its batch.
 pub const LARGE_REQUEST_BYTES: usize = 64 * 1024;
 
-/// Watch events that one transaction may cause on one server. A `multi` of 30,000 changes below a thousand recursive watches would
-/// cause 30 million. The clients that miss events lose their connections, and catch up as after any other lost connection.
-pub const TRANSACTION_EVENTS: usize = 200_000;
+/// Watch events that one transaction may cause on one server. A `multi` of 10,000 changes below a thousand recursive watches would
+/// cause 10 million. The clients that miss events lose their connections, and catch up as after any other lost connection.
+pub const TRANSACTION_EVENTS: usize = 100_000;
 
 /// The same for the bytes of the paths in these events.
 pub const TRANSACTION_EVENT_BYTES: usize = 128 * 1024 * 1024;
@@ -346,9 +346,9 @@ pub const SNAPSHOT_PROGRESS: Duration = Duration::from_millis(500);
 /// How long to wait, after closing a quorum connection, for the other side to close it too, in ms.
 pub const LINK_CLOSE_MS: u64 = 2_000;
 
-/// An ephemeral node counts towards `ephemeralLimitInKb` with its path and this many bytes. A session's nodes are all
-/// deleted in one step, so their total size must be limited.
-pub const EPHEMERAL_BYTES: usize = 100;
+/// An ephemeral node counts towards `ephemeralLimitInKb` with its path, but with at least this many bytes. A session's nodes
+/// are all deleted in one step, so their number and their size must be limited.
+pub const EPHEMERAL_BYTES: usize = 200;
 
 /// Once the sessions that end in one tick have had this many ephemeral nodes, the others wait for a moment.
 /// Otherwise the leader's next ping could be so late that its followers look for another leader.

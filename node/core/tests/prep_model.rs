@@ -143,7 +143,7 @@ impl Leader {
             extended_types: true,
             enforce_quota: false,
             // Room for two nodes.
-            ephemeral_bytes: 250,
+            ephemeral_bytes: 500,
             multi_operations: usize::MAX,
         };
         let options = TreeOptions {

@@ -54,7 +54,7 @@ impl Server {
             skip_acl: OPTIONS.skip_acl,
             extended_types: OPTIONS.extended_types,
             enforce_quota: true,
-            ephemeral_bytes: 500,
+            ephemeral_bytes: 900,
             multi_operations: 50,
         };
         let sessions = (0..SESSIONS).map(|id| (SessionId(id), 1000));

@@ -57,7 +57,7 @@ fn check_reached(ensemble: &Ensemble, limit: &str, times: usize) {
 
 #[test]
 fn a_session_has_only_so_many_ephemeral_nodes() {
-    let ensemble = Ensemble::start_with(1, "ephemeralLimitInKb=1\n");
+    let ensemble = Ensemble::start_with(1, "ephemeralLimitInKb=2\n");
     let (mut client, refused) = (ensemble.client(1), ErrorCode::QUOTA_EXCEEDED.0);
     let eleven: Vec<_> = (0..11).map(ephemeral).collect();
     // A multi that fails leaves nothing that counts.

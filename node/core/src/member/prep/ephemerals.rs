@@ -63,5 +63,5 @@ impl Check<'_> {
 }
 
 fn bytes(path: &str) -> isize {
-    (EPHEMERAL_BYTES + path.len()).cast_signed()
+    EPHEMERAL_BYTES.max(path.len()).cast_signed()
 }

@@ -168,7 +168,7 @@ impl DataTree {
             Owner::Session(session) => {
                 self.ephemerals.insert((session, id));
                 *self.ephemeral_bytes.entry(session).or_default() +=
-                    EPHEMERAL_BYTES + self.nodes.path_len(id);
+                    EPHEMERAL_BYTES.max(self.nodes.path_len(id));
             }
             Owner::Container | Owner::Ttl(_) => drop(self.expiring.insert(id)),
         }
@@ -181,7 +181,7 @@ impl DataTree {
                 if self.ephemerals.remove(&(session, id))
                     && let Entry::Occupied(mut bytes) = self.ephemeral_bytes.entry(session)
                 {
-                    *bytes.get_mut() -= EPHEMERAL_BYTES + self.nodes.path_len(id);
+                    *bytes.get_mut() -= EPHEMERAL_BYTES.max(self.nodes.path_len(id));
                     if *bytes.get() == 0 {
                         bytes.remove();
                     }
@@ -273,7 +273,7 @@ impl DataTree {
         self.ephemeral_bytes.keys().copied()
     }
 
-    /// The size of a session's ephemeral nodes: their paths, and [`EPHEMERAL_BYTES`] for each.
+    /// The size of a session's ephemeral nodes: their paths, but at least [`EPHEMERAL_BYTES`] for each.
     #[must_use]
     pub fn ephemeral_bytes(&self, session: SessionId) -> usize {
         self.ephemeral_bytes.get(&session).copied().unwrap_or(0)

@@ -207,7 +207,8 @@ pub const LAG_MAX: u64 = 5_000;
 
 impl Observed {
     /// The leader. If several members say that they lead, the one with the newest epoch. `None` if some member serves
-    /// in a newer epoch: then the leader we see is deposed, and the current one did not answer.
+    /// in a newer epoch: then the leader we see is deposed, and the current one did not answer. Also `None` if the
+    /// leader has changed the membership since it answered.
     pub fn leader(&self) -> Option<ServerId> {
         let members = self.members.iter();
         let serving = members.filter(|(_, member)| member.serves());
@@ -215,7 +216,19 @@ impl Observed {
         let mut leaders = serving.filter(|(_, member)| member.state() == Some(State::Leader));
         leaders
             .find(|(_, member)| epoch(member.zxid()) == newest)
+            .filter(|(_, leader)| !self.has_reconfigured(leader))
             .map(|(id, _)| *id)
+    }
+
+    /// True if a follower has a newer membership than the leader reported. Only versions of the leader's epoch count, since
+    /// others may be left from before a restore.
+    fn has_reconfigured(&self, leader: &Member) -> bool {
+        let version = |member: &Member| member.answer.as_ref()?.config_version;
+        let members = self.members.values();
+        let followers = members.filter(|it| it.state() == Some(State::Follower));
+        let mut versions = followers.filter_map(version);
+        version(leader)
+            .is_some_and(|own| versions.any(|it| it > own && epoch(it) == leader.epoch()))
     }
 
     /// The epoch of a deposed leader that has not noticed yet.
@@ -255,17 +268,23 @@ impl Observed {
             Some(Role::Observer) => answer.state.observes(),
             None => answer.state != State::NotServing,
         };
-        // Only the epoch shows that a member follows a deposed leader.
-        let follows = self.deposed().is_none_or(|old| member.epoch() > old);
-        // That leader may be silent. So a member that reports no epoch must have some of what is written in the current one.
-        let is_in_epoch = self.leader_zxid().map(epoch) == Some(member.epoch());
-        let lag_max = if is_in_epoch { LAG_MAX } else { 0 };
         in_role
-            && follows
-            && (is_in_epoch || answer.epoch.is_none())
+            && self.is_with_leader(id)
             && !answer.disk_blocked
             && answer.config_version == Some(committed.version)
-            && self.lag(id).is_some_and(|lag| lag <= lag_max)
+            && self.lag(id).is_some_and(|lag| lag <= LAG_MAX)
+    }
+
+    /// True if a member is in the leader's epoch. Only the epoch shows that a member follows a deposed leader.
+    pub(crate) fn is_with_leader(&self, id: ServerId) -> bool {
+        self.members.get(&id).is_some_and(|member| {
+            let is_in_epoch = self.leader_zxid().map(epoch) == Some(member.epoch());
+            // A deposed leader may be silent. So a member that reports no epoch must have some of what is written in the
+            // current one.
+            let reports_none = member.answer.as_ref().is_some_and(|it| it.epoch.is_none());
+            self.deposed().is_none_or(|old| member.epoch() > old)
+                && (is_in_epoch || (reports_none && self.lag(id) == Some(0)))
+        })
     }
 
     /// True if a member is healthy and Services send clients to it, because the kubelet finds it ready.

@@ -103,7 +103,7 @@ pub fn may_be_cured(observed: &Observed, id: ServerId) -> bool {
         let is_idle = observed.members.get(&id).is_some_and(Member::is_idle);
         return !may_vote(observed, committed, id)
             || healthy >= committed.quorum()
-            || (is_idle && quorum_stays(observed, committed));
+            || (is_idle && quorum_stays(observed));
     }
     // A member that serves has a leader that did not answer, and a silent member may be that leader.
     let mut members = observed.members.values();
@@ -123,12 +123,13 @@ pub(super) fn may_serve_unseen(observed: &Observed, id: ServerId) -> bool {
         let joins = it.instance == Instance::Running && it.pod.is_joining;
         it.answer.is_none() && (it.pod.ready == Some(true) || joins)
     };
+    let voters = known.voters().chain(observed.with_role(Role::Voter));
     // Any member that serves has a leader, even an observer.
-    let may_be_led = observed.members.values().any(Member::serves)
-        || known.voters().filter_map(member).any(is_unheard);
+    let may_be_led =
+        observed.members.values().any(Member::serves) || voters.filter_map(member).any(is_unheard);
     // A node that is cut off reports no recovery, and would not end the pod before it is back.
     let is_cut_off = member(id).is_some_and(Member::is_cut_off);
-    may_vote(observed, known, id) && (is_cut_off || may_be_led) && !quorum_stays(observed, known)
+    may_vote(observed, known, id) && (is_cut_off || may_be_led) && !quorum_stays(observed)
 }
 
 /// True if a member is a voter or a future one. It may have been promoted since the membership was last heard, or since the
@@ -139,7 +140,10 @@ fn may_vote(observed: &Observed, known: &Membership, id: ServerId) -> bool {
 }
 
 /// True if the voters that say that they serve keep their leader, whatever happens to a voter that does not.
-fn quorum_stays(observed: &Observed, known: &Membership) -> bool {
+fn quorum_stays(observed: &Observed) -> bool {
+    let Ok(committed) = led_membership(observed) else {
+        return false;
+    };
     let member = |id: ServerId| observed.members.get(&id);
     // A leader counts even if its disk is blocked. It would have handed over if the others were a quorum without it. So
     // does a blocked follower, which would have been dropped. Otherwise both stay, and writes wait for the missing voter.
@@ -147,10 +151,10 @@ fn quorum_stays(observed: &Observed, known: &Membership) -> bool {
     let counts = |id: &ServerId| {
         observed.in_sync(*id)
             || observed.leader() == Some(*id)
-            || member(*id).is_some_and(is_blocked)
+            || (member(*id).is_some_and(is_blocked) && observed.is_with_leader(*id))
     };
-    let voters = known.voters().filter(counts).filter_map(member);
-    voters.filter(|it| !it.ends_soon()).count() >= known.quorum()
+    let voters = committed.voters().filter(counts).filter_map(member);
+    voters.filter(|it| !it.ends_soon()).count() >= committed.quorum()
 }
 
 /// Checks that these voters may leave the membership. There must be a quorum to decide it. The remaining voters must form

@@ -7,6 +7,7 @@ mod demo;
 mod replacements;
 mod restarts;
 mod sizes;
+mod unheard;
 
 use expect_test::{Expect, expect};
 use operator::membership::ServerId;

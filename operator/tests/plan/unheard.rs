@@ -1,0 +1,112 @@
+//! Voters that the quorum needs, though the answers that would say so are lost or older than the others.
+
+use operator::membership::ServerId;
+use operator::observed::{Answer, Instance, Member, Observed, State};
+use operator::plan::next;
+use operator::wanted::desired::desired;
+
+use crate::demo::{self, cluster};
+
+const CHANGED: &str = "config: {tickTime: 3000}";
+const NO_STEP: &str = "no step";
+
+/// An ensemble in ready pods. The voter with the highest id leads.
+fn at_rest(from: &str) -> Observed {
+    let mut world = demo::at_rest(&cluster(from));
+    for member in world.members.values_mut() {
+        member.pod.ready = Some(true);
+    }
+    world
+}
+
+/// Member 3 as the only voter, with members 1 and 2 about to be promoted.
+fn before_promotion() -> Observed {
+    let mut world = at_rest("");
+    let servers = &mut world.committed.as_mut().unwrap().servers;
+    servers.retain(|id, _| id.0 == 3);
+    world
+}
+
+fn step(world: &Observed, to: &str) -> String {
+    let to = cluster(to);
+    let step = next(&to, &desired(&to), world).next;
+    step.map_or(NO_STEP.into(), |step| step.to_string())
+}
+
+fn member(world: &mut Observed, id: u32) -> &mut Member {
+    world.members.get_mut(&ServerId(id)).unwrap()
+}
+
+fn answer(world: &mut Observed, id: u32) -> &mut Answer {
+    member(world, id).answer.as_mut().unwrap()
+}
+
+/// A member has crashed. It may serve again, if its kubelet is late and its answer is lost. A start deletes its pod.
+fn seems_failed(world: &mut Observed, id: u32) {
+    let it = member(world, id);
+    (it.instance, it.answer, it.pod.ready) = (Instance::Failed, None, Some(false));
+}
+
+#[test]
+fn a_blocked_follower_of_a_deposed_leader_stands_in_for_no_voter() {
+    // Members 3 and 4 are cut off, and member 4 still leads in epoch 1. Member 5 leads members 1 and 2.
+    let mut world = at_rest("voters: {replicas: 5}");
+    answer(&mut world, 4).state = State::Leader;
+    answer(&mut world, 3).disk_blocked = true;
+    answer(&mut world, 2).epoch = Some(2);
+    answer(&mut world, 5).zxid = 2 << 32;
+    seems_failed(&mut world, 1);
+    let to = format!("voters: {{replicas: 5}}, {CHANGED}");
+    assert_eq!(step(&world, &to), NO_STEP);
+    answer(&mut world, 3).epoch = Some(2);
+    assert_eq!(step(&world, &to), "start member 1");
+}
+
+#[test]
+fn blocked_followers_do_not_stand_in_for_their_silent_leader() {
+    // They serve reads, and could not elect another.
+    let mut world = at_rest("");
+    (1..=2).for_each(|id| answer(&mut world, id).disk_blocked = true);
+    seems_failed(&mut world, 3);
+    world.remembered = world.committed.take();
+    assert_eq!(step(&world, CHANGED), NO_STEP);
+    (1..=2).for_each(|id| answer(&mut world, id).state = State::NotServing);
+    assert_eq!(step(&world, CHANGED), "start member 3");
+}
+
+#[test]
+fn a_leader_that_does_not_tell_the_membership_may_no_longer_be_the_only_voter() {
+    // The promotion is committed but not recorded. Member 3 needs one of the others, and its answer to `conf` is lost.
+    let mut world = before_promotion();
+    (1..=2).for_each(|id| seems_failed(&mut world, id));
+    assert_eq!(step(&world, CHANGED), "start members 1 and 2");
+    world.remembered = world.committed.take();
+    answer(&mut world, 3).config_version = None;
+    assert_eq!(step(&world, CHANGED), NO_STEP);
+}
+
+#[test]
+fn a_ready_voter_whose_promotion_was_not_recorded_may_have_a_quorum() {
+    // Members 1 and 3 serve, but their answers are lost.
+    let mut world = before_promotion();
+    world.remembered = world.committed.take();
+    (2..=3).for_each(|id| seems_failed(&mut world, id));
+    member(&mut world, 1).answer = None;
+    assert_eq!(step(&world, CHANGED), NO_STEP);
+    member(&mut world, 1).pod.ready = Some(false);
+    assert_eq!(step(&world, CHANGED), "start members 2 and 3");
+}
+
+#[test]
+fn followers_with_a_newer_membership_are_not_stopped_on_the_earlier_word_of_their_leader() {
+    // The request to promote them has timed out, and the manifest asks for one voter again.
+    let (mut world, to) = (before_promotion(), "voters: {replicas: 1}");
+    assert!(step(&world, to).starts_with("stop members"));
+    // It arrives after member 3 has answered, and before the others do.
+    let version = (1 << 32) + 1;
+    for id in 1..=2 {
+        let answer = answer(&mut world, id);
+        (answer.zxid, answer.config_version) = (version, Some(version));
+    }
+    assert_eq!(step(&world, to), NO_STEP);
+}

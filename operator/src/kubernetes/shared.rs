@@ -15,7 +15,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
-use crate::backend::BackendError;
+use crate::backend::{BackendError, Class};
 use crate::crd::ZooKeeperEnsemble;
 use crate::membership::{Role, ServerId};
 use crate::observed::Observed;
@@ -61,6 +61,21 @@ impl<M: Members> KubernetesBackend<'_, M> {
             outcome = outcome.and(gone);
         }
         outcome
+    }
+
+    /// Applies the voters' budget before the membership changes, since the operator may die right after that. If the
+    /// cluster refuses the budget, the change goes ahead, and [`Self::keep_shared`] reports the refusal.
+    pub(super) async fn protect_voters(&mut self, observed: &Observed) -> Result<(), BackendError> {
+        let wanted = objects::shared(&self.ensemble, self.cluster, &self.ctx.settings, observed);
+        let name = names::voters(&self.cluster.name);
+        let budget = wanted.iter().find(|it| it.name() == name);
+        let Some(Object::PodDisruptionBudget(budget)) = budget else {
+            return Ok(());
+        };
+        match self.keep(&**budget, &Owned::new()).await {
+            Err(error) if error.class() == Class::Refused => Ok(()),
+            outcome => outcome,
+        }
     }
 
     /// Updates the labels and annotations of running pods.

@@ -307,6 +307,7 @@ impl<M: Members> KubernetesBackend<'_, M> {
         observed: &Observed,
         change: &Change,
     ) -> Result<(), BackendError> {
+        self.protect_voters(observed).await?;
         let password = self.super_password().await?;
         let leader = observed.leader();
         // The pods' own addresses, since DNS may lag behind.

@@ -7,6 +7,7 @@
 
 #[path = "../api_model/mod.rs"]
 mod api_model;
+mod budgets;
 mod chance;
 mod losses;
 mod lossy;

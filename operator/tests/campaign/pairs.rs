@@ -15,7 +15,7 @@ use super::sim::Sim;
 use super::stories::installed;
 
 /// An ensemble at rest.
-async fn ensemble(start: Value) -> Sim {
+pub async fn ensemble(start: Value) -> Sim {
     let scenario = Scenario {
         name: "pair",
         start: Some(start),

@@ -1,0 +1,47 @@
+//! The voters' budget must already fit a new membership when that takes effect.
+
+use super::api_model::{Crash, World};
+use super::model::run;
+use super::pairs::ensemble;
+use super::process::Watch;
+use super::scenarios::{spec, voters};
+use super::sim::Sim;
+
+/// The world after the operator has died at the request that changes the voters.
+async fn die_at_change(mut sim: Sim) -> World {
+    let old = sim.world.lock().voters();
+    let mut before = sim.world.lock().clone();
+    for _ in 0..100 {
+        sim.step().await.unwrap();
+        if sim.world.lock().voters() != old {
+            break;
+        }
+        before = sim.world.lock().clone();
+    }
+    for after in 0..50 {
+        let (mut world, carried_out) = (before.clone(), true);
+        world.crash = Some(Crash { after, carried_out });
+        let mut sim = Sim::new(world, Watch::Fresh);
+        sim.steps(1).await.unwrap();
+        let world = sim.world.lock().clone();
+        if world.voters() != old {
+            return world;
+        }
+    }
+    panic!("the voters do not change")
+}
+
+#[test]
+fn drains_leave_a_quorum_though_the_operator_dies_at_a_promotion() {
+    let lost = [(1, [2, 3]), (3, [1, 4])].map(|(from, drained)| {
+        run(async {
+            let sim = ensemble(spec(from, 0)).await;
+            voters(&mut sim.world.lock(), 5);
+            let mut world = die_at_change(sim).await;
+            (0..5).for_each(|_| world.tick());
+            let evict = |id| world.evict(&World::pod_key(id)).is_ok();
+            drained.into_iter().all(evict)
+        })
+    });
+    assert_eq!(lost, [false; 2], "drains took two voters, and the quorum");
+}

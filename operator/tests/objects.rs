@@ -264,6 +264,7 @@ fn a_future_voter_counts_when_it_has_caught_up() {
         zxid: 1 << 32,
         epoch: None,
         config_version: Some(0),
+        proposes: false,
         disk_blocked: false,
     };
     for (id, member) in &mut observed.members {
@@ -474,6 +475,7 @@ fn no_voter_is_drained_while_another_is_ready_with_a_blocked_disk() {
             zxid: 1 << 32,
             epoch: None,
             config_version: Some(0),
+            proposes: false,
             disk_blocked: id == 2,
         });
     }
@@ -519,4 +521,29 @@ fn observers_do_not_push_a_new_voter_to_the_node_of_another() {
     assert!(!avoids(Role::Voter, Role::Observer));
     // The scheduler also counts the preferences of the pods that a node already has.
     assert!(!avoids(Role::Observer, Role::Voter));
+}
+
+/// Member 1 has proposed to promote member 4, which then dies. A quorum needs all three others.
+#[test]
+fn the_budget_counts_a_voter_whose_promotion_is_in_flight() {
+    let scene = scene("voters: {replicas: 5}");
+    let mut observed = scene.with(&[1, 2, 3, 4].map(|id| (id, Role::Voter)));
+    let mut committed = observed.initial.clone().unwrap();
+    committed.servers.get_mut(&ServerId(4)).unwrap().role = Role::Observer;
+    observed.committed = Some(committed);
+    observed.members.get_mut(&ServerId(1)).unwrap().answer = Some(Answer {
+        state: State::Leader,
+        zxid: 1 << 32,
+        epoch: Some(1),
+        config_version: Some(0),
+        proposes: true,
+        disk_blocked: false,
+    });
+    let objects = shared(&scene.ensemble, &scene.cluster, &scene.settings, &observed);
+    let budget = objects.iter().find(|it| it.name() == names::voters("demo"));
+    let Some(Object::PodDisruptionBudget(budget)) = budget else {
+        panic!("the voters have no budget");
+    };
+    let budget = serde_json::to_value(budget).unwrap();
+    assert_eq!(budget["spec"]["minAvailable"], 3);
 }

@@ -123,3 +123,17 @@ async fn a_member_that_a_promotion_in_flight_needs_is_started_again() {
     (dead.instance, dead.answer) = (Instance::Stopped, None);
     assert_eq!(said(&world, "voters: {replicas: 1}"), "start member 2");
 }
+
+/// A rollout has reached all but member 3, which has proposed to be the only voter. The manifest asks for three again. The
+/// others cannot elect a leader without member 3 once they have that proposal.
+#[tokio::test]
+async fn no_voter_is_restarted_while_a_removal_is_in_flight() {
+    let mut world = at_rest(&cluster(""));
+    world.members.get_mut(&ServerId(3)).unwrap().template_hash = None;
+    let proposal = "proposedVersion=100000001\n";
+    hear(&mut world, 3, "Mode: leader\n", proposal).await;
+    let waits = "cannot restart member 3 yet: a change of the membership is in flight";
+    assert_eq!(said(&world, ""), waits);
+    hear(&mut world, 3, "Mode: leader\n", "").await;
+    assert_eq!(said(&world, ""), "restart member 3");
+}

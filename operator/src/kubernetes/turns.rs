@@ -242,6 +242,7 @@ mod tests {
                 zxid: 1 << 32,
                 epoch: None,
                 config_version: Some(0),
+                proposes: false,
                 disk_blocked: false,
             },
             membership: Some(Membership {

@@ -182,6 +182,8 @@ pub struct Answer {
     /// Version of the membership that it has; `None` if it did not report one, or is the only voter and has proposed
     /// another.
     pub config_version: Option<u64>,
+    /// True if it leads and has proposed a membership that is not committed yet.
+    pub proposes: bool,
     /// True if its disk is full or hangs. It then acknowledges nothing, so no quorum can rely on it.
     pub disk_blocked: bool,
 }
@@ -238,6 +240,13 @@ impl Observed {
         let others = members
             .filter(|(id, member)| member.state() == Some(State::Leader) && leader != Some(**id));
         others.map(|(_, member)| epoch(member.zxid())).max()
+    }
+
+    /// True if the leader has proposed another membership. A quorum of that one is needed, too, and its voters are unknown.
+    pub(crate) fn is_reconfiguring(&self) -> bool {
+        let leader = self.leader().and_then(|id| self.members.get(&id));
+        let answer = leader.and_then(|leader| leader.answer.as_ref());
+        answer.is_some_and(|answer| answer.proposes)
     }
 
     /// The leader's last transaction.

@@ -64,6 +64,7 @@ pub async fn ask(address: &str) -> Option<Report> {
             zxid,
             epoch: Srvr(&srvr).epoch(),
             config_version,
+            proposes,
             disk_blocked: Srvr(&srvr).is_disk_blocked(),
         },
         membership,

@@ -156,6 +156,7 @@ fn settle(world: &mut Observed) {
             zxid: 1 << 32,
             epoch: None,
             config_version: Some(committed.version),
+            proposes: false,
             disk_blocked: false,
         };
         member.answer = state.map(answer);

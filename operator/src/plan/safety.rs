@@ -15,6 +15,8 @@ pub enum Unsafe {
     NoLeader,
     /// Other members do not serve. One that does not come back stops the rollout.
     NotServing(Vec<ServerId>),
+    /// A membership is proposed, whose quorum may need this member.
+    Reconfiguring,
     /// Without this member too few voters would be healthy.
     NoSpare {
         /// Number of voters that are healthy now.
@@ -61,6 +63,10 @@ pub fn may_restart(
     }
     if !may_vote(observed, committed, id) {
         return Ok(());
+    }
+    // For a member that is not healthy, the restart may be the cure that the commit waits for.
+    if observed.is_reconfiguring() && observed.healthy(id) {
+        return Err(Unsafe::Reconfiguring);
     }
     if committed.role(id) != Some(Role::Voter) {
         return confirmed(observed);
@@ -254,6 +260,7 @@ impl fmt::Display for Unsafe {
         match self {
             Self::NoLeader => f.write_str("no leader is known"),
             Self::NotServing(ids) => write!(f, "{} not serving", crate::plan::are(ids)),
+            Self::Reconfiguring => f.write_str("a change of the membership is in flight"),
             Self::NoSpare { healthy, quorum } => {
                 let are = if *healthy == 1 {
                     "voter is"

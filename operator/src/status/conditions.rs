@@ -204,6 +204,7 @@ fn scale_allowed(plan: &Plan, observed: &Observed) -> Fact {
     match safety::may_grow(observed) {
         Err(why @ Unsafe::NoLeader) => no("NoQuorum", why.to_string()),
         Err(why @ Unsafe::NotServing(_)) => no("MemberNotSynced", why.to_string()),
+        Err(why @ Unsafe::Reconfiguring) => no("OperationInFlight", why.to_string()),
         Err(why @ Unsafe::NoSpare { .. }) => no("SlackTooSmall", why.to_string()),
         Ok(()) if matches!(plan.waiting, Some(Reason::Paused(_))) => no("Paused", plan.to_string()),
         Ok(()) if !plan.at_rest() => no("OperationInFlight", plan.to_string()),

@@ -339,6 +339,7 @@ impl World {
             zxid: disk.zxid,
             epoch: None,
             config_version: Some(server.view.version),
+            proposes: false,
             disk_blocked: full,
         };
         Some(Report {

@@ -42,6 +42,7 @@ impl Members for Alone {
             zxid: 1 << 32,
             epoch: None,
             config_version: Some(1 << 32),
+            proposes: false,
             disk_blocked: false,
         };
         Some(Report {

@@ -27,6 +27,7 @@ impl Members for Looking {
                 zxid: 0,
                 epoch: None,
                 config_version: None,
+                proposes: false,
                 disk_blocked: false,
             },
             membership: None,

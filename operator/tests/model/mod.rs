@@ -130,6 +130,7 @@ impl World {
                 zxid: self.zxid,
                 epoch: None,
                 config_version: Some(node.config_version),
+                proposes: false,
                 disk_blocked: false,
             };
             let member = Member {

@@ -165,6 +165,7 @@ impl Scene {
                 zxid: 1 << 32,
                 epoch: None,
                 config_version: Some(1 << 32),
+                proposes: false,
                 disk_blocked: false,
             },
             membership: Some(Membership::parse(&lines).unwrap()),

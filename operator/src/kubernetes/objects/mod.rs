@@ -299,9 +299,10 @@ impl Scope<'_> {
     fn budgets(&self, observed: &Observed) -> impl Iterator<Item = PodDisruptionBudget> {
         let enabled = self.ensemble.spec.pod_disruption_budget.enabled;
         // A future voter that has caught up may be promoted before the next pass, so it counts already. If the leader
-        // does not answer, any of them may have been promoted since the membership was recorded.
+        // does not answer or has proposed a change, any of them may be a voter by now.
+        let is_unsure = observed.committed.is_none() || observed.is_reconfiguring();
         let future = observed.with_role(Role::Voter);
-        let future = future.filter(|id| observed.committed.is_none() || observed.healthy(*id));
+        let future = future.filter(|id| is_unsure || observed.healthy(*id));
         let known = observed.known().into_iter().flat_map(Membership::voters);
         let voters: BTreeSet<ServerId> = known.chain(future).collect();
         let name = &self.cluster.name;

@@ -7,7 +7,7 @@ use super::dirs::DataDirs;
 use super::files::Dir;
 use super::log_file::{LogFileReader, Next};
 use super::marks::Known;
-use super::{StorageError, dirs, log_ends, recovery, snapshot, txn_log};
+use super::{StorageError, dirs, epoch, log_ends, recovery, snapshot, txn_log};
 
 /// Returns what must still be there. If the log looks truncated, updates the list of ends and the file's header.
 pub(super) fn allow_removals(dir: &Dir, mut known: Known) -> Result<Known, StorageError> {
@@ -34,6 +34,18 @@ pub(super) fn allow_removals(dir: &Dir, mut known: Known) -> Result<Known, Stora
     log_ends::cut(dir, known.flushed)?;
     txn_log::cut_file(dir, &file.path, reader.position())?;
     Ok(known)
+}
+
+/// Fails if Apache's server has run since the installation of the snapshot of `zxid` began. To finish it would remove what
+/// that server has acknowledged.
+pub(super) fn check_install(dir: &Dir, zxid: Zxid) -> Result<(), StorageError> {
+    if epoch::was_saved_by_apache(dir)? {
+        return Err(StorageError::SnapshotInvalid {
+            path: snapshot::new_path(dir, zxid),
+            what: "it was about to replace the history, but an Apache server has run since".into(),
+        });
+    }
+    Ok(())
 }
 
 /// Fails if a snapshot that could not be loaded may have come from a leader. Apache's server keeps the older files then,

@@ -100,6 +100,10 @@ impl EpochFiles {
     pub fn with_marks(mut self, marks: &Marks) -> Result<Self, StorageError> {
         marks.epochs(self.epochs)?;
         self.marks = Some(marks.clone());
+        // From now on, a missing newline shows that Apache's server has run since this start.
+        if was_saved_by_apache(&self.dir)? {
+            self.write(CURRENT)?;
+        }
         Ok(self)
     }
 

@@ -209,7 +209,8 @@ pub(crate) fn is_back(
     note: Option<NotVoting>,
 ) -> Result<Option<Half>, StorageError> {
     let half = match note {
-        Some(NotVoting::TakingBack(half)) => return Ok(Some(half)),
+        // The log may have been used without this note in the meantime.
+        Some(NotVoting::TakingBack(half)) => return check_pair(dirs).map(|()| Some(half)),
         Some(NotVoting::Lost) => Half::Snapshots,
         None if has_begun_without_snapshots(dirs)? => Half::Log,
         _ => return Ok(None),
@@ -224,8 +225,13 @@ pub(crate) fn is_back(
 /// again. To set files aside once more would bury that log, so that it is never taken back.
 pub(crate) fn is_still_missing(dirs: &DataDirs) -> Result<bool, StorageError> {
     Ok(dirs.snap_dir().names()?.is_empty()
-        && Note::read(dirs.log_dir(), &format!("{ASIDE}{FILE}"))?.is_some()
+        && is_log_aside(dirs)?
         && has_begun_without_snapshots(dirs)?)
+}
+
+/// True if a log was set aside, and no leader has repaired this server since.
+pub(crate) fn is_log_aside(dirs: &DataDirs) -> Result<bool, StorageError> {
+    Ok(Note::read(dirs.log_dir(), &format!("{ASIDE}{FILE}"))?.is_some())
 }
 
 /// True if nothing was ever written to the log, and it does not belong to these snapshots.

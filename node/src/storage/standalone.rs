@@ -35,6 +35,14 @@ fn read(dirs: &DataDirs) -> Result<Option<Zxid>, StorageError> {
     }
 }
 
+/// True if the data may come from an ensemble, and may count there again without a person's decision.
+pub(crate) fn may_return(dirs: &DataDirs) -> Result<bool, StorageError> {
+    match read(dirs) {
+        Err(StorageError::AloneNoteDamaged { .. }) => Ok(false),
+        since => Ok(since?.is_none_or(|since| since.epoch() > Epoch(0))),
+    }
+}
+
 /// Last line of a note with this zxid.
 fn seal(since: Zxid) -> String {
     format!("sum {:016x}\n", marks::sum(&since.0.to_be_bytes()))

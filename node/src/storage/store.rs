@@ -242,6 +242,10 @@ fn begin(dirs: DataDirs, options: &StoreOptions) -> Result<Opened, StorageError>
             NotVoting::Lost
         }
         Some(note) => note,
+        None if log_place::is_log_aside(&dirs)? => {
+            not_voting::write(&dirs, NotVoting::Lost, "The log was set aside earlier.")?;
+            NotVoting::Lost
+        }
         None => {
             not_voting::write(&dirs, NotVoting::Empty, "The directories were empty.")?;
             NotVoting::Empty
@@ -306,7 +310,7 @@ fn load(
     log_place::check_log(dirs)?;
     let mut known = marks::read(dirs.log_dir())?;
     // The only voter goes on with what it has: a person removes a damaged note to make it start.
-    if options.others || options.is_reconfiguring {
+    if is_relied_on(dirs, options)? {
         log_place::check_complete(dirs)?;
         log_place::check_marks(dirs)?;
         // Only marks that were written together with these epochs could tell if such a log is complete.
@@ -320,6 +324,7 @@ fn load(
     if let Some(known) = &mut known
         && let Some(zxid) = known.installing
     {
+        apache::check_install(dirs.snap_dir(), zxid)?;
         let mut body = Body(Some(ImageReader::new(options.tree)));
         snapshot::check_new(dirs.snap_dir(), zxid, &mut body)?;
         // The process may have been killed before it flushed this mark.
@@ -360,10 +365,16 @@ fn load(
     Ok((recovered, epochs, marks))
 }
 
+/// True if other voters may rely on this history, now or when a standalone server returns to them.
+fn is_relied_on(dirs: &DataDirs, options: &StoreOptions) -> Result<bool, StorageError> {
+    let may_return = options.is_alone && standalone::may_return(dirs)?;
+    Ok(options.others || options.is_reconfiguring || may_return)
+}
+
 /// Fails if the list of ends is lost, unless this is the only voter.
 fn check_ends(dirs: &DataDirs, known: Known, options: &StoreOptions) -> Result<(), StorageError> {
     let path = dirs.log_dir().join(log_ends::FILE);
-    let is_needed = known.has_ends && (options.others || options.is_reconfiguring);
+    let is_needed = known.has_ends && is_relied_on(dirs, options)?;
     if is_needed && dirs.log_dir().content(&path)?.is_none() {
         return Err(StorageError::NoteLost { path });
     }
@@ -449,7 +460,7 @@ pub fn recover(
         });
     }
     // The lost file may hold the reconfiguration that gave the others their votes.
-    let may_have_others = options.others || options.trust_empty == Some(false);
+    let may_have_others = is_relied_on(dirs, options)? || options.trust_empty == Some(false);
     if may_have_others && replayed.count == 0 && recent.is_empty() {
         check_newest_log(dirs, known)?;
     }

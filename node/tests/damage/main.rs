@@ -13,3 +13,4 @@ mod killed;
 mod mounts;
 mod notes;
 mod stories;
+mod unfinished;

@@ -1,0 +1,136 @@
+//! Work that a server left unfinished, and directories that were used in another way before its next start.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use node::storage::files::FileSystem;
+use node::storage::simulated::{Keep, SimDisk};
+use node::storage::store::{self, Opened, StoreOptions};
+use node::storage::{StorageError, marks, not_voting};
+use node_core::peer::standing::Standing;
+
+use crate::coincidences::{nothing_is_lost_if_member_3_is_late, start, without_member_2};
+use crate::ensemble::{DATA, DATA_LOG, MEMBERS, options};
+use crate::mounts::{copy, has_all, mount, stopped};
+use crate::stories::newest_log;
+
+fn open(disk: &SimDisk, options: &StoreOptions) -> Result<Opened, StorageError> {
+    let files: Arc<dyn FileSystem> = Arc::new(disk.clone());
+    store::open(&files, options)
+}
+
+/// Starts a server, and cuts the power as soon as its note has this first line.
+fn start_until(disk: &SimDisk, line: &str) {
+    let note = Path::new(DATA).join("version-2").join(not_voting::FILE);
+    let mut tried = (0..500).map(|operations| {
+        let disk = disk.duplicate();
+        let until = disk.operations() + operations;
+        disk.set_faults(|faults| faults.power_until = Some(until));
+        drop(open(&disk, &options(true)));
+        disk.crash(Keep::All);
+        disk
+    });
+    let has_line = |text: Vec<u8>| text.starts_with(line.as_bytes());
+    let found = tried.find(|disk| disk.content(&note).is_some_and(has_line));
+    mount(disk, "/", &found.unwrap());
+}
+
+fn crash_in_an_installation(disk: &SimDisk) {
+    let mut own = open(disk, &options(true)).unwrap();
+    store::save_to_install(&own.dirs, &mut own.replica).unwrap();
+    own.marks.begin_install(own.replica.last_zxid()).unwrap();
+    drop(own);
+    disk.crash(Keep::All);
+}
+
+/// Apache's server joins a leader in the same epoch. It writes `currentEpoch` without a newline.
+fn join_as_apache(disk: &SimDisk) {
+    let path = Path::new(DATA).join("version-2/currentEpoch");
+    assert!(disk.rot(&path, |text| assert_eq!(text.pop(), Some(b'\n'))));
+}
+
+#[test]
+fn an_old_installation_does_not_delete_what_apache_has_acknowledged_since() {
+    let mut ensemble = without_member_2();
+    let disk = ensemble.members[&1].disk.clone();
+    ensemble.snapshot(1, false);
+    let crashed = disk.duplicate();
+    crash_in_an_installation(&crashed);
+    ensemble.write(10);
+    [1, 3].into_iter().for_each(|id| ensemble.stop(id, None));
+    join_as_apache(&crashed);
+    copy(&crashed, &disk, |path| path == newest_log(&disk));
+    mount(&disk, "/", &crashed);
+    nothing_is_lost_if_member_3_is_late(&mut ensemble);
+}
+
+#[test]
+fn an_installation_that_began_after_apache_had_run_is_finished() {
+    let disk = stopped().members[&1].disk.clone();
+    join_as_apache(&disk);
+    crash_in_an_installation(&disk);
+    let opened = open(&disk, &options(true)).unwrap();
+    assert_eq!(opened.standing, Standing::Whole);
+}
+
+/// The power fails as member 1 begins to take its log back. Then the disk of the snapshots is missing again, and the
+/// member is repaired. At last that disk returns with its note.
+#[test]
+fn an_old_note_does_not_take_files_back_over_a_newer_log() {
+    let mut ensemble = stopped();
+    let disk = ensemble.members[&1].disk.clone();
+    let whole = disk.duplicate();
+    mount(&disk, DATA, &SimDisk::new());
+    open(&disk, &options(true)).unwrap();
+    mount(&disk, DATA, &whole);
+    start_until(&disk, "taking back");
+    let interrupted = disk.duplicate();
+    mount(&disk, DATA, &SimDisk::new());
+    start(&mut ensemble, &MEMBERS);
+    ensemble.write(10);
+    ensemble.stop(1, None);
+    mount(&disk, DATA, &interrupted);
+    let before = disk.duplicate();
+    assert!(open(&disk, &options(true)).is_err());
+    let mut paths = before.paths();
+    paths.retain(|path| disk.content(path) != before.content(path));
+    assert!(paths.is_empty(), "changed: {paths:?}");
+}
+
+/// All members start twice without the disk of their snapshots. The first start ends when the log is set aside.
+#[test]
+fn members_whose_logs_are_set_aside_do_not_begin_a_new_ensemble() {
+    let mut ensemble = stopped();
+    let disks = MEMBERS.map(|id| (id, ensemble.members[&id].disk.duplicate()));
+    for id in MEMBERS {
+        let disk = ensemble.members[&id].disk.clone();
+        mount(&disk, DATA, &SimDisk::new());
+        start_until(&disk, "lost");
+        mount(&disk, DATA, &SimDisk::new());
+        ensemble.start(id);
+    }
+    let leads = ensemble.run(10_000, |e| e.leader().is_some());
+    assert!(!leads, "they serve an empty tree");
+    for (id, whole) in &disks {
+        ensemble.stop(*id, None);
+        mount(&ensemble.members[id].disk, DATA, whole);
+    }
+    start(&mut ensemble, &MEMBERS);
+    has_all(&ensemble);
+}
+
+/// Member 1 is started without its list of servers, and ends before it has written anything.
+#[test]
+fn a_standalone_start_does_not_hide_that_a_member_has_lost_data() {
+    let mut ensemble = without_member_2();
+    [1, 3].into_iter().for_each(|id| ensemble.stop(id, None));
+    let disk = &ensemble.members[&1].disk;
+    disk.lose(&newest_log(disk));
+    disk.lose(&Path::new(DATA_LOG).join("version-2").join(marks::FILE));
+    let alone = StoreOptions {
+        is_alone: true,
+        ..options(false)
+    };
+    drop(open(disk, &alone));
+    nothing_is_lost_if_member_3_is_late(&mut ensemble);
+}

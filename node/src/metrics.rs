@@ -219,7 +219,7 @@ impl Metrics {
             )?,
             client_memory: gauge(
                 "zookeeper_node_client_memory_bytes",
-                "Memory that clients take up: unread answers and events, unfinished requests, watches",
+                "Memory that clients take up: unread answers and events, unfinished requests, identities, watches",
             )?,
             quorum_size: gauge("quorum_size", "Voters of the ensemble")?,
             synced_followers: gauge("synced_followers", "On the leader: followers in sync")?,

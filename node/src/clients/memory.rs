@@ -1,7 +1,7 @@
 //! A limit for the memory that all clients take up together.
 //!
-//! It counts, for each connection, answers and events that the client has not read, a partly received request, and
-//! watches. If they take up too much together, the connection that holds the most is closed at once.
+//! It counts, for each connection, answers and events that the client has not read, a partly received request,
+//! identities and watches. If they take up too much together, the connection that holds the most is closed at once.
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering, fence};
 
@@ -12,7 +12,7 @@ use node_core::limits;
 pub enum Part {
     /// Answers and events that wait in its outbox.
     Outbox,
-    /// Bytes on their way into the socket, and the beginning of the next requests.
+    /// Bytes on their way into the socket, the beginning of the next requests, and its identities.
     Buffers,
     /// Its watches.
     Watches,

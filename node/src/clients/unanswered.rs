@@ -95,16 +95,27 @@ impl Outstanding {
     /// True if one more write may wait. Then counts its size until [`answered`](Self::answered). Some room is reserved for
     /// connections without a waiting write, so that long pipelines of others do not keep them out.
     pub fn admit_write(&self, bytes: usize, is_first: bool) -> bool {
-        let before = self.write_bytes.fetch_add(bytes, Ordering::Relaxed);
-        let most = match self.forwards.load(Ordering::Relaxed) {
+        let limit = match is_first {
+            true => self.most() + limits::FIRST_WRITES_BYTES,
+            false => self.most().saturating_sub(bytes),
+        };
+        self.admit_below(limit, bytes)
+    }
+
+    /// The same for a first write that is small even when it is decoded. Such writes have more room.
+    pub fn admit_small_write(&self, bytes: usize) -> bool {
+        self.admit_below(self.most() + 2 * limits::FIRST_WRITES_BYTES, bytes)
+    }
+
+    fn most(&self) -> usize {
+        match self.forwards.load(Ordering::Relaxed) {
             true => limits::FORWARDED_BYTES,
             false => limits::OUTSTANDING_BYTES,
-        };
-        let is_admitted = match (is_first, bytes < limits::UNCOUNTED_BYTES) {
-            (false, _) => before + bytes <= most,
-            (true, false) => before < most + limits::FIRST_WRITES_BYTES,
-            (true, true) => before < most + 2 * limits::FIRST_WRITES_BYTES,
-        };
+        }
+    }
+
+    fn admit_below(&self, limit: usize, bytes: usize) -> bool {
+        let is_admitted = self.write_bytes.fetch_add(bytes, Ordering::Relaxed) < limit;
         if !is_admitted {
             self.forget_write(bytes);
         }

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use node_core::jute::{DecodeError, Reader};
 use node_core::limits::{self, Limit};
-use node_core::member::prep::{WriteRequest, ids_len};
+use node_core::member::prep::WriteRequest;
 use node_core::proto::client::{
     OpCode, PING_XID, ReplyHeader, Request, RequestHeader, Response, write_event, write_reply,
 };
@@ -85,8 +85,7 @@ impl OneRequest<'_> {
             self.shared.outstanding.forget_write(bytes);
             return Ok(Some(header.xid));
         };
-        let added = auth_entries(&request).saturating_mul(ids_len(self.ids));
-        let added = added.min(limits::ACL_ADDED_BYTES) + decoded_bytes(&request);
+        let added = added_bytes(&request, self.ids);
         self.shared.outstanding.enlarge_write(added);
         self.outbox.unanswered.write(bytes + added);
         writes.push(write);
@@ -219,6 +218,15 @@ impl OneRequest<'_> {
             self.reply(header, None);
         }
     }
+}
+
+/// The approximate memory that a write takes besides its frame and its client's identities.
+pub(super) fn added_bytes(request: &Request, ids: &[Id]) -> usize {
+    // The client's address does not replace `auth`.
+    let proved = ids.iter().filter(|id| id.scheme != "ip");
+    let bytes: usize = proved.clone().map(Id::encoded_len).sum();
+    let times = auth_entries(request).min(limits::ACL_ADDED_BYTES / bytes.max(1));
+    times * (bytes + proved.count() * limits::DECODED_PART_BYTES) + decoded_bytes(request)
 }
 
 /// The number of ACL entries that the leader will replace by the client's identities.

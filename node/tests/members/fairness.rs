@@ -4,9 +4,12 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
 
 use node_core::proto::client::Request;
+use node_core::proto::code::ErrorCode;
 use node_core::proto::data::{Acl, Id};
 
 use crate::ensemble::{Client, Ensemble, wait};
+use crate::memory::{offer, set_auth, settled_outstanding};
+use crate::turns::create;
 
 /// Sends short requests that count for much, because of the identities that `auth` adds.
 fn flood(mut client: Client, answers: &AtomicUsize, goes_on: impl Fn() -> bool) {
@@ -63,4 +66,31 @@ fn a_write_that_waits_for_room_is_not_overtaken_again_and_again() {
         overtaken
     });
     assert!(overtaken.iter().all(|times| *times < 10), "{overtaken:?}");
+}
+
+/// Each request has less than 4 kB, and counts for more than 200 kB.
+#[test]
+fn short_writes_that_count_for_much_leave_the_room_for_small_ones_alone() {
+    let ensemble = Ensemble::start_with(1, "maxClientCnxns=0\n");
+    let client = || {
+        let mut client = ensemble.client(1);
+        for n in 0..2 {
+            let credential = format!("{n}{}:x", "y".repeat(950));
+            assert_eq!(client.authenticate(credential.into()).unwrap(), 0);
+        }
+        client
+    };
+    let (mut first, mut modest, mut others) = (client(), client(), [(); 130].map(|()| client()));
+    let set = set_auth("/none", 120);
+    ensemble.disk(1).set_faults(|faults| faults.hangs = true);
+    offer(&mut first, &set, 450);
+    others.iter_mut().for_each(|one| one.send(&set).unwrap());
+    let before = settled_outstanding(&ensemble);
+    modest.send(&create("/a".into(), None)).unwrap();
+    assert_eq!(settled_outstanding(&ensemble), before + 1);
+
+    ensemble.disk(1).set_faults(|faults| faults.hangs = false);
+    for client in &mut others {
+        assert_eq!(client.answer().unwrap(), ErrorCode::NO_NODE.0);
+    }
 }

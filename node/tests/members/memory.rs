@@ -21,8 +21,32 @@ pub(crate) fn outstanding(ensemble: &Ensemble) -> usize {
     number_after(&ensemble.ask(1, "mntr"), "zk_outstanding_requests").unwrap()
 }
 
+/// The same, once it has stopped growing.
+pub(crate) fn settled_outstanding(ensemble: &Ensemble) -> usize {
+    wait("no more writes are taken", || {
+        let before = outstanding(ensemble);
+        std::thread::sleep(Duration::from_secs(1));
+        outstanding(ensemble) == before
+    });
+    outstanding(ensemble)
+}
+
+/// A `setACL` with this many different `auth` entries.
+pub(crate) fn set_auth(path: &str, entries: i32) -> Request {
+    let entry = |perms: i32| {
+        let (scheme, id) = ("auth".into(), String::new());
+        let id = Id { scheme, id };
+        Acl { perms, id }
+    };
+    Request::SetAcl {
+        path: path.into(),
+        acl: (0..entries).map(entry).collect(),
+        version: -1,
+    }
+}
+
 /// Sends requests as far as the server takes them.
-fn offer(client: &mut Client, request: &Request, times: usize) {
+pub(crate) fn offer(client: &mut Client, request: &Request, times: usize) {
     client.give_up_writing_after(Duration::from_secs(1));
     let _not_all_taken = client.send_often(request, times);
     assert!(client.hears_nothing_for(Duration::from_secs(1)));
@@ -35,21 +59,10 @@ fn a_write_counts_with_the_identities_that_its_acl_will_get() {
     let mut client = ensemble.client(1);
     let credential = format!("{}:x", "y".repeat(980));
     assert_eq!(client.authenticate(credential.into()).unwrap(), 0);
-    let entry = |perms: i32| {
-        let id = Id {
-            scheme: "auth".into(),
-            id: String::new(),
-        };
-        Acl { perms, id }
-    };
-    let set = Request::SetAcl {
-        path: "/".into(),
-        acl: (0..500).map(entry).collect(),
-        version: -1,
-    };
+    let set = set_auth("/", 500);
     ensemble.disk(1).set_faults(|faults| faults.hangs = true);
     offer(&mut client, &set, 250);
-    wait("most are proposed", || outstanding(&ensemble) > 190);
+    wait("most are proposed", || outstanding(&ensemble) > 150);
     assert!(client.hears_nothing_for(Duration::from_millis(300)));
     let bytes = outstanding(&ensemble) * 500_000;
     assert!(bytes <= limits::OUTSTANDING_BYTES, "{bytes}");
@@ -162,4 +175,41 @@ fn many_clients_with_one_large_write_each_wait_for_room_and_a_small_write_does_n
     for client in &mut clients {
         assert_eq!(client.answer().unwrap(), ErrorCode::NO_NODE.0);
     }
+}
+
+/// The leader keeps each entry twice: decoded for its next checks, and encoded in the proposal.
+#[test]
+fn a_write_counts_with_the_decoded_entries_that_auth_adds() {
+    const ID_BYTES: usize = 36;
+    let ensemble = Ensemble::start(1);
+    let mut clients = [(); 2].map(|()| ensemble.client(1));
+    for client in &mut clients {
+        for n in 0..50 {
+            assert_eq!(client.authenticate(format!("{n}:x").into()).unwrap(), 0);
+        }
+    }
+    ensemble.disk(1).set_faults(|faults| faults.hangs = true);
+    for client in &mut clients {
+        offer(client, &set_auth("/", 20), 600);
+    }
+    let bytes = settled_outstanding(&ensemble) * 50 * 20 * (size_of::<Acl>() + 2 * ID_BYTES);
+    assert!(bytes <= limits::OUTSTANDING_BYTES, "{bytes}");
+}
+
+/// Each byte that is not valid UTF-8 becomes three.
+#[test]
+fn the_identities_of_a_connection_count() {
+    let ensemble = Ensemble::start(1);
+    let mut client = ensemble.client(1);
+    for n in 0..60 {
+        assert_eq!(
+            client
+                .authenticate(vec![128 + n; 960 + n as usize].into())
+                .unwrap(),
+            0
+        );
+    }
+    assert!(client.hears_nothing_for(Duration::from_millis(300)));
+    let counted = number_after(&ensemble.metrics(1), "client_memory_bytes");
+    assert!(counted >= Some(150_000), "{counted:?}");
 }

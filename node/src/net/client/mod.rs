@@ -14,6 +14,7 @@ use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
 use bytes::BytesMut;
+use node_core::member::prep::ids_len;
 use node_core::proto::data::Id;
 use node_core::replica::acl;
 use node_core::replica::watch::ConnectionId;
@@ -89,6 +90,7 @@ pub async fn listen(
                 state: State::New,
                 has_left: false,
                 is_queued: false,
+                has_small_write: false,
                 unread: 0,
                 unreadable: None,
                 parts_done: 0,
@@ -139,6 +141,8 @@ struct Task {
     has_left: bool,
     /// True if the connection is in the queue of those that wait for room for a write.
     is_queued: bool,
+    /// True if the write with which it joined that queue is small. Saves decoding it for each retry.
+    has_small_write: bool,
     /// Bytes that were in the socket when the server last looked without reading them.
     unread: u64,
     /// The xid of a write that cannot be decoded. Its answer comes after those of earlier writes.
@@ -341,9 +345,9 @@ impl Task {
         }
     }
 
-    /// Counts the memory for answers and requests. Returns false if the connection was closed for holding the most.
+    /// Counts the memory for answers, requests and identities. Returns false if the connection was closed for holding the most.
     fn may_hold(&self, waiting: usize, unsent: &Unsent) -> bool {
-        let buffers = unsent.held() + self.input.len();
+        let buffers = unsent.held() + self.input.len() + ids_len(&self.connection.ids.lock());
         self.shared
             .count_memory(&self.connection, Part::Outbox, waiting);
         self.shared

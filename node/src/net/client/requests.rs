@@ -5,7 +5,7 @@ use std::sync::atomic::Ordering;
 use bytes::{Buf, Bytes};
 use node_core::limits::{self, Limit};
 use node_core::member::prep::{WriteRequest, ids_len};
-use node_core::proto::client::{ConnectRequest, OpCode, ReplyHeader, write_reply};
+use node_core::proto::client::{ConnectRequest, OpCode, ReplyHeader, Request, write_reply};
 use node_core::proto::code::ErrorCode;
 use node_core::proto::data::Id;
 use node_core::replica::Replica;
@@ -16,7 +16,7 @@ use super::{Pause, State, Task, set_watches};
 use crate::clients::outbox::Outbox;
 use crate::four_letter;
 use crate::inbox::Message;
-use crate::net::request::{OneRequest, TURN, while_in_time};
+use crate::net::request::{OneRequest, TURN, added_bytes, while_in_time};
 use crate::threads;
 
 impl Task {
@@ -273,11 +273,26 @@ impl Task {
     fn admit(&mut self, ids: &[Id], outbox: &Outbox) -> bool {
         let bytes = self.body_len() + ids_len(ids);
         let is_first = outbox.unanswered.is_empty();
-        let may_try = is_first && bytes < limits::UNCOUNTED_BYTES
-            || self.shared.write_queue.is_next(self.connection.id);
-        let is_admitted = may_try && self.shared.outstanding.admit_write(bytes, is_first);
+        let is_next = self.shared.write_queue.is_next(self.connection.id);
+        let mut is_admitted = is_next && self.shared.outstanding.admit_write(bytes, is_first);
+        if is_first && !is_admitted {
+            if !self.is_queued {
+                self.has_small_write = self.is_small(bytes, ids);
+            }
+            is_admitted = self.has_small_write && self.shared.outstanding.admit_small_write(bytes);
+        }
         self.set_queued(is_first && !is_admitted);
         is_admitted
+    }
+
+    /// True if the write in the next whole frame is small, with what decoding and `auth` add to its `bytes`.
+    fn is_small(&self, bytes: usize, ids: &[Id]) -> bool {
+        let added = || {
+            let body = Bytes::copy_from_slice(&self.input[12..][..self.body_len()]);
+            let request = Request::decode(self.next_op().ok()???, body).ok()?;
+            Some(added_bytes(&request, ids))
+        };
+        bytes < limits::UNCOUNTED_BYTES && bytes + added().unwrap_or(0) < limits::UNCOUNTED_BYTES
     }
 
     /// Joins or leaves the queue of connections that wait for room.

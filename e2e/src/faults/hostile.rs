@@ -187,6 +187,26 @@ pub fn read_a_thousand_times(addresses: &[SocketAddr]) -> Result<String> {
     ))
 }
 
+/// Sends one large write on each of 600 connections at the same time.
+pub fn large_writes(addresses: &[SocketAddr]) -> Result<String> {
+    create(&mut client(addresses)?, BIG, b"")?;
+    let clients: Vec<_> = (0..600).map(|_| client(addresses)).collect::<Result<_>>()?;
+    let set = &Request::set(BIG, &vec![b'x'; BIG_BYTES], -1);
+    let start = &std::sync::Barrier::new(clients.len());
+    let done = std::thread::scope(|scope| {
+        let write = |mut client: Client| {
+            scope.spawn(move || {
+                start.wait();
+                client.call(set).is_ok_and(|reply| reply.err == 0)
+            })
+        };
+        let threads: Vec<_> = clients.into_iter().map(write).collect();
+        let ended = threads.into_iter().map(|thread| thread.join());
+        ended.filter(|done| matches!(done, Ok(true))).count()
+    });
+    Ok(format!("{done} of 600 writes done"))
+}
+
 /// Sets watches with long paths, as many as the server accepts.
 pub fn long_watches(addresses: &[SocketAddr]) -> Result<String> {
     set_watches(addresses, 50, |name| {

@@ -390,6 +390,9 @@ pub const ROWS: &[Row] = &[
         "like no-readers, with limited memory",
         never_read,
     ),
+    hostile_row("hostile-writes", "600 writes of 900 kB at once", |s| {
+        attack(s, hostile::large_writes)
+    }),
     hostile_row("hostile-quota", "a quota with a usage of 900 kB", |s| {
         attack(s, hostile::long_quota)
     }),

@@ -180,7 +180,7 @@ fn join_single(target: &Target<'_>, observed: &Observed, committed: &Membership)
     };
     let may_start = |id: &ServerId| match instance(id) {
         Some(Instance::New | Instance::Stopped) => true,
-        Some(Instance::Failed) => outdated(id),
+        Some(Instance::Failed) => outdated(id) && !safety::may_serve_unseen(observed, *id),
         Some(Instance::Running | Instance::Stopping) | None => false,
     };
     let down: Vec<ServerId> = ids.iter().copied().filter(may_start).collect();

@@ -64,8 +64,7 @@ pub fn may_restart(
     if !may_vote(observed, committed, id) {
         return Ok(());
     }
-    // For a member that is not healthy, the restart may be the cure that the commit waits for.
-    if observed.is_reconfiguring() && observed.healthy(id) {
+    if proposal_may_need(observed, id) {
         return Err(Unsafe::Reconfiguring);
     }
     if committed.role(id) != Some(Role::Voter) {
@@ -107,9 +106,9 @@ pub fn may_be_cured(observed: &Observed, id: ServerId) -> bool {
         let others = committed.voters().filter(|other| *other != id);
         let healthy = others.filter(|other| observed.healthy(*other)).count();
         let is_idle = observed.members.get(&id).is_some_and(Member::is_idle);
+        let is_spare = healthy >= committed.quorum() || (is_idle && quorum_stays(observed));
         return !may_vote(observed, committed, id)
-            || healthy >= committed.quorum()
-            || (is_idle && quorum_stays(observed));
+            || (is_spare && !proposal_may_need(observed, id));
     }
     // A member that serves has a leader that did not answer, and a silent member may be that leader.
     let mut members = observed.members.values();
@@ -135,7 +134,20 @@ pub(super) fn may_serve_unseen(observed: &Observed, id: ServerId) -> bool {
         observed.members.values().any(Member::serves) || voters.filter_map(member).any(is_unheard);
     // A node that is cut off reports no recovery, and would not end the pod before it is back.
     let is_cut_off = member(id).is_some_and(Member::is_cut_off);
-    may_vote(observed, known, id) && (is_cut_off || may_be_led) && !quorum_stays(observed)
+    let is_spare = quorum_stays(observed) && !proposal_may_need(observed, id);
+    may_vote(observed, known, id) && (is_cut_off || may_be_led) && !is_spare
+}
+
+/// True if a membership is proposed whose quorum may rely on this voter, heard or not. The leader soon commits it or steps
+/// down, unless a disk is blocked. Then the cure may be to restart the member with that disk, or one that is down.
+fn proposal_may_need(observed: &Observed, id: ServerId) -> bool {
+    let is_blocked = |it: &Member| it.answer.as_ref().is_some_and(|it| it.disk_blocked);
+    let is_stuck = observed.members.iter().any(|(other, it)| {
+        is_blocked(it) && it.role == Role::Voter && observed.is_with_leader(*other)
+    });
+    let is_down = |it: &Member| !it.serves() && it.pod.ready != Some(true);
+    let needs_cure = |it: &Member| is_blocked(it) || (is_stuck && is_down(it));
+    observed.is_reconfiguring() && !observed.members.get(&id).is_some_and(needs_cure)
 }
 
 /// True if a member is a voter or a future one. It may have been promoted since the membership was last heard, or since the

@@ -110,3 +110,56 @@ fn followers_with_a_newer_membership_are_not_stopped_on_the_earlier_word_of_thei
     }
     assert_eq!(step(&world, to), NO_STEP);
 }
+
+/// Members 1 and 2 have caught up, though their kubelets do not say so yet. Member 3 has proposed to promote them, and needs
+/// one of them from now on. While they flush the proposal the manifest changes, and their answers are lost.
+fn promotion_in_flight() -> Observed {
+    let mut world = before_promotion();
+    let leader = answer(&mut world, 3);
+    (leader.proposes, leader.config_version) = (true, None);
+    (1..=2).for_each(|id| seems_failed(&mut world, id));
+    world
+}
+
+#[test]
+fn members_that_seem_failed_keep_their_pods_while_their_promotion_is_in_flight() {
+    assert_eq!(step(&promotion_in_flight(), CHANGED), NO_STEP);
+}
+
+#[test]
+fn a_failed_member_gets_the_template_if_its_promotion_waits_for_a_blocked_disk() {
+    let mut world = promotion_in_flight();
+    *member(&mut world, 1) = member(&mut before_promotion(), 1).clone();
+    answer(&mut world, 1).disk_blocked = true;
+    assert_eq!(step(&world, CHANGED), "start member 2");
+}
+
+#[test]
+fn a_voter_whose_answer_is_lost_is_not_restarted_while_a_removal_is_in_flight() {
+    // The node of member 3 was not ready for a moment, so member 1 was chosen as the only voter. While it flushes that
+    // proposal, the manifest asks for three voters again, with another setting.
+    let mut world = at_rest("");
+    answer(&mut world, 3).proposes = true;
+    let mut silent = world.clone();
+    member(&mut silent, 1).answer = None;
+    // Or only its answer to `conf` is lost.
+    answer(&mut world, 1).config_version = None;
+    assert_eq!([&silent, &world].map(|it| step(it, CHANGED)), [NO_STEP; 2]);
+    answer(&mut world, 1).disk_blocked = true;
+    assert_eq!(step(&world, CHANGED), "restart member 1");
+    answer(&mut silent, 3).proposes = false;
+    assert_eq!(step(&silent, CHANGED), "restart member 1");
+}
+
+#[test]
+fn a_voter_that_is_leaving_is_no_spare_for_a_restart_with_the_password() {
+    // The claim of member 1 was deleted, and the request to remove it timed out. The Secret was lost, so a retry was
+    // rejected. Now the first request has arrived, and both members 2 and 3 are needed.
+    let mut world = at_rest("");
+    let leaving = member(&mut world, 1);
+    (leaving.retired, leaving.replaced) = (true, true);
+    (1..=3).for_each(|id| member(&mut world, id).old_password = true);
+    assert_eq!(step(&world, ""), "restart member 2");
+    answer(&mut world, 3).proposes = true;
+    assert_eq!(step(&world, ""), "remove member 1 from the ensemble");
+}

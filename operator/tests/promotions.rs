@@ -137,3 +137,22 @@ async fn no_voter_is_restarted_while_a_removal_is_in_flight() {
     hear(&mut world, 3, "Mode: leader\n", "").await;
     assert_eq!(said(&world, ""), "restart member 3");
 }
+
+/// The Secret was lost, so member 1 was restarted with a new password. It has passed on the removal of member 4 and crashed,
+/// and the disk of member 3 is slow. The proposed quorum needs all of members 2, 3 and 5.
+#[tokio::test]
+async fn no_voter_is_restarted_for_the_password_while_a_removal_is_in_flight() {
+    let mut world = at_rest(&cluster("voters: {replicas: 5}"));
+    assert!(said(&world, "").starts_with("remove member 4"));
+    for (id, member) in &mut world.members {
+        member.old_password = id.0 != 1;
+    }
+    let dead = world.members.get_mut(&ServerId(1)).unwrap();
+    (dead.instance, dead.answer) = (Instance::Failed, None);
+    let proposal = "proposedVersion=100000001\n";
+    hear(&mut world, 5, "Mode: leader\n", proposal).await;
+    let plan = said(&world, "");
+    assert!(!plan.starts_with("restart"), "{plan}");
+    hear(&mut world, 5, "Mode: leader\n", "").await;
+    assert_eq!(said(&world, ""), "restart member 2");
+}

@@ -286,8 +286,10 @@ fn many_writes_with_long_identities_do_not_cost_a_follower_its_leader() {
             .unwrap();
     }
     for client in &mut clients {
-        for _ in 0..limits::CONNECTION_OUTSTANDING {
+        for n in 0..limits::CONNECTION_OUTSTANDING {
             assert_eq!(client.answer().unwrap(), 0);
+            // On a busy machine, this takes longer than a silent session lives.
+            assert!(n % 200 != 0 || modest.exists("/a").unwrap());
         }
     }
     assert_eq!(modest.create("/b").unwrap(), 0);

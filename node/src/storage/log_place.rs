@@ -2,7 +2,7 @@
 //! mounted for a while, or another server's. Then each half is whole, but together they are incomplete.
 //!
 //! So there is a note of the same name beside each half, with a random number that was drawn when the history began.
-//! Either note may be missing without harm, because the other one has the number too.
+//! The log's note may be missing without harm, because the count in its marks identifies the log, too.
 
 use node_core::zxid::{Epoch, Zxid};
 
@@ -15,6 +15,9 @@ use super::{StorageError, log_ends};
 
 /// Last line of both notes while there is a not-voting note, so that its loss is noticed.
 const INCOMPLETE: &[u8] = b"This history is not complete yet.\n";
+
+/// More than the marks can count between two starts: that takes decades at 10,000 flushes a second.
+const TURNS_OF_A_RUN: u64 = 1 << 44;
 
 fn text(dirs: &DataDirs, note: Note) -> Vec<u8> {
     let log_dir = dirs.log_dir().path().display();
@@ -48,7 +51,7 @@ pub(crate) fn note(dirs: &DataDirs, marks: &Marks) -> Result<(), StorageError> {
     let turns = if is_apart { marks.turns() } else { 0 };
     let is_incomplete = not_voting::read(dirs)?.is_some();
     // Write the log's note last. On its own, it would mean that the log was used without these snapshots.
-    for (dir, turns) in [(snap_dir, turns), (log_dir, 0)] {
+    for dir in [snap_dir, log_dir] {
         let mut text = text(dirs, Note { pair, turns });
         if is_incomplete {
             text.extend_from_slice(INCOMPLETE);
@@ -110,7 +113,7 @@ pub(crate) fn remove(dirs: &DataDirs) -> Result<(), StorageError> {
     Ok(())
 }
 
-/// Resets the count in the note, because the marks are gone and new ones start from zero. Until they exist, the note names
+/// Resets the count in the note, because the marks are gone and new ones count anew. Until they exist, the note names
 /// no directory: after a crash, they would count as lost there. If the log has left its note behind, too, the number
 /// changes, because the count can no longer show that the old directory holds an older copy.
 pub(crate) fn forget_turns(dirs: &DataDirs) -> Result<(), StorageError> {
@@ -152,12 +155,23 @@ pub(crate) fn check_pair(dirs: &DataDirs) -> Result<(), StorageError> {
         return Ok(());
     };
     let is_other = Note::read(log_dir, FILE)?.is_some_and(|note| note.pair != here.pair);
-    let is_older = marks::turns(log_dir)?.is_some_and(|turns| turns < here.turns);
-    if is_other || is_older {
+    let is_off = |turns: u64| here.turns > 0 && turns.wrapping_sub(here.turns) > TURNS_OF_A_RUN;
+    if is_other || marks::turns(log_dir)?.is_some_and(is_off) {
         return Err(StorageError::LogForeign {
             log_dir: log_dir.path().to_owned(),
             snap_dir: snap_dir.path().to_owned(),
         });
+    }
+    Ok(())
+}
+
+/// Fails if snapshots in a directory of their own have lost their note. Nothing else tells which log belongs to them.
+pub(crate) fn check_snapshots(dirs: &DataDirs) -> Result<(), StorageError> {
+    let dir = dirs.snap_dir();
+    let path = dir.join(FILE);
+    let was_apart = Note::read(dirs.log_dir(), FILE)?.is_some_and(|note| note.turns > 0);
+    if was_apart && dir.content(&path)?.is_none() && !dirs::snapshot_files(dir)?.is_empty() {
+        return Err(StorageError::NoteLost { path });
     }
     Ok(())
 }

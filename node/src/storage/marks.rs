@@ -6,6 +6,7 @@
 //! places. Each is smaller than a sector, so an interrupted write leaves the other one intact. Apache's server does not
 //! know the file and leaves it alone.
 
+use std::hash::{BuildHasher, RandomState};
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -102,7 +103,8 @@ pub(crate) fn cover_log(dir: &Dir) -> Result<bool, StorageError> {
     }
 }
 
-/// Number of writes to the file so far, or less; `None` if it is unknown.
+/// Count of the writes to the file, or less; `None` if it is unknown. It starts at a random number, so it also tells
+/// the marks of different logs apart.
 pub(crate) fn turns(dir: &Dir) -> Result<Option<u64>, StorageError> {
     let content = dir.content(&dir.join(FILE))?.unwrap_or_default();
     Ok(newest_turn(&places(&content)))
@@ -166,7 +168,8 @@ impl Marks {
     pub fn create(dir: &Dir, known: Known) -> Result<Self, StorageError> {
         let path = dir.join(FILE);
         let old = places(&dir.content(&path)?.unwrap_or_default());
-        let turn = newest_turn(&old).unwrap_or(0) + 1;
+        let first = || RandomState::new().hash_one(FILE) / 2;
+        let turn = newest_turn(&old).unwrap_or_else(first) + 1;
         let mut content = encode(turn, known);
         content.resize(usize::try_from(PLACE).unwrap_or(BYTES), 0);
         content.extend(encode(turn + 1, known));

@@ -17,8 +17,8 @@ pub(super) const PAIR: &str = "pair ";
 pub(super) struct Note {
     /// The random number, which is the same for log and snapshots of one history.
     pub(super) pair: u64,
-    /// Only beside the snapshots: how often the marks beside the log had been written by the last start. If the marks
-    /// now count less, the log is an older copy.
+    /// The count of the marks at the last start; zero if it is unknown, or if there is only one directory. If the marks
+    /// now count less, or far more, the log is an older copy or another one.
     pub(super) turns: u64,
 }
 

@@ -319,6 +319,7 @@ fn load(
             let dir = dirs.log_dir().path().to_owned();
             return Err(StorageError::LogWasElsewhere { dir });
         }
+        log_place::check_snapshots(dirs)?;
     }
     check_ends(dirs, known.unwrap_or_default(), options)?;
     if let Some(known) = &mut known

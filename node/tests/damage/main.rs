@@ -9,6 +9,7 @@ mod backups;
 mod cases;
 mod coincidences;
 mod ensemble;
+mod halves;
 mod killed;
 mod mounts;
 mod notes;

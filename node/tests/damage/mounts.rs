@@ -186,7 +186,7 @@ fn a_disk_that_is_there_again_counts_whenever_the_power_fails() {
     }
 }
 
-/// The count in the new marks starts from zero, which does not make the log an older copy.
+/// The count in the new marks starts anew, which does not make the log an older copy.
 #[test]
 fn a_member_without_marks_gets_new_ones_whenever_the_power_fails() {
     let mut ensemble = stopped();

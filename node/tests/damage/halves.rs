@@ -1,0 +1,67 @@
+//! Logs and snapshots that are whole, but come from different lives of a member.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use node::storage::files::FileSystem;
+use node::storage::simulated::SimDisk;
+use node::storage::store::{self, StoreOptions};
+use node_core::peer::standing::Standing;
+
+use crate::coincidences::start;
+use crate::ensemble::{DATA, DATA_LOG, MEMBERS, options};
+use crate::mounts::{live, mount, stopped};
+
+#[test]
+fn an_old_log_does_not_count_because_its_log_place_is_lost() {
+    bring_back_an_old_log_without_the_note_in(DATA_LOG);
+}
+
+#[test]
+fn an_old_log_does_not_count_because_the_log_place_of_the_snapshots_is_lost() {
+    bring_back_an_old_log_without_the_note_in(DATA);
+}
+
+/// Within one epoch, member 1 starts without the disk of its log, is repaired, and acknowledges a write.
+fn bring_back_an_old_log_without_the_note_in(dir: &str) {
+    let mut ensemble = stopped();
+    start(&mut ensemble, &MEMBERS);
+    ensemble.write(10);
+    ensemble.stop(1, None);
+    let disk = ensemble.members[&1].disk.clone();
+    let old = disk.duplicate();
+    mount(&disk, DATA_LOG, &SimDisk::new());
+    start(&mut ensemble, &[1]);
+    ensemble.stop(2, None);
+    ensemble.write(10);
+    [1, 3].into_iter().for_each(|id| ensemble.stop(id, None));
+    mount(&disk, DATA_LOG, &old);
+    disk.lose(&Path::new(dir).join("version-2/zookeeper-node.log-place"));
+    [1, 2].into_iter().for_each(|id| ensemble.start(id));
+    let leads = ensemble.run(10_000, |e| e.leader().is_some());
+    assert!(!leads, "only 3 has what was written last");
+}
+
+/// The log and all notes stay where they are.
+#[test]
+fn snapshots_can_get_a_directory_of_their_own() {
+    let disk = SimDisk::new();
+    live(&disk, DATA, true);
+    let [old, new] = [DATA, "/new"].map(|dir| Path::new(dir).join("version-2"));
+    disk.create_dir_all(&new).unwrap();
+    for name in ["snapshot.0", "acceptedEpoch", "currentEpoch"] {
+        disk.rename(&old.join(name), &new.join(name)).unwrap();
+    }
+    let moved = StoreOptions {
+        data_dir: "/new".into(),
+        data_log_dir: DATA.into(),
+        ..options(true)
+    };
+    let files: Arc<dyn FileSystem> = Arc::new(disk);
+    for _ in 0..2 {
+        assert_eq!(
+            store::open(&files, &moved).unwrap().standing,
+            Standing::Whole
+        );
+    }
+}

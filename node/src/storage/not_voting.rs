@@ -185,16 +185,28 @@ pub(crate) fn set_aside(dirs: &DataDirs, why: &str) -> Result<(), StorageError> 
     // Move the marks first. Their absence shows that the log is incomplete, even if a mount later hides the note.
     let log_dir = dirs.log_dir();
     if log_dir.names()?.iter().any(|name| name == marks::FILE) {
-        keep(log_dir, ASIDE, marks::FILE)?;
+        keep(log_dir, &prefix(log_dir)?, marks::FILE)?;
         log_dir.sync()?;
     }
     for dir in [dirs.snap_dir(), dirs.log_dir()] {
+        let prefix = prefix(dir)?;
         for name in history(dir)? {
-            keep(dir, ASIDE, &name)?;
+            // This is the last name. It changes the prefix, so all others must have theirs durably.
+            if name == pair::FILE {
+                dir.sync()?;
+            }
+            keep(dir, &prefix, &name)?;
         }
         dir.sync()?;
     }
     write(dirs, NotVoting::Lost, why)
+}
+
+/// Prefix for files that are set aside now. It is doubled if earlier ones may still be [taken back](take_back), so that
+/// two histories are not mixed then.
+fn prefix(dir: &Dir) -> Result<String, StorageError> {
+    let is_taken = dir.names()?.contains(&format!("{ASIDE}{}", pair::FILE));
+    Ok(ASIDE.repeat(if is_taken { 2 } else { 1 }))
 }
 
 /// Renames a file so that it no longer counts, by putting `word` before its name. The caller flushes the directory.

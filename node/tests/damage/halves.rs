@@ -4,13 +4,19 @@ use std::path::Path;
 use std::sync::Arc;
 
 use node::storage::files::FileSystem;
-use node::storage::simulated::SimDisk;
-use node::storage::store::{self, StoreOptions};
+use node::storage::simulated::{Keep, SimDisk};
+use node::storage::store::{self, Opened, StoreOptions};
+use node::storage::txn_log::TxnLog;
 use node_core::peer::standing::Standing;
 
 use crate::coincidences::start;
-use crate::ensemble::{DATA, DATA_LOG, MEMBERS, options};
-use crate::mounts::{live, mount, stopped};
+use crate::ensemble::{DATA, DATA_LOG, Ensemble, LOG, MEMBERS, options};
+use crate::mounts::{has_all, live, mount, stopped};
+
+fn open(disk: &SimDisk) -> Opened {
+    let files: Arc<dyn FileSystem> = Arc::new(disk.clone());
+    store::open(&files, &options(true)).unwrap()
+}
 
 #[test]
 fn an_old_log_does_not_count_because_its_log_place_is_lost() {
@@ -64,4 +70,40 @@ fn snapshots_can_get_a_directory_of_their_own() {
             Standing::Whole
         );
     }
+}
+
+/// Member 1 misses an epoch, and stops when it has promised the next one. It starts without the disk of its snapshots. During
+/// its repair it crashes after the first flush of the log, before the marks know of it. One start later that disk is back.
+#[test]
+fn the_log_of_an_unfinished_repair_is_not_taken_back_with_the_old_one() {
+    let mut ensemble = stopped();
+    start(&mut ensemble, &[2, 3]);
+    ensemble.write(10);
+    [2, 3].into_iter().for_each(|id| ensemble.stop(id, None));
+    start(&mut ensemble, &[2, 3]);
+    let [disk, other] = [1, 3].map(|id| ensemble.members[&id].disk.clone());
+    let mut sent = open(&other.duplicate()).replica;
+    ensemble.write(10);
+    let next = open(&other.duplicate()).recent.pop_back().unwrap();
+    let epoch = next.zxid.epoch();
+    open(&disk).epochs.save_accepted(epoch).unwrap();
+    let whole = disk.duplicate();
+    mount(&disk, DATA, &SimDisk::new());
+    let mut own = open(&disk);
+    own.epochs.save_accepted(epoch).unwrap();
+    store::save_to_install(&own.dirs, &mut sent).unwrap();
+    let [log, mut unmarked] = [LOG; 2].map(|log| TxnLog::open(own.dirs.log_dir(), log).unwrap());
+    let mut log = log.with_marks(own.marks.clone()).unwrap();
+    log.install(sent.last_zxid(), own.dirs.snap_dir()).unwrap();
+    own.epochs.save_current(epoch).unwrap();
+    unmarked.append(next.zxid, &next.data);
+    unmarked.flush().unwrap();
+    drop((own, log, unmarked));
+    disk.crash(Keep::All);
+    assert_eq!(open(&disk).standing, Standing::Lost);
+    mount(&disk, DATA, &whole);
+    ensemble.start(1);
+    assert_eq!(ensemble.members[&1].standing, Some(Standing::Whole));
+    ensemble.run(10_000, Ensemble::is_settled);
+    has_all(&ensemble);
 }

@@ -21,9 +21,10 @@ pub(super) fn concern(cluster: &Cluster, desired: &Desired, observed: &Observed)
         leave,
         set_copies_aside,
         forget,
-        promote,
+        // Surplus members leave first: a future voter may be waiting for their room in the cluster.
         shrink_voters,
         shrink_observers,
+        promote,
         join_single,
         join,
         create,

@@ -12,7 +12,7 @@
 //! 6. a `zoo.cfg` would not lead its member to the current voters: rewrite it
 //! 7. `repair`: replace members whose data is lost
 //! 8. `password`: no member knows the current superuser password: restart one
-//! 9. `membership`: promote, join, leave, create; while that waits, members that lag get the new template
+//! 9. `membership`: leave, promote, join, create; while that waits, members that lag get the new template
 //! 10. `rollout`: restart members that run with an old template
 //! 11. discard the data of replaced members, grow volumes
 //! 12. all members are up: done; otherwise wait for the rest

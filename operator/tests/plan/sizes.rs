@@ -289,3 +289,27 @@ fn the_copy_of_an_observer_does_not_take_the_place_of_a_voter() {
     assert_eq!(steps[0].to_string(), "remove member 4 from the ensemble");
     assert!(next(&five, &desired(&five), &world).at_rest());
 }
+
+/// Member 2 was lost with its node and its claim. The new member 2 finds no room, so the manifest gives up the observers.
+#[test]
+fn observers_leave_while_a_future_voter_waits_for_their_room() {
+    let (from, to) = (cluster("observers: {replicas: 2}"), cluster(""));
+    let mut world = at_rest(&from);
+    let servers = &mut world.committed.as_mut().unwrap().servers;
+    servers.get_mut(&ServerId(2)).unwrap().role = Role::Observer;
+    let pending = member(&mut world, 2);
+    (pending.instance, pending.answer) = (Instance::Failed, None);
+    pending.trouble = Some(Trouble {
+        kind: TroubleKind::Scheduling,
+        words: "no node has enough memory".into(),
+    });
+    let said = |to, world: &_| next(to, &desired(to), world).to_string();
+    assert!(said(&from, &world).starts_with("waiting for member 2"));
+    assert_eq!(
+        said(&to, &world),
+        "remove members 5 and 4 from the ensemble"
+    );
+    let servers = &mut world.committed.as_mut().unwrap().servers;
+    servers.retain(|id, _| id.0 <= 3);
+    assert_eq!(said(&to, &world), "stop members 5 and 4");
+}

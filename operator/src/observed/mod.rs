@@ -412,9 +412,12 @@ impl Member {
     /// found it not ready repeatedly. A member that has only just lost its leader is not idle, since it is about to
     /// find another. Neither is one that has only just started.
     pub fn is_idle(&self) -> bool {
+        // A sidecar may be why the pod is not ready. The last probe on a node that is not ready may be very old.
+        let trouble = self.trouble.as_ref().map(|trouble| trouble.kind);
+        let passes_probe = self.pod.server_ready && trouble != Some(TroubleKind::Node);
         match self.state() {
             _ if self.pod.is_joining => false,
-            Some(State::NotServing) => self.pod.ready != Some(true),
+            Some(State::NotServing) => self.pod.ready != Some(true) && !passes_probe,
             Some(State::Leader | State::Follower | State::Observer | State::Unconfirmed) => false,
             None => self.pod.ready == Some(false),
         }

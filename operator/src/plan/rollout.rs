@@ -70,6 +70,7 @@ pub(super) fn cure_lag(cluster: &Cluster, desired: &Desired, observed: &Observed
 pub(super) fn concern(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
     let waits = matches!(observed.turn, Turn::Behind(_));
     let due = outdated(desired, observed)
+        .filter(|id| !waits_for_answer(desired, observed, *id))
         .filter(|id| !waits || !is_release_update(desired, observed, *id));
     let Some(id) = due.min_by_key(|id| rank(observed, *id)) else {
         return Verdict::Pass;
@@ -115,13 +116,30 @@ pub fn is_for_release(desired: &Desired, observed: &Observed, step: &Step) -> bo
         && is_release_update(desired, observed, *id))
 }
 
-/// True if a member is ready and the manifest still asks for what it was started with, so that only a new release of
-/// the operator has made it outdated.
+/// True if a member is ready, and only a new release of the operator has made it outdated.
 fn is_release_update(desired: &Desired, observed: &Observed, id: ServerId) -> bool {
+    let member = observed.members.get(&id);
+    observed.ready(id) && member.is_some_and(|member| matches_manifest(desired, member))
+}
+
+/// True if the manifest still asks for what a member was started with.
+fn matches_manifest(desired: &Desired, member: &Member) -> bool {
+    let made = member.manifest_hash.as_ref();
+    made.is_none_or(|made| *made == desired.template(member.role).manifest_hash)
+}
+
+/// True if a member's pod is ready, its answer is missing or incomplete, and the template may be wrong. A sick member waits
+/// neither for the ensemble's turn nor for updated members to be ready. A lost answer must not have that effect.
+fn waits_for_answer(desired: &Desired, observed: &Observed, id: ServerId) -> bool {
+    let mut updated = running(observed).filter(|id| {
+        let member = observed.members.get(id);
+        member.is_some_and(|member| !is_outdated(desired, member))
+    });
     observed.members.get(&id).is_some_and(|member| {
-        let made = member.manifest_hash.as_ref();
-        let same = |made: &String| *made == desired.template(member.role).manifest_hash;
-        observed.ready(id) && made.is_none_or(same)
+        let version = member.answer.as_ref().and_then(|it| it.config_version);
+        member.pod.ready == Some(true)
+            && version.is_none()
+            && (matches_manifest(desired, member) || updated.any(|id| !observed.ready(id)))
     })
 }
 

@@ -1,7 +1,7 @@
 //! Voters that the quorum needs, though the answers that would say so are lost or older than the others.
 
 use operator::membership::ServerId;
-use operator::observed::{Answer, Instance, Member, Observed, State};
+use operator::observed::{Answer, Instance, Member, Observed, State, Turn};
 use operator::plan::next;
 use operator::wanted::desired::desired;
 
@@ -162,4 +162,59 @@ fn a_voter_that_is_leaving_is_no_spare_for_a_restart_with_the_password() {
     assert_eq!(step(&world, ""), "restart member 2");
     answer(&mut world, 3).proposes = true;
     assert_eq!(step(&world, ""), "remove member 1 from the ensemble");
+}
+
+/// The steps if all answers of a member are lost, and if only the one to `conf` is.
+fn steps_without_answer(world: &Observed, id: u32, to: &str) -> [String; 2] {
+    let (mut silent, mut partly) = (world.clone(), world.clone());
+    let it = member(&mut silent, id);
+    (it.answer, it.pod.is_joining) = (None, true);
+    answer(&mut partly, id).config_version = None;
+    [silent, partly].map(|it| step(&it, to))
+}
+
+#[test]
+fn a_lost_answer_does_not_spread_a_template_that_has_stopped_the_rollout() {
+    // The new template has a wrong startup probe. Member 1 serves with it, but is never ready, and the kubelet kills it
+    // again and again. Two such voters would cost the quorum.
+    let mut world = at_rest("");
+    *member(&mut world, 1) = member(&mut at_rest(CHANGED), 1).clone();
+    member(&mut world, 1).pod.ready = Some(false);
+    assert_eq!(step(&world, CHANGED), NO_STEP);
+    assert_eq!(steps_without_answer(&world, 2, CHANGED), [NO_STEP; 2]);
+    member(&mut world, 1).pod.ready = Some(true);
+    assert_eq!(step(&world, CHANGED), "restart member 2");
+}
+
+#[test]
+fn a_lost_answer_does_not_bring_a_release_out_of_turn() {
+    // The new release does not start, so the ensemble that got it first keeps the turn. Here both voters are needed.
+    let to = "voters: {replicas: 2}, allowEvenVoters: true";
+    let mut world = at_rest(to);
+    (1..=2).for_each(|id| member(&mut world, id).template_hash = Some("old release".into()));
+    world.turn = Turn::Behind(vec!["ns/first".into()]);
+    assert_eq!(step(&world, to), NO_STEP);
+    // An ensemble only asks for a turn if it would restart a ready member.
+    world.turn = Turn::NotNeeded;
+    assert_eq!(steps_without_answer(&world, 1, to), [NO_STEP; 2]);
+    world.turn = Turn::Ours;
+    assert_eq!(step(&world, to), "restart member 1");
+}
+
+#[test]
+fn voters_that_elect_are_left_alone_though_a_sidecar_keeps_their_pods_from_being_ready() {
+    // The manifest corrects the sidecar just as the leader's pod is deleted. The others answer during their election.
+    let mut world = at_rest("");
+    seems_failed(&mut world, 3);
+    member(&mut world, 3).instance = Instance::Stopping;
+    world.remembered = world.committed.take();
+    for id in 1..=2 {
+        answer(&mut world, id).state = State::NotServing;
+        let pod = &mut member(&mut world, id).pod;
+        (pod.ready, pod.server_ready) = (Some(false), true);
+    }
+    assert_eq!(step(&world, CHANGED), NO_STEP);
+    // The probes of the servers have failed since, so they will not find a leader by themselves.
+    (1..=2).for_each(|id| member(&mut world, id).pod.server_ready = false);
+    assert_eq!(step(&world, CHANGED), "restart member 1");
 }

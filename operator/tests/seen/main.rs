@@ -225,8 +225,7 @@ fn a_wrong_template_then_a_right_one_starts_anew_without_a_leader() {
     scene.reports.clear();
     scene.seen.pods.clear();
     for id in 1..=3 {
-        let unready = json!([{"type": "Ready", "status": "False"}]);
-        scene.pod(id, json!({"status": {"conditions": unready}}));
+        scene.pod(id, scene::unready());
     }
     scene.tell(1, State::NotServing);
     let cluster = scene.cluster();
@@ -282,7 +281,7 @@ fn a_configuration_that_says_an_old_role_is_written_anew() {
     // It does not serve, and its file may be the reason.
     scene.seen.configs = vec![config("tickTime=2000\npeerType=observer\n")];
     scene.seen.pods.remove(1);
-    scene.pod(2, json!({"status": {"conditions": []}}));
+    scene.pod(2, scene::unready());
     scene.tell(2, State::NotServing);
     scene.check_plan(expect!["restart member 2\n"]);
 }
@@ -372,7 +371,8 @@ fn a_server_that_joins_another_ensemble_is_no_spare_voter() {
     let report = scene.reports.get_mut(&ServerId(2)).unwrap();
     let servers = &mut report.membership.as_mut().unwrap().servers;
     servers.retain(|id, _| id.0 == 1);
-    assert_eq!(step(&scene), "restart member 2");
+    let waits = "cannot restart member 1 yet: member 2 is not serving";
+    assert_eq!(step(&scene), waits);
 }
 
 #[test]

@@ -262,6 +262,12 @@ pub fn container(state: Value, ready: bool) -> Value {
     })
 }
 
+/// A pod whose server runs and fails its readiness probe.
+pub fn unready() -> Value {
+    let status = container(json!({"running": {}}), false);
+    json!({"status": {"conditions": [{"type": "Ready", "status": "False"}], "containerStatuses": [status]}})
+}
+
 /// A container that waits for this reason, after a run that ended with this exit code.
 pub fn waiting(reason: &str, message: &str, exit: Option<(i32, &str)>) -> Value {
     let mut status = container(

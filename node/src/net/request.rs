@@ -104,10 +104,6 @@ impl OneRequest<'_> {
 
     pub(super) fn read(&mut self, op: OpCode, frame: Bytes, replica: &Replica) -> Result<(), ()> {
         self.shared.metrics.reads(1);
-        if read::read_plainly(replica, self.ids, &frame, &mut self.outbox.bytes) {
-            self.count_sent();
-            return Ok(());
-        }
         let mut input = Reader::new(frame).limit_operations(self.operations_max());
         let RequestHeader { mut xid, .. } = input.read().map_err(drop)?;
         let mut zxid = replica.last_zxid();

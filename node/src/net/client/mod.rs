@@ -94,6 +94,7 @@ pub async fn listen(
                 unread: 0,
                 unreadable: None,
                 parts_done: 0,
+                plain_reads: 0,
             };
             task.run().await;
             task.set_queued(false);
@@ -149,6 +150,8 @@ struct Task {
     unreadable: Option<i32>,
     /// The parts of the next request that are done, if it is a large `setWatches`.
     parts_done: usize,
+    /// Reads without a watch that are answered, but not counted yet.
+    plain_reads: u64,
 }
 
 /// Reason why no more requests are processed for now.

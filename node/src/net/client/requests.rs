@@ -100,6 +100,18 @@ impl Task {
         self.input.split_to(len).freeze()
     }
 
+    /// Adds the plain reads of a batch to the counters. To count each by itself would take a good part of its time.
+    fn count_plain_reads(&mut self) {
+        let reads = std::mem::take(&mut self.plain_reads);
+        if reads > 0 {
+            self.connection.received.fetch_add(reads, Ordering::Relaxed);
+            self.connection.sent.fetch_add(reads, Ordering::Relaxed);
+            self.shared.metrics.received(reads);
+            self.shared.metrics.reads(reads);
+            self.shared.metrics.sent(reads);
+        }
+    }
+
     /// Answers reads and collects writes until it must wait. Yields after each batch, so that others get a turn.
     async fn requests(&mut self) -> Pause {
         loop {
@@ -109,6 +121,7 @@ impl Task {
             }
             let (mut writes, waited) = (Vec::new(), self.input.len());
             let outcome = self.batch(&mut writes);
+            self.count_plain_reads();
             // The driver may have waited for the lock all this time.
             let took = began.elapsed();
             if took >= TURN {
@@ -216,6 +229,11 @@ impl Task {
             return Ok(());
         }
         let whole = &self.input[4..][..8 + self.body_len()];
+        if read::read_plainly(replica, request.ids, whole, &mut request.outbox.bytes) {
+            self.input.advance(4 + whole.len());
+            self.plain_reads += 1;
+            return Ok(());
+        }
         match set_watches::part(op, whole, self.parts_done) {
             Some(part) if self.parts_done < set_watches::last_part(whole) => {
                 self.parts_done += 1;

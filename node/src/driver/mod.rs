@@ -5,6 +5,7 @@
 
 mod clients;
 mod effects;
+mod fair_queue;
 mod links;
 mod persist;
 mod requests;

@@ -1,9 +1,9 @@
-//! The requests of clients, from this server and from its learners. They keep their order, but all other messages go first.
+//! The requests of clients, from this server and from its learners. Sessions take turns, and all other messages go first.
 //!
 //! A leader can take minutes to check all queued requests. If the followers' packets waited behind them, it would
 //! commit nothing, and would not see that it still has a quorum.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
@@ -12,11 +12,12 @@ use node_core::limits;
 use node_core::member::Event;
 use node_core::member::prep::WriteRequest;
 use node_core::peer::effect::{Input, LinkId};
-use node_core::proto::client::ConnectRequest;
+use node_core::proto::client::{ConnectRequest, OpCode};
 use node_core::proto::quorum::Packet;
 use node_core::replica::watch::ConnectionId;
 use node_core::zxid::SessionId;
 
+use super::fair_queue::FairQueue;
 use super::{Driver, clock};
 use crate::clients::outbox::Connection;
 
@@ -26,7 +27,7 @@ const LONG_WAIT: Duration = Duration::from_millis(50);
 /// The requests that the server has not been given yet.
 #[derive(Default)]
 pub(super) struct Requests {
-    queue: VecDeque<Waiting>,
+    queue: FairQueue<Waiting>,
     /// Stored outside the queue, so that each is freed when its client leaves.
     handshakes: BTreeMap<ConnectionId, ConnectRequest>,
     /// The end of the driver's last long wait for the disk, if there was one.
@@ -46,13 +47,15 @@ impl Requests {
     }
 
     pub(super) fn push_handshake(&mut self, id: ConnectionId, request: ConnectRequest) {
+        self.queue
+            .push_handshake(request.session, Waiting::Handshake(id));
         self.handshakes.insert(id, request);
-        self.queue.push_back(Waiting::Handshake(id));
     }
 
     pub(super) fn push_writes(&mut self, id: ConnectionId, writes: Vec<WriteRequest>) {
-        let writes = writes.into_iter().map(|write| Waiting::Write(id, write));
-        self.queue.extend(writes);
+        for write in writes {
+            self.queue.push(write.session, Waiting::Write(id, write));
+        }
     }
 
     /// Notes that the driver has waited for the disk from `begun` until now.
@@ -66,11 +69,19 @@ impl Requests {
 impl Driver {
     /// Handles a packet, or queues it if it is a client's request.
     pub(super) async fn packet(&mut self, link: LinkId, packet: Packet) -> anyhow::Result<()> {
-        if !packet.is_of_client() {
-            return self.input(Input::Packet { link, packet }).await;
+        let queue = &mut self.requests.queue;
+        match &packet {
+            Packet::Request(request) if request.op == OpCode::Sync as i32 => {
+                queue.push_sync(link, request.session, Waiting::Forwarded(link, packet));
+            }
+            Packet::Request(request) => {
+                queue.push(request.session, Waiting::Forwarded(link, packet));
+            }
+            Packet::Revalidate(wanted) => {
+                queue.push_handshake(wanted.session, Waiting::Forwarded(link, packet));
+            }
+            _ => return self.input(Input::Packet { link, packet }).await,
         }
-        let forwarded = Waiting::Forwarded(link, packet);
-        self.requests.queue.push_back(forwarded);
         Ok(())
     }
 
@@ -86,7 +97,7 @@ impl Driver {
         // The client's last sign of life counts, too.
         let heard = std::mem::take(&mut *self.shared.last_touches.lock());
         let closed = Waiting::Closed(session, connection);
-        self.requests.queue.push_back(closed);
+        self.requests.queue.push(session, closed);
         self.event(Event::Touched(heard)).await
     }
 
@@ -94,7 +105,7 @@ impl Driver {
     pub(super) async fn take_requests(&mut self) -> anyhow::Result<()> {
         let begun = Instant::now();
         self.clock = clock(self.started);
-        while let Some(waiting) = self.requests.queue.pop_front() {
+        while let Some(waiting) = self.requests.queue.pop() {
             match waiting {
                 Waiting::Handshake(id) => self.connect(id).await?,
                 Waiting::Write(id, write) => self.event(Event::Write(id, write)).await?,

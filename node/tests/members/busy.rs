@@ -76,6 +76,32 @@ fn commits_go_on(server: fn(usize) -> usize) {
     assert_eq!((ensemble.leader(), applied() >> 32), (Some(leader), epoch));
 }
 
+#[test]
+fn a_new_client_of_the_leader_does_not_wait_for_all_costly_writes_of_another() {
+    another_client_is_served(|leader| leader);
+}
+
+#[test]
+fn a_new_client_of_a_follower_does_not_wait_for_all_costly_writes_of_another() {
+    another_client_is_served(|leader| leader % 3 + 1);
+}
+
+/// The room for writes holds minutes of such work, even for a release build.
+fn another_client_is_served(server: fn(usize) -> usize) {
+    const WRITES: usize = 300;
+    let ensemble = Ensemble::start_with(3, "skipACL=no\n");
+    let server = server(ensemble.leader().unwrap());
+    let mut greedy = ensemble.client(server);
+    let checks = (0..10).map(|node| costly_check(&mut greedy, node));
+    let multi = Request::Multi(checks.collect());
+    greedy.send_often(&multi, WRITES).unwrap();
+    greedy.ask_for("/first").unwrap();
+    for _ in 0..WRITES / 10 {
+        assert_eq!(greedy.answer().unwrap(), 0);
+    }
+    assert_eq!(ensemble.client(server).create("/first").unwrap(), 0);
+}
+
 /// Creates a node with a long ACL of its own. Returns a request that needs the last entry.
 fn costly_check(client: &mut Client, node: usize) -> Request {
     let entry = |n: usize| {

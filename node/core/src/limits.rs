@@ -226,8 +226,9 @@ pub const fn reads_behind_writes(frame_max: usize) -> [usize; 2] {
 pub const READ_BEHIND_WRITES_BYTES: usize = 8 * 1024;
 
 /// Bytes of write requests that may wait for their commits, on all connections together, including the memory that
-/// decoding and `auth` entries add.
-pub const OUTSTANDING_BYTES: usize = 100 * 1024 * 1024;
+/// decoding and `auth` entries add. With its buffer and its proposal, a write takes about three times as much. That must fit
+/// into 512 MiB beside the clients' other memory and [`COMMITTED_LOG_BYTES`].
+pub const OUTSTANDING_BYTES: usize = 40 * 1024 * 1024;
 
 /// The same on a server that does not lead. The writes of all these servers wait in the leader's memory, too.
 pub const FORWARDED_BYTES: usize = OUTSTANDING_BYTES / 8;

@@ -346,7 +346,7 @@ fn short_requests_that_become_long_do_not_end_a_server_whose_disk_is_full() {
             break;
         }
     }
-    wait("the limit is near", || outstanding(&ensemble) >= 140);
+    wait("the limit is near", || outstanding(&ensemble) >= 56);
     for other in &mut others {
         let _may_be_closed = other.send(&Request::SetData {
             path: "/".into(),

@@ -62,7 +62,7 @@ fn a_write_counts_with_the_identities_that_its_acl_will_get() {
     let set = set_auth("/", 500);
     ensemble.disk(1).set_faults(|faults| faults.hangs = true);
     offer(&mut client, &set, 250);
-    wait("most are proposed", || outstanding(&ensemble) > 150);
+    wait("most are proposed", || outstanding(&ensemble) > 60);
     assert!(client.hears_nothing_for(Duration::from_millis(300)));
     let bytes = outstanding(&ensemble) * 500_000;
     assert!(bytes <= limits::OUTSTANDING_BYTES, "{bytes}");
@@ -175,6 +175,26 @@ fn many_clients_with_one_large_write_each_wait_for_room_and_a_small_write_does_n
     for client in &mut clients {
         assert_eq!(client.answer().unwrap(), ErrorCode::NO_NODE.0);
     }
+}
+
+/// The factors were measured with a release build. It reached 612 MiB while clients set watches and wrote one node.
+#[test]
+fn waiting_writes_leave_a_server_of_512_mib_room_for_watches() {
+    const MEMORY: usize = 512 * 1024 * 1024;
+    let ensemble = Ensemble::start(1);
+    let mut client = ensemble.client(1);
+    let set = Request::SetData {
+        path: "/".into(),
+        data: Some(vec![7; 1_000_000].into()),
+        version: -1,
+    };
+    ensemble.disk(1).set_faults(|faults| faults.hangs = true);
+    offer(&mut client, &set, 80);
+    let writes = 3 * (outstanding(&ensemble) * 1_000_000 + limits::FIRST_WRITES_BYTES);
+    // The watches of closed connections are still being removed while others take their room.
+    let watches = 2 * MEMORY / limits::CLIENT_MEMORY_PART as usize;
+    let all = writes + watches + limits::COMMITTED_LOG_BYTES;
+    assert!(all < MEMORY, "{} MiB", all >> 20);
 }
 
 /// The leader keeps each entry twice: decoded for its next checks, and encoded in the proposal.

@@ -55,7 +55,7 @@ pub enum Hindrance {
     OneAtATime,
     /// It still serves, and more voters are being added, which will copy its data.
     GrowsFirst,
-    /// The others would not form a quorum.
+    /// The others might not form a quorum.
     Unsafe(Unsafe),
 }
 
@@ -84,6 +84,10 @@ fn hindrance(
     let Some(committed) = &observed.committed else {
         return Some(Hindrance::Unsafe(Unsafe::NoLeader));
     };
+    // It could not leave before the proposal is committed, and that may need it to be started again.
+    if observed.is_reconfiguring() {
+        return Some(Hindrance::Unsafe(Unsafe::Reconfiguring));
+    }
     if committed.role(id) != Some(Role::Voter) {
         // The report may come from a deposed leader, and this member may have become a voter since.
         return confirmed(observed).err().map(Hindrance::Unsafe);

@@ -255,3 +255,24 @@ fn the_last_copies_on_lasting_volumes_are_not_deleted() {
     });
     assert_eq!(kept, [3, 3]);
 }
+
+/// Leader 5 proposes to remove member 4 just as the node of member 1 fails and the disk of member 2 hangs. It goes on leading,
+/// but writes wait for one of the two. If member 1 were written off, it could neither be removed nor be started again.
+#[test]
+fn a_voter_that_a_removal_in_flight_needs_is_not_written_off() {
+    let to = cluster("repair: {afterNodeLost: 10m}");
+    let said = |world: &Observed| next(&to, &desired(&to), world).to_string();
+    let mut world = at_rest(&cluster("voters: {replicas: 5}"));
+    assert_eq!(said(&world), "remove member 4 from the ensemble");
+    member(&mut world, 5).answer.as_mut().unwrap().proposes = true;
+    member(&mut world, 2).answer.as_mut().unwrap().disk_blocked = true;
+    let away = member(&mut world, 1);
+    (away.instance, away.answer) = (Instance::Stopping, None);
+    away.condemned = Some(Condemned::NodeLost("its node n1".into()));
+    let is_written_off = said(&world).starts_with("replace member 1");
+    // The node is back, and its kubelet ends the evicted pod.
+    let back = member(&mut world, 1);
+    (back.retired, back.replaced) = (is_written_off, is_written_off);
+    (back.instance, back.condemned) = (Instance::Stopped, None);
+    assert_eq!(said(&world), "start member 1");
+}

@@ -9,6 +9,7 @@ use super::StorageError;
 use super::dirs::{self, LOG};
 use super::files::Dir;
 use super::log_file::{LogFileReader, Next};
+use super::marks::Known;
 use node_core::limits;
 
 /// The name of the file, in the log's directory.
@@ -123,6 +124,15 @@ pub(crate) fn cut(dir: &Dir, last: Zxid) -> Result<(), StorageError> {
             end.last = end.last.min(last);
         }
     })
+}
+
+/// Fails if the list is missing, although the marks say that it was written.
+pub(crate) fn check_list(dir: &Dir, known: Known) -> Result<(), StorageError> {
+    let path = dir.join(FILE);
+    if known.has_ends && dir.content(&path)?.is_none() {
+        return Err(StorageError::NoteLost { path });
+    }
+    Ok(())
 }
 
 /// Fails if a file is missing that holds transactions after `from`.

@@ -174,7 +174,7 @@ fn give_up(
 /// have removed.
 fn take_over(dirs: &DataDirs, options: &StoreOptions) -> Result<(), StorageError> {
     let mut known = known(dirs)?.unwrap_or_default();
-    let checked = check_ends(dirs, known, options)
+    let checked = check_ends(dirs, &mut known, options)
         .and_then(|()| apache::allow_removals(dirs.log_dir(), known))
         .and_then(|left| recover(dirs, Some(left), options));
     if let Err(error) = checked {
@@ -321,7 +321,9 @@ fn load(
         }
         log_place::check_snapshots(dirs)?;
     }
-    check_ends(dirs, known.unwrap_or_default(), options)?;
+    if let Some(known) = &mut known {
+        check_ends(dirs, known, options)?;
+    }
     if let Some(known) = &mut known
         && let Some(zxid) = known.installing
     {
@@ -372,12 +374,17 @@ fn is_relied_on(dirs: &DataDirs, options: &StoreOptions) -> Result<bool, Storage
     Ok(options.others || options.is_reconfiguring || may_return)
 }
 
-/// Fails if the list of ends is lost, unless this is the only voter.
-fn check_ends(dirs: &DataDirs, known: Known, options: &StoreOptions) -> Result<(), StorageError> {
-    let path = dirs.log_dir().join(log_ends::FILE);
-    let is_needed = known.has_ends && is_relied_on(dirs, options)?;
-    if is_needed && dirs.log_dir().content(&path)?.is_none() {
-        return Err(StorageError::NoteLost { path });
+/// Fails if the list of ends is lost, unless this is the only voter. That one forgets that it had a list.
+fn check_ends(
+    dirs: &DataDirs,
+    known: &mut Known,
+    options: &StoreOptions,
+) -> Result<(), StorageError> {
+    match log_ends::check_list(dirs.log_dir(), *known) {
+        Err(StorageError::NoteLost { .. }) if !is_relied_on(dirs, options)? => {
+            known.has_ends = false
+        }
+        checked => checked?,
     }
     Ok(())
 }
@@ -436,6 +443,7 @@ pub fn recover(
         Start::Empty | Start::LogOnly => Replica::new(options.tree),
         Start::Snapshot(loaded) => restore(loaded.body, &loaded.file.path, from)?,
     };
+    log_ends::check_list(dirs.log_dir(), known)?;
     log_ends::check_files(dirs.log_dir(), from)?;
     // The snapshot's last transaction shows others if they have this history. The tree does without, so it may be damaged.
     let mut recent = VecDeque::from_iter(recovery::logged(dirs.log_dir(), from).ok().flatten());

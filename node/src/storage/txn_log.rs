@@ -374,6 +374,10 @@ impl TxnLog {
 
     /// Adds the closed files to the list of ends. The marks record that there is such a list, so that its loss is noticed.
     fn list_ends(&mut self) -> Result<(), StorageError> {
+        if let Some(marks) = &self.marks {
+            // A new list would hide the loss of the old one from the next start.
+            log_ends::check_list(&self.dir, marks.known())?;
+        }
         log_ends::add(&self.dir, &self.ended)?;
         if let Some(marks) = &self.marks
             && !self.ended.is_empty()

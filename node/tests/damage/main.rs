@@ -8,6 +8,7 @@ mod apache;
 mod backups;
 mod cases;
 mod coincidences;
+mod ends;
 mod ensemble;
 mod halves;
 mod killed;

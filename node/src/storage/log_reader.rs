@@ -110,7 +110,11 @@ impl LogReader {
                 Next::End(ending) => {
                     let file = self.current.take().expect("the file was just read");
                     let end = self.ends.iter().find(|end| end.first == self.first);
-                    if let Some(end) = end.filter(|end| end.last > file.last()) {
+                    // Only the newest file may hold more, after an interrupted truncation. Any other is an older copy.
+                    let differs = |end: &&End| {
+                        end.last > file.last() || (end.last < file.last() && !self.files.is_empty())
+                    };
+                    if let Some(end) = end.filter(differs) {
                         let what = format!("the file ended with {} when it was closed", end.last);
                         return Err(file.damaged(file.position(), what));
                     }

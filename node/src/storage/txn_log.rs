@@ -267,22 +267,26 @@ impl TxnLog {
         if !exact || (snapshot.is_none() && !dirs::snapshot_files(snap_dir)?.is_empty()) {
             return Err(refused);
         }
+        let keep = cut.as_ref().map_or(0, |cut| cut.file + 1);
         if let Some(marks) = &self.marks {
             marks.cut(to)?;
             if !is_logged {
                 // The list of ends is about to forget what the log lacks, so no older snapshot may count any more.
                 marks.installed(to)?;
             }
-            log_ends::cut(&self.dir, cut.as_ref().map_or(Zxid(-1), |cut| cut.last))?;
+            if let Some(removed) = files.get(keep) {
+                log_ends::cut(&self.dir, Zxid(removed.zxid.0 - 1))?;
+            }
             self.ended.retain(|end| end.last <= to);
         }
         snapshot::remove_newer(snap_dir, to)?;
-        let keep = cut.as_ref().map_or(0, |cut| cut.file + 1);
         // The newest file goes first, so that a crash on the way leaves a log without a gap.
         for file in files[keep..].iter().rev() {
             self.dir.remove(&file.path)?;
             self.dir.sync()?;
         }
+        // This comes after the removals, because only the newest file may hold more than the list says.
+        log_ends::cut(&self.dir, cut.as_ref().map_or(Zxid(-1), |cut| cut.last))?;
         if let Some(cut) = &cut {
             cut_file(&self.dir, &files[cut.file].path, cut.end)?;
             if self.marks.is_some() {

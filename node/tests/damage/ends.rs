@@ -5,16 +5,17 @@ use std::sync::Arc;
 
 use node::storage::dirs::DataDirs;
 use node::storage::files::FileSystem;
-use node::storage::simulated::SimDisk;
+use node::storage::simulated::{Keep, SimDisk};
 use node::storage::store;
 use node::storage::txn_log::TxnLog;
 use node::storage::{StorageError, log_ends};
+use node_core::peer::standing::Standing;
 use node_core::proto::txn::{Txn, TxnEntry};
-use node_core::zxid::SessionId;
+use node_core::zxid::{SessionId, Zxid};
 
 use crate::coincidences::{nothing_is_lost_if_member_3_is_late, start, without_member_2};
-use crate::ensemble::{DATA, DATA_LOG, Ensemble, LOG, options};
-use crate::mounts::live;
+use crate::ensemble::{DATA, DATA_LOG, Ensemble, LOG, MEMBERS, options};
+use crate::mounts::{copy, live, stopped};
 use crate::stories::newest_log;
 
 fn list() -> PathBuf {
@@ -77,4 +78,55 @@ fn the_only_voter_begins_a_new_list_of_ends() {
     let log = TxnLog::open(opened.dirs.log_dir(), LOG).unwrap();
     write(&mut log.with_marks(opened.marks).unwrap()).unwrap();
     assert!(disk.content(&list()).is_some());
+}
+
+/// Only member 3 has logged a write. It is truncated, and later the file is replaced by a copy that still has it.
+#[test]
+fn an_older_copy_of_a_log_file_does_not_bring_back_a_truncated_write() {
+    let mut ensemble = stopped();
+    start(&mut ensemble, &MEMBERS);
+    ensemble.write(10);
+    assert_eq!(ensemble.leader(), Some(3));
+    for id in [1, 2] {
+        let member = ensemble.members.get_mut(&id).unwrap();
+        member.running.as_mut().unwrap().log_hangs = true;
+    }
+    ensemble.write(10);
+    for id in MEMBERS {
+        ensemble.stop(id, Some(Keep::Nothing));
+    }
+    let disk = ensemble.members[&3].disk.clone();
+    let old = disk.duplicate();
+    start(&mut ensemble, &[1, 2]);
+    start(&mut ensemble, &[3]);
+    ensemble.write(10);
+    ensemble.stop(3, None);
+    copy(&disk, &old, |path| path == newest_log(&old));
+    ensemble.start(3);
+    let is_settled = ensemble.run(60_000, Ensemble::is_settled);
+    let tree = ensemble.running(3).unwrap().replica.tree();
+    assert!(tree.get("/n200000002").is_none(), "only 3 has this node");
+    assert!(is_settled);
+}
+
+#[test]
+fn a_truncation_of_several_files_is_no_damage_whenever_the_power_fails() {
+    let whole = stopped().members[&1].disk.clone();
+    (0..2).for_each(|_| live(&whole, DATA_LOG, true));
+    let has_finished = (0..200).any(|operations| {
+        let disk = whole.duplicate();
+        let opened = store::open(&files(&disk), &options(true)).unwrap();
+        let log = TxnLog::open(opened.dirs.log_dir(), LOG).unwrap();
+        let mut log = log.with_marks(opened.marks.clone()).unwrap();
+        let until = disk.operations() + operations;
+        disk.set_faults(|faults| faults.power_until = Some(until));
+        let truncated = log.truncate(Zxid(1 << 32 | 3), opened.dirs.snap_dir());
+        drop((log, opened));
+        disk.crash(Keep::Some(operations));
+        live(&disk, DATA_LOG, true);
+        let opened = store::open(&files(&disk), &options(true)).unwrap();
+        assert_eq!(opened.standing, Standing::Whole, "after {operations}");
+        truncated.is_ok()
+    });
+    assert!(has_finished);
 }

@@ -208,9 +208,13 @@ fn promote_from(
     if let Some(waits) = ids.iter().find_map(hindered) {
         return Verdict::Wait(waits);
     }
+    // The kubelet may keep killing a member that it never finds ready. Its vote is only a gain if the quorum does not grow.
+    let quorum_grows = committed.voters().count() % 2 == 1;
     let has_caught_up = |id: &ServerId| {
         let member = observed.members.get(id);
-        member.is_some_and(|member| member.state() == Some(state)) && observed.healthy(*id)
+        member.is_some_and(|member| member.state() == Some(state))
+            && observed.healthy(*id)
+            && (observed.ready(*id) || !quorum_grows)
     };
     let late = ids.iter().copied().find(|id| !has_caught_up(id));
     let step = Step::Promote {

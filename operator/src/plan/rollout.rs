@@ -5,7 +5,7 @@
 use super::{Reason, Step, Verdict};
 use crate::membership::{Membership, Role, ServerId};
 use crate::observed::{Instance, LAG_MAX, Member, Observed, TroubleKind, Turn};
-use crate::plan::safety;
+use crate::plan::safety::{self, Unsafe};
 use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::Desired;
 
@@ -57,13 +57,20 @@ pub(super) fn keeps_its_pod(desired: &Desired, observed: &Observed, member: &Mem
 
 /// The restart of a member that cannot keep up with its old template, if the quorum can spare it. A change of the
 /// membership comes before the rollout, and would wait for such a member for ever. So would the restart of a
-/// healthy member that is not ready.
+/// healthy member that is not ready. A future voter that is never ready counts, too, because its promotion waits.
 pub(super) fn cure_lag(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Option<Step> {
     safety::confirmed(observed).ok()?;
+    let committed = observed.committed.as_ref()?;
+    let lags = |id: ServerId| observed.lag(id).is_some_and(|lag| lag > LAG_MAX);
+    let delays_promotion = |id: ServerId| {
+        let member = observed.members.get(&id);
+        committed.role(id) != Some(Role::Voter)
+            && member.is_some_and(|it| it.role == Role::Voter && serves_unready(it))
+    };
     outdated(desired, observed)
         .filter(|id| observed.members.get(id).is_some_and(Member::serves))
-        .filter(|id| observed.lag(*id).is_some_and(|lag| lag > LAG_MAX))
-        .find(|id| safety::may_restart(observed, *id, cluster.observers_at_once).is_ok())
+        .filter(|id| lags(*id) || delays_promotion(*id))
+        .find(|id| may_update(cluster, desired, observed, *id).is_ok())
         .map(|id| Step::Restart { id })
 }
 
@@ -79,7 +86,7 @@ pub(super) fn concern(cluster: &Cluster, desired: &Desired, observed: &Observed)
         return Verdict::Pass;
     }
     let step = Step::Restart { id };
-    match safety::may_restart(observed, id, cluster.observers_at_once) {
+    match may_update(cluster, desired, observed, id) {
         Ok(()) => Verdict::Do(step),
         Err(why) => {
             let step = step.to_string();
@@ -89,12 +96,37 @@ pub(super) fn concern(cluster: &Cluster, desired: &Desired, observed: &Observed)
     }
 }
 
+/// Checks that a member may get the current template. A sick member need not wait for others to be ready, except for those
+/// that have this template already: it may be why they are not ready, and the sickness may be over in a moment.
+fn may_update(
+    cluster: &Cluster,
+    desired: &Desired,
+    observed: &Observed,
+    id: ServerId,
+) -> Result<(), Unsafe> {
+    safety::may_restart(observed, id, cluster.observers_at_once)?;
+    let fails = |it: &Member| serves_unready(it) && !is_outdated(desired, it);
+    let failing: Vec<ServerId> = running(observed)
+        .filter(|other| observed.members.get(other).is_some_and(fails))
+        .collect();
+    if observed.ready(id) || failing.is_empty() {
+        Ok(())
+    } else {
+        Err(Unsafe::NotServing(failing))
+    }
+}
+
+/// True if a member says that it serves, but its pod is not ready.
+fn serves_unready(member: &Member) -> bool {
+    member.serves() && member.pod.ready == Some(false)
+}
+
 /// True if a member fails with the current template while others still run with an old one.
 pub(super) fn is_stopped(desired: &Desired, observed: &Observed) -> bool {
     let fails = |(id, member): (&ServerId, &Member)| {
         let runs = matches!(member.instance, Instance::Running | Instance::Failed);
         let given_up = member.retired || member.condemned.is_some();
-        runs && !given_up && !is_outdated(desired, member) && !observed.healthy(*id)
+        runs && !given_up && !is_outdated(desired, member) && !observed.ready(*id)
     };
     observed.members.iter().any(fails) && outdated(desired, observed).next().is_some()
 }
@@ -129,7 +161,8 @@ fn matches_manifest(desired: &Desired, member: &Member) -> bool {
 }
 
 /// True if a member's pod is ready, its answer is missing or incomplete, and the template may be wrong. A sick member waits
-/// neither for the ensemble's turn nor for updated members to be ready. A lost answer must not have that effect.
+/// neither for the ensemble's turn nor for updated members to be healthy. A lost answer must not have that effect. Nor
+/// does a blocked disk justify a release out of turn.
 fn waits_for_answer(desired: &Desired, observed: &Observed, id: ServerId) -> bool {
     let mut updated = running(observed).filter(|id| {
         let member = observed.members.get(id);
@@ -137,9 +170,11 @@ fn waits_for_answer(desired: &Desired, observed: &Observed, id: ServerId) -> boo
     });
     observed.members.get(&id).is_some_and(|member| {
         let version = member.answer.as_ref().and_then(|it| it.config_version);
-        member.pod.ready == Some(true)
-            && version.is_none()
-            && (matches_manifest(desired, member) || updated.any(|id| !observed.ready(id)))
+        let is_unheard = member.pod.ready == Some(true) && version.is_none();
+        match matches_manifest(desired, member) {
+            true => is_unheard || member.is_ready_but_blocked(),
+            false => is_unheard && updated.any(|id| !observed.ready(id)),
+        }
     })
 }
 

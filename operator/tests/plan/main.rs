@@ -4,6 +4,7 @@
 
 #[path = "../demo/mod.rs"]
 mod demo;
+mod never_ready;
 mod replacements;
 mod restarts;
 mod sizes;

@@ -7,11 +7,11 @@ use operator::wanted::desired::desired;
 
 use crate::demo::{self, cluster};
 
-const CHANGED: &str = "config: {tickTime: 3000}";
-const NO_STEP: &str = "no step";
+pub(crate) const CHANGED: &str = "config: {tickTime: 3000}";
+pub(crate) const NO_STEP: &str = "no step";
 
 /// An ensemble in ready pods. The voter with the highest id leads.
-fn at_rest(from: &str) -> Observed {
+pub(crate) fn at_rest(from: &str) -> Observed {
     let mut world = demo::at_rest(&cluster(from));
     for member in world.members.values_mut() {
         member.pod.ready = Some(true);
@@ -20,14 +20,14 @@ fn at_rest(from: &str) -> Observed {
 }
 
 /// Member 3 as the only voter, with members 1 and 2 about to be promoted.
-fn before_promotion() -> Observed {
+pub(crate) fn before_promotion() -> Observed {
     let mut world = at_rest("");
     let servers = &mut world.committed.as_mut().unwrap().servers;
     servers.retain(|id, _| id.0 == 3);
     world
 }
 
-fn step(world: &Observed, to: &str) -> String {
+pub(crate) fn step(world: &Observed, to: &str) -> String {
     let to = cluster(to);
     let step = next(&to, &desired(&to), world).next;
     step.map_or(NO_STEP.into(), |step| step.to_string())
@@ -37,12 +37,12 @@ fn member(world: &mut Observed, id: u32) -> &mut Member {
     world.members.get_mut(&ServerId(id)).unwrap()
 }
 
-fn answer(world: &mut Observed, id: u32) -> &mut Answer {
+pub(crate) fn answer(world: &mut Observed, id: u32) -> &mut Answer {
     member(world, id).answer.as_mut().unwrap()
 }
 
 /// A member has crashed. It may serve again, if its kubelet is late and its answer is lost. A start deletes its pod.
-fn seems_failed(world: &mut Observed, id: u32) {
+pub(crate) fn seems_failed(world: &mut Observed, id: u32) {
     let it = member(world, id);
     (it.instance, it.answer, it.pod.ready) = (Instance::Failed, None, Some(false));
 }
@@ -111,7 +111,7 @@ fn followers_with_a_newer_membership_are_not_stopped_on_the_earlier_word_of_thei
     assert_eq!(step(&world, to), NO_STEP);
 }
 
-/// Members 1 and 2 have caught up, though their kubelets do not say so yet. Member 3 has proposed to promote them, and needs
+/// Members 1 and 2 crashed and are back, which their kubelets report late. Member 3 has proposed to promote them, and needs
 /// one of them from now on. While they flush the proposal the manifest changes, and their answers are lost.
 fn promotion_in_flight() -> Observed {
     let mut world = before_promotion();
@@ -217,4 +217,17 @@ fn voters_that_elect_are_left_alone_though_a_sidecar_keeps_their_pods_from_being
     // The probes of the servers have failed since, so they will not find a leader by themselves.
     (1..=2).for_each(|id| member(&mut world, id).pod.server_ready = false);
     assert_eq!(step(&world, CHANGED), "restart member 1");
+}
+
+#[test]
+fn a_disk_that_stalls_does_not_bring_a_release_out_of_turn() {
+    // The new release does not start, so the ensemble that got it first keeps the turn. Here one flush takes 4 s.
+    let to = "voters: {replicas: 1}";
+    let mut world = at_rest(to);
+    member(&mut world, 1).template_hash = Some("old release".into());
+    answer(&mut world, 1).disk_blocked = true;
+    assert_eq!(step(&world, to), NO_STEP);
+    answer(&mut world, 1).disk_blocked = false;
+    world.turn = Turn::Ours;
+    assert_eq!(step(&world, to), "restart member 1");
 }

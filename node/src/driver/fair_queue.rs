@@ -17,8 +17,8 @@ pub(super) struct FairQueue<T> {
     round: u64,
     /// The round of each session's last item, until that round has begun for it.
     last: HashMap<SessionId, u64>,
-    /// The round of each learner's last `sync`.
-    last_sync: BTreeMap<LinkId, u64>,
+    /// The round of each learner's last item that must keep its order.
+    last_in_order: BTreeMap<LinkId, u64>,
 }
 
 impl<T> Default for FairQueue<T> {
@@ -28,7 +28,7 @@ impl<T> Default for FairQueue<T> {
             arrivals: 0,
             round: 0,
             last: HashMap::default(),
-            last_sync: BTreeMap::new(),
+            last_in_order: BTreeMap::new(),
         }
     }
 }
@@ -48,12 +48,12 @@ impl<T> FairQueue<T> {
         self.insert(self.last_round(session).max(self.round + 1), session, item);
     }
 
-    /// Adds a learner's `sync`. It also stays behind that learner's earlier ones, because the answers name no session.
-    pub(super) fn push_sync(&mut self, link: LinkId, session: SessionId, item: T) {
-        self.last_sync.retain(|_, round| *round > self.round);
-        let earlier = self.last_sync.get(&link).copied().unwrap_or_default();
+    /// Adds an item that also stays behind all that were added in this way for the same learner.
+    pub(super) fn push_in_order(&mut self, link: LinkId, session: SessionId, item: T) {
+        self.last_in_order.retain(|_, round| *round > self.round);
+        let earlier = self.last_in_order.get(&link).copied().unwrap_or_default();
         let round = earlier.max(self.last_round(session) + 1);
-        self.last_sync.insert(link, round);
+        self.last_in_order.insert(link, round);
         self.insert(round, session, item);
     }
 
@@ -86,11 +86,11 @@ mod tests {
         let [a, b, c] = [1, 2, 3].map(SessionId);
         let mut queue = FairQueue::default();
         queue.push(a, "a1");
-        queue.push_sync(LinkId::accepted(1), a, "a2");
+        queue.push_in_order(LinkId::accepted(1), a, "a2");
         queue.push_handshake(a, "a3");
-        queue.push_sync(LinkId::accepted(1), b, "b1");
+        queue.push_in_order(LinkId::accepted(1), b, "b1");
         queue.push(b, "b2");
-        queue.push_sync(LinkId::accepted(2), c, "c1");
+        queue.push_in_order(LinkId::accepted(2), c, "c1");
         let order: Vec<_> = std::iter::from_fn(|| queue.pop()).collect();
         assert_eq!(order, ["a1", "c1", "a2", "a3", "b1", "b2"]);
         assert!(queue.last.is_empty());

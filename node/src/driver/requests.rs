@@ -69,10 +69,12 @@ impl Requests {
 impl Driver {
     /// Handles a packet, or queues it if it is a client's request.
     pub(super) async fn packet(&mut self, link: LinkId, packet: Packet) -> anyhow::Result<()> {
-        let queue = &mut self.requests.queue;
+        let (queue, peer) = (&mut self.requests.queue, self.server.member().peer());
+        // The answer to a sync names no session. Apache's learners expect all their writes to be committed in order, too.
+        let keeps_order = |op| op == OpCode::Sync as i32 || !peer.takes_late_syncs(link);
         match &packet {
-            Packet::Request(request) if request.op == OpCode::Sync as i32 => {
-                queue.push_sync(link, request.session, Waiting::Forwarded(link, packet));
+            Packet::Request(request) if keeps_order(request.op) => {
+                queue.push_in_order(link, request.session, Waiting::Forwarded(link, packet));
             }
             Packet::Request(request) => {
                 queue.push(request.session, Waiting::Forwarded(link, packet));

@@ -3,7 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use node_core::peer::effect::{Input, LinkId};
+use node_core::proto::client::OpCode;
 use node_core::proto::election::Notification;
+use node_core::proto::quorum::Packet;
 use node_core::zxid::ServerId;
 
 use crate::world::events::Event;
@@ -84,6 +86,26 @@ impl Network {
 }
 
 impl World {
+    /// When the leader takes a client's request that arrives at `at`. In a busy driver, other packets and the requests of
+    /// other sessions overtake it. Syncs keep their order, and so do the writes of Apache's learners.
+    pub(crate) fn turn_of(&mut self, end: End, packet: &Packet, at: u64) -> u64 {
+        let is_apache = self.owed.of_apache.contains(&end.0);
+        let (session, in_order) = match packet {
+            Packet::Request(request) => (
+                request.session,
+                is_apache || request.op == OpCode::Sync as i32,
+            ),
+            Packet::Revalidate(wanted) => (wanted.session, false),
+            _ => return at,
+        };
+        let orders = &[(end, Some(session)), (end, None)][..=usize::from(in_order)];
+        let at = at + 10 * u64::from(self.rng.one_in(8));
+        let earlier = orders.iter().filter_map(|it| self.last_requests.get(it));
+        let at = earlier.copied().fold(at, u64::max);
+        self.last_requests.extend(orders.iter().map(|it| (*it, at)));
+        at
+    }
+
     /// True if messages from one server arrive at the other.
     fn connected(&self, from: ServerId, to: ServerId, port: Port) -> bool {
         self.is_up(from) && self.is_up(to) && !self.net.blocked.contains(&(from, to, port))

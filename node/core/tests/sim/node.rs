@@ -443,11 +443,7 @@ impl World {
             if packet.is_of_client() && !self.steady {
                 let input = Input::SignOfLife(link);
                 self.schedule(at, Event::Input { node, life, input });
-                // In a busy driver, other packets overtake the requests of clients.
-                let waits = 10 * u64::from(self.rng.one_in(8));
-                let last = self.last_requests.entry(end).or_default();
-                at = (at + waits).max(*last);
-                *last = at;
+                at = self.turn_of(end, &packet, at);
             }
             let input = Input::Packet { link, packet };
             self.schedule(at, Event::Input { node, life, input });

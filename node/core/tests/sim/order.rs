@@ -2,7 +2,7 @@
 //!
 //! Apache's learners compare each answer only with their oldest forwarded write or sync. If a later one is answered
 //! first, they wait for the older answer forever and stop serving. Our learners announce that they accept late answers
-//! to syncs.
+//! to syncs. They match writes for each session by itself, which the checker of histories covers.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -46,7 +46,7 @@ impl Owed {
         let answered = match packet {
             Packet::Request(request) => {
                 let is_sync = request.op == OpCode::Sync as i32;
-                if !is_sync || self.of_apache.contains(&from.0) {
+                if self.of_apache.contains(&from.0) {
                     let asked = (!is_sync).then_some((request.session, request.xid));
                     self.asked.entry(from).or_default().push_back(asked);
                 }

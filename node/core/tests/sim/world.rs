@@ -95,8 +95,8 @@ pub(crate) struct World {
     /// Requests that servers have forwarded to a leader.
     pub(crate) forwarded: BTreeSet<(ServerId, SessionId, i32, Bytes)>,
     pub(crate) last_forwarded: Option<ForwardedRequest>,
-    /// When the last request from each end of a connection gets its turn on the leader.
-    pub(crate) last_requests: BTreeMap<End, u64>,
+    /// When the last request of each session, and the last sync, from one end of a connection gets its turn on the leader.
+    pub(crate) last_requests: BTreeMap<(End, Option<SessionId>), u64>,
     pub(crate) owed: Owed,
 }
 

@@ -74,7 +74,6 @@ fn an_operator_that_ends_at_any_step_is_followed_by_one_that_goes_on() -> Result
         "StartMembers",
         "PromoteToVoter",
         "RenderConfig",
-        "JoinAsObserver",
     ];
     let shrink = ["RemoveFromEnsemble", "StopMembers", "RetireMember"];
     let changes: [(&str, Value, &[&str]); 4] = [
@@ -108,7 +107,7 @@ fn an_operator_that_ends_at_any_step_is_followed_by_one_that_goes_on() -> Result
         ensemble
             .namespace
             .kubectl(&["delete", "pvc", &claim, "--wait=false"])?;
-        crashes.through(&ensemble, &["ReplaceMember"])
+        crashes.through(&ensemble, &["ReplaceMember", "JoinAsObserver"])
     })?;
     served.end()?;
     say(format!(

@@ -48,6 +48,11 @@ impl<T> FairQueue<T> {
         self.insert(self.last_round(session).max(self.round + 1), session, item);
     }
 
+    /// Adds an item that belongs to no session. Such items keep their order.
+    pub(super) fn push_to_next_round(&mut self, item: T) {
+        self.push_handshake(SessionId(0), item);
+    }
+
     /// Adds an item that also stays behind all that were added in this way for the same learner.
     pub(super) fn push_in_order(&mut self, link: LinkId, session: SessionId, item: T) {
         self.last_in_order.retain(|_, round| *round > self.round);
@@ -82,7 +87,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn sessions_take_turns_but_each_session_and_the_syncs_of_a_learner_keep_their_order() {
+    fn sessions_take_turns_but_each_session_and_an_apache_learner_keep_their_order() {
         let [a, b, c] = [1, 2, 3].map(SessionId);
         let mut queue = FairQueue::default();
         queue.push(a, "a1");

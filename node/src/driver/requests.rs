@@ -70,11 +70,15 @@ impl Driver {
     /// Handles a packet, or queues it if it is a client's request.
     pub(super) async fn packet(&mut self, link: LinkId, packet: Packet) -> anyhow::Result<()> {
         let (queue, peer) = (&mut self.requests.queue, self.server.member().peer());
-        // The answer to a sync names no session. Apache's learners expect all their writes to be committed in order, too.
-        let keeps_order = |op| op == OpCode::Sync as i32 || !peer.takes_late_syncs(link);
         match &packet {
-            Packet::Request(request) if keeps_order(request.op) => {
+            // Apache's learners expect all their requests to be answered in order.
+            Packet::Request(request) if !peer.takes_late_syncs(link) => {
                 queue.push_in_order(link, request.session, Waiting::Forwarded(link, packet));
+            }
+            // The answer to a sync names no session, so one that waited for its session's writes would hold up all later syncs.
+            // The learner keeps the answer back until those writes are committed.
+            Packet::Request(request) if request.op == OpCode::Sync as i32 => {
+                queue.push_to_next_round(Waiting::Forwarded(link, packet));
             }
             Packet::Request(request) => {
                 queue.push(request.session, Waiting::Forwarded(link, packet));

@@ -102,6 +102,27 @@ fn another_client_is_served(server: fn(usize) -> usize) {
     assert_eq!(ensemble.client(server).create("/first").unwrap(), 0);
 }
 
+/// The syncs of one follower are answered in order, and the first of them is behind all these writes.
+#[test]
+fn a_sync_does_not_wait_for_all_costly_writes_before_the_sync_of_another() {
+    const WRITES: usize = 300;
+    let ensemble = Ensemble::start_with(3, "skipACL=no\n");
+    let follower = ensemble.leader().unwrap() % 3 + 1;
+    let [mut greedy, mut modest] = [(); 2].map(|()| ensemble.client(follower));
+    let checks = (0..10).map(|node| costly_check(&mut greedy, node));
+    let multi = Request::Multi(checks.collect());
+    let sync = Request::Sync { path: "/".into() };
+    greedy.send_often(&multi, WRITES).unwrap();
+    greedy.ask_for("/last").unwrap();
+    greedy.send(&sync).unwrap();
+    let mut xids = std::iter::repeat_with(|| greedy.numbered_answer().unwrap().0);
+    assert!(xids.by_ref().take(WRITES / 10).is_sorted());
+    modest.send(&sync).unwrap();
+    assert_eq!(modest.answer().unwrap(), 0);
+    assert!(!modest.exists("/last").unwrap(), "it has waited for all");
+    assert!(xids.take(WRITES - WRITES / 10 + 2).is_sorted());
+}
+
 /// Creates a node with a long ACL of its own. Returns a request that needs the last entry.
 fn costly_check(client: &mut Client, node: usize) -> Request {
     let entry = |n: usize| {

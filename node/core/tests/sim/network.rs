@@ -87,18 +87,16 @@ impl Network {
 
 impl World {
     /// When the leader takes a client's request that arrives at `at`. In a busy driver, other packets and the requests of
-    /// other sessions overtake it. Syncs keep their order, and so do the writes of Apache's learners.
+    /// other sessions overtake it. Syncs keep their order only among themselves. All requests of an Apache learner keep theirs.
     pub(crate) fn turn_of(&mut self, end: End, packet: &Packet, at: u64) -> u64 {
         let is_apache = self.owed.of_apache.contains(&end.0);
-        let (session, in_order) = match packet {
-            Packet::Request(request) => (
-                request.session,
-                is_apache || request.op == OpCode::Sync as i32,
-            ),
-            Packet::Revalidate(wanted) => (wanted.session, false),
+        let orders: &[_] = match packet {
+            Packet::Request(request) if is_apache => &[(end, Some(request.session)), (end, None)],
+            Packet::Request(request) if request.op == OpCode::Sync as i32 => &[(end, None)],
+            Packet::Request(request) => &[(end, Some(request.session))],
+            Packet::Revalidate(wanted) => &[(end, Some(wanted.session))],
             _ => return at,
         };
-        let orders = &[(end, Some(session)), (end, None)][..=usize::from(in_order)];
         let at = at + 10 * u64::from(self.rng.one_in(8));
         let earlier = orders.iter().filter_map(|it| self.last_requests.get(it));
         let at = earlier.copied().fold(at, u64::max);

@@ -226,7 +226,7 @@ pub const fn reads_behind_writes(frame_max: usize) -> [usize; 2] {
 pub const READ_BEHIND_WRITES_BYTES: usize = 8 * 1024;
 
 /// Bytes of write requests that may wait for their commits, on all connections together, including the memory that
-/// decoding and `auth` entries add. With its buffer and its proposal, a write takes about three times as much. That must fit
+/// decoding and `auth` entries add. With its buffer and its proposal, a write takes about twice as much. That must fit
 /// into 512 MiB beside the clients' other memory and [`COMMITTED_LOG_BYTES`].
 pub const OUTSTANDING_BYTES: usize = 40 * 1024 * 1024;
 

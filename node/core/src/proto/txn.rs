@@ -362,6 +362,10 @@ impl TxnEntry {
         if let Some(digest) = &self.digest {
             digest.write(&mut out);
         }
+        // The buffer has doubled for the few bytes behind large data, and limits count only its length.
+        if out.capacity() - out.len() > crate::limits::UNCOUNTED_BYTES {
+            return Bytes::copy_from_slice(&out);
+        }
         out.freeze()
     }
 }
@@ -369,6 +373,18 @@ impl TxnEntry {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_large_entry_takes_no_more_memory_than_its_length() {
+        let (path, data) = ("/a".to_owned(), Some(vec![7; 1_000_000].into()));
+        let txn = Txn::SetData {
+            path,
+            data,
+            version: 1,
+        };
+        let bytes = TxnEntry::new(SessionId(1), 1, Zxid(1), 0, txn).encode();
+        assert!(BytesMut::from(bytes).capacity() < 1_001_000);
+    }
 
     #[test]
     fn a_close_session_without_a_body_keeps_its_digest() {

@@ -33,8 +33,9 @@ use crate::shared::Shared;
 use crate::threads::Turn;
 use node_core::limits::{self, Limit};
 
-/// Maximum number of watches of an ended connection that are removed under one lock.
-const WATCHES_AT_ONCE: usize = 1_000;
+/// Maximum number of watches of an ended connection that are removed under one lock. They no longer count towards the
+/// memory of clients, so they must go as fast as a part of a `setWatches` adds others.
+const WATCHES_AT_ONCE: usize = 10_000;
 
 /// How often a socket is read while its client waits for answers. Only pings are of use then, and each look costs as much as one
 /// that brings requests.

@@ -30,7 +30,7 @@ use crate::clients::outbox::{Connection, Unsent};
 use crate::inbox::{Message, Report};
 use crate::net::request::TURN;
 use crate::shared::Shared;
-use crate::threads::Turn;
+use crate::threads::{self, Turn};
 use node_core::limits::{self, Limit};
 
 /// Maximum number of watches of an ended connection that are removed under one lock. They no longer count towards the
@@ -336,7 +336,10 @@ impl Task {
     async fn forget_watches(&self) {
         self.connection.discard();
         let id = self.connection.id;
-        while self.shared.watches.lock().remove_some(id, WATCHES_AT_ONCE) {
+        while self.shared.watches.lock().bytes(id) > 0 {
+            // Thousands of connections can end at once.
+            threads::join_round().await;
+            self.shared.watches.lock().remove_some(id, WATCHES_AT_ONCE);
             tokio::task::yield_now().await;
         }
     }

@@ -10,6 +10,9 @@ use std::time::Instant;
 use bytes::Bytes;
 use node_core::limits;
 
+/// The approximate memory for a write's places in the queues. On the wire it can be as small as 12 bytes.
+const QUEUED_BYTES: usize = limits::DECODED_PART_BYTES;
+
 /// A write that the driver has not answered yet.
 #[derive(Debug)]
 pub struct Write {
@@ -115,23 +118,10 @@ impl Outstanding {
     }
 
     fn admit_below(&self, limit: usize, bytes: usize) -> bool {
-        let is_admitted = self.write_bytes.fetch_add(bytes, Ordering::Relaxed) < limit;
-        if !is_admitted {
-            self.forget_write(bytes);
-        }
-        is_admitted
-    }
-
-    /// Counts more bytes for a write that is admitted.
-    pub fn enlarge_write(&self, bytes: usize) {
-        if bytes > 0 {
-            self.write_bytes.fetch_add(bytes, Ordering::Relaxed);
-        }
-    }
-
-    /// Stops counting a write that the driver will not get.
-    pub fn forget_write(&self, bytes: usize) {
-        self.write_bytes.fetch_sub(bytes, Ordering::Relaxed);
+        let add = |all| (all < limit).then_some(all + bytes + QUEUED_BYTES);
+        self.write_bytes
+            .fetch_update(Ordering::Relaxed, Ordering::Relaxed, add)
+            .is_ok()
     }
 
     /// True if one more read may wait behind a write, and if at most `reads_max` wait then. Then counts it until
@@ -146,7 +136,8 @@ impl Outstanding {
 
     /// Stops counting a write that was answered, or whose client is gone, and the reads behind it.
     pub fn answered(&self, write: &Write) {
-        self.forget_write(write.bytes);
+        self.write_bytes
+            .fetch_sub(write.bytes + QUEUED_BYTES, Ordering::Relaxed);
         if !write.reads.is_empty() {
             self.reads.fetch_sub(write.reads.len(), Ordering::Relaxed);
         }

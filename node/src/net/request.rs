@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use node_core::jute::{DecodeError, Reader};
 use node_core::limits::{self, Limit};
-use node_core::member::prep::WriteRequest;
+use node_core::member::prep::{WriteRequest, ids_len};
 use node_core::proto::client::{
     OpCode, PING_XID, ReplyHeader, Request, RequestHeader, Response, write_event, write_reply,
 };
@@ -62,34 +62,32 @@ impl OneRequest<'_> {
         }
     }
 
-    /// Queues a write for the driver. Returns its xid if it cannot be decoded; the leader never gets such a write.
+    /// The bytes that a write counts for, with its identities and what decoding and `auth` add. `None` if it cannot be decoded.
+    pub(super) fn write_bytes(&self, op: OpCode, body: &[u8]) -> Option<usize> {
+        let mut input =
+            Reader::new(Bytes::copy_from_slice(body)).limit_operations(self.operations_max());
+        let request = Request::read(op, &mut input).inspect_err(|error| self.report(error));
+        Some(body.len() + ids_len(self.ids) + added_bytes(&request.ok()?, self.ids))
+    }
+
+    /// Makes a write for the driver from a frame that was admitted with these `bytes`.
     pub(super) fn write(
         &mut self,
         op: OpCode,
         frame: Bytes,
-        writes: &mut Vec<WriteRequest>,
-    ) -> Result<Option<i32>, ()> {
+        bytes: usize,
+    ) -> Result<WriteRequest, ()> {
         let mut input = Reader::new(frame);
         let header: RequestHeader = input.read().map_err(drop)?;
         let body = input.rest();
-        let write = WriteRequest {
+        self.outbox.unanswered.write(bytes);
+        Ok(WriteRequest {
             session: self.session(),
             xid: header.xid,
             op,
             body,
             ids: self.ids.clone(),
-        };
-        let bytes = write.encoded_len();
-        let decoded = write.decode(self.operations_max());
-        let Ok(request) = decoded.inspect_err(|error| self.report(error)) else {
-            self.shared.outstanding.forget_write(bytes);
-            return Ok(Some(header.xid));
-        };
-        let added = added_bytes(&request, self.ids);
-        self.shared.outstanding.enlarge_write(added);
-        self.outbox.unanswered.write(bytes + added);
-        writes.push(write);
-        Ok(None)
+        })
     }
 
     fn reply(&mut self, header: ReplyHeader, body: Option<&Response>) {
@@ -217,7 +215,7 @@ impl OneRequest<'_> {
 }
 
 /// The approximate memory that a write takes besides its frame and its client's identities.
-pub(super) fn added_bytes(request: &Request, ids: &[Id]) -> usize {
+fn added_bytes(request: &Request, ids: &[Id]) -> usize {
     // The client's address does not replace `auth`.
     let proved = ids.iter().filter(|id| id.scheme != "ip");
     let bytes: usize = proved.clone().map(Id::encoded_len).sum();

@@ -94,3 +94,26 @@ fn short_writes_that_count_for_much_leave_the_room_for_small_ones_alone() {
         assert_eq!(client.answer().unwrap(), ErrorCode::NO_NODE.0);
     }
 }
+
+/// The last write of a pipeline can wait for a thousand rounds, and so for minutes. Each of these counts for 18 MB.
+#[test]
+fn the_last_write_of_a_pipeline_does_not_take_the_room_for_first_writes() {
+    let ensemble = Ensemble::start(1);
+    let (mut greedy, mut modest) = (ensemble.client(1), ensemble.client(1));
+    let (scheme, id) = (String::new(), String::new());
+    let id = Id { scheme, id };
+    let set = Request::SetAcl {
+        path: "/none".into(),
+        acl: vec![Acl { perms: 1, id }; 66_000].into(),
+        version: -1,
+    };
+    ensemble.disk(1).set_faults(|faults| faults.hangs = true);
+    greedy.send_often(&set, 3).unwrap();
+    wait("two are taken", || settled_outstanding(&ensemble) >= 2);
+    let before = settled_outstanding(&ensemble);
+    modest.send(&create("/a".into(), None)).unwrap();
+    assert_eq!(settled_outstanding(&ensemble), before + 1);
+
+    ensemble.disk(1).set_faults(|faults| faults.hangs = false);
+    (0..3).for_each(|_| assert_ne!(greedy.answer().unwrap(), 0));
+}

@@ -233,3 +233,24 @@ fn the_identities_of_a_connection_count() {
     let counted = number_after(&ensemble.metrics(1), "client_memory_bytes");
     assert!(counted >= Some(150_000), "{counted:?}");
 }
+
+/// Each arrives in a few bytes, and took about 300 in a release build. Closed connections can leave millions of them behind.
+#[test]
+fn a_tiny_write_counts_with_its_places_in_the_queues() {
+    let ensemble = Ensemble::start(1);
+    let mut clients = [(); 20].map(|()| ensemble.client(1));
+    let set = |bytes: usize| Request::SetData {
+        path: "/none".into(),
+        data: Some(vec![7; bytes].into()),
+        version: -1,
+    };
+    let large = limits::OUTSTANDING_BYTES / 1_000_000;
+    ensemble.disk(1).set_faults(|faults| faults.hangs = true);
+    clients[0].send_often(&set(1_000_000), large).unwrap();
+    wait("little room is left", || outstanding(&ensemble) == large);
+    for client in &mut clients {
+        client.send_often(&set(0), 500).unwrap();
+    }
+    let tiny = settled_outstanding(&ensemble) - large;
+    assert!(tiny * 250 < 1_000_000, "{tiny}");
+}

@@ -91,7 +91,7 @@ pub async fn listen(
                 state: State::New,
                 has_left: false,
                 is_queued: false,
-                has_small_write: false,
+                write_bytes: None,
                 unread: 0,
                 unreadable: None,
                 parts_done: 0,
@@ -143,8 +143,8 @@ struct Task {
     has_left: bool,
     /// True if the connection is in the queue of those that wait for room for a write.
     is_queued: bool,
-    /// True if the write with which it joined that queue is small. Saves decoding it for each retry.
-    has_small_write: bool,
+    /// What the next request counts for, if it is a write that has found no room. Saves decoding it for each retry.
+    write_bytes: Option<usize>,
     /// Bytes that were in the socket when the server last looked without reading them.
     unread: u64,
     /// The xid of a write that cannot be decoded. Its answer comes after those of earlier writes.

@@ -4,10 +4,9 @@ use std::sync::atomic::Ordering;
 
 use bytes::{Buf, Bytes};
 use node_core::limits::{self, Limit};
-use node_core::member::prep::{WriteRequest, ids_len};
-use node_core::proto::client::{ConnectRequest, OpCode, ReplyHeader, Request, write_reply};
+use node_core::member::prep::WriteRequest;
+use node_core::proto::client::{ConnectRequest, OpCode, ReplyHeader, write_reply};
 use node_core::proto::code::ErrorCode;
-use node_core::proto::data::Id;
 use node_core::replica::Replica;
 use node_core::replica::read;
 use rustix::net::RecvFlags;
@@ -16,7 +15,7 @@ use super::{Pause, State, Task, set_watches};
 use crate::clients::outbox::Outbox;
 use crate::four_letter;
 use crate::inbox::Message;
-use crate::net::request::{OneRequest, TURN, added_bytes, while_in_time};
+use crate::net::request::{OneRequest, TURN, while_in_time};
 use crate::threads;
 
 impl Task {
@@ -185,10 +184,6 @@ impl Task {
             if waits && !(serving && self.may_wait_behind_writes(&outbox, &replica)) {
                 return Ok(Some(Pause::Outbox));
             }
-            if is_write && !self.admit(&ids, &outbox) {
-                shared.metrics.reached(Limit::Writes, &connection.peer);
-                return Ok(Some(Pause::Room));
-            }
             if waits {
                 outbox.unanswered.read(self.frame());
                 continue;
@@ -201,7 +196,14 @@ impl Task {
             };
             let may_take_long = self.body_len() + 8 >= limits::LARGE_REQUEST_BYTES
                 || matches!(op, Some(OpCode::GetEphemerals | OpCode::MultiRead));
-            self.carry_out(request, op, &replica, writes)?;
+            if let Some(op) = op.filter(|_| is_write) {
+                if !self.take_write(request, op, writes)? {
+                    shared.metrics.reached(Limit::Writes, &connection.peer);
+                    return Ok(Some(Pause::Room));
+                }
+            } else {
+                self.carry_out(request, op, &replica)?;
+            }
             if may_take_long {
                 return Ok(Some(Pause::Sending));
             }
@@ -213,13 +215,12 @@ impl Task {
         Ok(None)
     }
 
-    /// Carries out the request in the next whole frame, or the next part of it.
+    /// Carries out the request in the next whole frame, or the next part of it. It is not a write.
     fn carry_out(
         &mut self,
         mut request: OneRequest<'_>,
         op: Option<OpCode>,
         replica: &Replica,
-        writes: &mut Vec<WriteRequest>,
     ) -> Result<(), ()> {
         let op = match op {
             Some(OpCode::Auth) => return request.auth(self.frame()),
@@ -229,10 +230,6 @@ impl Task {
                 return Err(());
             }
         };
-        if op.is_write() {
-            self.unreadable = request.write(op, self.frame(), writes)?;
-            return Ok(());
-        }
         let whole = &self.input[4..][..8 + self.body_len()];
         if read::read_plainly(replica, request.ids, whole, &mut request.outbox.bytes) {
             self.input.advance(4 + whole.len());
@@ -291,31 +288,36 @@ impl Task {
             && self.shared.outstanding.admit_read(all_reads_max)
     }
 
-    /// True if the write in the next whole frame may be processed now. It counts with the identities that are sent with
-    /// it. A small first write has room of its own, so it need not wait for its turn.
-    fn admit(&mut self, ids: &[Id], outbox: &Outbox) -> bool {
-        let bytes = self.body_len() + ids_len(ids);
+    /// Takes the write in the next whole frame, unless there is no room for it. The leader gets none that cannot be decoded.
+    fn take_write(
+        &mut self,
+        mut request: OneRequest<'_>,
+        op: OpCode,
+        writes: &mut Vec<WriteRequest>,
+    ) -> Result<bool, ()> {
+        let known = self.write_bytes.take();
+        let body = &self.input[12..][..self.body_len()];
+        match known.or_else(|| request.write_bytes(op, body)) {
+            None => self.unreadable = Some(self.frame().get_i32()),
+            Some(bytes) if self.admit(bytes, request.outbox) => {
+                writes.push(request.write(op, self.frame(), bytes)?);
+            }
+            refused => self.write_bytes = refused,
+        }
+        Ok(self.write_bytes.is_none())
+    }
+
+    /// True if a write that counts for these `bytes` may be processed now. A small first write has room of its own, so it
+    /// need not wait for its turn.
+    fn admit(&mut self, bytes: usize, outbox: &Outbox) -> bool {
         let is_first = outbox.unanswered.is_empty();
         let is_next = self.shared.write_queue.is_next(self.connection.id);
         let mut is_admitted = is_next && self.shared.outstanding.admit_write(bytes, is_first);
-        if is_first && !is_admitted {
-            if !self.is_queued {
-                self.has_small_write = self.is_small(bytes, ids);
-            }
-            is_admitted = self.has_small_write && self.shared.outstanding.admit_small_write(bytes);
+        if is_first && !is_admitted && bytes < limits::UNCOUNTED_BYTES {
+            is_admitted = self.shared.outstanding.admit_small_write(bytes);
         }
         self.set_queued(is_first && !is_admitted);
         is_admitted
-    }
-
-    /// True if the write in the next whole frame is small, with what decoding and `auth` add to its `bytes`.
-    fn is_small(&self, bytes: usize, ids: &[Id]) -> bool {
-        let added = || {
-            let body = Bytes::copy_from_slice(&self.input[12..][..self.body_len()]);
-            let request = Request::decode(self.next_op().ok()???, body).ok()?;
-            Some(added_bytes(&request, ids))
-        };
-        bytes < limits::UNCOUNTED_BYTES && bytes + added().unwrap_or(0) < limits::UNCOUNTED_BYTES
     }
 
     /// Joins or leaves the queue of connections that wait for room.

@@ -62,20 +62,6 @@ pub struct WriteRequest {
     pub ids: Arc<[Id]>,
 }
 
-impl WriteRequest {
-    /// Decodes the body. A `multi` may have this many operations.
-    pub fn decode(&self, operations: usize) -> Result<Request, DecodeError> {
-        let mut input = Reader::new(self.body.clone()).limit_operations(operations);
-        Request::read(self.op, &mut input)
-    }
-
-    /// Approximate size on the way to the leader, in bytes.
-    #[must_use]
-    pub fn encoded_len(&self) -> usize {
-        self.body.len() + ids_len(&self.ids)
-    }
-}
-
 /// Size of the identities that go with each request, in bytes. There can be many, and long ones.
 #[must_use]
 pub fn ids_len(ids: &[Id]) -> usize {
@@ -230,7 +216,9 @@ impl Prep {
     }
 
     fn decode(&mut self, request: &WriteRequest) -> Option<Request> {
-        let decoded = request.decode(self.settings.multi_operations);
+        let most = self.settings.multi_operations;
+        let mut input = Reader::new(request.body.clone()).limit_operations(most);
+        let decoded = Request::read(request.op, &mut input);
         if matches!(decoded, Err(DecodeError::TooMany)) {
             self.reached = Some(Limit::Multi);
         }

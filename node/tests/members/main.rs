@@ -10,6 +10,7 @@ mod ensemble;
 mod fairness;
 mod full_sockets;
 mod gate;
+mod input_buffers;
 mod large;
 mod last_pings;
 mod limits;

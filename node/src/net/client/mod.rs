@@ -98,6 +98,8 @@ pub async fn listen(
                 plain_reads: 0,
             };
             task.run().await;
+            // It may no longer count towards the memory of clients, and the rest can take seconds.
+            task.input = BytesMut::new();
             task.set_queued(false);
             task.forget_watches().await;
             task.see_off().await;

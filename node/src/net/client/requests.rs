@@ -96,12 +96,10 @@ impl Task {
         self.connection.received.fetch_add(1, Ordering::Relaxed);
         self.shared.metrics.received(1);
         let len = self.input.get_u32() as usize;
-        let frame = self.input.split_to(len);
-        // The buffer of a large frame can be twice as long, and would stay until the commit.
-        match len > limits::LARGE_REQUEST_BYTES {
-            true => Bytes::copy_from_slice(&frame),
-            false => frame.freeze(),
-        }
+        // Even a tiny part of the input would keep its whole buffer until the commit.
+        let frame = Bytes::copy_from_slice(&self.input[..len]);
+        self.input.advance(len);
+        frame
     }
 
     /// Adds the plain reads of a batch to the counters. To count each by itself would take a good part of its time.

@@ -1,0 +1,110 @@
+//! The buffer of a large request must be freed when it no longer counts towards the memory of clients.
+
+use std::io::{Read, Write};
+use std::net::TcpStream;
+use std::process::Command;
+use std::time::Duration;
+
+use bytes::{BufMut, BytesMut};
+use node_core::proto::client::{OpCode, Request, write_frame};
+
+use crate::ensemble::{Ensemble, TIMEOUT, wait};
+use crate::memory::outstanding;
+use crate::turns::create;
+
+const CLIENTS: usize = 150;
+const SETTINGS: &str = "maxClientCnxns=0\nclientMemoryLimitInMb=8\n";
+
+/// Runs the current test in a process of its own, whose memory can be measured.
+fn alone(test: impl FnOnce()) {
+    if std::env::var_os("TEST_IS_ALONE").is_some() {
+        return test();
+    }
+    let mut command = Command::new(std::env::current_exe().unwrap());
+    command.args(["--exact", std::thread::current().name().unwrap()]);
+    let output = command.env("TEST_IS_ALONE", "1").output().unwrap();
+    let text = String::from_utf8_lossy(&output.stdout);
+    assert!(text.contains(" 1 passed"), "{text}");
+}
+
+fn peak_mib() -> usize {
+    let status = std::fs::read_to_string("/proc/self/status").unwrap();
+    let mut words = status.split_once("VmHWM:").unwrap().1.split_whitespace();
+    words.next().unwrap().parse::<usize>().unwrap() / 1024
+}
+
+fn connect(ensemble: &Ensemble) -> TcpStream {
+    let session = ensemble.client(1).session;
+    let mut stream = ensemble.call_back(1, &session, false);
+    stream.set_read_timeout(Some(TIMEOUT)).unwrap();
+    stream.read_exact(&mut [0; 41]).unwrap();
+    stream
+}
+
+fn frame(op: OpCode, body: impl FnOnce(&mut BytesMut)) -> BytesMut {
+    let mut frame = BytesMut::new();
+    write_frame(&mut frame, |out| {
+        out.put_i32(1);
+        out.put_i32(op as i32);
+        body(out);
+    });
+    frame
+}
+
+/// Creates a node of this size, and returns a request for its data.
+fn read_of(ensemble: &Ensemble, bytes: usize) -> BytesMut {
+    let mut client = ensemble.client(1);
+    let data = Some(vec![7; bytes].into());
+    client.send(&create("/a".into(), data)).unwrap();
+    assert_eq!(client.answer().unwrap(), 0);
+    let (path, watch) = ("/a".into(), false);
+    let read = Request::GetData { path, watch };
+    frame(read.op(), |out| read.encode(out))
+}
+
+/// A write that cannot be decoded, and so takes no room among the waiting writes.
+fn large_nonsense() -> BytesMut {
+    frame(OpCode::SetData, |out| out.put_bytes(7, 1_000_000))
+}
+
+/// Both get into one buffer while answers are unread.
+/// The disk hangs in place of the costly writes with which a client can delay commits.
+#[test]
+fn a_small_write_does_not_keep_the_buffer_of_the_request_behind_it() {
+    alone(|| {
+        let ensemble = Ensemble::start_with(1, SETTINGS);
+        let mut streams = [(); CLIENTS].map(|()| connect(&ensemble));
+        let write = create("/a".into(), None);
+        let mut all = read_of(&ensemble, 1_000_000).repeat(6);
+        all.extend(frame(write.op(), |out| write.encode(out)));
+        all.extend(large_nonsense());
+        let mut answers = vec![0; 6_000_000];
+        let before = peak_mib();
+        ensemble.disk(1).set_faults(|faults| faults.hangs = true);
+        for stream in &mut streams {
+            stream.write_all(&all).unwrap();
+            std::thread::sleep(Duration::from_millis(20));
+            stream.read_exact(&mut answers).unwrap();
+        }
+        wait("all are taken", || outstanding(&ensemble) == CLIENTS);
+        let grown = peak_mib().saturating_sub(before);
+        ensemble.disk(1).set_faults(|faults| faults.hangs = false);
+        assert!(grown < CLIENTS / 2, "{grown} MiB");
+    });
+}
+
+#[test]
+fn a_closed_connection_does_not_keep_its_input_while_its_last_answers_are_unread() {
+    alone(|| {
+        let ensemble = Ensemble::start_with(1, SETTINGS);
+        let mut streams = [(); CLIENTS].map(|()| connect(&ensemble));
+        let both = [read_of(&ensemble, 200_000), large_nonsense()].concat();
+        let before = peak_mib();
+        for stream in &mut streams {
+            let _may_be_closed = stream.write_all(&both[..both.len() - 1]);
+            std::thread::sleep(Duration::from_millis(5));
+        }
+        let grown = peak_mib().saturating_sub(before);
+        assert!(grown < CLIENTS / 2, "{grown} MiB");
+    });
+}

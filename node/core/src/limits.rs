@@ -233,7 +233,7 @@ pub const OUTSTANDING_BYTES: usize = 40 * 1024 * 1024;
 /// The same on a server that does not lead. The writes of all these servers wait in the leader's memory, too.
 pub const FORWARDED_BYTES: usize = OUTSTANDING_BYTES / 8;
 
-/// Room above these limits for connections that have no write under way. There is as much again for their small writes, so
+/// Room above these limits for connections that have no write under way. Their small writes are counted apart, so
 /// that ordinary clients go on while hundreds of others send a megabyte each.
 pub const FIRST_WRITES_BYTES: usize = FORWARDED_BYTES;
 

@@ -85,6 +85,8 @@ impl Unanswered {
 #[derive(Debug, Default)]
 pub struct Outstanding {
     write_bytes: AtomicUsize,
+    /// The part of them that small writes take.
+    small_bytes: AtomicUsize,
     reads: AtomicUsize,
     forwards: AtomicBool,
 }
@@ -102,12 +104,13 @@ impl Outstanding {
             true => self.most() + limits::FIRST_WRITES_BYTES,
             false => self.most().saturating_sub(bytes),
         };
-        self.admit_below(limit, bytes)
+        self.admit_if(self.write_bytes.load(Ordering::Relaxed) < limit, bytes)
     }
 
-    /// The same for a first write that is small even when it is decoded. Such writes have more room.
+    /// The same for a first write that is small even when it is decoded. Only other small writes can use up its room.
     pub fn admit_small_write(&self, bytes: usize) -> bool {
-        self.admit_below(self.most() + 2 * limits::FIRST_WRITES_BYTES, bytes)
+        let limit = self.most() + 2 * limits::FIRST_WRITES_BYTES;
+        self.admit_if(self.small_bytes.load(Ordering::Relaxed) < limit, bytes)
     }
 
     fn most(&self) -> usize {
@@ -117,11 +120,17 @@ impl Outstanding {
         }
     }
 
-    fn admit_below(&self, limit: usize, bytes: usize) -> bool {
-        let add = |all| (all < limit).then_some(all + bytes + QUEUED_BYTES);
-        self.write_bytes
-            .fetch_update(Ordering::Relaxed, Ordering::Relaxed, add)
-            .is_ok()
+    /// Several threads may find the same room, so each can exceed a limit by one write.
+    fn admit_if(&self, has_room: bool, bytes: usize) -> bool {
+        for count in self.counts_of(bytes).filter(|_| has_room) {
+            count.fetch_add(bytes + QUEUED_BYTES, Ordering::Relaxed);
+        }
+        has_room
+    }
+
+    fn counts_of(&self, bytes: usize) -> impl Iterator<Item = &AtomicUsize> {
+        let small = (bytes < limits::UNCOUNTED_BYTES).then_some(&self.small_bytes);
+        small.into_iter().chain([&self.write_bytes])
     }
 
     /// True if one more read may wait behind a write, and if at most `reads_max` wait then. Then counts it until
@@ -136,8 +145,9 @@ impl Outstanding {
 
     /// Stops counting a write that was answered, or whose client is gone, and the reads behind it.
     pub fn answered(&self, write: &Write) {
-        self.write_bytes
-            .fetch_sub(write.bytes + QUEUED_BYTES, Ordering::Relaxed);
+        for count in self.counts_of(write.bytes) {
+            count.fetch_sub(write.bytes + QUEUED_BYTES, Ordering::Relaxed);
+        }
         if !write.reads.is_empty() {
             self.reads.fetch_sub(write.reads.len(), Ordering::Relaxed);
         }
@@ -147,6 +157,15 @@ impl Outstanding {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn one_huge_write_leaves_room_for_small_ones_but_not_for_any_number() {
+        let all = Outstanding::default();
+        assert!(all.admit_write(2 * limits::OUTSTANDING_BYTES, true));
+        assert!(!all.admit_write(10_000, true));
+        assert!(all.admit_small_write(4_000));
+        assert!(!(0..100_000).all(|_| all.admit_small_write(4_000)));
+    }
 
     #[test]
     fn reads_wait_behind_the_last_write_unless_they_are_many_or_the_writes_are_large() {

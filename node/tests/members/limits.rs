@@ -323,7 +323,7 @@ fn the_watches_of_a_closed_connection_are_removed_in_parts() {
     wait("nothing is left", || left() == 0);
 }
 
-/// Requests that wait for their commits have a limit, but each connection may have one beyond it.
+/// Requests that wait for their commits have a limit, with some more room for each connection's first.
 #[test]
 fn short_requests_that_become_long_do_not_end_a_server_whose_disk_is_full() {
     const TIMES: usize = 200;

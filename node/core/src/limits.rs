@@ -141,6 +141,9 @@ pub const ACL_ADDED_BYTES: usize = 512 * 1024;
 /// long ACL of its own. Further operations fail with `ThrottledOp`, and further watchers lose their connections.
 pub const ACL_CHECKED_ENTRIES: usize = 500_000;
 
+/// An `ip` entry counts as this many of them, because each check parses its text.
+pub const ACL_ADDRESS_ENTRIES: usize = 8;
+
 /// Identities of one connection. Each of its requests is checked against all of them.
 pub const IDENTITIES: usize = 64;
 

@@ -143,3 +143,19 @@ fn costly_check(client: &mut Client, node: usize) -> Request {
     assert_eq!(client.answer().unwrap(), 0);
     Request::Check { path, version: -1 }
 }
+
+/// Half a million addresses took a release build 0.3 s, and each of 60 connections has its turn before the next client.
+#[test]
+fn one_request_checks_only_so_many_addresses() {
+    let ensemble = Ensemble::start_with(1, "skipACL=no\n");
+    let mut client = ensemble.client(1);
+    let checks: Vec<_> = (0..70).map(|n| costly_check(&mut client, n)).collect();
+    for (nodes, is_carried_out) in [(50, true), (70, false)] {
+        let path = format!("/after-{nodes}");
+        let create = crate::turns::create(path.clone(), None);
+        let multi = Request::Multi([&checks[..nodes], &[create]].concat());
+        client.send(&multi).unwrap();
+        client.answer().unwrap();
+        assert_eq!(client.exists(&path).unwrap(), is_carried_out);
+    }
+}

@@ -72,6 +72,8 @@ impl<W: Ord> CheckedAcls<W> {
         let answer = checked.or_insert_with(|| {
             // Add an allowance for the cost of a caller with many identities.
             self.entries += acl.len() + (3 * acl.len()).min(32);
+            let addresses = acl.iter().filter(|entry| entry.id.scheme == "ip").count();
+            self.entries += addresses * (limits::ACL_ADDRESS_ENTRIES - 1);
             (acl.clone(), check())
         });
         answer.1

@@ -31,8 +31,7 @@ pub(super) const TURN: Duration = Duration::from_millis(1);
 
 /// Counts the requests of a batch. Ends early if they take long, because the driver may wait for the lock. The clock is not read
 /// for each, since most requests take less time than that.
-pub(super) fn while_in_time() -> impl Iterator<Item = usize> {
-    let began = Instant::now();
+pub(super) fn while_in_time(began: Instant) -> impl Iterator<Item = usize> {
     (0..BATCH).take_while(move |n| n % 8 != 7 || began.elapsed() < TURN)
 }
 

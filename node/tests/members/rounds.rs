@@ -3,8 +3,11 @@
 use std::thread;
 use std::time::Duration;
 
+use node_core::proto::client::Request;
+
 use crate::ensemble::{Client, Ensemble};
 use crate::large::{owner, search};
+use crate::turns::create;
 
 /// Each request takes about half a round.
 #[test]
@@ -21,4 +24,28 @@ fn clients_whose_requests_take_long_are_all_served() {
         answered.iter().all(|bytes| bytes * 4 > *most),
         "{answered:?}"
     );
+}
+
+/// A release build needs up to 70 ms to find that a list is too long. The refusal is short, so it fills no outbox.
+#[test]
+fn a_refused_list_of_children_ends_its_clients_turn() {
+    const GREEDY: u64 = 10;
+    let ensemble = Ensemble::start_on(2, 1);
+    let mut modest = ensemble.client(1);
+    for multi in 0..10 {
+        let creates = (0..5_000).map(|n| create(format!("/{n}-{multi:090}"), None));
+        modest.send(&Request::Multi(creates.collect())).unwrap();
+        assert_eq!(modest.answer().unwrap(), 0);
+    }
+    let (path, watch) = ("/".into(), false);
+    let list = Request::GetChildren { path, watch };
+    let mut clients: Vec<Client> = (0..GREEDY).map(|_| ensemble.client(1)).collect();
+    for client in &mut clients {
+        client.send_often(&list, 100).unwrap();
+    }
+    (0..3).for_each(|_| assert!(modest.exists("/").unwrap()));
+    let stats = ensemble.ask(1, "srvr");
+    let sent = stats.lines().find_map(|line| line.strip_prefix("Sent: "));
+    let each = sent.unwrap().parse::<u64>().unwrap() / GREEDY;
+    assert!(each < 12, "{each}");
 }

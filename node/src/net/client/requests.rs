@@ -1,6 +1,7 @@
 //! Takes a client's requests out of its input: the handshake, and then reads and writes.
 
 use std::sync::atomic::Ordering;
+use std::time::Instant;
 
 use bytes::{Buf, Bytes};
 use node_core::limits::{self, Limit};
@@ -157,7 +158,8 @@ impl Task {
         // Without a leader, only pings are answered. The driver changes this under the replica's lock.
         let serving = shared.is_serving();
         let mut outbox = connection.outbox.lock();
-        for _ in while_in_time() {
+        let began = Instant::now();
+        for _ in while_in_time(began) {
             if outbox.closing || outbox.unanswered.len() >= limits::CONNECTION_OUTSTANDING {
                 return Ok(Some(Pause::Outbox));
             }
@@ -202,7 +204,9 @@ impl Task {
             } else {
                 self.carry_out(request, op, &replica)?;
             }
-            if may_take_long {
+            // A list that is refused takes long, too, but does not fill the outbox.
+            let is_list = matches!(op, Some(OpCode::GetChildren | OpCode::GetChildren2));
+            if may_take_long || is_list && began.elapsed() >= TURN {
                 return Ok(Some(Pause::Sending));
             }
             // The next request has other identities.

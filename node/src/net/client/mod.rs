@@ -145,7 +145,7 @@ struct Task {
     has_left: bool,
     /// True if the connection is in the queue of those that wait for room for a write.
     is_queued: bool,
-    /// What the next request counts for, if it is a write that has found no room. Saves decoding it for each retry.
+    /// The bytes that the next request counts for, if it is a write that has found no room. Saves decoding it for each retry.
     write_bytes: Option<usize>,
     /// Bytes that were in the socket when the server last looked without reading them.
     unread: u64,

@@ -249,7 +249,7 @@ fn files_that_were_set_aside_are_not_taken_back_after_apache_has_run() {
     bring_back_the_log_after_apache(|_| {});
 }
 
-/// That start replaces Apache's epoch files.
+/// A start without the log replaces Apache's epoch files.
 #[test]
 fn another_start_without_the_log_does_not_hide_that_apache_has_run() {
     bring_back_the_log_after_apache(|ensemble| {

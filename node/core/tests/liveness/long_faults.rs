@@ -188,3 +188,31 @@ fn followers_leave_a_leader_that_commits_nothing_if_others_wait_for_them() {
         );
     }
 }
+
+/// A bare majority is left, and only its old leader can lead, because it has a write that the others lack. They lose it at
+/// different times, and avoid it for a while. Then they must all back it at once.
+#[test]
+fn the_only_server_that_can_lead_is_not_given_up_in_turn() {
+    let (ms, seed) = slowest(0..300, |seed| {
+        let voters = [5, 7, 9][seed as usize % 3];
+        let (mut net, old) = (Net::started(voters), ServerId(voters));
+        net.seed(seed);
+        (voters / 2 + 1..voters).for_each(|id| net.kill(ServerId(id)));
+        let followers = (1..=voters / 2).map(ServerId);
+        for id in followers.clone() {
+            net.refused.insert((id, old));
+            net.reset(id, old);
+        }
+        net.propose();
+        for id in followers {
+            let pause_ms = net.random(3_000);
+            net.run_for(pause_ms);
+            net.refused.remove(&(id, old));
+        }
+        let begin = net.now;
+        let serving = voters as usize / 2 + 1;
+        net.run_until(begin + 600_000, |net| net.serving() == serving);
+        net.now - begin
+    });
+    assert!(ms < 5_000, "{ms} ms with seed {seed}");
+}

@@ -7,7 +7,8 @@ use std::hash::BuildHasher;
 
 use super::{Election, Vote};
 use crate::hash::Seed;
-use crate::peer::local::Local;
+use crate::peer::local::standing::NO_HISTORY;
+use crate::peer::local::{Context, Local};
 use crate::proto::election::PeerState;
 use crate::zxid::{ServerId, Time};
 
@@ -26,6 +27,32 @@ impl Election {
             let until = now.after(self.ban_ms(now, local));
             self.given_up.insert(self.proposal.leader, until);
             self.changes_of_mind += 1;
+        }
+    }
+
+    /// Shortens long bans and waits, because they were for the ensemble as it was.
+    pub(super) fn start_over(&mut self, now: Time, local: &Local) {
+        self.changes_of_mind = 0;
+        let soon = now.after(local.timing.avoid_ms);
+        for until in self.given_up.values_mut() {
+            *until = soon.min(*until);
+        }
+    }
+
+    /// Adjusts the bans when another server changes its vote from `old` to `new`.
+    ///
+    /// If it returns to a candidate that this server has given up, both try that one again. Otherwise servers that all need each
+    /// other would return in turn, and give up before the next one comes.
+    pub(super) fn note_change(&mut self, cx: &Context<'_>, old: Option<Vote>, new: Vote) {
+        if old < Some(new) {
+            self.given_up.remove(&new.leader);
+        }
+        // A suspended server keeps its connections. Only its vote shows that it takes part again.
+        let joins =
+            old.is_none() && cx.local.configs.is_voter(new.leader) && new.zxid != NO_HISTORY;
+        let withdraws = old != Some(new) && new.leader == Vote::NOBODY && new != Vote::NONE;
+        if joins || withdraws {
+            self.start_over(cx.now, cx.local);
         }
     }
 

@@ -58,7 +58,7 @@ pub(crate) struct Election {
     abstain_until: Option<Time>,
     /// By this time, connections to the others have come up if they can.
     connected_by: Time,
-    /// True if this server reaches no quorum. It does not stand for election then, because it would only take votes from others.
+    /// True if this server reaches no quorum of servers that may vote. It does not stand for election then, because it would only take votes from others.
     is_cut_off: bool,
     /// Other servers that do not stand for election in this round.
     withdrawn: BTreeSet<ServerId>,
@@ -181,12 +181,7 @@ impl Election {
     ) -> Option<Elected> {
         if up {
             self.quiet_since = cx.now;
-            self.changes_of_mind = 0;
-            // Long bans were for the network as it was.
-            let soon = cx.now.after(cx.local.timing.avoid_ms);
-            self.given_up
-                .values_mut()
-                .for_each(|until| *until = soon.min(*until));
+            self.start_over(cx.now, cx.local);
         }
         let voted = self.reconsider(cx);
         if up && cx.local.configs.is_voter(peer) && !voted {
@@ -299,6 +294,7 @@ impl Election {
         if candidate || heard.vote.leader == Vote::NOBODY {
             self.received.insert(from, heard);
         }
+        self.note_change(cx, old.map(|old| old.vote), heard.vote);
         let voted = self.reconsider(cx);
         if is_later && !voted {
             self.send_vote_to_all(cx);
@@ -315,8 +311,8 @@ impl Election {
         if cx.local.is_barred() {
             return false;
         }
-        self.is_cut_off =
-            self.connected_by <= cx.now && !cx.local.configs.is_quorum(|id| cx.local.reaches(id));
+        let may_vote = |id| cx.local.reaches(id) && !cx.local.has_lost_its_vote(id);
+        self.is_cut_off = self.connected_by <= cx.now && !cx.local.configs.is_quorum(may_vote);
         self.own = self.own_vote(cx.local);
         self.unban_winners(cx.local);
         let mut best = self.best(cx.now, cx.local);

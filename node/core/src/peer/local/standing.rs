@@ -78,6 +78,12 @@ impl Local {
         self.standing == Standing::Whole
     }
 
+    /// True if another voter has said that it has lost its disk. An observer that is about to get a vote says the same, but it
+    /// backs a candidate as soon as it hears of one.
+    pub(crate) fn has_lost_its_vote(&self, id: ServerId) -> bool {
+        self.forgetful.contains(&id) && self.configs.committed().is_voter(id)
+    }
+
     /// True if no leader relies on a promise that this server has forgotten, except perhaps `leader`, which it follows now.
     ///
     /// For example, server 1 has promised server 5 to follow epoch 2, and loses its disk. Server 4 leads epoch 1. If server 1

@@ -12,7 +12,7 @@ use parking_lot::{Condvar, Mutex, MutexGuard};
 
 use super::StorageError;
 use super::files::{Dir, DiskFile, FileSystem, Lock, Open, parent};
-use unflushed::{Change, Content, Dice, Write};
+use unflushed::{Change, Content, Dice, Names, Write};
 
 pub use unflushed::{Keep, SECTOR};
 
@@ -25,8 +25,8 @@ struct State {
     files: BTreeMap<u64, Content>,
     next_file: u64,
     /// Visible names, and durable names.
-    names: BTreeMap<PathBuf, u64>,
-    lasting: BTreeMap<PathBuf, u64>,
+    names: Names,
+    lasting: Names,
     /// Changes of names since their directory was flushed.
     renamed: Vec<Change>,
     dirs: BTreeSet<PathBuf>,
@@ -151,7 +151,7 @@ impl SimDisk {
     /// Corrupts a file behind everybody's back, also on stable storage. Returns false if there is no such file.
     pub fn rot(&self, path: &Path, change: impl Fn(&mut Vec<u8>)) -> bool {
         let mut state = self.0.lock();
-        let Some(file) = state.names.get(path).copied() else {
+        let Some(file) = state.names.get(path.as_os_str()).copied() else {
             return false;
         };
         let content = state.files.entry(file).or_default();
@@ -164,8 +164,8 @@ impl SimDisk {
     /// Loses a file, also on stable storage.
     pub fn lose(&self, path: &Path) {
         let mut state = self.0.lock();
-        state.names.remove(path);
-        state.lasting.remove(path);
+        state.names.remove(path.as_os_str());
+        state.lasting.remove(path.as_os_str());
         let is_it = |change: &Change| change.link.as_ref().is_some_and(|(link, _)| link == path);
         state.renamed.retain(|change| !is_it(change));
     }
@@ -184,14 +184,15 @@ impl SimDisk {
     /// Paths of all visible files, sorted.
     #[must_use]
     pub fn paths(&self) -> Vec<PathBuf> {
-        self.0.lock().names.keys().cloned().collect()
+        let paths: BTreeSet<PathBuf> = self.0.lock().names.keys().map(Into::into).collect();
+        paths.into_iter().collect()
     }
 
     /// Visible content of a file.
     #[must_use]
     pub fn content(&self, path: &Path) -> Option<Vec<u8>> {
         let state = self.0.lock();
-        let file = state.names.get(path)?;
+        let file = state.names.get(path.as_os_str())?;
         state.files.get(file).map(|content| content.seen.clone())
     }
 
@@ -350,7 +351,10 @@ impl DiskFile for SimFile {
 impl FileSystem for SimDisk {
     fn open_read(&self, path: &Path) -> io::Result<Box<dyn DiskFile>> {
         let state = self.0.lock();
-        let file = *state.names.get(path).ok_or(ErrorKind::NotFound)?;
+        let file = *state
+            .names
+            .get(path.as_os_str())
+            .ok_or(ErrorKind::NotFound)?;
         let refuses = state.faults.refuses.as_ref();
         if refuses.is_some_and(|part| path.to_string_lossy().contains(part)) {
             return Err(ErrorKind::PermissionDenied.into());
@@ -367,7 +371,7 @@ impl FileSystem for SimDisk {
 
     fn open_write(&self, path: &Path, how: Open) -> io::Result<Box<dyn DiskFile>> {
         let mut state = self.lock_for_change();
-        let there = state.names.get(path).copied();
+        let there = state.names.get(path.as_os_str()).copied();
         match (how, there) {
             (Open::New, Some(_)) => return Err(ErrorKind::AlreadyExists.into()),
             (Open::Existing, None) => return Err(ErrorKind::NotFound.into()),
@@ -394,7 +398,10 @@ impl FileSystem for SimDisk {
 
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
         let mut state = self.lock_for_change();
-        let file = *state.names.get(from).ok_or(ErrorKind::NotFound)?;
+        let file = *state
+            .names
+            .get(from.as_os_str())
+            .ok_or(ErrorKind::NotFound)?;
         state.change()?;
         state.rename_names(Change {
             dir: parent(to).to_owned(),
@@ -406,7 +413,7 @@ impl FileSystem for SimDisk {
 
     fn remove(&self, path: &Path) -> io::Result<()> {
         let mut state = self.lock_for_change();
-        if !state.names.contains_key(path) {
+        if !state.names.contains_key(path.as_os_str()) {
             return Err(ErrorKind::NotFound.into());
         }
         state.change()?;
@@ -423,7 +430,8 @@ impl FileSystem for SimDisk {
         if !state.dirs.contains(dir) {
             return Err(ErrorKind::NotFound.into());
         }
-        let names = state.names.keys().filter(|path| parent(path) == dir);
+        let names = state.names.keys().map(Path::new);
+        let names = names.filter(|path| parent(path) == dir);
         Ok(names
             .filter_map(|path| path.file_name()?.to_str().map(str::to_owned))
             .collect())

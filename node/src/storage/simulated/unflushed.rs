@@ -6,6 +6,7 @@
 //! and each change of a name independently.
 
 use std::collections::BTreeMap;
+use std::ffi::OsString;
 use std::path::PathBuf;
 
 /// Unit that a disk writes completely or not at all.
@@ -21,6 +22,9 @@ pub enum Keep {
     /// Some of it; the number is the random seed.
     Some(u64),
 }
+
+/// The number of each file by its path. Comparing paths by their components took a fifteenth of the simulator's time.
+pub(super) type Names = BTreeMap<OsString, u64>;
 
 /// The content of a file.
 #[derive(Clone, Debug, Default)]
@@ -46,12 +50,12 @@ pub(super) struct Change {
 }
 
 impl Change {
-    pub(super) fn apply(&self, names: &mut BTreeMap<PathBuf, u64>) {
+    pub(super) fn apply(&self, names: &mut Names) {
         if let Some(gone) = &self.gone {
-            names.remove(gone);
+            names.remove(gone.as_os_str());
         }
         if let Some((path, file)) = &self.link {
-            names.insert(path.clone(), *file);
+            names.insert(path.into(), *file);
         }
     }
 }

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use tokio::runtime::{Builder, Handle, Runtime};
-use tokio::sync::Mutex;
+use tokio::sync::{Mutex, OwnedMutexGuard};
 
 /// Up to this number of processors, clients have no threads of their own.
 const FEW_PROCESSORS: usize = 2;
@@ -32,6 +32,17 @@ thread_local! {
     static ROUND_BEGAN: Cell<Option<Instant>> = const { Cell::new(None) };
     /// The tasks that wait for a round queue up at this lock. Thousands that all kept asking would use up each round.
     static LINE: Arc<Mutex<()>> = Arc::default();
+    /// Tasks with a costly request queue up at this lock first.
+    static SLOW_LINE: Arc<Mutex<()>> = Arc::default();
+}
+
+/// Waits behind the other tasks with a costly request. The result is to be kept until that is done. So only one of them is in line
+/// for a round, and a small request waits for that one, not for all.
+pub async fn join_slow_line() -> OwnedMutexGuard<()> {
+    let first = SLOW_LINE.with(Arc::clone).lock_owned().await;
+    // Those that wait for a round go first. If their requests are costly, too, they find that out and wait here.
+    drop(LINE.with(Arc::clone).lock_owned().await);
+    first
 }
 
 /// Lets the others on this thread run first if its clients' tasks have worked for long. Then they go on in the order in which

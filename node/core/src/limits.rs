@@ -199,6 +199,18 @@ pub const OUTBOX_CLOSE_BYTES: usize = 64 * 1024 * 1024;
 /// A longer `setWatches` is carried out in parts of this size. Any longer request is the last of its batch.
 pub const LARGE_REQUEST_BYTES: usize = 64 * 1024;
 
+/// A list of more children than this is costly, like a large request: it lets the small requests of other clients go first.
+pub const LONG_LIST: usize = 2_000;
+
+/// In the leader's queue, a write counts once more for this many of its bytes.
+pub const WRITE_WEIGHT_BYTES: usize = 16 * 1024;
+
+/// The same for a `multi`, whose cost is in its operations.
+pub const MULTI_WEIGHT_BYTES: usize = 256;
+
+/// The most that a write counts there. Each other session may get this many small writes done before it.
+pub const WEIGHT: usize = 64;
+
 /// Watch events that one transaction may cause on one server. A `multi` of 10,000 changes below a thousand recursive watches would
 /// cause 10 million. The clients that miss events lose their connections, and catch up as after any other lost connection.
 pub const TRANSACTION_EVENTS: usize = 100_000;

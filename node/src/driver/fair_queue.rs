@@ -1,6 +1,8 @@
-//! A queue in which sessions take turns: each has one request in a round.
+//! A queue in which sessions get equal shares of the work (weighted fair queueing).
 //!
-//! One client can queue minutes of work for the leader. In the order of arrival, all others would wait that long.
+//! One client can queue minutes of work for the leader. In the order of arrival, all others would wait that long. Taking turns is
+//! not enough either: behind 60 clients with a huge `multi` each, every small write would wait for seconds. So each item is due when
+//! it would be done if all sessions were served at once, and the one that is due first comes next.
 
 use std::collections::BTreeMap;
 
@@ -10,23 +12,37 @@ use node_core::zxid::SessionId;
 
 /// The queue; see the module. The items of one session keep their order.
 pub(super) struct FairQueue<T> {
-    /// Sorted by round, and then by arrival.
-    items: BTreeMap<(u64, u64), (SessionId, T)>,
+    items: BTreeMap<Place, Entry<T>>,
     arrivals: u64,
-    /// The round of the item that was taken last.
-    round: u64,
-    /// The round of each session's last item, until that round has begun for it.
-    last: HashMap<SessionId, u64>,
-    /// The round of each learner's last item that must keep its order.
+    /// The work that a session would have had done by now if it had always been waiting. No item is due earlier.
+    share: u64,
+    /// The place of the last item of each session that has any.
+    last: HashMap<SessionId, Place>,
+    /// When each learner's last item is due that must keep its order.
     last_in_order: BTreeMap<LinkId, u64>,
 }
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Place {
+    due: u64,
+    arrival: u64,
+}
+
+struct Entry<T> {
+    session: SessionId,
+    weight: u64,
+    item: T,
+}
+
+/// The work for an item of weight 1. It is large, so that it can be divided among many sessions.
+const UNIT: u64 = 1 << 16;
 
 impl<T> Default for FairQueue<T> {
     fn default() -> Self {
         Self {
             items: BTreeMap::new(),
             arrivals: 0,
-            round: 0,
+            share: 0,
             last: HashMap::default(),
             last_in_order: BTreeMap::new(),
         }
@@ -38,47 +54,58 @@ impl<T> FairQueue<T> {
         self.items.is_empty()
     }
 
-    /// Adds an item that takes its session's next turn.
-    pub(super) fn push(&mut self, session: SessionId, item: T) {
-        self.insert(self.last_round(session) + 1, session, item);
+    /// Adds an item that takes as long as `weight` small ones.
+    pub(super) fn push(&mut self, session: SessionId, weight: u64, item: T) {
+        let due = self.done_at(session) + weight * UNIT;
+        self.insert(due, session, weight, item);
     }
 
-    /// Adds a handshake. It uses up no turn, because anyone can name any session, and all new clients name the same.
+    /// Adds a handshake. It uses up no share, because anyone can name any session, and all new clients name the same.
     pub(super) fn push_handshake(&mut self, session: SessionId, item: T) {
-        self.insert(self.last_round(session).max(self.round + 1), session, item);
+        let due = self.done_at(session).max(self.share + UNIT);
+        self.insert(due, session, 1, item);
     }
 
-    /// Adds an item that belongs to no session. Such items keep their order.
-    pub(super) fn push_to_next_round(&mut self, item: T) {
+    /// Adds a small item that belongs to no session. Such items keep their order.
+    pub(super) fn push_without_session(&mut self, item: T) {
         self.push_handshake(SessionId(0), item);
     }
 
     /// Adds an item that also stays behind all that were added in this way for the same learner.
-    pub(super) fn push_in_order(&mut self, link: LinkId, session: SessionId, item: T) {
-        self.last_in_order.retain(|_, round| *round > self.round);
+    pub(super) fn push_in_order(&mut self, link: LinkId, session: SessionId, weight: u64, item: T) {
+        self.last_in_order.retain(|_, due| *due > self.share);
         let earlier = self.last_in_order.get(&link).copied().unwrap_or_default();
-        let round = earlier.max(self.last_round(session) + 1);
-        self.last_in_order.insert(link, round);
-        self.insert(round, session, item);
+        let due = earlier.max(self.done_at(session) + weight * UNIT);
+        self.last_in_order.insert(link, due);
+        self.insert(due, session, weight, item);
     }
 
     pub(super) fn pop(&mut self) -> Option<T> {
-        let ((round, _), (session, item)) = self.items.pop_first()?;
-        self.round = round;
-        if self.last_round(session) == round {
-            self.last.remove(&session);
+        let (place, entry) = self.items.pop_first()?;
+        let each = (entry.weight * UNIT).div_ceil(self.last.len() as u64);
+        self.share = place.due.min(self.share + each);
+        if self.last.get(&entry.session) == Some(&place) {
+            self.last.remove(&entry.session);
         }
-        Some(item)
+        Some(entry.item)
     }
 
-    fn last_round(&self, session: SessionId) -> u64 {
-        self.last.get(&session).copied().unwrap_or(self.round)
+    /// When everything of a session is due.
+    fn done_at(&self, session: SessionId) -> u64 {
+        self.last.get(&session).map_or(self.share, |last| last.due)
     }
 
-    fn insert(&mut self, round: u64, session: SessionId, item: T) {
+    fn insert(&mut self, due: u64, session: SessionId, weight: u64, item: T) {
         self.arrivals += 1;
-        self.last.insert(session, round);
-        self.items.insert((round, self.arrivals), (session, item));
+        let arrival = self.arrivals;
+        let place = Place { due, arrival };
+        self.last.insert(session, place);
+        let entry = Entry {
+            session,
+            weight,
+            item,
+        };
+        self.items.insert(place, entry);
     }
 }
 
@@ -90,14 +117,57 @@ mod tests {
     fn sessions_take_turns_but_each_session_and_an_apache_learner_keep_their_order() {
         let [a, b, c] = [1, 2, 3].map(SessionId);
         let mut queue = FairQueue::default();
-        queue.push(a, "a1");
-        queue.push_in_order(LinkId::accepted(1), a, "a2");
+        queue.push(a, 1, "a1");
+        queue.push_in_order(LinkId::accepted(1), a, 1, "a2");
         queue.push_handshake(a, "a3");
-        queue.push_in_order(LinkId::accepted(1), b, "b1");
-        queue.push(b, "b2");
-        queue.push_in_order(LinkId::accepted(2), c, "c1");
+        queue.push_in_order(LinkId::accepted(1), b, 1, "b1");
+        queue.push(b, 1, "b2");
+        queue.push_in_order(LinkId::accepted(2), c, 1, "c1");
         let order: Vec<_> = std::iter::from_fn(|| queue.pop()).collect();
         assert_eq!(order, ["a1", "c1", "a2", "a3", "b1", "b2"]);
         assert!(queue.last.is_empty());
+    }
+
+    #[test]
+    fn a_write_stays_behind_the_handshake_of_its_session() {
+        let [a, b] = [1, 2].map(SessionId);
+        let mut queue = FairQueue::default();
+        queue.push(a, 64, "a1");
+        queue.push(b, 64, "b1");
+        queue.push_handshake(a, "a2");
+        assert_eq!(queue.pop(), Some("a1"));
+        queue.push(a, 1, "a3");
+        let order: Vec<_> = std::iter::from_fn(|| queue.pop()).collect();
+        assert_eq!(order, ["b1", "a2", "a3"]);
+    }
+
+    /// Each heavy item comes from a new session, so none of them has used up anything.
+    #[test]
+    fn a_light_item_waits_for_few_heavy_ones_whenever_it_comes() {
+        let mut heavy = (1..).map(SessionId);
+        for before in 0..200 {
+            let mut queue = FairQueue::default();
+            let mut add = |queue: &mut FairQueue<_>| queue.push(heavy.next().unwrap(), 64, false);
+            (0..60).for_each(|_| add(&mut queue));
+            for _ in 0..before {
+                queue.pop();
+                add(&mut queue);
+            }
+            queue.push(SessionId(-1), 1, true);
+            let ahead = std::iter::from_fn(|| queue.pop()).position(|is_light| is_light);
+            assert!(ahead < Some(3), "{ahead:?} ahead after {before}");
+        }
+    }
+
+    #[test]
+    fn a_heavy_item_is_not_passed_for_ever() {
+        let mut queue = FairQueue::default();
+        queue.push(SessionId(-1), 64, true);
+        let mut light = (1..).map(SessionId);
+        let passed = (0..1_000).position(|_| {
+            queue.push(light.next().unwrap(), 1, false);
+            queue.pop() == Some(true)
+        });
+        assert!(passed.is_some_and(|passed| passed <= 2 * 64), "{passed:?}");
     }
 }

@@ -1,4 +1,4 @@
-//! The requests of clients, from this server and from its learners. Sessions take turns, and all other messages go first.
+//! The requests of clients, from this server and from its learners. Sessions get equal shares, and all other messages go first.
 //!
 //! A leader can take minutes to check all queued requests. If the followers' packets waited behind them, it would
 //! commit nothing, and would not see that it still has a quorum.
@@ -54,7 +54,9 @@ impl Requests {
 
     pub(super) fn push_writes(&mut self, id: ConnectionId, writes: Vec<WriteRequest>) {
         for write in writes {
-            self.queue.push(write.session, Waiting::Write(id, write));
+            let weight = weight(write.op as i32, &write.body);
+            self.queue
+                .push(write.session, weight, Waiting::Write(id, write));
         }
     }
 
@@ -73,15 +75,17 @@ impl Driver {
         match &packet {
             // Apache's learners expect all their requests to be answered in order.
             Packet::Request(request) if !peer.takes_late_syncs(link) => {
-                queue.push_in_order(link, request.session, Waiting::Forwarded(link, packet));
+                let (session, weight) = (request.session, weight(request.op, &request.body));
+                queue.push_in_order(link, session, weight, Waiting::Forwarded(link, packet));
             }
             // The answer to a sync names no session, so one that waited for its session's writes would hold up all later syncs.
             // The learner keeps the answer back until those writes are committed.
             Packet::Request(request) if request.op == OpCode::Sync as i32 => {
-                queue.push_to_next_round(Waiting::Forwarded(link, packet));
+                queue.push_without_session(Waiting::Forwarded(link, packet));
             }
             Packet::Request(request) => {
-                queue.push(request.session, Waiting::Forwarded(link, packet));
+                let weight = weight(request.op, &request.body);
+                queue.push(request.session, weight, Waiting::Forwarded(link, packet));
             }
             Packet::Revalidate(wanted) => {
                 queue.push_handshake(wanted.session, Waiting::Forwarded(link, packet));
@@ -103,7 +107,7 @@ impl Driver {
         // The client's last sign of life counts, too.
         let heard = std::mem::take(&mut *self.shared.last_touches.lock());
         let closed = Waiting::Closed(session, connection);
-        self.requests.queue.push(session, closed);
+        self.requests.queue.push(session, 1, closed);
         self.event(Event::Touched(heard)).await
     }
 
@@ -147,4 +151,13 @@ impl Driver {
         }
         self.event(Event::Connect(id, request)).await
     }
+}
+
+/// The number of small writes that a request counts as in the queue.
+fn weight(op: i32, body: &[u8]) -> u64 {
+    let bytes_per_weight = match op == OpCode::Multi as i32 {
+        true => limits::MULTI_WEIGHT_BYTES,
+        false => limits::WRITE_WEIGHT_BYTES,
+    };
+    (1 + body.len() / bytes_per_weight).min(limits::WEIGHT) as u64
 }

@@ -1,6 +1,7 @@
 //! Limits to what one client can do to the threads that it shares with the others.
 
 use std::sync::Barrier;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use bytes::{Bytes, BytesMut};
@@ -257,4 +258,64 @@ fn a_server_that_is_always_a_little_behind_ends_sessions() {
             std::thread::sleep(Duration::from_millis(2));
         }
     });
+}
+
+/// The usual number of costly requests that are answered while a client waits for a small write. Many clients send `costly` again and again.
+fn answered_meanwhile(costly: &Request) -> usize {
+    let ensemble = Ensemble::start_on(2, 1);
+    let mut modest = ensemble.client(1);
+    let mut body = BytesMut::new();
+    costly.encode(&mut body);
+    let mut clients: Vec<Client> = (0..COSTLY_CLIENTS).map(|_| ensemble.client(1)).collect();
+    let (answered, is_over) = (AtomicUsize::new(0), AtomicBool::new(false));
+    let all_busy = Barrier::new(COSTLY_CLIENTS + 1);
+    let mut counts: Vec<usize> = std::thread::scope(|scope| {
+        for client in &mut clients {
+            scope.spawn(|| {
+                client.send_body(costly.op(), &body).unwrap();
+                all_busy.wait();
+                while client.answer().unwrap() == 0 && !is_over.load(Ordering::Relaxed) {
+                    answered.fetch_add(1, Ordering::Relaxed);
+                    client.send_body(costly.op(), &body).unwrap();
+                }
+            });
+        }
+        all_busy.wait();
+        let counts = (0..9).map(|n| {
+            let before = answered.load(Ordering::Relaxed);
+            let outcome = modest.create(&format!("/{n}"));
+            outcome.map(|_| answered.load(Ordering::Relaxed) - before)
+        });
+        let counts: Result<_, _> = counts.collect();
+        is_over.store(true, Ordering::Relaxed);
+        counts.unwrap()
+    });
+    assert!(answered.into_inner() > 0, "the costly requests fail");
+    counts.sort_unstable();
+    counts[counts.len() / 2]
+}
+
+const COSTLY_CLIENTS: usize = 50;
+
+#[test]
+fn a_small_write_does_not_wait_for_every_client_with_a_costly_read() {
+    let (path, watch) = ("/zookeeper".into(), false);
+    let reads = vec![Request::GetData { path, watch }; 9_000];
+    let answered = answered_meanwhile(&Request::MultiRead(reads));
+    assert!(answered < COSTLY_CLIENTS / 2, "{answered}");
+}
+
+#[test]
+fn a_small_write_does_not_wait_for_every_client_with_a_costly_write() {
+    let (path, data, version) = ("/".into(), None, -1);
+    let writes = vec![
+        Request::SetData {
+            path,
+            data,
+            version
+        };
+        2_500
+    ];
+    let answered = answered_meanwhile(&Request::Multi(writes));
+    assert!(answered < COSTLY_CLIENTS / 2, "{answered}");
 }

@@ -369,6 +369,16 @@ pub fn is_plain_and_small(replica: &Replica, frame: &[u8], bytes_max: usize) -> 
     op != OpCode::GetData || node.data().unwrap_or_default().len() <= bytes_max
 }
 
+/// True if the body of a `getChildren` request names a node with more than [`limits::LONG_LIST`] children.
+#[must_use]
+pub fn is_long_list(replica: &Replica, body: &[u8]) -> bool {
+    let path = body.split_first_chunk();
+    let path = path.and_then(|(len, rest)| rest.get(..u32::from_be_bytes(*len) as usize));
+    // Decoding repairs text that is not valid, so the node may have other bytes in its name.
+    let node = path.and_then(|path| replica.tree().get(&String::from_utf8_lossy(path)));
+    node.is_some_and(|node| node.num_children() > limits::LONG_LIST)
+}
+
 /// Answers a request frame (without its length) that reads one node and sets no watch, by appending the whole reply to
 /// `out`. Returns false, with nothing appended, for any other request and for a very long list; use [`read`] for those.
 pub fn read_plainly(replica: &Replica, ids: &[Id], frame: &[u8], out: &mut BytesMut) -> bool {

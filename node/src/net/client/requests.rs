@@ -19,6 +19,15 @@ use crate::inbox::Message;
 use crate::net::request::{OneRequest, TURN, while_in_time};
 use crate::threads;
 
+/// The reason why a batch of requests has ended.
+enum Batch {
+    /// There may be more to do at once.
+    More,
+    /// The next request is costly, and must wait in the slow line.
+    Costly,
+    Paused(Pause),
+}
+
 impl Task {
     /// Processes the requests that have arrived.
     pub(super) async fn process(&mut self) -> Pause {
@@ -117,13 +126,14 @@ impl Task {
 
     /// Answers reads and collects writes until it must wait. Yields after each batch, so that others get a turn.
     async fn requests(&mut self) -> Pause {
+        let mut slow_line = None;
         loop {
             let began = threads::join_round().await;
             if self.shared.is_serving() && !self.shared.freshness.is_fresh() {
                 return Pause::Freshness;
             }
             let (mut writes, waited) = (Vec::new(), self.input.len());
-            let outcome = self.batch(&mut writes);
+            let outcome = self.batch(&mut writes, slow_line.take().is_some());
             self.count_plain_reads();
             // The driver may have waited for the lock all this time.
             let took = began.elapsed();
@@ -138,19 +148,21 @@ impl Task {
                 self.report
                     .send(Message::Writes(self.connection.id, writes));
             }
-            if matches!(outcome, Ok(None | Some(Pause::Sending))) {
+            if matches!(outcome, Ok(Batch::More | Batch::Paused(Pause::Sending))) {
                 tokio::task::yield_now().await;
             }
             match outcome {
-                Ok(Some(pause)) => return pause,
-                Ok(None) => {}
+                Ok(Batch::Paused(pause)) => return pause,
+                Ok(Batch::Costly) => slow_line = Some(threads::join_slow_line().await),
+                Ok(Batch::More) => {}
                 Err(()) => return self.end(),
             }
         }
     }
 
-    /// Processes up to [`BATCH`](crate::net::request::BATCH) requests under one lock. Returns `Ok(None)` if there may be more.
-    fn batch(&mut self, writes: &mut Vec<WriteRequest>) -> Result<Option<Pause>, ()> {
+    /// Processes up to [`BATCH`](crate::net::request::BATCH) requests under one lock. One of them may be costly if
+    /// the task is first in the slow line.
+    fn batch(&mut self, writes: &mut Vec<WriteRequest>, is_first: bool) -> Result<Batch, ()> {
         let connection = self.connection.clone();
         let shared = self.shared.clone();
         let ids = connection.ids.lock().clone();
@@ -159,21 +171,21 @@ impl Task {
         let serving = shared.is_serving();
         let mut outbox = connection.outbox.lock();
         let began = Instant::now();
-        for _ in while_in_time(began) {
+        for n in while_in_time(began) {
             if outbox.closing || outbox.unanswered.len() >= limits::CONNECTION_OUTSTANDING {
-                return Ok(Some(Pause::Outbox));
+                return Ok(Batch::Paused(Pause::Outbox));
             }
             if outbox.bytes.len() >= limits::OUTBOX_PAUSE_BYTES {
-                return Ok(Some(Pause::Sending));
+                return Ok(Batch::Paused(Pause::Sending));
             }
             if let Some(xid) = self.unreadable {
                 if !outbox.unanswered.is_empty() || !serving {
-                    return Ok(Some(Pause::Outbox));
+                    return Ok(Batch::Paused(Pause::Outbox));
                 }
                 self.answer_unreadable(xid, &replica, &mut outbox);
             }
             let Some(op) = self.next_op()? else {
-                return Ok(Some(Pause::Input));
+                return Ok(Batch::Paused(Pause::Input));
             };
             let is_write = op.is_some_and(|op| op.is_write() && op.is_client_request());
             let waits = if serving {
@@ -182,11 +194,21 @@ impl Task {
                 op != Some(OpCode::Ping)
             };
             if waits && !(serving && self.may_wait_behind_writes(&outbox, &replica)) {
-                return Ok(Some(Pause::Outbox));
+                return Ok(Batch::Paused(Pause::Outbox));
             }
             if waits {
                 outbox.unanswered.read(self.frame());
                 continue;
+            }
+            let is_costly = self.is_costly(op, &replica);
+            if is_costly && !is_first {
+                // The answers of this batch do not wait in that line. Events do, because there may always be another.
+                let has_answers = n > 0 && !outbox.bytes.is_empty();
+                return Ok(if has_answers {
+                    Batch::Paused(Pause::Sending)
+                } else {
+                    Batch::Costly
+                });
             }
             let request = OneRequest {
                 connection: &connection,
@@ -194,27 +216,39 @@ impl Task {
                 outbox: &mut outbox,
                 ids: &ids,
             };
-            let may_take_long = self.body_len() + 8 >= limits::LARGE_REQUEST_BYTES
-                || matches!(op, Some(OpCode::GetEphemerals | OpCode::MultiRead));
             if let Some(op) = op.filter(|_| is_write) {
                 if !self.take_write(request, op, writes)? {
                     shared.metrics.reached(Limit::Writes, &connection.peer);
-                    return Ok(Some(Pause::Room));
+                    return Ok(Batch::Paused(Pause::Room));
                 }
             } else {
                 self.carry_out(request, op, &replica)?;
             }
             // A list that is refused takes long, too, but does not fill the outbox.
             let is_list = matches!(op, Some(OpCode::GetChildren | OpCode::GetChildren2));
-            if may_take_long || is_list && began.elapsed() >= TURN {
-                return Ok(Some(Pause::Sending));
+            if is_costly || is_list && began.elapsed() >= TURN {
+                return Ok(Batch::Paused(Pause::Sending));
             }
             // The next request has other identities.
             if op == Some(OpCode::Auth) {
                 break;
             }
         }
-        Ok(None)
+        Ok(Batch::More)
+    }
+
+    /// True if the request in the next whole frame may take milliseconds.
+    fn is_costly(&self, op: Option<OpCode>, replica: &Replica) -> bool {
+        let body = &self.input[12..][..self.body_len()];
+        match op {
+            // A write that has waited for room is decoded already.
+            _ if self.write_bytes.is_some() => false,
+            _ if 8 + body.len() >= limits::LARGE_REQUEST_BYTES => true,
+            Some(OpCode::Multi) => body.len() >= limits::WEIGHT * limits::MULTI_WEIGHT_BYTES,
+            Some(OpCode::GetEphemerals | OpCode::MultiRead) => true,
+            Some(OpCode::GetChildren | OpCode::GetChildren2) => read::is_long_list(replica, body),
+            _ => false,
+        }
     }
 
     /// Carries out the request in the next whole frame, or the next part of it. It is not a write.

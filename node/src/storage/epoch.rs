@@ -115,28 +115,32 @@ impl EpochFiles {
 
     /// Saves the accepted epoch. It never goes back.
     pub fn save_accepted(&mut self, epoch: Epoch) -> Result<(), StorageError> {
-        let current = self.epochs.current;
+        let Epochs { accepted, current } = self.epochs;
+        if epoch < accepted {
+            return Err(StorageError::EpochBackwards {
+                path: self.dir.join(ACCEPTED),
+                saved: accepted,
+                new: epoch,
+            });
+        }
         let accepted = epoch;
         self.save(ACCEPTED, Epochs { accepted, current })
     }
 
-    /// Saves the current epoch. It never goes back.
+    /// Saves the current epoch. It goes back only on an observer whose voters have begun again, empty or from backups.
     pub fn save_current(&mut self, epoch: Epoch) -> Result<(), StorageError> {
+        if epoch < self.epochs.current {
+            // The file goes first, because it counts as damaged if it is ahead of the marks.
+            let path = self.dir.join(CURRENT);
+            self.dir.replace(&path, line(epoch).as_bytes())?;
+        }
         let accepted = self.epochs.accepted;
         let current = epoch;
         self.save(CURRENT, Epochs { accepted, current })
     }
 
     fn save(&mut self, name: &'static str, epochs: Epochs) -> Result<(), StorageError> {
-        let (saved, new) = (of(self.epochs, name), of(epochs, name));
-        if new < saved {
-            return Err(StorageError::EpochBackwards {
-                path: self.dir.join(name),
-                saved,
-                new,
-            });
-        }
-        if new == saved {
+        if epochs == self.epochs {
             return Ok(());
         }
         let Some(marks) = &self.marks else {

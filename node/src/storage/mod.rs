@@ -257,7 +257,7 @@ pub enum StorageError {
         /// The log's directory.
         dir: PathBuf,
     },
-    /// A new epoch is smaller than the saved one.
+    /// A new accepted epoch is smaller than the saved one.
     #[error("{} holds epoch {saved}; it cannot go back to {new}", path.display())]
     EpochBackwards {
         /// The file.

@@ -18,16 +18,16 @@ use node::storage::txn_log::{LogOptions, TxnLog};
 use node_core::member;
 use node_core::peer::effect::{Answer, Effect, Effects, Input, LinkId, LogCommand, Notice, Output};
 use node_core::peer::standing::Standing;
-use node_core::peer::{Peer, PeerConfig, Recovered, Timing};
+use node_core::peer::{Peer, Recovered};
 use node_core::proto::election::PeerState;
 use node_core::proto::quorum::{Packet, Proposal};
 use node_core::proto::txn::{CreateOp, CreateTxn, Txn, TxnEntry};
-use node_core::quorum::config::QuorumConfig;
 use node_core::replica::Replica;
 use node_core::replica::tree::{ImageReader, TreeOptions};
 use node_core::zxid::{ServerId, SessionId, Time, Zxid};
 
-pub(crate) const MEMBERS: [i64; 3] = [1, 2, 3];
+pub(crate) use crate::peers::MEMBERS;
+use crate::peers::peer_config;
 
 pub(crate) const LOG: LogOptions = LogOptions {
     preallocate_bytes: 4096,
@@ -95,26 +95,6 @@ pub(crate) fn options(others: bool) -> StoreOptions {
         is_alone: false,
         recent: 20,
         tree: TreeOptions::default(),
-    }
-}
-
-fn config() -> QuorumConfig {
-    let lines = MEMBERS.map(|id| format!("server.{id}=s{id}:1:2:participant\n"));
-    QuorumConfig::parse(&(lines.concat() + "version=0")).unwrap()
-}
-
-fn peer_config(id: i64) -> PeerConfig {
-    PeerConfig {
-        my_id: ServerId(id),
-        config: config(),
-        timing: Timing {
-            tick_ms: 200,
-            ..Timing::default()
-        },
-        last_counter: Zxid::LAST_COUNTER,
-        reconfig_enabled: false,
-        observer: false,
-        observer_keeps_disk: true,
     }
 }
 
@@ -255,7 +235,7 @@ impl Ensemble {
     }
 
     pub(crate) fn running(&self, id: i64) -> Option<&Running> {
-        self.members[&id].running.as_ref()
+        self.members.get(&id)?.running.as_ref()
     }
 
     /// The member that leads with a quorum.

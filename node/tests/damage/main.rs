@@ -14,5 +14,7 @@ mod halves;
 mod killed;
 mod mounts;
 mod notes;
+mod observers;
+mod peers;
 mod stories;
 mod unfinished;

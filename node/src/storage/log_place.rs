@@ -34,10 +34,14 @@ pub(crate) fn is_restored(dirs: &DataDirs) -> Result<bool, StorageError> {
     Ok(begun.is_some() && here.is_some() && here == of_log && here != begun)
 }
 
-/// True if the log and its marks were begun under the present not-voting note.
-pub(crate) fn has_begun_log(dirs: &DataDirs) -> Result<bool, StorageError> {
+/// True if the log and its marks were begun under the present not-voting note, and never completed. Beside a completed
+/// log, that note may come from an older copy of the snapshots' disk.
+pub(crate) fn has_unfinished_log(dirs: &DataDirs) -> Result<bool, StorageError> {
+    let dir = dirs.log_dir();
     let begun = Note::read(dirs.snap_dir(), not_voting::FILE)?.map(|note| note.pair);
-    Ok(Note::read(dirs.log_dir(), FILE)?.is_some_and(|note| Some(note.pair) == begun))
+    let text = dir.content(&dir.join(FILE))?.unwrap_or_default();
+    let is_begun = Note::read(dir, FILE)?.is_some_and(|note| Some(note.pair) == begun);
+    Ok(is_begun && text.ends_with(INCOMPLETE))
 }
 
 /// Writes both notes. If the disk is full, a later start does so.

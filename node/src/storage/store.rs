@@ -201,9 +201,9 @@ fn known(dirs: &DataDirs) -> Result<Option<Known>, StorageError> {
     }
 }
 
-/// True if there are files that this server has not written since it began with no data.
+/// True if there are files that do not belong to the unfinished history that this server has begun with no data.
 fn has_strays(dirs: &DataDirs) -> Result<bool, StorageError> {
-    let is_own = log_place::has_begun_log(dirs)?;
+    let is_own = log_place::has_unfinished_log(dirs)?;
     let written = known(dirs)?.filter(|_| is_own).unwrap_or_default().flushed;
     let mut files = dirs::log_files(dirs.log_dir())?;
     files.extend(dirs::snapshot_files(dirs.snap_dir())?);
@@ -236,7 +236,7 @@ fn begin(dirs: DataDirs, options: &StoreOptions) -> Result<Opened, StorageError>
             NotVoting::Lost
         }
         Some(_) if has_strays(&dirs)? => {
-            let why = "There were logs or snapshots that this server has not written. It ignores them, and keeps them under names that begin with \"damaged.\". If they are a backup that you want to use, stop the server, remove everything else from version-2, and give them their old names.";
+            let why = "There were logs or snapshots that this server did not expect, because it had no complete history. It ignores them, and keeps them under names that begin with \"damaged.\". If they are a backup that you want to use, stop the server, remove everything else from version-2, and give them their old names.";
             tracing::error!("{why}");
             not_voting::set_aside(&dirs, why)?;
             NotVoting::Lost

@@ -9,9 +9,11 @@ use node::storage::store::{self, Opened, StoreOptions};
 use node::storage::txn_log::TxnLog;
 use node_core::peer::standing::Standing;
 
+use crate::backups::history;
 use crate::coincidences::start;
 use crate::ensemble::{DATA, DATA_LOG, Ensemble, LOG, MEMBERS, options};
 use crate::mounts::{has_all, live, mount, stopped};
+use crate::stories::newest_log;
 
 fn open(disk: &SimDisk) -> Opened {
     let files: Arc<dyn FileSystem> = Arc::new(disk.clone());
@@ -106,4 +108,28 @@ fn the_log_of_an_unfinished_repair_is_not_taken_back_with_the_old_one() {
     assert_eq!(ensemble.members[&1].standing, Some(Standing::Whole));
     ensemble.run(10_000, Ensemble::is_settled);
     has_all(&ensemble);
+}
+
+/// The disk of the snapshots was copied while member 1 waited for its first history, or for a repair. Now that copy is
+/// mounted. Its note says that nothing counts yet, but the log has been acknowledged since.
+#[test]
+fn an_old_note_does_not_delete_a_log_that_was_completed_since() {
+    let damaged = stopped();
+    let disk = &damaged.members[&1].disk;
+    disk.lose(&newest_log(disk));
+    for mut ensemble in [Ensemble::new(), damaged] {
+        ensemble.start(1);
+        let disk = ensemble.members[&1].disk.clone();
+        let old = disk.duplicate();
+        start(&mut ensemble, &[2, 3]);
+        ensemble.write(10);
+        MEMBERS.into_iter().for_each(|id| ensemble.stop(id, None));
+        let log = disk.content(&newest_log(&disk)).unwrap();
+        mount(&disk, DATA, &old);
+        ensemble.start(1);
+        assert!(history(&disk).contains(&log), "the log was removed");
+        assert_eq!(ensemble.members[&1].standing, Some(Standing::Lost));
+        start(&mut ensemble, &[2, 3]);
+        has_all(&ensemble);
+    }
 }

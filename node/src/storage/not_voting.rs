@@ -227,6 +227,12 @@ pub(crate) fn keep(dir: &Dir, word: &str, name: &str) -> Result<(), StorageError
 pub(crate) fn take_back(dirs: &DataDirs, half: Half) -> Result<(), StorageError> {
     let (dir, _) = half.dirs(dirs);
     if read(dirs)? != Some(NotVoting::TakingBack(half)) {
+        // Nothing tells if these come from an unfinished repair, or from a backup that a person has put there.
+        for name in history(dir)? {
+            if name.starts_with(dirs::LOG) || name.starts_with(dirs::SNAPSHOT) {
+                keep(dir, &prefix(dir)?, &name)?;
+            }
+        }
         clear_dir(dir)?;
         write(dirs, NotVoting::TakingBack(half), "The other disk is back.")?;
     }

@@ -565,6 +565,7 @@ pub fn empty(dirs: &DataDirs) -> Result<(Marks, EpochFiles), StorageError> {
     let why = "This server has only begun to keep its data.";
     match not_voting::read(dirs)? {
         None | Some(NotVoting::SettingAside) => not_voting::set_aside(dirs, why)?,
+        Some(_) if has_strays(dirs)? => not_voting::set_aside(dirs, why)?,
         Some(NotVoting::Empty | NotVoting::New | NotVoting::Lost | NotVoting::TakingBack(_)) => {
             not_voting::clear(dirs)?;
             not_voting::write(dirs, NotVoting::Lost, why)?;

@@ -350,3 +350,39 @@ fn a_purge_keeps_the_last_snapshot_that_is_whole() {
         retention::purge(&opened.dirs, 3).unwrap();
     }
 }
+
+/// Member 1 has started without the disk of its log. One person copies snapshots to it, and another one finds that disk.
+#[test]
+fn a_backup_is_kept_when_a_missing_disk_comes_back() {
+    let mut ensemble = stopped();
+    let disk = ensemble.members[&1].disk.clone();
+    let whole = disk.duplicate();
+    mount(&disk, DATA_LOG, &SimDisk::new());
+    ensemble.start(1);
+    ensemble.stop(1, None);
+    start(&mut ensemble, &[2, 3]);
+    ensemble.write(10);
+    ensemble.snapshot(2, false);
+    let backup = SimDisk::new();
+    let is_copied = |path: &Path| path.starts_with(DATA) && !is_note(path);
+    copy(&backup, &ensemble.members[&2].disk, is_copied);
+    copy(&disk, &backup, |_| true);
+    mount(&disk, DATA_LOG, &whole);
+    ensemble.start(1);
+    assert_eq!(ensemble.members[&1].standing, Some(Standing::Whole));
+    let kept = history(&disk);
+    assert!(history(&backup).iter().all(|file| kept.contains(file)));
+}
+
+/// The server has once waited for a history, and has run as an observer without a disk since. Now it gets a vote.
+#[test]
+fn a_backup_is_kept_when_a_server_begins_to_keep_data() {
+    let backup = stopped().members[&1].disk.clone();
+    let disk = SimDisk::new();
+    let files: Arc<dyn FileSystem> = Arc::new(disk.clone());
+    let dirs = store::open(&files, &options(true)).unwrap().dirs;
+    copy(&disk, &backup, |_| true);
+    store::empty(&dirs).unwrap();
+    let kept = history(&disk);
+    assert!(history(&backup).iter().all(|file| kept.contains(file)));
+}

@@ -7,7 +7,7 @@ use super::dirs::DataDirs;
 use super::files::Dir;
 use super::log_file::{LogFileReader, Next};
 use super::marks::Known;
-use super::{StorageError, dirs, epoch, log_ends, recovery, snapshot, txn_log};
+use super::{StorageError, dirs, epoch, log_ends, recovery, snapshot, standalone, txn_log};
 
 /// Returns what must still be there. If the log looks truncated, updates the list of ends and the file's header.
 pub(super) fn allow_removals(dir: &Dir, mut known: Known) -> Result<Known, StorageError> {
@@ -34,6 +34,22 @@ pub(super) fn allow_removals(dir: &Dir, mut known: Known) -> Result<Known, Stora
     log_ends::cut(dir, known.flushed)?;
     txn_log::cut_file(dir, &file.path, reader.position())?;
     Ok(known)
+}
+
+/// Notes that the server has run standalone if Apache's server has written to the log without joining a leader. Its files
+/// record no flushes, and it has left `currentEpoch` as it was.
+pub(super) fn note_standalone(dirs: &DataDirs, known: Known) -> Result<(), StorageError> {
+    if !known.records_flushes || !epoch::was_saved_by_us(dirs.snap_dir())? {
+        return Ok(());
+    }
+    let files = dirs::log_files(dirs.log_dir())?;
+    for file in files.iter().filter(|file| file.zxid > known.flushed) {
+        let mut reader = LogFileReader::open(dirs.log_dir(), &file.path)?;
+        if !reader.was_flushed_beyond(0) && matches!(reader.next_record()?, Next::Record(_)) {
+            return standalone::note(dirs, Zxid(file.zxid.0 - 1));
+        }
+    }
+    Ok(())
 }
 
 /// Fails if Apache's server has run since the installation of the snapshot of `zxid` began. To finish it would remove what

@@ -215,6 +215,12 @@ pub(crate) fn was_saved_by_apache(dir: &Dir) -> Result<bool, StorageError> {
     Ok(read_apaches(dir, CURRENT)?.is_some())
 }
 
+/// True if this server was the last to write `currentEpoch`. If the file is lost or damaged, nobody can tell.
+pub(super) fn was_saved_by_us(dir: &Dir) -> Result<bool, StorageError> {
+    let content = dir.content(&dir.join(CURRENT))?;
+    Ok(content.is_some_and(|content| content.ends_with(b"\n")))
+}
+
 fn read_apaches(dir: &Dir, name: &str) -> Result<Option<Epoch>, StorageError> {
     let content = dir.content(&dir.join(name))?.unwrap_or_default();
     Ok(String::from_utf8_lossy(&content).parse().ok().map(Epoch))

@@ -24,6 +24,8 @@ const PLACE: u64 = 512;
 const MAGIC: u64 = u64::from_be_bytes(*b"ZKMARKS1");
 /// Bit of the first field for [`Known::has_ends`]. The letters of the magic number leave it free.
 const HAS_ENDS: u64 = 0x80;
+/// Bit of the first field for [`Known::records_flushes`].
+const RECORDS_FLUSHES: u64 = 0x8000;
 const FIELDS: usize = 7;
 const BYTES: usize = (FIELDS + 1) * 8;
 
@@ -52,6 +54,8 @@ pub struct Known {
     pub installing: Option<Zxid>,
     /// True if the list of closed log files was written.
     pub has_ends: bool,
+    /// True if this server has only appended to the log since `flushed`, to files whose headers record their flushes.
+    pub records_flushes: bool,
 }
 
 impl Known {
@@ -127,7 +131,8 @@ fn decode(bytes: &[u8]) -> Option<(u64, Known)> {
     let (magic, turn) = (fields.next()?, fields.next()?);
     let (flushed, accepted, current) = (fields.next()?, fields.next()?, fields.next()?);
     let (base, installing) = (fields.next()?, fields.next()?.cast_signed());
-    let whole = (magic & !HAS_ENDS) == MAGIC && fields.next()? == sum(&bytes[..BYTES - 8]);
+    let whole = (magic & !(HAS_ENDS | RECORDS_FLUSHES)) == MAGIC
+        && fields.next()? == sum(&bytes[..BYTES - 8]);
     let known = Known {
         flushed: Zxid(flushed.cast_signed()),
         accepted: Epoch(accepted.cast_signed()),
@@ -135,13 +140,15 @@ fn decode(bytes: &[u8]) -> Option<(u64, Known)> {
         base: Zxid(base.cast_signed()),
         installing: (installing >= 0).then_some(Zxid(installing)),
         has_ends: (magic & HAS_ENDS) != 0,
+        records_flushes: (magic & RECORDS_FLUSHES) != 0,
     };
     whole.then_some((turn, known))
 }
 
 fn encode(turn: u64, known: Known) -> Vec<u8> {
+    let bit = |is_set: bool, bit: u64| if is_set { bit } else { 0 };
     let fields: [u64; FIELDS] = [
-        MAGIC | if known.has_ends { HAS_ENDS } else { 0 },
+        MAGIC | bit(known.has_ends, HAS_ENDS) | bit(known.records_flushes, RECORDS_FLUSHES),
         turn,
         known.flushed.0.cast_unsigned(),
         known.accepted.0.cast_unsigned(),
@@ -216,6 +223,11 @@ impl Marks {
         self.0.lock().known.has_ends = true;
     }
 
+    /// Sets [`Known::records_flushes`]. Nothing is written before [`write`](Self::write).
+    pub(crate) fn record_flushes(&self, records_flushes: bool) {
+        self.0.lock().known.records_flushes = records_flushes;
+    }
+
     /// Writes the content without a flush. The system decides when it reaches the disk.
     pub fn write(&self) -> Result<(), StorageError> {
         self.0.lock().write()
@@ -233,6 +245,7 @@ impl Marks {
     pub fn cut(&self, zxid: Zxid) -> Result<(), StorageError> {
         let mut inner = self.0.lock();
         inner.known.flushed = inner.known.flushed.min(zxid);
+        inner.known.records_flushes = false;
         inner.flush()
     }
 

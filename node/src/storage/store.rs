@@ -361,6 +361,8 @@ fn load(
     if is_unmarked && !options.is_alone {
         apache::check_skipped(dirs, recovered.from, last, sure.current)?;
     }
+    apache::note_standalone(dirs, sure)?;
+    sure.records_flushes = false;
     // Anything else that was read may not be on stable storage until the log is opened for writing.
     let marks = create_marks(dirs, sure)?;
     let epochs = EpochFiles::open(dirs.snap_dir(), last, known.map(|_| &marks))?;

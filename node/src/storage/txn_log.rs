@@ -140,6 +140,7 @@ impl TxnLog {
         }
         // Opening the log has flushed it.
         marks.flushed(self.last);
+        marks.record_flushes(self.options.force_sync);
         marks.flush()?;
         Ok(self)
     }
@@ -213,6 +214,9 @@ impl TxnLog {
         self.failed = result.as_ref().is_err_and(|e| !refused(e) && !e.is_full());
         self.last = result?;
         self.flushed = self.last;
+        if let Some(marks) = &self.marks {
+            marks.record_flushes(self.options.force_sync);
+        }
         Ok(())
     }
 

@@ -8,7 +8,7 @@ use node::storage::files::FileSystem;
 use node::storage::simulated::{Keep, SimDisk};
 use node::storage::standalone;
 use node::storage::store::{self, Opened, StoreOptions};
-use node::storage::txn_log::TxnLog;
+use node::storage::txn_log::{LogOptions, TxnLog};
 use node_core::peer::standing::Standing;
 use node_core::proto::txn::{Txn, TxnEntry};
 use node_core::replica::Replica;
@@ -16,6 +16,7 @@ use node_core::replica::tree::TreeOptions;
 use node_core::zxid::{Epoch, SessionId, Zxid};
 
 use crate::backups::history;
+use crate::coincidences::start;
 use crate::ensemble::{DATA, DATA_LOG, Ensemble, LOG, MEMBERS, options};
 use crate::mounts::{has_all, live, stopped};
 use crate::stories::newest_log;
@@ -194,4 +195,81 @@ fn a_damaged_note_does_not_hide_that_a_member_ran_standalone() {
     for id in ensemble.up() {
         assert_eq!(ensemble.missing(id), Vec::<&String>::new(), "on {id}");
     }
+}
+
+/// Writes after the end of the log as Apache's server does: in a new file that records no flushes, and without any note.
+fn write_as_apache(disk: &SimDisk, mut last: Zxid, count: usize) {
+    let options = LogOptions {
+        force_sync: false,
+        ..LOG
+    };
+    let mut log = TxnLog::open(&disk.dir(Path::new(DATA_LOG).join("version-2")), options).unwrap();
+    for _ in 0..count {
+        last = last.next().unwrap();
+        log.append(last, &entry(last).encode());
+    }
+    log.roll().unwrap();
+    disk.crash(Keep::All);
+}
+
+/// Members 2 and 3 go on in the same epoch, but write less than Apache's server does on the directories of member 1.
+#[test]
+fn writes_of_a_standalone_apache_server_win_no_election() {
+    let mut ensemble = stopped();
+    start(&mut ensemble, &MEMBERS);
+    ensemble.write(10);
+    let last = ensemble.running(1).unwrap().replica.last_zxid();
+    ensemble.stop(1, None);
+    ensemble.write(10);
+    [2, 3].into_iter().for_each(|id| ensemble.stop(id, None));
+    let disk = ensemble.members[&1].disk.clone();
+    write_as_apache(&disk, last, 3);
+    MEMBERS.into_iter().for_each(|id| ensemble.start(id));
+    assert!(ensemble.run(60_000, Ensemble::is_settled));
+    assert_eq!(ensemble.missing(2), Vec::<&String>::new());
+    let failed = open(&disk, false).unwrap_err();
+    assert!(matches!(failed, StorageError::WrittenAlone { .. }));
+    // A person decides to keep this data.
+    disk.lose(&Path::new(DATA).join("version-2").join(standalone::FILE));
+    assert_eq!(open(&disk, false).unwrap().standing, Standing::Whole);
+}
+
+/// Apache's server has written as a follower, in the same epoch. Later a leader truncates that.
+#[test]
+fn writes_of_an_apache_follower_are_not_standalone_whenever_the_power_fails() {
+    let ensemble = stopped();
+    let (whole, to) = (&ensemble.members[&1].disk, Zxid(1 << 32 | 5));
+    write_as_apache(whole, to, 3);
+    let path = Path::new(DATA).join("version-2/currentEpoch");
+    assert!(whole.rot(&path, |text| assert_eq!(text.pop(), Some(b'\n'))));
+    let has_finished = (0..300).any(|operations| {
+        let disk = whole.duplicate();
+        let until = disk.operations() + operations;
+        disk.set_faults(|faults| faults.power_until = Some(until));
+        let truncated = open(&disk, false).and_then(|opened| {
+            let mut log = TxnLog::open(opened.dirs.log_dir(), LOG)?.with_marks(opened.marks)?;
+            log.truncate(to, opened.dirs.snap_dir())
+        });
+        disk.crash(Keep::Some(operations));
+        assert_eq!(open(&disk, false).unwrap().standing, Standing::Whole);
+        truncated.is_ok()
+    });
+    assert!(has_finished);
+}
+
+/// With `forceSync=no`, our own files record no flushes either.
+#[test]
+fn writes_without_a_flush_are_not_standalone() {
+    let disk = stopped().members[&1].disk.clone();
+    let opened = open(&disk, false).unwrap();
+    let options = LogOptions {
+        force_sync: false,
+        ..LOG
+    };
+    let log = TxnLog::open(opened.dirs.log_dir(), options).unwrap();
+    let mut log = log.with_marks(opened.marks).unwrap();
+    let zxid = log.last().next().unwrap();
+    log.append(zxid, &entry(zxid).encode());
+    log.roll().unwrap();
+    assert_eq!(open(&disk, false).unwrap().standing, Standing::Whole);
 }

@@ -135,10 +135,15 @@ impl Server {
         Ok(())
     }
 
-    fn epoch(&mut self, model: &mut Model, epoch: i64) -> Result<(), StorageError> {
+    fn promise(&mut self, model: &mut Model, epoch: i64) -> Result<(), StorageError> {
         model.next_epochs.0 = Epoch(epoch);
         self.opened.epochs.save_accepted(Epoch(epoch))?;
         model.done();
+        Ok(())
+    }
+
+    fn epoch(&mut self, model: &mut Model, epoch: i64) -> Result<(), StorageError> {
+        self.promise(model, epoch)?;
         model.next_epochs.1 = Epoch(epoch);
         self.opened.epochs.save_current(Epoch(epoch))?;
         model.done();
@@ -203,6 +208,7 @@ fn play(disk: &SimDisk, model: &mut Model) -> Result<(), StorageError> {
     let mut server = open(disk)?;
     server.append(model, &[z(4, 10)], "e")?;
     // The next leader's history ends earlier than that of the one before.
+    server.promise(model, 5)?;
     let leaders: Vec<TxnEntry> = (1..=5).map(|n| entry(z(1, n), "a")).collect();
     server.install(model, leaders)?;
     server.append(model, &[z(1, 6), z(1, 7)], "a")?;

@@ -37,19 +37,19 @@ pub(super) fn allow_removals(dir: &Dir, mut known: Known) -> Result<Known, Stora
 }
 
 /// Notes that the server has run standalone if Apache's server has written to the log without joining a leader. Its files
-/// record no flushes, and it has left `currentEpoch` as it was.
-pub(super) fn note_standalone(dirs: &DataDirs, known: Known) -> Result<(), StorageError> {
+/// record no flushes, and it has left `currentEpoch` as it was. Returns true in that case.
+pub(super) fn note_standalone(dirs: &DataDirs, known: Known) -> Result<bool, StorageError> {
     if !known.records_flushes || !epoch::was_saved_by_us(dirs.snap_dir())? {
-        return Ok(());
+        return Ok(false);
     }
     let files = dirs::log_files(dirs.log_dir())?;
     for file in files.iter().filter(|file| file.zxid > known.flushed) {
         let mut reader = LogFileReader::open(dirs.log_dir(), &file.path)?;
         if !reader.was_flushed_beyond(0) && matches!(reader.next_record()?, Next::Record(_)) {
-            return standalone::note(dirs, Zxid(file.zxid.0 - 1));
+            return standalone::note(dirs, Zxid(file.zxid.0 - 1)).map(|()| true);
         }
     }
-    Ok(())
+    Ok(false)
 }
 
 /// Fails if Apache's server has run since the installation of the snapshot of `zxid` began. To finish it would remove what

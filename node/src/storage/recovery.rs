@@ -10,8 +10,9 @@ use super::dirs::DataDirs;
 use super::files::Dir;
 use super::log_file::LogRecord;
 use super::log_reader::LogReader;
+use super::marks::Known;
 use super::snapshot::{self, Loaded, SnapshotBody};
-use super::{ConsumerError, StorageError};
+use super::{ConsumerError, StorageError, epoch};
 
 /// The data that a server starts from.
 #[derive(Debug)]
@@ -72,6 +73,22 @@ pub(crate) fn logged(log_dir: &Dir, zxid: Zxid) -> Result<Option<Proposal>, Stor
     let first = LogReader::open(log_dir, zxid)?.next().transpose()?;
     let found = first.filter(|record| record.zxid == zxid);
     Ok(found.map(|LogRecord { txn: data, .. }| Proposal { zxid, data }))
+}
+
+/// Fails if the log, which ends with `last`, has grown in an earlier epoch than the current one. An epoch is saved after
+/// its whole history, so the marks knew where that ends. An older copy of a file has brought back what was truncated.
+pub(super) fn check_history(dirs: &DataDirs, known: Known, last: Zxid) -> Result<(), StorageError> {
+    // The leader of a later epoch may have sent more of the earlier ones.
+    let is_final = known.records_flushes && known.accepted == known.current;
+    let has_grown = last > known.flushed.max(known.base) && last.epoch() < known.current;
+    if is_final && has_grown && epoch::was_saved_by_us(dirs.snap_dir())? {
+        let (current, flushed) = (known.current, known.flushed);
+        return Err(StorageError::EpochMismatch {
+            dir: dirs.snap_dir().path().to_owned(),
+            what: format!("epoch {current} began after {flushed}, but the log ends with {last}"),
+        });
+    }
+    Ok(())
 }
 
 /// Feeds every transaction after `after` to `apply`, in order. A gap is an error, because acknowledged transactions

@@ -361,7 +361,10 @@ fn load(
     if is_unmarked && !options.is_alone {
         apache::check_skipped(dirs, recovered.from, last, sure.current)?;
     }
-    apache::note_standalone(dirs, sure)?;
+    let was_alone = apache::note_standalone(dirs, sure)?;
+    if options.others && !was_alone && last > recovered.from {
+        recovery::check_history(dirs, sure, last)?;
+    }
     sure.records_flushes = false;
     // Anything else that was read may not be on stable storage until the log is opened for writing.
     let marks = create_marks(dirs, sure)?;

@@ -130,3 +130,34 @@ fn a_truncation_of_several_files_is_no_damage_whenever_the_power_fails() {
     });
     assert!(has_finished);
 }
+
+/// Nothing is written after the truncation, so the file is the newest. With the copy, member 3 would win the next election.
+#[test]
+fn an_older_copy_of_the_newest_log_file_does_not_bring_back_a_truncated_write() {
+    for is_own_file in [false, true] {
+        let mut ensemble = stopped();
+        start(&mut ensemble, &MEMBERS);
+        ensemble.write(10);
+        assert_eq!(ensemble.leader(), Some(3));
+        for (id, member) in &mut ensemble.members {
+            let running = member.running.as_mut().unwrap();
+            running.log_hangs = *id != 3;
+            if is_own_file {
+                running.log.roll().unwrap();
+            }
+        }
+        ensemble.write(10);
+        for id in MEMBERS {
+            ensemble.stop(id, Some(Keep::Nothing));
+        }
+        let disk = ensemble.members[&3].disk.clone();
+        let old = disk.duplicate();
+        start(&mut ensemble, &[1, 2]);
+        start(&mut ensemble, &[3]);
+        MEMBERS.into_iter().for_each(|id| ensemble.stop(id, None));
+        copy(&disk, &old, |path| path == newest_log(&old));
+        start(&mut ensemble, &MEMBERS);
+        let tree = ensemble.running(1).unwrap().replica.tree();
+        assert!(tree.get("/n200000002").is_none(), "epoch 3 did not have it");
+    }
+}

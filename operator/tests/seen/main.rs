@@ -159,6 +159,23 @@ fn a_lost_node_is_waited_for_unless_the_manifest_says_how_long() {
     assert_eq!(scene.member(2).condemned, None);
 }
 
+/// Only the kubelet is dead. Kubernetes deletes the pod after five minutes, and nobody ends its server. The member is not
+/// healthy from then on, so growth and restarts wait for it.
+#[test]
+fn a_member_that_serves_in_a_deleted_pod_on_a_lost_node_is_replaced() {
+    let mut scene = three();
+    scene.node(2, "Unknown");
+    scene.seen.pods.remove(1);
+    let deleted = json!({"deletionTimestamp": "2026-01-01T00:05:30Z"});
+    let unready = json!({"conditions": [{"type": "Ready", "status": "False"}]});
+    scene.pod(2, json!({"metadata": deleted, "status": unready}));
+    scene.ensemble.spec.voters.replicas = 5;
+    scene.ensemble.spec.repair.after_node_lost = Some("10m".into());
+    scene.check_plan(expect![[r#"
+        replace member 2: its node n2 is lost
+    "#]]);
+}
+
 #[test]
 fn objects_of_others_stop_everything() {
     let mut unknown = scene("");

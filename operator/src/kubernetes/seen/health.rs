@@ -14,7 +14,7 @@ use crate::kubernetes::seen::trouble;
 use crate::kubernetes::seen::volume;
 use crate::kubernetes::seen::{Parts, Seen};
 use crate::membership::{Address, Role};
-use crate::observed::{Condemned, Instance, Member, PodFacts, State, Trouble, TroubleKind};
+use crate::observed::{Condemned, Instance, Member, PodFacts, Trouble, TroubleKind};
 use crate::status::Now;
 use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::{Desired, Template};
@@ -89,12 +89,11 @@ pub(crate) fn condemn(
     } else if parts.pod.is_some_and(is_damaged) {
         Some(Condemned::StorageDamaged)
     } else {
-        let serves = member
-            .state()
-            .is_some_and(|state| state != State::NotServing);
+        // Only the kubelet may be down. But once the pod is deleted, its member is never healthy again, even if it serves.
+        let stays = member.serves() && member.instance != Instance::Stopping;
         parts
             .pod
-            .filter(|_| !serves)
+            .filter(|_| !stays)
             .and_then(|pod| lost_node(cluster, pod, seen, now))
             .map(Condemned::NodeLost)
     };

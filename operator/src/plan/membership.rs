@@ -116,14 +116,10 @@ fn set_copies_aside(_: &Target<'_>, observed: &Observed, committed: &Membership)
 ///
 /// While voters are missing, one that serves stays until new ones have copied its data. The exception: if servers 1 and 2 are the
 /// only voters and server 1 keeps its data, server 2 leaves first. Otherwise server 1 could never lead again once server 2 stopped.
-fn forget(
-    Target { cluster, .. }: &Target<'_>,
-    observed: &Observed,
-    committed: &Membership,
-) -> Verdict {
+fn forget(target: &Target<'_>, observed: &Observed, committed: &Membership) -> Verdict {
     let voters = committed.voters().count();
     let is_safer_alone = voters == 2 && committed.voters().any(|id| observed.keeps_data(id));
-    let grows_first = voters < cluster.voters.replicas && !is_safer_alone;
+    let grows_first = voters < target.cluster.voters.replicas && !is_safer_alone;
     let stays = |id: ServerId| {
         grows_first && committed.role(id) == Some(Role::Voter) && observed.healthy(id)
     };
@@ -134,9 +130,16 @@ fn forget(
         .filter(|id| is_given_up(**id) || observed.is_copy_of_voter(**id))
         .filter(|id| !stays(**id))
         .min_by_key(|id| observed.healthy(**id));
-    match lost {
-        Some(id) => remove(observed, committed, vec![*id]),
-        None => Verdict::Pass,
+    let Some(id) = lost else {
+        return Verdict::Pass;
+    };
+    match remove(observed, committed, vec![*id]) {
+        // It may be needed until a surplus voter that is down has left.
+        wait @ Verdict::Wait(_) => match shrink_voters(target, observed, committed) {
+            step @ Verdict::Do(_) => step,
+            Verdict::Pass | Verdict::Wait(_) => wait,
+        },
+        verdict => verdict,
     }
 }
 
@@ -248,7 +251,11 @@ fn shrink_voters(
         .all(|id| committed.role(*id) == Some(Role::Voter));
     // With two voters the loss of either would end the ensemble, so the last two leave together.
     let together = vote && ids.len() == 2 && committed.voters().count() == 3;
-    ids.truncate(if together { 2 } else { 1 });
+    if !together {
+        // One that serves may be needed until one that is down has left.
+        ids.sort_by_key(|id| vote && safety::may_leave(observed, &[*id]).is_err());
+        ids.truncate(1);
+    }
     match ids.is_empty() {
         true => Verdict::Pass,
         false => remove(observed, committed, ids),

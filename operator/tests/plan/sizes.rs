@@ -2,7 +2,7 @@
 
 use expect_test::expect;
 use operator::membership::{Role, ServerId};
-use operator::observed::{Instance, Trouble, TroubleKind};
+use operator::observed::{Condemned, Instance, Trouble, TroubleKind};
 use operator::plan::{Step, carry_out, next};
 use operator::wanted::desired::desired;
 
@@ -312,4 +312,20 @@ fn observers_leave_while_a_future_voter_waits_for_their_room() {
     let servers = &mut world.committed.as_mut().unwrap().servers;
     servers.retain(|id, _| id.0 <= 3);
     assert_eq!(said(&to, &world), "stop members 5 and 4");
+}
+
+/// The node of member 2 is lost for good, and the claim of member 1 is deleted, by force or not. Member 1 still serves, and
+/// cannot be spared until member 2 has left. The manifest asks for two voters less.
+#[test]
+fn a_dead_voter_leaves_before_one_that_serves_without_a_claim() {
+    let to = cluster("");
+    let plans = [false, true].map(|by_force| {
+        let mut world = at_rest(&cluster("voters: {replicas: 5}"));
+        silence(2)(&mut world);
+        let doomed = member(&mut world, 1);
+        (doomed.retired, doomed.replaced) = (by_force, by_force);
+        doomed.condemned = (!by_force).then_some(Condemned::VolumeDeleted);
+        next(&to, &desired(&to), &world).to_string()
+    });
+    assert_eq!(plans, ["remove member 2 from the ensemble"; 2]);
 }

@@ -303,7 +303,8 @@ impl<M: Members> Backend for KubernetesBackend<'_, M> {
         self.ctx.crash.before(step.kind());
         let taken = self.take(observed, step).await;
         let refused = |error: &BackendError| error.class() == Class::Refused;
-        self.memory.volume_refused = step.needs_volume() && taken.as_ref().is_err_and(refused);
+        let is_refused = taken.as_ref().is_err_and(refused);
+        self.memory.volume_refused = step.volume_request().filter(|_| is_refused);
         if matches!(step, Step::Restart { .. }) {
             // Even after an error the pod may be ending.
             self.memory.denied_since = None;

@@ -9,7 +9,7 @@ use kube::{Client, ResourceExt};
 
 use crate::crd::ZooKeeperEnsemble;
 use crate::membership::ServerId;
-use crate::observed::{Instance, Member, TroubleKind};
+use crate::observed::{Instance, Member, TroubleKind, VolumeRequest};
 use crate::status::Now;
 
 use super::Settings;
@@ -85,8 +85,8 @@ pub struct Memory {
     pub(super) failures: u32,
     /// Members whose pods the API server has rejected.
     pub(super) refused: BTreeMap<ServerId, Refused>,
-    /// True if the last step was refused, and needed a new or a larger volume.
-    pub(super) volume_refused: bool,
+    /// The last step's request for a new or a larger volume, if it was refused.
+    pub(super) volume_refused: Option<VolumeRequest>,
     /// PersistentVolumes that were read to find out which nodes reach them, and when. `None` if the volume
     /// could not be read.
     pub(super) volumes: BTreeMap<String, (Now, Option<Arc<PersistentVolume>>)>,

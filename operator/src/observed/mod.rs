@@ -22,9 +22,9 @@ pub struct Observed {
     pub members: BTreeMap<ServerId, Member>,
     /// The ensemble's turn in the update to the operator's new release.
     pub turn: Turn,
-    /// True if the cluster has just refused to create or to expand a volume, for example because of a quota. Other steps
-    /// then come first; one of them may even help.
-    pub volume_refused: bool,
+    /// The request for a volume that the cluster has just refused, for example because of a quota. Other steps then come
+    /// first; one of them may even help.
+    pub volume_refused: Option<VolumeRequest>,
     /// True if the superuser password has been rejected for minutes, without a restart in that time. Members that know it
     /// but are not healthy are then no longer waited for.
     pub password_overdue: bool,
@@ -40,6 +40,15 @@ pub enum Turn {
     Ours,
     /// These ensembles come first, as `ns/name`.
     Behind(Vec<String>),
+}
+
+/// A request for storage, which the cluster may refuse.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum VolumeRequest {
+    /// For the volumes of a new member.
+    Create,
+    /// For a larger volume.
+    Expand,
 }
 
 /// An observed member.

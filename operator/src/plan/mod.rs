@@ -213,7 +213,7 @@ pub fn plan(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Plan {
     }
     let mut going_on = cluster.clone();
     going_on.paused = false;
-    (world.turn, world.volume_refused) = (Turn::NotNeeded, false);
+    (world.turn, world.volume_refused) = (Turn::NotNeeded, None);
     plan.upcoming = forecast(&going_on, desired, world)
         .iter()
         .map(ToString::to_string)
@@ -245,7 +245,7 @@ pub fn next(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Plan {
         rollout::turn,
     ];
     let mut plan = Plan::default();
-    let mut postponed = None;
+    let (refused, mut postponed) = (observed.volume_refused, Vec::new());
     for concern in concerns {
         match concern(cluster, desired, observed) {
             Verdict::Pass => {}
@@ -253,8 +253,8 @@ pub fn next(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Plan {
                 plan.waiting = Some(Reason::Paused(step.to_string()));
                 break;
             }
-            Verdict::Do(step) if observed.volume_refused && step.needs_volume() => {
-                postponed.get_or_insert(step);
+            Verdict::Do(step) if refused.is_some() && step.volume_request().is_some() => {
+                postponed.push(step);
             }
             Verdict::Do(step) => {
                 plan.next = Some(step);
@@ -266,6 +266,9 @@ pub fn next(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Plan {
             }
         }
     }
+    // A cluster that expands no volume may still create one, and the other way round.
+    let postponed = postponed.into_iter();
+    let postponed = postponed.min_by_key(|step| step.volume_request() == refused);
     if let (None, Some(step)) = (&plan.next, postponed) {
         (plan.next, plan.waiting) = (Some(step), None);
     }

@@ -5,7 +5,7 @@ use std::fmt;
 use super::{Hindrance, Plan, Reason, Step};
 use crate::crd::spec::Retention;
 use crate::membership::{Role, ServerId};
-use crate::observed::{Member, Observed};
+use crate::observed::{Member, Observed, VolumeRequest};
 
 /// `member 3`, `members 3 and 4`, `members 3, 4 and 5`.
 pub(crate) fn members(ids: &[ServerId]) -> String {
@@ -77,9 +77,13 @@ impl Step {
         }
     }
 
-    /// True if the cluster may refuse this step because it has no room for a volume.
-    pub(crate) fn needs_volume(&self) -> bool {
-        matches!(self, Self::Create { .. } | Self::GrowVolume { .. })
+    /// The storage that this step asks the cluster for.
+    pub(crate) fn volume_request(&self) -> Option<VolumeRequest> {
+        match self {
+            Self::Create { .. } => Some(VolumeRequest::Create),
+            Self::GrowVolume { .. } => Some(VolumeRequest::Expand),
+            _ => None,
+        }
     }
 
     /// True if this step may cause a change of leader.

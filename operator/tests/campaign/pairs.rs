@@ -375,6 +375,28 @@ fn a_damaged_voter_is_replaced_though_the_full_volume_of_another_cannot_be_expan
     });
 }
 
+#[test]
+fn voters_are_added_though_the_full_volume_of_an_observer_cannot_be_expanded() {
+    run(async {
+        let mut start = spec(3, 1);
+        start["storage"] = json!({"size": "10Gi", "storageClass": "fixed"});
+        let mut sim = ensemble(start).await;
+        {
+            let mut world = sim.world.lock();
+            world.note("the volume of observer 4 is full");
+            let mut volumes = world.volumes.values_mut();
+            let full = volumes.find(|volume| volume.disk.id == Some(4));
+            full.unwrap().full = true;
+            world.edit_spec(|spec| spec["storage"]["size"] = json!("20Gi"));
+            voters(&mut world, 5);
+        }
+        sim.steps(120).await.unwrap();
+        if sim.world.lock().voters().len() != 5 {
+            fail(&sim, "the ensemble does not grow");
+        }
+    });
+}
+
 /// The only voter that there was still has its disk, and one that has just joined is gone for good.
 #[test]
 fn a_loss_during_the_growth_from_one_voter_leaves_a_quorum() {

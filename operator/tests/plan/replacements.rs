@@ -2,7 +2,7 @@
 
 use expect_test::expect;
 use operator::membership::ServerId;
-use operator::observed::{Condemned, Instance, Observed};
+use operator::observed::{Condemned, Instance, Observed, VolumeRequest};
 use operator::plan::{carry_out, next};
 use operator::wanted::desired::desired;
 
@@ -209,7 +209,7 @@ fn the_two_voters_that_wait_for_a_replacement_are_not_restarted() {
     (old.instance, old.answer) = (Instance::Stopped, None);
     let committed = world.committed.as_mut().unwrap();
     committed.servers.remove(&ServerId(2));
-    world.volume_refused = true;
+    world.volume_refused = Some(VolumeRequest::Create);
     assert_eq!(said(&world), "delete the data of member 2");
     world.members.remove(&ServerId(2));
     assert_eq!(said(&world), "create member 2 as a future voter");

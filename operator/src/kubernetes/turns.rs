@@ -61,11 +61,16 @@ impl Turns {
         if !restarts {
             return Turn::NotNeeded;
         }
-        if taken.len() < self.at_once {
-            taken.insert(key);
-            return Turn::Ours;
+        if taken.len() >= self.at_once {
+            return Turn::Behind(taken.iter().map(ToString::to_string).collect());
         }
-        Turn::Behind(taken.iter().map(ToString::to_string).collect())
+        // A member that is sick already may never be ready, and the turn would stay taken.
+        let member = next.and_then(plan::Step::member);
+        if !member.is_some_and(|id| observed.ready(id)) {
+            return Turn::NotNeeded;
+        }
+        taken.insert(key);
+        Turn::Ours
     }
 
     fn taken(&self) -> std::sync::MutexGuard<'_, BTreeSet<Key>> {
@@ -152,6 +157,8 @@ mod tests {
         let id = ServerId(1);
         assert_eq!(cure, Some(plan::Step::Restart { id }));
         assert_eq!(turn(&turns, &well), Turn::Ours);
+        // Now the release is on trial, and the member may be well in a moment.
+        assert_eq!(turn(&turns, &sick), Turn::Behind(vec!["ns/well".into()]));
     }
 
     #[test]

@@ -67,7 +67,7 @@ pub(super) fn cure_lag(cluster: &Cluster, desired: &Desired, observed: &Observed
         committed.role(id) != Some(Role::Voter)
             && member.is_some_and(|it| it.role == Role::Voter && serves_unready(it))
     };
-    outdated(desired, observed)
+    due(desired, observed)
         .filter(|id| observed.members.get(id).is_some_and(Member::serves))
         .filter(|id| lags(*id) || delays_promotion(*id))
         .find(|id| may_update(cluster, desired, observed, *id).is_ok())
@@ -75,10 +75,7 @@ pub(super) fn cure_lag(cluster: &Cluster, desired: &Desired, observed: &Observed
 }
 
 pub(super) fn concern(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
-    let waits = matches!(observed.turn, Turn::Behind(_));
-    let due = outdated(desired, observed)
-        .filter(|id| !waits_for_answer(desired, observed, *id))
-        .filter(|id| !waits || !is_release_update(desired, observed, *id));
+    let due = due(desired, observed).filter(|id| !waits_for_answer(desired, observed, *id));
     let Some(id) = due.min_by_key(|id| rank(observed, *id)) else {
         return Verdict::Pass;
     };
@@ -148,10 +145,11 @@ pub fn is_for_release(desired: &Desired, observed: &Observed, step: &Step) -> bo
         && is_release_update(desired, observed, *id))
 }
 
-/// True if a member is ready, and only a new release of the operator has made it outdated.
+/// True if only a new release of the operator has made a member outdated, and it has something to lose. A member that lags or
+/// is not ready may be well in a moment.
 fn is_release_update(desired: &Desired, observed: &Observed, id: ServerId) -> bool {
     let member = observed.members.get(&id);
-    observed.ready(id) && member.is_some_and(|member| matches_manifest(desired, member))
+    member.is_some_and(|member| !member.is_idle() && matches_manifest(desired, member))
 }
 
 /// True if the manifest still asks for what a member was started with.
@@ -160,9 +158,9 @@ fn matches_manifest(desired: &Desired, member: &Member) -> bool {
     made.is_none_or(|made| *made == desired.template(member.role).manifest_hash)
 }
 
-/// True if a member's pod is ready, its answer is missing or incomplete, and the template may be wrong. A sick member waits
-/// neither for the ensemble's turn nor for updated members to be healthy. A lost answer must not have that effect. Nor
-/// does a blocked disk justify a release out of turn.
+/// True if a member's pod is ready, its answer is missing or incomplete, and the template may be wrong. A sick member takes
+/// no turn, and does not wait for updated members to be healthy. A lost answer must not have that effect. Nor does a blocked
+/// disk justify a release without a turn.
 fn waits_for_answer(desired: &Desired, observed: &Observed, id: ServerId) -> bool {
     let mut updated = running(observed).filter(|id| {
         let member = observed.members.get(id);
@@ -183,6 +181,13 @@ pub(super) fn waits_for_third_voter(cluster: &Cluster, observed: &Observed, id: 
     let is_one_of_two =
         |it: &Membership| it.role(id) == Some(Role::Voter) && it.voters().count() == 2;
     cluster.voters.replicas > 2 && observed.committed.as_ref().is_some_and(is_one_of_two)
+}
+
+/// Outdated members, except those that wait for the ensemble's turn.
+fn due(desired: &Desired, observed: &Observed) -> impl Iterator<Item = ServerId> {
+    let waits = matches!(observed.turn, Turn::Behind(_));
+    outdated(desired, observed)
+        .filter(move |id| !waits || !is_release_update(desired, observed, *id))
 }
 
 /// Members that run with an old template.

@@ -231,3 +231,31 @@ fn a_disk_that_stalls_does_not_bring_a_release_out_of_turn() {
     world.turn = Turn::Ours;
     assert_eq!(step(&world, to), "restart member 1");
 }
+
+#[test]
+fn a_member_that_is_sick_for_a_moment_does_not_bring_a_release_out_of_turn() {
+    // The new release does not start, so the ensemble that got it first keeps the turn.
+    let behind = |spec: &str| {
+        let mut world = at_rest(spec);
+        for it in world.members.values_mut() {
+            it.template_hash = Some("old release".into());
+        }
+        world.turn = Turn::Behind(vec!["ns/first".into()]);
+        world
+    };
+    // The only voter has crashed once. It leads again, and the kubelet has not probed it yet.
+    let one = "voters: {replicas: 1}";
+    let mut is_back = behind(one);
+    member(&mut is_back, 1).pod.ready = Some(false);
+    // One of three lags, at rest or while the ensemble is to grow.
+    let mut lags = behind("");
+    (2..=3).for_each(|id| answer(&mut lags, id).zxid += 20_000);
+    let five = "voters: {replicas: 5}";
+    let mut cases = [(is_back, one), (lags.clone(), ""), (lags, five)];
+    let steps = cases.each_ref().map(|(world, to)| step(world, to));
+    assert_eq!(steps, [NO_STEP; 3]);
+    for (world, to) in &mut cases {
+        world.turn = Turn::NotNeeded;
+        assert_eq!(step(world, to), "restart member 1");
+    }
+}

@@ -11,6 +11,7 @@ mod caches;
 mod claims;
 pub mod context;
 mod controller;
+mod late_promotion;
 pub mod members;
 mod merge_patch;
 pub mod metrics;

@@ -89,7 +89,7 @@ impl<M: Members> KubernetesBackend<'_, M> {
                 };
                 self.reconfigure(observed, &change).await
             }
-            Step::Stop { ids } => self.stop(ids).await,
+            Step::Stop { ids } => self.stop(observed, ids).await,
             Step::Retire { id, data } => self.retire(*id, *data).await,
             Step::Replace { id, why } => {
                 self.give_up(*id, &names::retired_value(&why.to_string()))
@@ -362,7 +362,8 @@ impl<M: Members> KubernetesBackend<'_, M> {
         }
     }
 
-    async fn stop(&self, ids: &[ServerId]) -> Result<(), BackendError> {
+    async fn stop(&self, observed: &Observed, ids: &[ServerId]) -> Result<(), BackendError> {
+        self.void_late_promotion(observed, ids).await?;
         let mut outcome = Ok(());
         for id in ids {
             let stopped = self.delete_pod(*id).await;
@@ -458,7 +459,7 @@ impl<M: Members> KubernetesBackend<'_, M> {
     }
 
     /// The superuser password, created if there is none yet.
-    async fn super_password(&self) -> Result<String, BackendError> {
+    pub(super) async fn super_password(&self) -> Result<String, BackendError> {
         let name = names::super_secret(&self.cluster.name);
         if let Some(password) = self.stored_password(&name).await? {
             return Ok(password);

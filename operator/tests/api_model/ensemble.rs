@@ -80,6 +80,10 @@ pub struct Ensemble {
     pub load: bool,
     /// Number of attempted changes of the membership based on an outdated version.
     pub refused: u64,
+    /// True if the next request to change the membership is delayed until its sender has given up.
+    pub delays_change: bool,
+    /// That request: its addresses, its password and the change.
+    pub delayed: Option<(Vec<String>, String, Change)>,
     /// How often each member's process was started, by id.
     pub starts: BTreeMap<u32, u64>,
 }
@@ -356,6 +360,10 @@ impl World {
         password: &str,
         change: &Change,
     ) -> Result<(), ReconfigError> {
+        if std::mem::take(&mut self.ensemble.delays_change) {
+            self.ensemble.delayed = Some((addresses.into(), password.into(), change.clone()));
+            return Err(ReconfigError::Lost);
+        }
         let serving = addresses.iter().filter_map(|address| {
             let report = self.ask(address)?;
             let serves = report.answer.state != State::NotServing;
@@ -390,6 +398,12 @@ impl World {
         self.note(format!("committed: {}", next.lines().join(" ")));
         self.commit(next);
         Ok(())
+    }
+
+    /// Lets the delayed request arrive.
+    pub fn deliver_change(&mut self) -> Result<(), ReconfigError> {
+        let (addresses, password, change) = self.ensemble.delayed.take().expect("one was delayed");
+        self.reconfigure(&addresses, &password, &change)
     }
 
     fn commit(&mut self, next: Membership) {

@@ -9,6 +9,7 @@
 mod api_model;
 mod budgets;
 mod chance;
+mod late_requests;
 mod losses;
 mod lossy;
 mod manifest;

@@ -1,0 +1,58 @@
+//! Guards against a promotion that the operator has given up, but that is still on its way to the leader.
+//!
+//! All other members are removed from the membership before they stop, and that changes its version. Those that were to
+//! join a single voter follow outside the membership, so the version that such a request names would still be in force.
+
+use super::backend::KubernetesBackend;
+use super::members::Members;
+use super::seen;
+use crate::backend::{BackendError, Class};
+use crate::membership::{Role, ServerId};
+use crate::observed::{Instance, Member, Observed};
+use crate::reconfigure::Change;
+
+impl<M: Members> KubernetesBackend<'_, M> {
+    /// Removes running members that a single voter could still promote. This changes only the version of the membership.
+    /// It fails if their promotion has come first. If the password is refused they are stopped anyway, because the only
+    /// voter would have to restart to learn it.
+    pub(super) async fn void_late_promotion(
+        &self,
+        observed: &Observed,
+        ids: &[ServerId],
+    ) -> Result<(), BackendError> {
+        let committed = observed.committed.as_ref();
+        let Some(committed) = committed.filter(|it| it.voters().count() == 1) else {
+            return Ok(());
+        };
+        let may_join = |it: &Member| it.role == Role::Voter && it.instance == Instance::Running;
+        let outside = ids.iter().filter(|id| committed.role(**id).is_none());
+        let leaving = outside.filter(|id| observed.members.get(id).is_some_and(may_join));
+        let change = Change {
+            joining: Vec::new(),
+            leaving: leaving.copied().collect(),
+            from_version: committed.version,
+        };
+        if change.leaving.is_empty() {
+            return Ok(());
+        }
+        match self.ask_only_voter(observed, &change).await {
+            Err(error) if error.class() == Class::Refused => Ok(()),
+            outcome => outcome,
+        }
+    }
+
+    async fn ask_only_voter(
+        &self,
+        observed: &Observed,
+        change: &Change,
+    ) -> Result<(), BackendError> {
+        let password = self.super_password().await?;
+        let mut addresses = seen::ask_at(&self.seen);
+        let leader = observed.leader().and_then(|id| addresses.remove(&id));
+        self.ctx.fence.check("changing the membership")?;
+        let members = &self.ctx.members;
+        Ok(members
+            .reconfigure(leader.as_slice(), &password, change)
+            .await?)
+    }
+}

@@ -108,11 +108,20 @@ async fn reconfigure_at(
     {
         Ok(_) => Ok(()),
         Err(Error::BadVersion) => Err(ReconfigError::Outdated),
-        Err(Error::ConnectionLoss | Error::SessionExpired) => Err(ReconfigError::Lost),
+        Err(error) if is_unanswered(&error) => Err(ReconfigError::Lost),
         Err(Error::UnexpectedErrorCode(NEW_CONFIG_NO_QUORUM)) => Err(ReconfigError::NoQuorum),
         Err(Error::UnexpectedErrorCode(RECONFIG_IN_PROGRESS)) => Err(ReconfigError::InProgress),
         Err(error) => Err(ReconfigError::Refused(error)),
     }
+}
+
+/// True if the connection or the session ended before the answer. The client reports a reset, or a server that stays silent,
+/// as a custom error.
+fn is_unanswered(error: &Error) -> bool {
+    matches!(
+        error,
+        Error::ConnectionLoss | Error::SessionExpired | Error::ClientClosed | Error::Custom(_)
+    )
 }
 
 /// Generates a random password for the superuser.

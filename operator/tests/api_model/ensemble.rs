@@ -84,6 +84,8 @@ pub struct Ensemble {
     pub delays_change: bool,
     /// That request: its addresses, its password and the change.
     pub delayed: Option<(Vec<String>, String, Change)>,
+    /// Makes the error with which the next request fails, before it has reached a server.
+    pub fails_change: Option<fn() -> ReconfigError>,
     /// How often each member's process was started, by id.
     pub starts: BTreeMap<u32, u64>,
 }
@@ -363,6 +365,9 @@ impl World {
         if std::mem::take(&mut self.ensemble.delays_change) {
             self.ensemble.delayed = Some((addresses.into(), password.into(), change.clone()));
             return Err(ReconfigError::Lost);
+        }
+        if let Some(error) = self.ensemble.fails_change.take() {
+            return Err(error());
         }
         let serving = addresses.iter().filter_map(|address| {
             let report = self.ask(address)?;

@@ -1,6 +1,11 @@
 //! A request to change the membership that arrives after the operator has given it up.
 
+use std::io::{Read, Write};
+use std::net::TcpListener;
+use std::thread;
+
 use operator::plan::Step;
+use operator::reconfigure::{Change, ReconfigError, reconfigure};
 
 use super::model::run;
 use super::pairs::ensemble;
@@ -8,8 +13,7 @@ use super::scenarios::{spec, voters};
 
 /// The request is delayed, and the manifest asks for one voter again. If the newcomers got their votes while their pods
 /// end, the only voter would lose its quorum.
-#[test]
-fn a_promotion_that_arrives_while_its_members_stop_is_refused() {
+fn take_back_a_promotion(next_error: Option<fn() -> ReconfigError>) {
     run(async {
         let mut sim = ensemble(spec(1, 0)).await;
         sim.world.lock().ensemble.delays_change = true;
@@ -20,6 +24,7 @@ fn a_promotion_that_arrives_while_its_members_stop_is_refused() {
             }
         }
         voters(&mut sim.world.lock(), 1);
+        sim.world.lock().ensemble.fails_change = next_error;
         let outcome = sim.operator.pass().await.unwrap().unwrap();
         let step = outcome.plan.next;
         assert!(matches!(step, Some(Step::Stop { .. })), "{step:?}");
@@ -32,3 +37,52 @@ fn a_promotion_that_arrives_while_its_members_stop_is_refused() {
         sim.converge().await.unwrap();
     });
 }
+
+#[test]
+fn a_promotion_that_arrives_while_its_members_stop_is_refused() {
+    take_back_a_promotion(None);
+}
+
+#[test]
+fn members_do_not_stop_if_the_connection_breaks_before_their_promotion_is_void() {
+    take_back_a_promotion(Some(error_of_a_reset));
+}
+
+/// The error of the real client if its connection is reset during the request.
+fn error_of_a_reset() -> ReconfigError {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let addresses = [listener.local_addr().unwrap().to_string()];
+    thread::spawn(move || reset_at_reconfig(&listener));
+    let client = thread::spawn(move || {
+        let change = Change {
+            joining: Vec::new(),
+            leaving: Vec::new(),
+            from_version: 1,
+        };
+        let mut runtime = tokio::runtime::Builder::new_current_thread();
+        let runtime = runtime.enable_all().build().unwrap();
+        runtime.block_on(reconfigure(&addresses, "secret", &change))
+    });
+    client.join().unwrap().unwrap_err()
+}
+
+/// Accepts a session, and closes its connection with a `reconfig` partly unread. That resets it.
+fn reset_at_reconfig(listener: &TcpListener) {
+    let (mut stream, _) = listener.accept().unwrap();
+    // Version, timeout, session, an empty password of 16 bytes, not read-only.
+    let mut session = vec![0; 37];
+    session[6..8].copy_from_slice(&4_000_u16.to_be_bytes());
+    (session[15], session[19]) = (1, 16);
+    let mut session = Some(session);
+    // Length, xid and operation.
+    let mut head = [0; 12];
+    while stream.read_exact(&mut head).is_ok() && head[8..] != RECONFIG.to_be_bytes() {
+        let len = u32::from_be_bytes(head[..4].try_into().unwrap());
+        stream.read_exact(&mut vec![0; len as usize - 8]).unwrap();
+        let answer = session.take().unwrap_or([&head[4..8], &[0; 12]].concat());
+        let len = u32::try_from(answer.len()).unwrap().to_be_bytes();
+        stream.write_all(&[&len[..], &answer].concat()).unwrap();
+    }
+}
+
+const RECONFIG: i32 = 16;

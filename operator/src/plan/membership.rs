@@ -123,11 +123,10 @@ fn forget(target: &Target<'_>, observed: &Observed, committed: &Membership) -> V
     let stays = |id: ServerId| {
         grows_first && committed.role(id) == Some(Role::Voter) && observed.healthy(id)
     };
-    let is_given_up = |id: ServerId| observed.members.get(&id).is_none_or(|it| it.retired);
     let lost = committed
         .servers
         .keys()
-        .filter(|id| is_given_up(**id) || observed.is_copy_of_voter(**id))
+        .filter(|id| is_given_up(observed, **id) || observed.is_copy_of_voter(**id))
         .filter(|id| !stays(**id))
         .min_by_key(|id| observed.healthy(**id));
     let Some(id) = lost else {
@@ -141,6 +140,11 @@ fn forget(target: &Target<'_>, observed: &Observed, committed: &Membership) -> V
         },
         verdict => verdict,
     }
+}
+
+/// True if a server has no home any more, or was written off.
+fn is_given_up(observed: &Observed, id: ServerId) -> bool {
+    observed.members.get(&id).is_none_or(|it| it.retired)
 }
 
 /// Promotes future voters that have caught up. If there are too many by now, they are removed instead.
@@ -246,6 +250,10 @@ fn shrink_voters(
         return Verdict::Pass;
     }
     let mut ids = surplus(cluster, observed, committed, Role::Voter);
+    if cluster.voters.replicas == 1 {
+        // The last voter must not come to need one that was given up, and may never come back once it has stopped.
+        ids.extend(committed.voters().filter(|id| is_given_up(observed, *id)));
+    }
     let vote = ids
         .iter()
         .all(|id| committed.role(*id) == Some(Role::Voter));

@@ -23,6 +23,7 @@ mod rivals;
 mod scenarios;
 mod second_lives;
 mod second_thoughts;
+mod shrinking;
 mod sim;
 mod specs;
 mod stories;

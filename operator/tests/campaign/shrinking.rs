@@ -1,0 +1,32 @@
+//! Faults while the ensemble shrinks.
+
+use operator::plan::Step;
+
+use super::losses::delete_claim;
+use super::model::run;
+use super::pairs::ensemble;
+use super::scenarios::{delete_pod, someone, spec, voters};
+
+/// The claim of one follower is deleted, and an answer of the other is lost. If that one left alone, the leader would need
+/// the first, which cannot come back once its pod has ended.
+#[test]
+fn the_last_voter_does_not_come_to_need_one_whose_claim_was_deleted() {
+    run(async {
+        let mut sim = ensemble(spec(3, 0)).await;
+        let leader = someone(&sim.world.lock(), Some(true));
+        let (doomed, unheard) = (leader % 3 + 1, (leader + 1) % 3 + 1);
+        delete_claim(&mut sim.world.lock(), doomed);
+        voters(&mut sim.world.lock(), 1);
+        sim.step().await.unwrap();
+        let step = &sim.last.as_ref().unwrap().plan.next;
+        assert!(matches!(step, Some(Step::Replace { .. })), "{step:?}");
+        for server in sim.world.lock().ensemble.servers.values_mut() {
+            server.silent = u32::from(server.id == unheard);
+        }
+        sim.step().await.unwrap();
+        delete_pod(&mut sim.world.lock(), doomed);
+        if let Err(why) = sim.converge().await {
+            panic!("{}", sim.tell("shrinking", &why));
+        }
+    });
+}

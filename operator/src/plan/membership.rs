@@ -132,13 +132,15 @@ fn forget(target: &Target<'_>, observed: &Observed, committed: &Membership) -> V
     let Some(id) = lost else {
         return Verdict::Pass;
     };
-    match remove(observed, committed, vec![*id]) {
-        // It may be needed until a surplus voter that is down has left.
-        wait @ Verdict::Wait(_) => match shrink_voters(target, observed, committed) {
-            step @ Verdict::Do(_) => step,
-            Verdict::Pass | Verdict::Wait(_) => wait,
-        },
-        verdict => verdict,
+    let alone = remove(observed, committed, vec![*id]);
+    // It may be needed until a surplus voter that is down has left. And of three voters that become one, two leave together.
+    let leaves_two = voters == 3 && target.cluster.voters.replicas == 1;
+    if !leaves_two && !matches!(alone, Verdict::Wait(_)) {
+        return alone;
+    }
+    match shrink_voters(target, observed, committed) {
+        step @ Verdict::Do(_) => step,
+        Verdict::Pass | Verdict::Wait(_) => alone,
     }
 }
 

@@ -30,3 +30,23 @@ fn the_last_voter_does_not_come_to_need_one_whose_claim_was_deleted() {
         }
     });
 }
+
+/// The claim of one follower is deleted, and the disk of the other fails just after the first has left. If that one had left
+/// alone, the leader would be one of two voters, and could never lead again.
+#[test]
+fn a_voter_that_was_given_up_does_not_leave_two_behind_where_one_is_wanted() {
+    run(async {
+        let mut sim = ensemble(spec(3, 0)).await;
+        let leader = someone(&sim.world.lock(), Some(true));
+        let (doomed, damaged) = (leader % 3 + 1, (leader + 1) % 3 + 1);
+        delete_claim(&mut sim.world.lock(), doomed);
+        voters(&mut sim.world.lock(), 1);
+        sim.steps(2).await.unwrap();
+        let left = sim.world.lock().voters();
+        assert!(left.iter().all(|id| id.0 != doomed), "{left:?}");
+        sim.world.lock().damage(damaged);
+        if let Err(why) = sim.converge().await {
+            panic!("{}", sim.tell("shrinking", &why));
+        }
+    });
+}

@@ -6,15 +6,15 @@
 use super::backend::KubernetesBackend;
 use super::members::Members;
 use super::seen;
-use crate::backend::{BackendError, Class};
+use crate::backend::BackendError;
 use crate::membership::{Role, ServerId};
 use crate::observed::{Instance, Member, Observed};
-use crate::reconfigure::Change;
+use crate::reconfigure::{Change, ReconfigError};
 
 impl<M: Members> KubernetesBackend<'_, M> {
     /// Removes running members that a single voter could still promote. This changes only the version of the membership.
-    /// It fails if their promotion has come first. If the password is refused they are stopped anyway, because the only
-    /// voter would have to restart to learn it.
+    /// It fails if their promotion has come first, or if the password cannot be read. If the only voter refuses the password
+    /// they are stopped anyway, because it would have to restart to learn it.
     pub(super) async fn void_late_promotion(
         &self,
         observed: &Observed,
@@ -36,7 +36,7 @@ impl<M: Members> KubernetesBackend<'_, M> {
             return Ok(());
         }
         match self.ask_only_voter(observed, &change).await {
-            Err(error) if error.class() == Class::Refused => Ok(()),
+            Err(BackendError::Reconfig(ReconfigError::Refused(_))) => Ok(()),
             outcome => outcome,
         }
     }

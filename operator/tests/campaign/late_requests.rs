@@ -6,14 +6,16 @@ use std::thread;
 
 use operator::plan::Step;
 use operator::reconfigure::{Change, ReconfigError, reconfigure};
+use serde_json::{Value, json};
 
+use super::api_model::{Key, World};
 use super::model::run;
 use super::pairs::ensemble;
 use super::scenarios::{spec, voters};
 
 /// The request is delayed, and the manifest asks for one voter again. If the newcomers got their votes while their pods
-/// end, the only voter would lose its quorum.
-fn take_back_a_promotion(next_error: Option<fn() -> ReconfigError>) {
+/// end, the only voter would lose its quorum. `fault` strikes the pass that is to stop them.
+fn take_back_a_promotion(fault: fn(&mut World)) {
     run(async {
         let mut sim = ensemble(spec(1, 0)).await;
         sim.world.lock().ensemble.delays_change = true;
@@ -24,8 +26,10 @@ fn take_back_a_promotion(next_error: Option<fn() -> ReconfigError>) {
             }
         }
         voters(&mut sim.world.lock(), 1);
-        sim.world.lock().ensemble.fails_change = next_error;
+        let data = sim.world.lock().store.get(&secret()).unwrap()["data"].clone();
+        fault(&mut sim.world.lock());
         let outcome = sim.operator.pass().await.unwrap().unwrap();
+        set_secret(&mut sim.world.lock(), data);
         let step = outcome.plan.next;
         assert!(matches!(step, Some(Step::Stop { .. })), "{step:?}");
         let arrival = sim.world.lock().deliver_change();
@@ -40,12 +44,25 @@ fn take_back_a_promotion(next_error: Option<fn() -> ReconfigError>) {
 
 #[test]
 fn a_promotion_that_arrives_while_its_members_stop_is_refused() {
-    take_back_a_promotion(None);
+    take_back_a_promotion(|_| {});
 }
 
 #[test]
 fn members_do_not_stop_if_the_connection_breaks_before_their_promotion_is_void() {
-    take_back_a_promotion(Some(error_of_a_reset));
+    take_back_a_promotion(|world| world.ensemble.fails_change = Some(error_of_a_reset));
+}
+
+#[test]
+fn members_do_not_stop_if_the_password_to_void_their_promotion_cannot_be_read() {
+    take_back_a_promotion(|world| set_secret(world, json!({})));
+}
+
+fn secret() -> Key {
+    Key::new("secrets", "ns", "demo-super")
+}
+
+fn set_secret(world: &mut World, data: Value) {
+    world.store.edit(&secret(), |it| it["data"] = data);
 }
 
 /// The error of the real client if its connection is reset during the request.

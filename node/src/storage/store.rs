@@ -365,7 +365,7 @@ fn load(
     if options.others && !was_alone && last > recovered.from {
         recovery::check_history(dirs, sure, last)?;
     }
-    sure.records_flushes = false;
+    sure.records_flushes &= last <= sure.flushed; // Anything beyond may be Apache's.
     // Anything else that was read may not be on stable storage until the log is opened for writing.
     let marks = create_marks(dirs, sure)?;
     let epochs = EpochFiles::open(dirs.snap_dir(), last, known.map(|_| &marks))?;

@@ -273,3 +273,31 @@ fn writes_without_a_flush_are_not_standalone() {
     log.roll().unwrap();
     assert_eq!(open(&disk, false).unwrap().standing, Standing::Whole);
 }
+
+/// Three members that run, and the end of their history.
+fn running() -> (Ensemble, Zxid) {
+    let mut ensemble = stopped();
+    start(&mut ensemble, &MEMBERS);
+    ensemble.write(10);
+    let last = ensemble.running(1).unwrap().replica.last_zxid();
+    (ensemble, last)
+}
+
+/// Members 2 and 3 write once more. Apache's server writes more than that on the directories of member 1, after `last`.
+fn apaches_writes_win_no_election(ensemble: &mut Ensemble, last: Zxid) {
+    ensemble.write(10);
+    [2, 3].into_iter().for_each(|id| ensemble.stop(id, None));
+    write_as_apache(&ensemble.members[&1].disk, last, 5);
+    MEMBERS.into_iter().for_each(|id| ensemble.start(id));
+    assert!(ensemble.run(60_000, Ensemble::is_settled));
+    assert_eq!(ensemble.missing(2), Vec::<&String>::new());
+}
+
+/// The start ends before it opens the log for writing, for example because a port is in use.
+#[test]
+fn a_failed_start_does_not_hide_later_writes_of_a_standalone_apache_server() {
+    let (mut ensemble, last) = running();
+    ensemble.stop(1, None);
+    drop(open(&ensemble.members[&1].disk, false).unwrap());
+    apaches_writes_win_no_election(&mut ensemble, last);
+}

@@ -37,17 +37,27 @@ pub(super) fn allow_removals(dir: &Dir, mut known: Known) -> Result<Known, Stora
 }
 
 /// Notes that the server has run standalone if Apache's server has written to the log without joining a leader. Its files
-/// record no flushes, and it has left `currentEpoch` as it was. Returns true in that case.
-pub(super) fn note_standalone(dirs: &DataDirs, known: Known) -> Result<bool, StorageError> {
-    if !known.records_flushes || !epoch::was_saved_by_us(dirs.snap_dir())? {
+/// record no flushes, and it has left `currentEpoch` as it was. Returns true in that case. If damage leaves a doubt and
+/// there are `others`, fails, so that they repair this server.
+pub(super) fn note_standalone(
+    dirs: &DataDirs,
+    known: Known,
+    others: bool,
+) -> Result<bool, StorageError> {
+    if !known.records_flushes || epoch::has_apache_joined(dirs.snap_dir())? {
         return Ok(false);
     }
     let files = dirs::log_files(dirs.log_dir())?;
     for file in files.iter().filter(|file| file.zxid > known.flushed) {
         let mut reader = LogFileReader::open(dirs.log_dir(), &file.path)?;
-        if !reader.was_flushed_beyond(0) && matches!(reader.next_record()?, Next::Record(_)) {
-            return standalone::note(dirs, Zxid(file.zxid.0 - 1)).map(|()| true);
+        if reader.was_flushed_beyond(0) || !matches!(reader.next_record()?, Next::Record(_)) {
+            continue;
         }
+        if others && !epoch::was_saved_by_us(dirs.snap_dir())? {
+            let what = "an Apache server has written this file, perhaps without a leader";
+            return Err(reader.damaged(0, what));
+        }
+        return standalone::note(dirs, Zxid(file.zxid.0 - 1)).map(|()| true);
     }
     Ok(false)
 }

@@ -221,6 +221,13 @@ pub(super) fn was_saved_by_us(dir: &Dir) -> Result<bool, StorageError> {
     Ok(content.is_some_and(|content| content.ends_with(b"\n")))
 }
 
+/// True if the files show that an Apache server has joined a leader. `acceptedEpoch` stands in for a lost or damaged
+/// `currentEpoch`.
+pub(super) fn has_apache_joined(dir: &Dir) -> Result<bool, StorageError> {
+    let has_promised = !was_saved_by_us(dir)? && read_apaches(dir, ACCEPTED)?.is_some();
+    Ok(has_promised || was_saved_by_apache(dir)?)
+}
+
 fn read_apaches(dir: &Dir, name: &str) -> Result<Option<Epoch>, StorageError> {
     let content = dir.content(&dir.join(name))?.unwrap_or_default();
     Ok(String::from_utf8_lossy(&content).parse().ok().map(Epoch))

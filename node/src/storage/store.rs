@@ -361,7 +361,7 @@ fn load(
     if is_unmarked && !options.is_alone {
         apache::check_skipped(dirs, recovered.from, last, sure.current)?;
     }
-    let was_alone = apache::note_standalone(dirs, sure)?;
+    let was_alone = apache::note_standalone(dirs, sure, options.others)?;
     if options.others && !was_alone && last > recovered.from {
         recovery::check_history(dirs, sure, last)?;
     }

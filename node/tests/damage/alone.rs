@@ -301,3 +301,30 @@ fn a_failed_start_does_not_hide_later_writes_of_a_standalone_apache_server() {
     drop(open(&ensemble.members[&1].disk, false).unwrap());
     apaches_writes_win_no_election(&mut ensemble, last);
 }
+
+/// The power fails right after an election, before `currentEpoch` is flushed. A standalone server does not read that file.
+#[test]
+fn an_empty_epoch_file_does_not_hide_writes_of_a_standalone_apache_server() {
+    let (mut ensemble, last) = running();
+    let path = Path::new(DATA).join("version-2/currentEpoch");
+    let empties = |keep: &Keep| {
+        let disk = ensemble.members[&1].disk.duplicate();
+        disk.crash(*keep);
+        disk.content(&path) == Some(Vec::new())
+    };
+    let keep = (0..200).map(Keep::Some).find(empties).unwrap();
+    ensemble.stop(1, Some(keep));
+    apaches_writes_win_no_election(&mut ensemble, last);
+    has_all(&ensemble);
+}
+
+/// Apache's server has promised a later epoch, so it had a leader.
+#[test]
+fn a_lost_epoch_file_does_not_make_an_apache_follower_standalone() {
+    let disk = stopped().members[&1].disk.clone();
+    write_as_apache(&disk, Epoch(2).start(), 3);
+    let dir = Path::new(DATA).join("version-2");
+    assert!(disk.rot(&dir.join("acceptedEpoch"), |text| *text = b"2".to_vec()));
+    disk.lose(&dir.join("currentEpoch"));
+    assert_eq!(open(&disk, false).unwrap().standing, Standing::Whole);
+}

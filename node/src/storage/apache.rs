@@ -1,6 +1,8 @@
 //! Files that an Apache server has used. It leaves our notes as they are. So they claim too much if it has removed parts of
 //! our log, and too little if it has got a snapshot from a leader.
 
+use std::path::Path;
+
 use node_core::zxid::{Epoch, Zxid};
 
 use super::dirs::DataDirs;
@@ -48,18 +50,34 @@ pub(super) fn note_standalone(
         return Ok(false);
     }
     let files = dirs::log_files(dirs.log_dir())?;
-    for file in files.iter().filter(|file| file.zxid > known.flushed) {
-        let mut reader = LogFileReader::open(dirs.log_dir(), &file.path)?;
-        if reader.was_flushed_beyond(0) || !matches!(reader.next_record()?, Next::Record(_)) {
-            continue;
-        }
-        if others && !epoch::was_saved_by_us(dirs.snap_dir())? {
+    // The file that holds the mark counts, too: Apache's server may have written it in place of a lost one.
+    let marked = files.iter().rposition(|file| file.zxid <= known.flushed);
+    for file in &files[marked.unwrap_or(0)..] {
+        let reader = match read_beyond(dirs.log_dir(), &file.path, known.flushed) {
+            Ok(Some(reader)) => reader,
+            Ok(None) => continue,
+            // The replay did not need this file.
+            Err(error) if error.is_damage() && file.zxid <= known.flushed => continue,
+            Err(error) => return Err(error),
+        };
+        let is_sure = file.zxid > known.flushed && epoch::was_saved_by_us(dirs.snap_dir())?;
+        if others && !is_sure {
             let what = "an Apache server has written this file, perhaps without a leader";
             return Err(reader.damaged(0, what));
         }
         return standalone::note(dirs, Zxid(file.zxid.0 - 1)).map(|()| true);
     }
     Ok(false)
+}
+
+/// Reads a log file of Apache's up to its first transaction after `zxid`. `None` if it has none, or if the file is ours.
+fn read_beyond(dir: &Dir, path: &Path, zxid: Zxid) -> Result<Option<LogFileReader>, StorageError> {
+    let mut reader = LogFileReader::open(dir, path)?;
+    if reader.was_flushed_beyond(0) {
+        return Ok(None);
+    }
+    while reader.last() <= zxid && matches!(reader.next_record()?, Next::Record(_)) {}
+    Ok((reader.last() > zxid).then_some(reader))
 }
 
 /// Fails if Apache's server has run since the installation of the snapshot of `zxid` began. To finish it would remove what

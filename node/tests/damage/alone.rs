@@ -328,3 +328,17 @@ fn a_lost_epoch_file_does_not_make_an_apache_follower_standalone() {
     disk.lose(&dir.join("currentEpoch"));
     assert_eq!(open(&disk, false).unwrap().standing, Standing::Whole);
 }
+
+/// Apache's server does not miss the newest log file. It writes one of the same name, with other transactions.
+#[test]
+fn a_standalone_apache_server_does_not_hide_that_a_log_file_is_lost() {
+    let (mut ensemble, last) = running();
+    let member = ensemble.members.get_mut(&1).unwrap();
+    member.running.as_mut().unwrap().log.roll().unwrap();
+    ensemble.write(10);
+    ensemble.stop(1, None);
+    let disk = &ensemble.members[&1].disk;
+    disk.lose(&newest_log(disk));
+    apaches_writes_win_no_election(&mut ensemble, last);
+    has_all(&ensemble);
+}

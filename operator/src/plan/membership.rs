@@ -116,13 +116,16 @@ fn set_copies_aside(_: &Target<'_>, observed: &Observed, committed: &Membership)
 ///
 /// While voters are missing, one that serves stays until new ones have copied its data. The exception: if servers 1 and 2 are the
 /// only voters and server 1 keeps its data, server 2 leaves first. Otherwise server 1 could never lead again once server 2 stopped.
+///
+/// Of three voters that become one, two leave together. So one that serves also stays while a stopped rollout keeps the other.
 fn forget(target: &Target<'_>, observed: &Observed, committed: &Membership) -> Verdict {
     let voters = committed.voters().count();
     let is_safer_alone = voters == 2 && committed.voters().any(|id| observed.keeps_data(id));
     let grows_first = voters < target.cluster.voters.replicas && !is_safer_alone;
-    let stays = |id: ServerId| {
-        grows_first && committed.role(id) == Some(Role::Voter) && observed.healthy(id)
-    };
+    let leaves_two = voters == 3 && target.cluster.voters.replicas == 1;
+    let is_needed = grows_first || (leaves_two && rollout::is_stopped(target.desired, observed));
+    let stays =
+        |id: ServerId| is_needed && committed.role(id) == Some(Role::Voter) && observed.healthy(id);
     let lost = committed
         .servers
         .keys()
@@ -133,8 +136,7 @@ fn forget(target: &Target<'_>, observed: &Observed, committed: &Membership) -> V
         return Verdict::Pass;
     };
     let alone = remove(observed, committed, vec![*id]);
-    // It may be needed until a surplus voter that is down has left. And of three voters that become one, two leave together.
-    let leaves_two = voters == 3 && target.cluster.voters.replicas == 1;
+    // It may be needed until a surplus voter that is down has left.
     if !leaves_two && !matches!(alone, Verdict::Wait(_)) {
         return alone;
     }

@@ -1,7 +1,9 @@
 //! Faults while the ensemble shrinks.
 
 use operator::plan::Step;
+use serde_json::json;
 
+use super::api_model::World;
 use super::losses::delete_claim;
 use super::model::run;
 use super::pairs::ensemble;
@@ -48,5 +50,31 @@ fn a_voter_that_was_given_up_does_not_leave_two_behind_where_one_is_wanted() {
         if let Err(why) = sim.converge().await {
             panic!("{}", sim.tell("shrinking", &why));
         }
+    });
+}
+
+/// The same while a wrong image has stopped the rollout at an observer. The other follower may not leave yet, so the first
+/// must stay, too.
+#[test]
+fn a_voter_that_was_given_up_does_not_leave_alone_while_the_rollout_is_stopped() {
+    run(async {
+        let mut sim = ensemble(spec(3, 1)).await;
+        let image = |world: &mut World, it: &str| world.edit_spec(|spec| spec["image"] = json!(it));
+        image(&mut sim.world.lock(), "node:missing");
+        sim.until_said("cannot be pulled").await.unwrap();
+        let leader = someone(&sim.world.lock(), Some(true));
+        let (doomed, damaged) = (leader % 3 + 1, (leader + 1) % 3 + 1);
+        voters(&mut sim.world.lock(), 1);
+        delete_claim(&mut sim.world.lock(), doomed);
+        sim.steps(20).await.unwrap();
+        sim.world.lock().damage(damaged);
+        for _ in 0..60 {
+            if let Err(why) = sim.step().await {
+                panic!("{}", sim.tell("shrinking", &why));
+            }
+            assert!(sim.world.lock().leader().is_some());
+        }
+        image(&mut sim.world.lock(), "node:2");
+        sim.converge().await.unwrap();
     });
 }

@@ -525,7 +525,7 @@ fn drains_leave_a_quorum_though_the_leader_does_not_answer_after_a_promotion() {
 }
 
 /// Lets time pass until member 2 of three has left to be replaced.
-async fn lose_voter(sim: &mut Sim, lose: fn(&mut World, u32)) {
+pub async fn lose_voter(sim: &mut Sim, lose: fn(&mut World, u32)) {
     lose(&mut sim.world.lock(), 2);
     for _ in 0..200 {
         sim.step().await.unwrap();

@@ -6,7 +6,7 @@ use serde_json::json;
 use super::api_model::World;
 use super::losses::delete_claim;
 use super::model::run;
-use super::pairs::ensemble;
+use super::pairs::{ensemble, lose_voter};
 use super::scenarios::{delete_pod, someone, spec, voters};
 
 /// The claim of one follower is deleted, and an answer of the other is lost. If that one left alone, the leader would need
@@ -75,6 +75,31 @@ fn a_voter_that_was_given_up_does_not_leave_alone_while_the_rollout_is_stopped()
             assert!(sim.world.lock().leader().is_some());
         }
         image(&mut sim.world.lock(), "node:2");
+        sim.converge().await.unwrap();
+    });
+}
+
+/// The replacement of a damaged voter finds no room, so the manifest asks for one voter. A drain has been waiting for the
+/// follower. It must go on waiting as long as the leader needs that one.
+#[test]
+fn a_drain_waits_until_the_second_of_two_voters_has_left() {
+    run(async {
+        let mut sim = ensemble(spec(3, 0)).await;
+        lose_voter(&mut sim, World::damage).await;
+        for machine in sim.world.lock().machines.values_mut() {
+            machine.cordoned = true;
+        }
+        sim.steps(20).await.unwrap();
+        let drained = World::pod_key(someone(&sim.world.lock(), Some(false)));
+        assert!(sim.world.lock().evict(&drained).is_err());
+        voters(&mut sim.world.lock(), 1);
+        for _ in 0..40 {
+            let _ = sim.world.lock().evict(&drained);
+            sim.step().await.unwrap();
+            if sim.world.lock().leader().is_none() {
+                panic!("{}", sim.tell("shrinking", "a drain took the quorum"));
+            }
+        }
         sim.converge().await.unwrap();
     });
 }

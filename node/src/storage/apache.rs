@@ -39,15 +39,16 @@ pub(super) fn allow_removals(dir: &Dir, mut known: Known) -> Result<Known, Stora
 }
 
 /// Notes that the server has run standalone if Apache's server has written to the log without joining a leader. Its files
-/// record no flushes, and it has left `currentEpoch` as it was. Returns true in that case. If damage leaves a doubt and
-/// there are `others`, fails, so that they repair this server.
+/// record no flushes, and it has left `currentEpoch` as it was. If damage leaves a doubt and there are `others`, fails, so
+/// that they repair this server. Clears [`Known::records_flushes`] if Apache's server has run in either way.
 pub(super) fn note_standalone(
     dirs: &DataDirs,
-    known: Known,
+    known: &mut Known,
     others: bool,
-) -> Result<bool, StorageError> {
+) -> Result<(), StorageError> {
     if !known.records_flushes || epoch::has_apache_joined(dirs.snap_dir())? {
-        return Ok(false);
+        known.records_flushes = false;
+        return Ok(());
     }
     let files = dirs::log_files(dirs.log_dir())?;
     // The file that holds the mark counts, too: Apache's server may have written it in place of a lost one.
@@ -65,9 +66,10 @@ pub(super) fn note_standalone(
             let what = "an Apache server has written this file, perhaps without a leader";
             return Err(reader.damaged(0, what));
         }
-        return standalone::note(dirs, Zxid(file.zxid.0 - 1)).map(|()| true);
+        known.records_flushes = false;
+        return standalone::note(dirs, Zxid(file.zxid.0 - 1));
     }
-    Ok(false)
+    Ok(())
 }
 
 /// Reads a log file of Apache's up to its first transaction after `zxid`. `None` if it has none, or if the file is ours.

@@ -361,11 +361,10 @@ fn load(
     if is_unmarked && !options.is_alone {
         apache::check_skipped(dirs, recovered.from, last, sure.current)?;
     }
-    let was_alone = apache::note_standalone(dirs, sure, options.others)?;
-    if options.others && !was_alone && last > recovered.from {
+    apache::note_standalone(dirs, &mut sure, options.others)?;
+    if options.others && last > recovered.from {
         recovery::check_history(dirs, sure, last)?;
     }
-    sure.records_flushes &= last <= sure.flushed; // Anything beyond may be Apache's.
     // Anything else that was read may not be on stable storage until the log is opened for writing.
     let marks = create_marks(dirs, sure)?;
     let epochs = EpochFiles::open(dirs.snap_dir(), last, known.map(|_| &marks))?;

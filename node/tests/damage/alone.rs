@@ -342,3 +342,16 @@ fn a_standalone_apache_server_does_not_hide_that_a_log_file_is_lost() {
     apaches_writes_win_no_election(&mut ensemble, last);
     has_all(&ensemble);
 }
+
+/// After a power failure, the log can go beyond the marks.
+#[test]
+fn a_failed_start_after_a_power_failure_does_not_hide_a_standalone_apache_server() {
+    let (mut ensemble, _) = running();
+    ensemble.write(10);
+    let last = ensemble.running(1).unwrap().replica.last_zxid();
+    ensemble.stop(1, Some(Keep::Nothing));
+    let opened = open(&ensemble.members[&1].disk, false).unwrap();
+    assert!(opened.marks.known().flushed < last);
+    drop(opened);
+    apaches_writes_win_no_election(&mut ensemble, last);
+}

@@ -101,8 +101,10 @@ impl EpochFiles {
         marks.epochs(self.epochs)?;
         self.marks = Some(marks.clone());
         // From now on, a missing newline shows that Apache's server has run since this start.
-        if was_saved_by_apache(&self.dir)? {
-            self.write(CURRENT)?;
+        for name in [ACCEPTED, CURRENT] {
+            if read_apaches(&self.dir, name)?.is_some() {
+                self.write(name)?;
+            }
         }
         Ok(self)
     }

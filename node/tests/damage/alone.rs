@@ -355,3 +355,20 @@ fn a_failed_start_after_a_power_failure_does_not_hide_a_standalone_apache_server
     drop(opened);
     apaches_writes_win_no_election(&mut ensemble, last);
 }
+
+/// Our server has replaced Apache's as member 1. There was no election since, so `acceptedEpoch` is still Apache's.
+#[test]
+fn an_old_promise_of_apache_does_not_hide_that_it_ran_standalone_later() {
+    let (mut ensemble, last) = running();
+    ensemble.stop(1, None);
+    let disk = ensemble.members[&1].disk.clone();
+    let dir = Path::new(DATA).join("version-2");
+    for name in ["acceptedEpoch", "currentEpoch"] {
+        assert!(disk.rot(&dir.join(name), |text| assert_eq!(text.pop(), Some(b'\n'))));
+    }
+    start(&mut ensemble, &[1]);
+    ensemble.stop(1, None);
+    disk.lose(&dir.join("currentEpoch"));
+    apaches_writes_win_no_election(&mut ensemble, last);
+    has_all(&ensemble);
+}

@@ -47,14 +47,16 @@ pub(super) fn note_standalone(
     others: bool,
 ) -> Result<(), StorageError> {
     if !known.records_flushes || epoch::has_apache_joined(dirs.snap_dir())? {
-        known.records_flushes = false;
+        known.allow_any_file();
         return Ok(());
     }
     let files = dirs::log_files(dirs.log_dir())?;
     // The file that holds the mark counts, too: Apache's server may have written it in place of a lost one.
     let marked = files.iter().rposition(|file| file.zxid <= known.flushed);
+    // If that file was ours, one of Apache's must end before the mark.
+    let allowed = Zxid(known.flushed.0 - i64::from(known.is_file_ours));
     for file in &files[marked.unwrap_or(0)..] {
-        let reader = match read_beyond(dirs.log_dir(), &file.path, known.flushed) {
+        let reader = match read_beyond(dirs.log_dir(), &file.path, allowed) {
             Ok(Some(reader)) => reader,
             Ok(None) => continue,
             // The replay did not need this file.
@@ -66,7 +68,7 @@ pub(super) fn note_standalone(
             let what = "an Apache server has written this file, perhaps without a leader";
             return Err(reader.damaged(0, what));
         }
-        known.records_flushes = false;
+        known.allow_any_file();
         return standalone::note(dirs, Zxid(file.zxid.0 - 1));
     }
     Ok(())

@@ -26,6 +26,8 @@ const MAGIC: u64 = u64::from_be_bytes(*b"ZKMARKS1");
 const HAS_ENDS: u64 = 0x80;
 /// Bit of the first field for [`Known::records_flushes`].
 const RECORDS_FLUSHES: u64 = 0x8000;
+/// Bit of the first field for [`Known::is_file_ours`].
+const IS_FILE_OURS: u64 = 0x80_0000;
 const FIELDS: usize = 7;
 const BYTES: usize = (FIELDS + 1) * 8;
 
@@ -56,9 +58,16 @@ pub struct Known {
     pub has_ends: bool,
     /// True if this server has only appended to the log since `flushed`, to files whose headers record their flushes.
     pub records_flushes: bool,
+    /// True if the log file that holds `flushed` is known to record its flushes, too.
+    pub is_file_ours: bool,
 }
 
 impl Known {
+    /// Stops claiming that any log file records its flushes.
+    pub(super) fn allow_any_file(&mut self) {
+        (self.records_flushes, self.is_file_ours) = (false, false);
+    }
+
     /// Both epochs.
     #[must_use]
     pub fn epochs(self) -> Epochs {
@@ -131,7 +140,7 @@ fn decode(bytes: &[u8]) -> Option<(u64, Known)> {
     let (magic, turn) = (fields.next()?, fields.next()?);
     let (flushed, accepted, current) = (fields.next()?, fields.next()?, fields.next()?);
     let (base, installing) = (fields.next()?, fields.next()?.cast_signed());
-    let whole = (magic & !(HAS_ENDS | RECORDS_FLUSHES)) == MAGIC
+    let whole = (magic & !(HAS_ENDS | RECORDS_FLUSHES | IS_FILE_OURS)) == MAGIC
         && fields.next()? == sum(&bytes[..BYTES - 8]);
     let known = Known {
         flushed: Zxid(flushed.cast_signed()),
@@ -141,6 +150,7 @@ fn decode(bytes: &[u8]) -> Option<(u64, Known)> {
         installing: (installing >= 0).then_some(Zxid(installing)),
         has_ends: (magic & HAS_ENDS) != 0,
         records_flushes: (magic & RECORDS_FLUSHES) != 0,
+        is_file_ours: (magic & IS_FILE_OURS) != 0,
     };
     whole.then_some((turn, known))
 }
@@ -148,7 +158,10 @@ fn decode(bytes: &[u8]) -> Option<(u64, Known)> {
 fn encode(turn: u64, known: Known) -> Vec<u8> {
     let bit = |is_set: bool, bit: u64| if is_set { bit } else { 0 };
     let fields: [u64; FIELDS] = [
-        MAGIC | bit(known.has_ends, HAS_ENDS) | bit(known.records_flushes, RECORDS_FLUSHES),
+        MAGIC
+            | bit(known.has_ends, HAS_ENDS)
+            | bit(known.records_flushes, RECORDS_FLUSHES)
+            | bit(known.is_file_ours, IS_FILE_OURS),
         turn,
         known.flushed.0.cast_unsigned(),
         known.accepted.0.cast_unsigned(),
@@ -218,6 +231,13 @@ impl Marks {
         inner.known.flushed = inner.known.flushed.max(zxid);
     }
 
+    /// Like [`flushed`](Self::flushed), for a file that this server has written and that records its flushes.
+    pub(crate) fn appended(&self, zxid: Zxid) {
+        let mut inner = self.0.lock();
+        inner.known.flushed = inner.known.flushed.max(zxid);
+        inner.known.is_file_ours = true;
+    }
+
     /// Notes that the list of closed log files is on stable storage. Nothing is written before [`write`](Self::write).
     pub(crate) fn listed_ends(&self) {
         self.0.lock().known.has_ends = true;
@@ -225,7 +245,9 @@ impl Marks {
 
     /// Sets [`Known::records_flushes`]. Nothing is written before [`write`](Self::write).
     pub(crate) fn record_flushes(&self, records_flushes: bool) {
-        self.0.lock().known.records_flushes = records_flushes;
+        let mut inner = self.0.lock();
+        inner.known.records_flushes = records_flushes;
+        inner.known.is_file_ours &= records_flushes;
     }
 
     /// Writes the content without a flush. The system decides when it reaches the disk.
@@ -245,7 +267,7 @@ impl Marks {
     pub fn cut(&self, zxid: Zxid) -> Result<(), StorageError> {
         let mut inner = self.0.lock();
         inner.known.flushed = inner.known.flushed.min(zxid);
-        inner.known.records_flushes = false;
+        inner.known.allow_any_file();
         inner.flush()
     }
 

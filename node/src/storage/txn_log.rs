@@ -357,7 +357,7 @@ impl TxnLog {
         if self.options.force_sync {
             self.flushed = self.last;
             if let Some(marks) = &self.marks {
-                marks.flushed(self.last);
+                marks.appended(self.last);
             }
         }
         let flush = Flush {

@@ -16,7 +16,7 @@ use node_core::replica::tree::TreeOptions;
 use node_core::zxid::{Epoch, SessionId, Zxid};
 
 use crate::backups::history;
-use crate::coincidences::start;
+use crate::coincidences::{nothing_is_lost_if_member_3_is_late, start};
 use crate::ensemble::{DATA, DATA_LOG, Ensemble, LOG, MEMBERS, options};
 use crate::mounts::{has_all, live, stopped};
 use crate::stories::newest_log;
@@ -371,4 +371,19 @@ fn an_old_promise_of_apache_does_not_hide_that_it_ran_standalone_later() {
     disk.lose(&dir.join("currentEpoch"));
     apaches_writes_win_no_election(&mut ensemble, last);
     has_all(&ensemble);
+}
+
+/// Apache's server writes as many transactions as the lost file had, so the log ends where the marks say.
+#[test]
+fn a_file_of_apache_does_not_stand_in_for_a_lost_one_of_the_same_length() {
+    let (mut ensemble, last) = running();
+    let member = ensemble.members.get_mut(&1).unwrap();
+    member.running.as_mut().unwrap().log.roll().unwrap();
+    ensemble.stop(2, None);
+    (0..2).for_each(|_| ensemble.write(10));
+    [1, 3].into_iter().for_each(|id| ensemble.stop(id, None));
+    let disk = &ensemble.members[&1].disk;
+    disk.lose(&newest_log(disk));
+    write_as_apache(disk, last, 2);
+    nothing_is_lost_if_member_3_is_late(&mut ensemble);
 }

@@ -99,7 +99,7 @@ pub fn open(files: &Arc<dyn FileSystem>, options: &StoreOptions) -> Result<Opene
         note = None;
     }
     // Apache's server ignores the note, and acknowledges writes.
-    if note == Some(NotVoting::Lost) && epoch::was_saved_by_apache(dirs.snap_dir())? {
+    if note == Some(NotVoting::Lost) && epoch::has_apache_joined(dirs.snap_dir())? {
         not_voting::forbid_taking_back(&dirs)?;
     }
     if let Some(half) = log_place::is_back(&dirs, note)? {

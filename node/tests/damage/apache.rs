@@ -461,3 +461,11 @@ fn snapshots_that_apache_did_not_finish_are_no_damage() {
     disk.crash(Keep::All);
     starts_whole_whenever_the_power_fails(&ensemble);
 }
+
+#[test]
+fn a_lost_epoch_file_does_not_bring_back_files_that_were_set_aside_before_apache_ran() {
+    bring_back_the_log_after_apache(|ensemble| {
+        let path = Path::new(DATA).join("version-2/currentEpoch");
+        ensemble.members[&1].disk.lose(&path);
+    });
+}

@@ -86,14 +86,30 @@ fn read_beyond(dir: &Dir, path: &Path, zxid: Zxid) -> Result<Option<LogFileReade
 
 /// Fails if Apache's server has run since the installation of the snapshot of `zxid` began. To finish it would remove what
 /// that server has acknowledged.
-pub(super) fn check_install(dir: &Dir, zxid: Zxid) -> Result<(), StorageError> {
-    if epoch::was_saved_by_apache(dir)? {
+pub(super) fn check_install(dirs: &DataDirs, zxid: Zxid) -> Result<(), StorageError> {
+    let dir = dirs.snap_dir();
+    // A power failure alone can leave `currentEpoch` empty. Then the log must tell.
+    let is_unknown = !epoch::was_saved_by_us(dir)?;
+    if epoch::has_apache_joined(dir)? || (is_unknown && has_logged_beyond(dirs.log_dir(), zxid)?) {
         return Err(StorageError::SnapshotInvalid {
             path: snapshot::new_path(dir, zxid),
             what: "it was about to replace the history, but an Apache server has run since".into(),
         });
     }
     Ok(())
+}
+
+/// True if a log file of Apache's holds a transaction after `zxid`.
+fn has_logged_beyond(dir: &Dir, zxid: Zxid) -> Result<bool, StorageError> {
+    for file in dirs::log_files(dir)? {
+        match read_beyond(dir, &file.path, zxid) {
+            Ok(Some(_)) => return Ok(true),
+            Err(error) if !error.is_damage() => return Err(error),
+            // The snapshot replaces a damaged file, too.
+            Ok(None) | Err(_) => {}
+        }
+    }
+    Ok(false)
 }
 
 /// Fails if a snapshot that could not be loaded may have come from a leader. Apache's server keeps the older files then,

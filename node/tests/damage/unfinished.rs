@@ -134,3 +134,21 @@ fn a_standalone_start_does_not_hide_that_a_member_has_lost_data() {
     drop(open(disk, &alone));
     nothing_is_lost_if_member_3_is_late(&mut ensemble);
 }
+
+#[test]
+fn a_lost_epoch_file_does_not_let_an_old_installation_delete_what_apache_has_acknowledged() {
+    let mut ensemble = without_member_2();
+    let disk = ensemble.members[&1].disk.clone();
+    ensemble.snapshot(1, false);
+    let crashed = disk.duplicate();
+    crash_in_an_installation(&crashed);
+    ensemble.write(10);
+    [1, 3].into_iter().for_each(|id| ensemble.stop(id, None));
+    let log = newest_log(&disk);
+    copy(&crashed, &disk, |path| path == log);
+    // Apache's files record no flushes.
+    assert!(crashed.rot(&log, |bytes| bytes[8..16].fill(0)));
+    crashed.lose(&Path::new(DATA).join("version-2/currentEpoch"));
+    mount(&disk, "/", &crashed);
+    nothing_is_lost_if_member_3_is_late(&mut ensemble);
+}

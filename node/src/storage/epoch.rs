@@ -207,9 +207,12 @@ pub fn flush_shown(dir: &Dir) -> Result<(), StorageError> {
     dir.sync()
 }
 
-/// The current epoch that an Apache server has saved in this directory, if it was the last to write both files.
-pub(crate) fn of_apache(dir: &Dir) -> Result<Option<Epoch>, StorageError> {
-    Ok(read_apaches(dir, CURRENT)?.min(read_apaches(dir, ACCEPTED)?))
+/// True if an Apache server has begun a later epoch than the `saved` current one. It writes both files for that, unless
+/// this server had already promised that epoch.
+pub(crate) fn has_apache_begun(dir: &Dir, saved: Epochs) -> Result<bool, StorageError> {
+    let current = read_apaches(dir, CURRENT)?;
+    let was_promised = current == Some(saved.accepted) && saved.accepted > saved.current;
+    Ok(was_promised || current.min(read_apaches(dir, ACCEPTED)?) > Some(saved.accepted))
 }
 
 /// True if an Apache server was the last to write `currentEpoch`. It does so whenever it joins a leader.

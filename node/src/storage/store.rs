@@ -187,10 +187,12 @@ fn take_over(dirs: &DataDirs, options: &StoreOptions) -> Result<(), StorageError
     forget_notes(dirs)
 }
 
-/// True if an Apache server has written the history of a later epoch than this server ever heard of.
+/// True if an Apache server has written the history of a later epoch than this server ever had.
 fn is_apaches(dirs: &DataDirs) -> Result<bool, StorageError> {
-    let epoch = epoch::of_apache(dirs.snap_dir())?;
-    Ok(known(dirs)?.is_some_and(|known| epoch > Some(known.accepted)))
+    match known(dirs)? {
+        Some(known) => epoch::has_apache_begun(dirs.snap_dir(), known.epochs()),
+        None => Ok(false),
+    }
 }
 
 /// The content of the marks file; `None` if it is missing or damaged.

@@ -7,6 +7,7 @@ use node::storage::files::{FileSystem, Open};
 use node::storage::simulated::{Keep, SimDisk};
 use node::storage::store;
 use node_core::peer::standing::Standing;
+use node_core::zxid::Epoch;
 
 use crate::coincidences::{nothing_is_lost_if_member_3_is_late, start, without_member_2};
 use crate::ensemble::{DATA, DATA_LOG, Ensemble, MEMBERS, options};
@@ -468,4 +469,19 @@ fn a_lost_epoch_file_does_not_bring_back_files_that_were_set_aside_before_apache
         let path = Path::new(DATA).join("version-2/currentEpoch");
         ensemble.members[&1].disk.lose(&path);
     });
+}
+
+/// Member 1 stops right after it has promised an epoch. Apache's server joins it, and has no reason to write `acceptedEpoch`.
+#[test]
+fn an_epoch_that_we_promised_and_apache_began_is_no_damage() {
+    let ensemble = written();
+    let disk = &ensemble.members[&1].disk;
+    let files: Arc<dyn FileSystem> = Arc::new(disk.clone());
+    let mut opened = store::open(&files, &options(true)).unwrap();
+    opened.epochs.save_accepted(Epoch(2)).unwrap();
+    drop(opened);
+    disk.crash(Keep::All);
+    let path = Path::new(DATA).join("version-2/currentEpoch");
+    assert!(disk.rot(&path, |text| *text = b"2".to_vec()));
+    starts_whole_whenever_the_power_fails(&ensemble);
 }

@@ -34,14 +34,30 @@ thread_local! {
     static LINE: Arc<Mutex<()>> = Arc::default();
     /// Tasks with a costly request queue up at this lock first.
     static SLOW_LINE: Arc<Mutex<()>> = Arc::default();
+    /// The time that costly requests have taken since they last let the others go first.
+    static COSTLY_TIME: Cell<Duration> = const { Cell::new(Duration::ZERO) };
+}
+
+/// Counts the time of a request that could have been costly.
+pub fn note_costly(took: Duration) {
+    COSTLY_TIME.set(COSTLY_TIME.get() + took);
+}
+
+/// True if a costly request need not wait. Many turn out to be cheap, and must not each wait for all other clients in turn.
+#[must_use]
+pub fn has_time_for_costly() -> bool {
+    COSTLY_TIME.get() < ROUND
 }
 
 /// Waits behind the other tasks with a costly request. The result is to be kept until that is done. So only one of them is in line
 /// for a round, and a small request waits for that one, not for all.
 pub async fn join_slow_line() -> OwnedMutexGuard<()> {
     let first = SLOW_LINE.with(Arc::clone).lock_owned().await;
-    // Those that wait for a round go first. If their requests are costly, too, they find that out and wait here.
-    drop(LINE.with(Arc::clone).lock_owned().await);
+    if !has_time_for_costly() {
+        // Those that wait for a round go first. If their requests are costly, too, they find that out and wait here.
+        drop(LINE.with(Arc::clone).lock_owned().await);
+        COSTLY_TIME.set(Duration::ZERO);
+    }
     first
 }
 

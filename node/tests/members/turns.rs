@@ -319,3 +319,47 @@ fn a_small_write_does_not_wait_for_every_client_with_a_costly_write() {
     let answered = answered_meanwhile(&Request::Multi(writes));
     assert!(answered < COSTLY_CLIENTS / 2, "{answered}");
 }
+
+/// Any `multiRead` may be costly. If only one went on for each turn of all other clients, the waits would multiply.
+#[test]
+fn small_multi_reads_do_not_each_wait_for_all_busy_clients() {
+    const BUSY: usize = 40;
+    const MODEST: usize = 100;
+    let mut ensemble = Ensemble::prepared(1);
+    ensemble.configure(1, "maxClientCnxns=0\n");
+    ensemble.run(1);
+    ensemble.wait_until_serving(1);
+    let mut modest: Vec<Client> = (0..MODEST).map(|_| ensemble.client(1)).collect();
+    let creates = (0..limits::LONG_LIST - 1).map(|n| create(format!("/{n}"), None));
+    modest[0].send(&Request::Multi(creates.collect())).unwrap();
+    assert_eq!(modest[0].answer().unwrap(), 0);
+    let mut busy: Vec<Client> = (0..BUSY).map(|_| ensemble.client(1)).collect();
+    let (answered, is_over) = (AtomicUsize::new(0), AtomicBool::new(false));
+    let all_busy = Barrier::new(BUSY + 1);
+    let [plain, multi] = std::thread::scope(|scope| {
+        for client in &mut busy {
+            scope.spawn(|| {
+                // The path "/", and no watch.
+                let list = |it: &mut Client| it.send_body(OpCode::GetChildren, b"\0\0\0\x01/\0");
+                (0..20).for_each(|_| list(client).unwrap());
+                all_busy.wait();
+                while client.answer().unwrap() == 0 && !is_over.load(Ordering::Relaxed) {
+                    answered.fetch_add(1, Ordering::Relaxed);
+                    list(client).unwrap();
+                }
+            });
+        }
+        all_busy.wait();
+        let (path, watch) = ("/0".into(), false);
+        let read = Request::GetData { path, watch };
+        let counts = [read.clone(), Request::MultiRead(vec![read])].map(|request| {
+            let before = answered.load(Ordering::Relaxed);
+            let sent = modest.iter_mut().all(|it| it.send(&request).is_ok());
+            let works = sent && modest.iter_mut().all(|it| it.answer().ok() == Some(0));
+            works.then(|| answered.load(Ordering::Relaxed) - before)
+        });
+        is_over.store(true, Ordering::Relaxed);
+        counts.map(|count| count.expect("a read has failed"))
+    });
+    assert!(multi < 10 * plain.max(BUSY), "{multi} against {plain}");
+}

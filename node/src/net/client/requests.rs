@@ -161,7 +161,7 @@ impl Task {
     }
 
     /// Processes up to [`BATCH`](crate::net::request::BATCH) requests under one lock. One of them may be costly if
-    /// the task is first in the slow line.
+    /// the task is first in the slow line, or if there is time for it.
     fn batch(&mut self, writes: &mut Vec<WriteRequest>, is_first: bool) -> Result<Batch, ()> {
         let connection = self.connection.clone();
         let shared = self.shared.clone();
@@ -201,7 +201,7 @@ impl Task {
                 continue;
             }
             let is_costly = self.is_costly(op, &replica);
-            if is_costly && !is_first {
+            if is_costly && !is_first && !threads::has_time_for_costly() {
                 // The answers of this batch do not wait in that line. Events do, because there may always be another.
                 let has_answers = n > 0 && !outbox.bytes.is_empty();
                 return Ok(if has_answers {
@@ -210,19 +210,23 @@ impl Task {
                     Batch::Costly
                 });
             }
+            let costly_since = is_costly.then(Instant::now);
             let request = OneRequest {
                 connection: &connection,
                 shared: &shared,
                 outbox: &mut outbox,
                 ids: &ids,
             };
-            if let Some(op) = op.filter(|_| is_write) {
-                if !self.take_write(request, op, writes)? {
-                    shared.metrics.reached(Limit::Writes, &connection.peer);
-                    return Ok(Batch::Paused(Pause::Room));
-                }
-            } else {
-                self.carry_out(request, op, &replica)?;
+            let is_taken = match op.filter(|_| is_write) {
+                Some(op) => self.take_write(request, op, writes),
+                None => self.carry_out(request, op, &replica).map(|()| true),
+            };
+            if let Some(since) = costly_since {
+                threads::note_costly(since.elapsed());
+            }
+            if !is_taken? {
+                shared.metrics.reached(Limit::Writes, &connection.peer);
+                return Ok(Batch::Paused(Pause::Room));
             }
             // A list that is refused takes long, too, but does not fill the outbox.
             let is_list = matches!(op, Some(OpCode::GetChildren | OpCode::GetChildren2));

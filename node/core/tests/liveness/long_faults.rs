@@ -1,7 +1,8 @@
 //! Faults that have lasted for long must not slow down the ensemble once they are over, nor may those that only some servers have.
 
-use node_core::peer::Timing;
 use node_core::peer::effect::Input;
+use node_core::peer::standing::Standing;
+use node_core::peer::{Recovered, Timing};
 use node_core::proto::quorum::Proposal;
 use node_core::zxid::{ServerId, Zxid};
 
@@ -215,4 +216,39 @@ fn the_only_server_that_can_lead_is_not_given_up_in_turn() {
         net.now - begin
     });
     assert!(ms < 5_000, "{ms} ms with seed {seed}");
+}
+
+/// Server 1 loses its disk and gets everything back, but server 2 is not told. Later these two are left, and only server 2 can
+/// lead. Their first connection breaks at once.
+#[test]
+fn a_server_that_once_lost_its_disk_counts_on_a_new_connection() {
+    let (ms, case) = slowest(0..40, |case| {
+        let mut net = Net::started(3);
+        net.kill(ONE);
+        let lost = Recovered {
+            standing: Standing::Lost,
+            ..Recovered::default()
+        };
+        // It asks more than once before the leader answers.
+        net.stop_for(THREE, 500);
+        net.start_with(ONE, lost);
+        net.run_for(400);
+        net.block_both(ONE, TWO);
+        net.run_for(30_000);
+        assert_eq!(net.serving(), 3);
+        net.block_both(ONE, THREE);
+        net.propose();
+        net.run_for(100);
+        net.kill(THREE);
+        net.run_for(60_000 + 10_000 * (case / 8));
+        net.heal(ONE, TWO);
+        net.run_for(1 + case % 8);
+        net.block_both(ONE, TWO);
+        net.run_for(5_000);
+        net.heal(ONE, TWO);
+        let begin = net.now;
+        net.run_until(begin + 200_000, |net| net.serving() == 2);
+        net.now - begin
+    });
+    assert!(ms < 5_000, "{ms} ms in case {case}");
 }

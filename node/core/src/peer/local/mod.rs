@@ -109,6 +109,8 @@ pub(crate) struct Local {
     pub(crate) not_leading: BTreeMap<ServerId, Word>,
     /// Voters that have said since then that they have lost their own disks.
     pub(crate) forgetful: BTreeSet<ServerId>,
+    /// Those of them that have said so on their current connection.
+    pub(crate) still_forgetful: BTreeSet<ServerId>,
     /// When this server last asked the others for that.
     pub(crate) asked_at: Time,
     /// True once a leader has restored everything that this server may have lost before its restart.
@@ -171,6 +173,7 @@ impl Local {
             votes_from,
             not_leading: BTreeMap::new(),
             forgetful: BTreeSet::new(),
+            still_forgetful: BTreeSet::new(),
             asked_at: now,
             is_restored: false,
             older_leader: None,
@@ -222,6 +225,7 @@ impl Local {
     /// no longer avoided.
     pub(crate) fn link(&mut self, peer: ServerId, up: bool) {
         self.heard_from.remove(&peer);
+        self.still_forgetful.remove(&peer);
         if self.links.insert(peer, up) != Some(up) && up {
             self.avoided.remove(&peer);
             // Earlier attempts may have failed only because this connection was down.

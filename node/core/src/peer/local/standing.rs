@@ -78,10 +78,10 @@ impl Local {
         self.standing == Standing::Whole
     }
 
-    /// True if another voter has said that it has lost its disk. An observer that is about to get a vote says the same, but it
-    /// backs a candidate as soon as it hears of one.
+    /// True if another voter has said on its current connection that it has lost its disk. An observer that is about to get a vote
+    /// says the same, but it backs a candidate as soon as it hears of one.
     pub(crate) fn has_lost_its_vote(&self, id: ServerId) -> bool {
-        self.forgetful.contains(&id) && self.configs.committed().is_voter(id)
+        self.still_forgetful.contains(&id) && self.configs.committed().is_voter(id)
     }
 
     /// True if no leader relies on a promise that this server has forgotten, except perhaps `leader`, which it follows now.
@@ -134,6 +134,7 @@ impl Local {
             return;
         }
         if forgets {
+            self.still_forgetful.insert(from);
             // The others may have followed it since they were asked.
             if self.forgetful.insert(from) {
                 self.not_leading.clear();
@@ -141,6 +142,7 @@ impl Local {
             return;
         }
         self.forgetful.remove(&from);
+        self.still_forgetful.remove(&from);
         if n.state != PeerState::Leading {
             let config = match n.config == self.configs.text() {
                 true => self.configs.committed().version,

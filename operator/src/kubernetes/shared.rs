@@ -8,7 +8,7 @@ use k8s_openapi::api::core::v1::{ConfigMap, Pod, Service};
 use k8s_openapi::api::networking::v1::NetworkPolicy;
 use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
-use kube::api::{Patch, PatchParams};
+use kube::api::{ListParams, Patch, PatchParams};
 use kube::core::NamespaceResourceScope;
 use kube::{Api, Resource, ResourceExt};
 use serde::Serialize;
@@ -29,6 +29,7 @@ use super::seen;
 use crate::kubernetes::objects::claim::{claims_uid, goes_with_ensemble};
 use crate::kubernetes::objects::given::GivenMetadata;
 use crate::kubernetes::objects::names;
+use crate::kubernetes::seen::condition::is_terminating;
 use crate::kubernetes::seen::health::has_volume;
 
 impl<M: Members> KubernetesBackend<'_, M> {
@@ -75,6 +76,23 @@ impl<M: Members> KubernetesBackend<'_, M> {
         match self.keep(&**budget, &Owned::new()).await {
             Err(error) if error.class() == Class::Refused => Ok(()),
             outcome => outcome,
+        }
+    }
+
+    /// Checks that no pod was deleted since it was observed. Until [`Self::protect_voters`] an older budget was in force,
+    /// which may have let a drain evict two members. They still serve for a moment, so the leader would accept the change.
+    pub(super) async fn check_pods_stay(&self) -> Result<(), ApiError> {
+        let what = format!("listing the pods of {}", self.cluster.name);
+        let select = ListParams::default().labels(&names::named(&self.cluster.name));
+        let live = call(&what, self.api::<Pod>().list(&select)).await?.items;
+        let stays = |pod: &Pod| {
+            let mut live = live.iter();
+            live.any(|it| it.uid() == pod.uid() && !is_terminating(it))
+        };
+        let mut seen = self.seen.pods.iter();
+        match seen.all(|pod| is_terminating(pod) || stays(pod)) {
+            true => Ok(()),
+            false => Err(ApiError::outdated(what, "one has just been deleted")),
         }
     }
 

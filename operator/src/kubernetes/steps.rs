@@ -308,6 +308,7 @@ impl<M: Members> KubernetesBackend<'_, M> {
         change: &Change,
     ) -> Result<(), BackendError> {
         self.protect_voters(observed).await?;
+        self.check_pods_stay().await?;
         let password = self.super_password().await?;
         let leader = observed.leader();
         // The pods' own addresses, since DNS may lag behind.

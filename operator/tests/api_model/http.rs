@@ -310,6 +310,11 @@ impl World {
         if ends_pod && std::mem::take(&mut self.drain_beside) {
             self.drain_another(&call.key);
         }
+        if is_apply && call.key.resource == "poddisruptionbudgets" {
+            for id in std::mem::take(&mut self.drain_before_budget) {
+                let _ = self.evict(&Self::pod_key(id));
+            }
+        }
         if subresource == Some("eviction") {
             let options = &call.body["deleteOptions"];
             self.store.check_deletion(&call.key, &deletion(options))?;

@@ -44,6 +44,8 @@ pub struct World {
     pub claims_quota: Option<usize>,
     /// When the operator next ends a pod, the node of another one is drained at the same moment.
     pub drain_beside: bool,
+    /// Members that a drain tries to evict just before the operator next writes a budget.
+    pub drain_before_budget: Vec<u32>,
     pub requests: u64,
     pub writes: u64,
     /// Verbs and resources that were called.
@@ -114,6 +116,7 @@ impl World {
             quota: None,
             claims_quota: None,
             drain_beside: false,
+            drain_before_budget: Vec::new(),
             requests: 0,
             writes: 0,
             calls: BTreeSet::new(),

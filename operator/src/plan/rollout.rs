@@ -118,12 +118,17 @@ fn serves_unready(member: &Member) -> bool {
     member.serves() && member.pod.ready == Some(false)
 }
 
-/// True if a member fails with the current template while others still run with an old one.
+/// True if a member fails with the current template while others still run with an old one. A member whose pod is being
+/// deleted counts, too: it has yet to come back with that template.
 pub(super) fn is_stopped(desired: &Desired, observed: &Observed) -> bool {
     let fails = |(id, member): (&ServerId, &Member)| {
-        let runs = matches!(member.instance, Instance::Running | Instance::Failed);
+        let counts = match member.instance {
+            Instance::Running | Instance::Failed => true,
+            Instance::Stopping => observed.known().is_some_and(|it| it.role(*id).is_some()),
+            Instance::New | Instance::Stopped => false,
+        };
         let given_up = member.retired || member.condemned.is_some();
-        runs && !given_up && !is_outdated(desired, member) && !observed.ready(*id)
+        counts && !given_up && !is_outdated(desired, member) && !observed.ready(*id)
     };
     observed.members.iter().any(fails) && outdated(desired, observed).next().is_some()
 }

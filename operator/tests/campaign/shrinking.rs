@@ -1,5 +1,6 @@
 //! Faults while the ensemble shrinks.
 
+use operator::membership::ServerId;
 use operator::plan::Step;
 use serde_json::json;
 
@@ -100,6 +101,30 @@ fn a_drain_waits_until_the_second_of_two_voters_has_left() {
                 panic!("{}", sim.tell("shrinking", "a drain took the quorum"));
             }
         }
+        sim.converge().await.unwrap();
+    });
+}
+
+/// A wrong image has stopped the rollout, so the shrinking waits. Somebody deletes the pod that fails. If the others left
+/// while it ends, the last voter would get that image.
+#[test]
+fn the_rollout_stays_stopped_while_the_pod_that_fails_is_deleted() {
+    run(async {
+        let mut sim = ensemble(spec(3, 0)).await;
+        let image = |world: &mut World, it: &str| world.edit_spec(|spec| spec["image"] = json!(it));
+        image(&mut sim.world.lock(), "node:missing");
+        sim.until_said("cannot be pulled").await.unwrap();
+        voters(&mut sim.world.lock(), 1);
+        sim.steps(5).await.unwrap();
+        let failing = (1..=3).find(|id| !sim.world.lock().serves(ServerId(*id)));
+        delete_pod(&mut sim.world.lock(), failing.unwrap());
+        for _ in 0..40 {
+            sim.step().await.unwrap();
+            if sim.world.lock().leader().is_none() {
+                panic!("{}", sim.tell("shrinking", "the last voter got the image"));
+            }
+        }
+        image(&mut sim.world.lock(), "node:2");
         sim.converge().await.unwrap();
     });
 }

@@ -55,7 +55,7 @@ fn a_voter_that_was_given_up_does_not_leave_two_behind_where_one_is_wanted() {
 }
 
 /// The same while a wrong image has stopped the rollout at an observer. The other follower may not leave yet, so the first
-/// must stay, too.
+/// must stay, too, even if one of its answers is lost.
 #[test]
 fn a_voter_that_was_given_up_does_not_leave_alone_while_the_rollout_is_stopped() {
     run(async {
@@ -67,7 +67,12 @@ fn a_voter_that_was_given_up_does_not_leave_alone_while_the_rollout_is_stopped()
         let (doomed, damaged) = (leader % 3 + 1, (leader + 1) % 3 + 1);
         voters(&mut sim.world.lock(), 1);
         delete_claim(&mut sim.world.lock(), doomed);
-        sim.steps(20).await.unwrap();
+        for moment in 0..20 {
+            for server in sim.world.lock().ensemble.servers.values_mut() {
+                server.silent = u32::from(server.id == doomed && moment == 10);
+            }
+            sim.step().await.unwrap();
+        }
         sim.world.lock().damage(damaged);
         for _ in 0..60 {
             if let Err(why) = sim.step().await {

@@ -69,7 +69,7 @@ pub(super) fn note_standalone(
             return Err(reader.damaged(0, what));
         }
         known.allow_any_file();
-        return standalone::note(dirs, Zxid(file.zxid.0 - 1));
+        return standalone::note(dirs, Zxid(file.zxid.0 - 1), known.current);
     }
     Ok(())
 }

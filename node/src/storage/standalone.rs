@@ -21,7 +21,30 @@ pub const KEPT: &str = "alone.";
 /// Prefix of the line with the zxid at which the history ended when the server first ran standalone.
 const SINCE: &str = "since ";
 
-fn read(dirs: &DataDirs) -> Result<Option<Zxid>, StorageError> {
+/// Line for a former member whose zxid does not show that, because its log had nothing of the ensemble yet.
+const MEMBER: &str = "It was a member of an ensemble before.\n";
+
+/// Content of the note.
+#[derive(Clone, Copy)]
+struct Note {
+    since: Zxid,
+    has_member_line: bool,
+}
+
+impl Note {
+    fn was_member(self) -> bool {
+        self.has_member_line || self.since.epoch() > Epoch(0)
+    }
+
+    /// The last lines of the file.
+    fn sealed(self) -> String {
+        let member = if self.has_member_line { MEMBER } else { "" };
+        let sum = marks::sum(&self.since.0.to_be_bytes());
+        format!("{SINCE}{:x}\n{member}sum {sum:016x}\n", self.since.0)
+    }
+}
+
+fn read(dirs: &DataDirs) -> Result<Option<Note>, StorageError> {
     let dir = dirs.snap_dir();
     let note = dir.join(FILE);
     let Some(content) = dir.content(&note)? else {
@@ -29,8 +52,13 @@ fn read(dirs: &DataDirs) -> Result<Option<Zxid>, StorageError> {
     };
     let found = String::from_utf8_lossy(&content);
     let since = found.lines().find_map(|line| line.strip_prefix(SINCE));
-    match since.and_then(|hex| i64::from_str_radix(hex, 16).ok().map(Zxid)) {
-        Some(since) if found.ends_with(&seal(since)) => Ok(Some(since)),
+    let since = since.and_then(|hex| i64::from_str_radix(hex, 16).ok().map(Zxid));
+    let has_member_line = found.contains(MEMBER);
+    match since.map(|since| Note {
+        since,
+        has_member_line,
+    }) {
+        Some(read) if found.ends_with(&read.sealed()) => Ok(Some(read)),
         _ => Err(StorageError::AloneNoteDamaged { note }),
     }
 }
@@ -39,28 +67,27 @@ fn read(dirs: &DataDirs) -> Result<Option<Zxid>, StorageError> {
 pub(crate) fn may_return(dirs: &DataDirs) -> Result<bool, StorageError> {
     match read(dirs) {
         Err(StorageError::AloneNoteDamaged { .. }) => Ok(false),
-        since => Ok(since?.is_none_or(|since| since.epoch() > Epoch(0))),
+        note => Ok(note?.is_none_or(Note::was_member)),
     }
 }
 
-/// Last line of a note with this zxid.
-fn seal(since: Zxid) -> String {
-    format!("sum {:016x}\n", marks::sum(&since.0.to_be_bytes()))
-}
-
-/// Notes that the server runs standalone, with a history that ends here.
-pub(crate) fn note(dirs: &DataDirs, end: Zxid) -> Result<(), StorageError> {
+/// Notes that the server runs standalone, with a history that ends at `end` and has the `current` epoch.
+pub(crate) fn note(dirs: &DataDirs, end: Zxid, current: Epoch) -> Result<(), StorageError> {
     let is_noted = match read(dirs) {
         // A new note would hide the writes before it.
         Err(StorageError::AloneNoteDamaged { .. }) => true,
-        since => since?.is_some_and(|since| since <= end),
+        note => note?.is_some_and(|note| note.since <= end),
     };
     if is_noted {
         return Ok(());
     }
     let dir = dirs.snap_dir();
     let why = "This server runs alone. No other server has what it has written since.";
-    let text = format!("{why}\n{SINCE}{:x}\n{}", end.0, seal(end));
+    let note = Note {
+        since: end,
+        has_member_line: end.epoch() == Epoch(0) && current > Epoch(0),
+    };
+    let text = format!("{why}\n{}", note.sealed());
     dir.replace(&dir.join(FILE), text.as_bytes())
 }
 
@@ -75,14 +102,14 @@ pub(crate) fn is_history(
 ) -> Result<bool, StorageError> {
     let end = replica.last_zxid().max(epochs.current.start());
     if is_alone {
-        return note(dirs, end).map(|()| true);
+        return note(dirs, end, epochs.current).map(|()| true);
     }
-    let Some(since) = read(dirs)? else {
+    let Some(found @ Note { since, .. }) = read(dirs)? else {
         return Ok(true);
     };
     let dir = dirs.snap_dir();
     let note = dir.join(FILE);
-    if since.epoch() > Epoch(0) && since < end {
+    if found.was_member() && since < end {
         return Err(StorageError::WrittenAlone { note, since, end });
     }
     if end == Zxid::ZERO {

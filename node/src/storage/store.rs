@@ -269,7 +269,7 @@ fn begin(dirs: DataDirs, options: &StoreOptions) -> Result<Opened, StorageError>
     let epochs = EpochFiles::open(dirs.snap_dir(), Zxid::ZERO, Some(&marks))?.with_marks(&marks)?;
     let standing = if is_trusted || is_declared_new {
         if options.is_alone {
-            standalone::note(&dirs, Zxid::ZERO)?;
+            standalone::note(&dirs, Zxid::ZERO, epochs.epochs().current)?;
         }
         log_place::complete(&dirs)?;
         not_voting::remove(&dirs)?;

@@ -387,3 +387,22 @@ fn a_file_of_apache_does_not_stand_in_for_a_lost_one_of_the_same_length() {
     write_as_apache(disk, last, 2);
     nothing_is_lost_if_member_3_is_late(&mut ensemble);
 }
+
+/// Nothing was written before member 1 left, so Apache's server uses zxids of epoch 0. Ours continues in epoch 1.
+#[test]
+fn standalone_writes_are_noticed_if_the_log_had_nothing_of_the_ensemble() {
+    let mut ensemble = Ensemble::new();
+    start(&mut ensemble, &MEMBERS);
+    ensemble.stop(1, None);
+    ensemble.write(10);
+    [2, 3].into_iter().for_each(|id| ensemble.stop(id, None));
+    let disk = ensemble.members[&1].disk.clone();
+    write_as_apache(&disk, Zxid::ZERO, 3);
+    let only_apache = disk.duplicate();
+    (0..3).for_each(|_| write_alone(&disk));
+    MEMBERS.into_iter().for_each(|id| ensemble.start(id));
+    assert!(ensemble.run(60_000, Ensemble::is_settled));
+    assert_eq!(ensemble.missing(2), Vec::<&String>::new());
+    let failed = open(&only_apache, false).unwrap_err();
+    assert!(matches!(failed, StorageError::WrittenAlone { .. }));
+}

@@ -105,6 +105,9 @@ impl EpochFiles {
             if read_apaches(&self.dir, name)?.is_some() {
                 self.write(name)?;
             }
+            if read_apaches(&self.dir, name)?.is_some() {
+                append_newline(&self.dir, name)?;
+            }
         }
         Ok(self)
     }
@@ -236,6 +239,18 @@ pub(super) fn has_apache_joined(dir: &Dir) -> Result<bool, StorageError> {
 fn read_apaches(dir: &Dir, name: &str) -> Result<Option<Epoch>, StorageError> {
     let content = dir.content(&dir.join(name))?.unwrap_or_default();
     Ok(String::from_utf8_lossy(&content).parse().ok().map(Epoch))
+}
+
+/// Makes a file ours if the disk is too full to replace it. On most file systems, one more byte needs no new block.
+fn append_newline(dir: &Dir, name: &str) -> Result<(), StorageError> {
+    let path = dir.join(name);
+    let file = dir.write(&path, Open::Existing)?;
+    let written = file.length().and_then(|end| file.write_at(b"\n", end));
+    match written.map_err(StorageError::io("write", &path)) {
+        Ok(()) => file.sync_all().map_err(StorageError::flush(&path)),
+        Err(error) if error.is_full() => Ok(()),
+        Err(error) => Err(error),
+    }
 }
 
 fn line(epoch: Epoch) -> String {

@@ -406,3 +406,19 @@ fn standalone_writes_are_noticed_if_the_log_had_nothing_of_the_ensemble() {
     let failed = open(&only_apache, false).unwrap_err();
     assert!(matches!(failed, StorageError::WrittenAlone { .. }));
 }
+
+/// Apache's server has followed as member 1. Ours takes its place while there is no room for a new `currentEpoch`.
+#[test]
+fn a_full_disk_does_not_hide_later_writes_of_a_standalone_apache_server() {
+    let (mut ensemble, last) = running();
+    ensemble.stop(1, None);
+    let disk = ensemble.members[&1].disk.clone();
+    let path = Path::new(DATA).join("version-2/currentEpoch");
+    assert!(disk.rot(&path, |text| assert_eq!(text.pop(), Some(b'\n'))));
+    // A real disk has room in the last block of a file. The simulated one counts bytes.
+    disk.fill(1);
+    start(&mut ensemble, &[1]);
+    ensemble.stop(1, None);
+    disk.set_faults(|faults| faults.capacity = None);
+    apaches_writes_win_no_election(&mut ensemble, last);
+}

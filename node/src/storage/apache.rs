@@ -86,11 +86,16 @@ fn read_beyond(dir: &Dir, path: &Path, zxid: Zxid) -> Result<Option<LogFileReade
 
 /// Fails if Apache's server has run since the installation of the snapshot of `zxid` began. To finish it would remove what
 /// that server has acknowledged.
-pub(super) fn check_install(dirs: &DataDirs, zxid: Zxid) -> Result<(), StorageError> {
+pub(super) fn check_install(dirs: &DataDirs, known: Known, zxid: Zxid) -> Result<(), StorageError> {
     let dir = dirs.snap_dir();
     // A power failure alone can leave `currentEpoch` empty. Then the log must tell.
     let is_unknown = !epoch::was_saved_by_us(dir)?;
-    if epoch::has_apache_joined(dir)? || (is_unknown && has_logged_beyond(dirs.log_dir(), zxid)?) {
+    // A standalone server leaves the epochs alone. It needs a snapshot, and those are removed before any log file.
+    let is_log_untouched = known.is_file_ours && !dirs::snapshot_files(dir)?.is_empty();
+    if epoch::has_apache_joined(dir)?
+        || (is_unknown && has_logged_beyond(dirs.log_dir(), zxid)?)
+        || (is_log_untouched && has_logged_last(dirs.log_dir())?)
+    {
         return Err(StorageError::SnapshotInvalid {
             path: snapshot::new_path(dir, zxid),
             what: "it was about to replace the history, but an Apache server has run since".into(),
@@ -107,6 +112,25 @@ fn has_logged_beyond(dir: &Dir, zxid: Zxid) -> Result<bool, StorageError> {
             Err(error) if !error.is_damage() => return Err(error),
             // The snapshot replaces a damaged file, too.
             Ok(None) | Err(_) => {}
+        }
+    }
+    Ok(false)
+}
+
+/// True if a log file of Apache's holds a transaction, and none of ours follows it.
+fn has_logged_last(dir: &Dir) -> Result<bool, StorageError> {
+    for file in dirs::log_files(dir)?.iter().rev() {
+        let found = LogFileReader::open(dir, &file.path).and_then(|mut reader| {
+            let is_ours = reader.was_flushed_beyond(0);
+            let tells = is_ours || matches!(reader.next_record()?, Next::Record(_));
+            Ok(tells.then_some(!is_ours))
+        });
+        match found {
+            Ok(Some(is_apaches)) => return Ok(is_apaches),
+            Ok(None) => {}
+            // The snapshot replaces a damaged file, too.
+            Err(error) if error.is_damage() => break,
+            Err(error) => return Err(error),
         }
     }
     Ok(false)

@@ -329,7 +329,7 @@ fn load(
     if let Some(known) = &mut known
         && let Some(zxid) = known.installing
     {
-        apache::check_install(dirs, zxid)?;
+        apache::check_install(dirs, *known, zxid)?;
         let mut body = Body(Some(ImageReader::new(options.tree)));
         snapshot::check_new(dirs.snap_dir(), zxid, &mut body)?;
         // The process may have been killed before it flushed this mark.

@@ -422,3 +422,57 @@ fn a_full_disk_does_not_hide_later_writes_of_a_standalone_apache_server() {
     disk.set_faults(|faults| faults.capacity = None);
     apaches_writes_win_no_election(&mut ensemble, last);
 }
+
+/// The power fails as a leader's snapshot is about to replace the history. Apache's server does not know that snapshot.
+#[test]
+fn an_old_installation_does_not_delete_writes_of_a_standalone_apache_server() {
+    let disk = stopped().members[&1].disk.clone();
+    let last = begin_installation(&disk);
+    write_as_apache(&disk, last, 3);
+    let written = disk.content(&newest_log(&disk));
+    drop(open(&disk, false));
+    assert!(
+        disk.paths()
+            .iter()
+            .any(|path| disk.content(path) == written)
+    );
+}
+
+/// Older files of Apache's remain when ours is removed. They do not show that it has run again.
+#[test]
+fn an_installation_over_files_of_both_servers_is_finished_whenever_the_power_fails() {
+    let (mut ensemble, last) = running();
+    ensemble.stop(1, None);
+    let whole = ensemble.members[&1].disk.clone();
+    (0..2).for_each(|_| ensemble.write(10));
+    write_as_apache(&whole, last, 1);
+    let path = Path::new(DATA).join("version-2/currentEpoch");
+    assert!(whole.rot(&path, |text| assert_eq!(text.pop(), Some(b'\n'))));
+    start(&mut ensemble, &[1]);
+    ensemble.stop(1, None);
+    begin_installation(&whole);
+    let has_finished = (0..300).any(|operations| {
+        let disk = whole.duplicate();
+        let until = disk.operations() + operations;
+        disk.set_faults(|faults| faults.power_until = Some(until));
+        let is_done = open(&disk, false).is_ok();
+        disk.crash(Keep::Some(operations));
+        assert_eq!(open(&disk, false).unwrap().standing, Standing::Whole);
+        is_done
+    });
+    assert!(has_finished);
+}
+
+/// Cuts the power before a snapshot that is far ahead has replaced any file. Returns the end of the log.
+fn begin_installation(disk: &SimDisk) -> Zxid {
+    let opened = open(disk, false).unwrap();
+    let last = opened.replica.last_zxid();
+    let mut leaders = Replica::new(TreeOptions::default());
+    let ahead = entry(Zxid(last.0 + 1_000));
+    leaders.apply(&ahead.header, &ahead.txn);
+    store::save_to_install(&opened.dirs, &mut leaders).unwrap();
+    opened.marks.begin_install(ahead.header.zxid).unwrap();
+    drop(opened);
+    disk.crash(Keep::All);
+    last
+}

@@ -3,13 +3,15 @@
 
 use std::io::{ErrorKind, Write};
 use std::net::{SocketAddr, TcpStream};
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use node_core::jute::Reader;
+use node_core::limits;
 use node_core::proto::client::multi::{MultiResult, read_results};
 use node_core::proto::client::{CreateRequest, OpCode, Request as Ask, SetWatches};
-use node_core::proto::data::{Acl, AclList, Id, Stat};
+use node_core::proto::data::{Acl, AclList, Id, Stat, perms};
 use node_core::zxid::Zxid;
 
 use super::storm::raise_limit;
@@ -205,6 +207,44 @@ pub fn large_writes(addresses: &[SocketAddr]) -> Result<String> {
         ended.filter(|done| matches!(done, Ok(true))).count()
     });
     Ok(format!("{done} of 600 writes done"))
+}
+
+/// Has 400 different ACLs of a thousand entries checked by each request, for five seconds and on all servers. Half of the 60
+/// clients read, and half write.
+pub fn costly_checks(addresses: &[SocketAddr]) -> Result<String> {
+    let paths: Vec<String> = (0..400).map(|n| format!("{ROOT}/{n}")).collect();
+    let mut owner = client(addresses)?;
+    for path in &paths {
+        let entry = |n| {
+            let (scheme, id) = ("digest".to_owned(), format!("{path}:{n}"));
+            let (perms, id) = (perms::ALL, Id { scheme, id });
+            Acl { perms, id }
+        };
+        let acl = (1..limits::ACL_ENTRIES).map(entry).chain([Acl::open()]);
+        let create = Request::create(path, b"", &acl.collect::<Vec<_>>(), flags::PERSISTENT);
+        ensure!(owner.call(&create)?.err == 0, "cannot create {path}");
+    }
+    let all = |make: fn(String) -> Ask| paths.iter().cloned().map(make).collect();
+    let reads = Ask::MultiRead(all(|path| Ask::GetData { path, watch: false }));
+    let checks = Ask::Multi(all(|path| Ask::Check { path, version: -1 }));
+    let requests = [Request::of(&reads), Request::of(&checks)];
+    let mut clients = Vec::new();
+    for address in addresses.iter().cycle().take(60) {
+        let mut client = Client::connect(*address, SESSION_TIMEOUT)?;
+        (0..20).try_for_each(|n| client.authenticate(&format!("user{n}:secret")))?;
+        clients.push(client);
+    }
+    let (until, answered) = (Instant::now() + Duration::from_secs(5), AtomicUsize::new(0));
+    std::thread::scope(|scope| {
+        for (client, request) in clients.iter_mut().zip(requests.iter().cycle()) {
+            scope.spawn(|| {
+                while Instant::now() < until && client.call(request).is_ok() {
+                    answered.fetch_add(1, Ordering::Relaxed);
+                }
+            });
+        }
+    });
+    Ok(format!("{} requests answered", answered.into_inner()))
 }
 
 /// Sets watches with long paths, as many as the server accepts.

@@ -393,6 +393,11 @@ pub const ROWS: &[Row] = &[
     hostile_row("hostile-writes", "600 writes of 900 kB at once", |s| {
         attack(s, hostile::large_writes)
     }),
+    hostile_row(
+        "hostile-checks",
+        "60 clients have 400 long ACLs checked, again and again",
+        |s| attack(s, hostile::costly_checks),
+    ),
     hostile_row("hostile-quota", "a quota with a usage of 900 kB", |s| {
         attack(s, hostile::long_quota)
     }),

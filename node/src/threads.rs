@@ -38,9 +38,14 @@ thread_local! {
     static COSTLY_TIME: Cell<Duration> = const { Cell::new(Duration::ZERO) };
 }
 
-/// Counts the time of a request that could have been costly.
-pub fn note_costly(took: Duration) {
-    COSTLY_TIME.set(COSTLY_TIME.get() + took);
+/// Carries out a request, and counts its time if it may be costly.
+pub fn count_if<T>(is_costly: bool, carry_out: impl FnOnce() -> T) -> T {
+    let began = is_costly.then(Instant::now);
+    let result = carry_out();
+    if let Some(began) = began {
+        COSTLY_TIME.set(COSTLY_TIME.get() + began.elapsed());
+    }
+    result
 }
 
 /// True if a costly request need not wait. Many turn out to be cheap, and must not each wait for all other clients in turn.

@@ -163,8 +163,7 @@ impl Task {
     /// Processes up to [`BATCH`](crate::net::request::BATCH) requests under one lock. One of them may be costly if
     /// the task is first in the slow line, or if there is time for it.
     fn batch(&mut self, writes: &mut Vec<WriteRequest>, is_first: bool) -> Result<Batch, ()> {
-        let connection = self.connection.clone();
-        let shared = self.shared.clone();
+        let (connection, shared) = (self.connection.clone(), self.shared.clone());
         let ids = connection.ids.lock().clone();
         let replica = shared.replica.read();
         // Without a leader, only pings are answered. The driver changes this under the replica's lock.
@@ -172,11 +171,8 @@ impl Task {
         let mut outbox = connection.outbox.lock();
         let began = Instant::now();
         for n in while_in_time(began) {
-            if outbox.closing || outbox.unanswered.len() >= limits::CONNECTION_OUTSTANDING {
-                return Ok(Batch::Paused(Pause::Outbox));
-            }
-            if outbox.bytes.len() >= limits::OUTBOX_PAUSE_BYTES {
-                return Ok(Batch::Paused(Pause::Sending));
+            if let Some(pause) = pause_for(&outbox) {
+                return Ok(Batch::Paused(pause));
             }
             if let Some(xid) = self.unreadable {
                 if !outbox.unanswered.is_empty() || !serving {
@@ -203,28 +199,22 @@ impl Task {
             let is_costly = self.is_costly(op, &replica);
             if is_costly && !is_first && !threads::has_time_for_costly() {
                 // The answers of this batch do not wait in that line. Events do, because there may always be another.
-                let has_answers = n > 0 && !outbox.bytes.is_empty();
-                return Ok(if has_answers {
-                    Batch::Paused(Pause::Sending)
-                } else {
-                    Batch::Costly
+                return Ok(match n > 0 && !outbox.bytes.is_empty() {
+                    true => Batch::Paused(Pause::Sending),
+                    false => Batch::Costly,
                 });
             }
-            let costly_since = is_costly.then(Instant::now);
             let request = OneRequest {
                 connection: &connection,
                 shared: &shared,
                 outbox: &mut outbox,
                 ids: &ids,
             };
-            let is_taken = match op.filter(|_| is_write) {
+            let take = || match op.filter(|_| is_write) {
                 Some(op) => self.take_write(request, op, writes),
                 None => self.carry_out(request, op, &replica).map(|()| true),
             };
-            if let Some(since) = costly_since {
-                threads::note_costly(since.elapsed());
-            }
-            if !is_taken? {
+            if !threads::count_if(is_costly, take)? {
                 shared.metrics.reached(Limit::Writes, &connection.peer);
                 return Ok(Batch::Paused(Pause::Room));
             }
@@ -379,4 +369,12 @@ impl Task {
         let len = self.input.first_chunk().copied();
         len.map(|len| u32::from_be_bytes(len) as usize)
     }
+}
+
+/// The reason to pause if the outbox has no room for another request.
+fn pause_for(outbox: &Outbox) -> Option<Pause> {
+    if outbox.closing || outbox.unanswered.len() >= limits::CONNECTION_OUTSTANDING {
+        return Some(Pause::Outbox);
+    }
+    (outbox.bytes.len() >= limits::OUTBOX_PAUSE_BYTES).then_some(Pause::Sending)
 }

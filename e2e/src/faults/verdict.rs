@@ -81,9 +81,11 @@ impl Verdict {
     fn judge_trees(&mut self, logs: &[Log], serving: &[SocketAddr]) -> Result<()> {
         let start = Instant::now();
         let tree = loop {
+            // Reading large trees can take longer than the timeout, and sessions may expire between one tree and the next.
+            let has_settled = start.elapsed() > SETTLE;
             match check::equal_trees(serving) {
                 Ok(tree) => break tree,
-                Err(error) if start.elapsed() > SETTLE => {
+                Err(error) if has_settled => {
                     self.violations.push(format!("{error:#}"));
                     let (first, _) = serving.split_first().expect("at least one member serves");
                     match check::tree(*first) {

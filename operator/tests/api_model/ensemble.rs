@@ -82,7 +82,7 @@ pub struct Ensemble {
     pub refused: u64,
     /// True if the next request to change the membership is delayed until its sender has given up.
     pub delays_change: bool,
-    /// That request: its addresses, its password and the change.
+    /// The delayed request: its addresses, its password and the change.
     pub delayed: Option<(Vec<String>, String, Change)>,
     /// Makes the error with which the next request fails, before it has reached a server.
     pub fails_change: Option<fn() -> ReconfigError>,

@@ -45,3 +45,24 @@ fn an_earlier_repair_does_not_give_an_overruled_server_its_vote_back() {
     }
     assert_eq!(peer(&net, ONE).standing(), Standing::Lost);
 }
+
+/// Server 3 sleeps through the election of its successor. Whenever it wakes for a moment, it says that it leads.
+#[test]
+fn a_deposed_leader_without_followers_overrules_nobody() {
+    let mut net = Net::started(3);
+    net.of_apache.insert(THREE);
+    net.stop(THREE);
+    net.run_for(10_000);
+    assert_eq!(net.leader(), Some(TWO));
+    net.block_both(ONE, TWO);
+    for _ in 0..2 {
+        net.run_for(120_000);
+        net.wake_to_read(THREE);
+        net.stop(THREE);
+    }
+    net.run_for(100);
+    net.heal(ONE, TWO);
+    net.resume(THREE);
+    net.run_for(10_000);
+    assert_eq!(net.serving(), 3);
+}

@@ -95,14 +95,16 @@ impl Local {
     fn is_free(&self, leader: Option<ServerId>) -> bool {
         let voters = self.configs.voters();
         let forgets = |id: &ServerId| self.forgetful.contains(id);
-        let follows = |id: ServerId| {
-            let word = self.not_leading.get(&id);
-            leader.is_some()
-                && (leader == Some(id) || word.is_some_and(|word| word.follows == leader))
-        };
+        let follows = |id| leader.is_some_and(|leader| self.follows(id, leader));
         let mut others = voters.iter().filter(|id| **id != self.my_id);
         others.all(|id| self.needs_no_promise(*id, leader) || forgets(id))
             && (!voters.iter().any(forgets) || self.configs.is_quorum(follows))
+    }
+
+    /// True if this voter is `leader`, or has said last that it follows it.
+    fn follows(&self, id: ServerId, leader: ServerId) -> bool {
+        let word = self.not_leading.get(&id);
+        id == leader || word.is_some_and(|word| word.follows == Some(leader))
     }
 
     /// True if this voter is `leader`, or has said that it neither leads nor has a later epoch. If it follows another leader, it
@@ -280,8 +282,10 @@ impl Local {
         has_history && is_voter && leader.peer_epoch < self.current_epoch
     }
 
-    /// True if such a leader has led for so long that it must have a quorum. This server's vote could then cost the
-    /// others what they have acknowledged, so it stops voting. Only the administrator can decide whose history counts.
+    /// True if such a leader has led for long, and a quorum follows it. This server's vote could then cost the others what
+    /// they have acknowledged, so it stops voting. Only the administrator can decide whose history counts.
+    ///
+    /// The leader's word is not enough. A deposed leader that is suspended still says that it leads whenever it wakes for a moment.
     pub(crate) fn is_overruled_by(
         &mut self,
         now: Time,
@@ -294,7 +298,8 @@ impl Local {
             .filter(|old| (old.0, old.1) == (id, round));
         let (.., since) = *self.older_leader.insert(heard.unwrap_or((id, round, now)));
         // A leader may take this long to collect promises, and as long again until its history has been taken over.
-        if now < since.after(2 * self.timing.init_ms()) {
+        let follows = |voter| self.reaches(voter) && self.follows(voter, id);
+        if now < since.after(2 * self.timing.init_ms()) || !self.configs.is_quorum(follows) {
             return false;
         }
         self.standing = Standing::Lost;

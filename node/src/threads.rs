@@ -38,14 +38,9 @@ thread_local! {
     static COSTLY_TIME: Cell<Duration> = const { Cell::new(Duration::ZERO) };
 }
 
-/// Carries out a request, and counts its time if it may be costly.
-pub fn count_if<T>(is_costly: bool, carry_out: impl FnOnce() -> T) -> T {
-    let began = is_costly.then(Instant::now);
-    let result = carry_out();
-    if let Some(began) = began {
-        COSTLY_TIME.set(COSTLY_TIME.get() + began.elapsed());
-    }
-    result
+/// Counts the time that a costly request took.
+pub fn count_costly(took: Duration) {
+    COSTLY_TIME.set(COSTLY_TIME.get() + took);
 }
 
 /// True if a costly request need not wait. Many turn out to be cheap, and must not each wait for all other clients in turn.

@@ -9,7 +9,7 @@ use crate::ensemble::{Client, Ensemble};
 use crate::large::{owner, search};
 use crate::turns::create;
 
-/// Each request takes about half a round.
+/// Each request takes about half a round. So one client could slip in after each of the others, without ever waiting in line.
 #[test]
 fn clients_whose_requests_take_long_are_all_served() {
     let ensemble = Ensemble::start_on(2, 1);

@@ -91,6 +91,7 @@ pub async fn listen(
                 state: State::New,
                 has_left: false,
                 is_queued: false,
+                was_slow: false,
                 write_bytes: None,
                 unread: 0,
                 unreadable: None,
@@ -145,6 +146,8 @@ struct Task {
     has_left: bool,
     /// True if the connection is in the queue of those that wait for room for a write.
     is_queued: bool,
+    /// True if its last costly request did take long. Then the next one waits in the slow line, even if there is time for it.
+    was_slow: bool,
     /// The bytes that the next request counts for, if it is a write that has found no room. Saves decoding it for each retry.
     write_bytes: Option<usize>,
     /// Bytes that were in the socket when the server last looked without reading them.

@@ -1,7 +1,7 @@
 //! Takes a client's requests out of its input: the handshake, and then reads and writes.
 
 use std::sync::atomic::Ordering;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use bytes::{Buf, Bytes};
 use node_core::limits::{self, Limit};
@@ -161,7 +161,7 @@ impl Task {
     }
 
     /// Processes up to [`BATCH`](crate::net::request::BATCH) requests under one lock. One of them may be costly if
-    /// the task is first in the slow line, or if there is time for it.
+    /// the task is first in the slow line, or if there is time for it and its last one was quick.
     fn batch(&mut self, writes: &mut Vec<WriteRequest>, is_first: bool) -> Result<Batch, ()> {
         let (connection, shared) = (self.connection.clone(), self.shared.clone());
         let ids = connection.ids.lock().clone();
@@ -197,7 +197,7 @@ impl Task {
                 continue;
             }
             let is_costly = self.is_costly(op, &replica);
-            if is_costly && !is_first && !threads::has_time_for_costly() {
+            if is_costly && !is_first && (self.was_slow || !threads::has_time_for_costly()) {
                 // The answers of this batch do not wait in that line. Events do, because there may always be another.
                 return Ok(match n > 0 && !outbox.bytes.is_empty() {
                     true => Batch::Paused(Pause::Sending),
@@ -210,11 +210,13 @@ impl Task {
                 outbox: &mut outbox,
                 ids: &ids,
             };
-            let take = || match op.filter(|_| is_write) {
+            let costly_since = is_costly.then(Instant::now);
+            let is_taken = match op.filter(|_| is_write) {
                 Some(op) => self.take_write(request, op, writes),
                 None => self.carry_out(request, op, &replica).map(|()| true),
             };
-            if !threads::count_if(is_costly, take)? {
+            costly_since.inspect(|since| self.count_costly(since.elapsed()));
+            if !is_taken? {
                 shared.metrics.reached(Limit::Writes, &connection.peer);
                 return Ok(Batch::Paused(Pause::Room));
             }
@@ -229,6 +231,11 @@ impl Task {
             }
         }
         Ok(Batch::More)
+    }
+
+    fn count_costly(&mut self, took: Duration) {
+        threads::count_costly(took);
+        self.was_slow = took >= TURN;
     }
 
     /// True if the request in the next whole frame may take milliseconds.

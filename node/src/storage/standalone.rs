@@ -73,22 +73,27 @@ pub(crate) fn may_return(dirs: &DataDirs) -> Result<bool, StorageError> {
 
 /// Notes that the server runs standalone, with a history that ends at `end` and has the `current` epoch.
 pub(crate) fn note(dirs: &DataDirs, end: Zxid, current: Epoch) -> Result<(), StorageError> {
-    let is_noted = match read(dirs) {
+    let old = match read(dirs) {
         // A new note would hide the writes before it.
-        Err(StorageError::AloneNoteDamaged { .. }) => true,
-        note => note?.is_some_and(|note| note.since <= end),
+        Err(StorageError::AloneNoteDamaged { .. }) => return Ok(()),
+        note => note?.filter(|note| note.since <= end),
     };
-    if is_noted {
+    let new = Note {
+        since: end,
+        has_member_line: end.epoch() == Epoch(0) && current > Epoch(0),
+    };
+    // A note from before the server was a member says nothing about this history.
+    if old.is_some_and(|old| old.was_member() || !new.was_member()) {
         return Ok(());
     }
     let dir = dirs.snap_dir();
     let why = "This server runs alone. No other server has what it has written since.";
-    let note = Note {
-        since: end,
-        has_member_line: end.epoch() == Epoch(0) && current > Epoch(0),
-    };
-    let text = format!("{why}\n{}", note.sealed());
-    dir.replace(&dir.join(FILE), text.as_bytes())
+    let text = format!("{why}\n{}", new.sealed());
+    match dir.replace(&dir.join(FILE), text.as_bytes()) {
+        // A standalone server whose zxid counter has run out has an epoch, too. It must start on a full disk.
+        Err(error) if error.is_full() && old.is_some() => Ok(()),
+        noted => noted,
+    }
 }
 
 /// True if the server's data is a history that its ensemble can count on. A server that was started standalone but

@@ -18,10 +18,10 @@ use node_core::zxid::{Epoch, SessionId, Zxid};
 use crate::backups::history;
 use crate::coincidences::{nothing_is_lost_if_member_3_is_late, start};
 use crate::ensemble::{DATA, DATA_LOG, Ensemble, LOG, MEMBERS, options};
-use crate::mounts::{has_all, live, stopped};
+use crate::mounts::{copy, has_all, live, stopped};
 use crate::stories::newest_log;
 
-fn open(disk: &SimDisk, is_alone: bool) -> Result<Opened, StorageError> {
+pub(crate) fn open(disk: &SimDisk, is_alone: bool) -> Result<Opened, StorageError> {
     let files: Arc<dyn FileSystem> = Arc::new(disk.clone());
     let options = StoreOptions {
         is_alone,
@@ -475,4 +475,21 @@ fn begin_installation(disk: &SimDisk) -> Zxid {
     drop(opened);
     disk.crash(Keep::All);
     last
+}
+
+/// Member 1 moves to a machine on which a package has started a server. It then runs once more without its list of servers.
+#[test]
+fn the_note_of_an_unused_server_does_not_hide_that_a_member_ran_standalone() {
+    let (mut ensemble, _) = running();
+    ensemble.stop(1, None);
+    ensemble.write(10);
+    [2, 3].into_iter().for_each(|id| ensemble.stop(id, None));
+    let disk = SimDisk::new();
+    drop(open(&disk, true).unwrap());
+    copy(&disk, &ensemble.members[&1].disk, |_| true);
+    (0..3).for_each(|_| write_alone(&disk));
+    ensemble.members.get_mut(&1).unwrap().disk = disk;
+    MEMBERS.into_iter().for_each(|id| ensemble.start(id));
+    assert!(ensemble.run(60_000, Ensemble::is_settled));
+    assert_eq!(ensemble.missing(2), Vec::<&String>::new());
 }

@@ -364,7 +364,7 @@ fn load(
         apache::check_skipped(dirs, recovered.from, last, sure.current)?;
     }
     apache::note_standalone(dirs, &mut sure, options.others)?;
-    if options.others && last > recovered.from {
+    if is_relied_on(dirs, options)? && last > recovered.from {
         recovery::check_history(dirs, sure, last)?;
     }
     // Anything else that was read may not be on stable storage until the log is opened for writing.

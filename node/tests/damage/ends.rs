@@ -13,6 +13,7 @@ use node_core::peer::standing::Standing;
 use node_core::proto::txn::{Txn, TxnEntry};
 use node_core::zxid::{SessionId, Zxid};
 
+use crate::alone;
 use crate::coincidences::{nothing_is_lost_if_member_3_is_late, start, without_member_2};
 use crate::ensemble::{DATA, DATA_LOG, Ensemble, LOG, MEMBERS, options};
 use crate::mounts::{copy, live, stopped};
@@ -134,7 +135,7 @@ fn a_truncation_of_several_files_is_no_damage_whenever_the_power_fails() {
 /// Nothing is written after the truncation, so the file is the newest. With the copy, member 3 would win the next election.
 #[test]
 fn an_older_copy_of_the_newest_log_file_does_not_bring_back_a_truncated_write() {
-    for is_own_file in [false, true] {
+    for (is_own_file, is_started_alone) in [(false, false), (true, false), (false, true)] {
         let mut ensemble = stopped();
         start(&mut ensemble, &MEMBERS);
         ensemble.write(10);
@@ -156,6 +157,10 @@ fn an_older_copy_of_the_newest_log_file_does_not_bring_back_a_truncated_write() 
         start(&mut ensemble, &[3]);
         MEMBERS.into_iter().for_each(|id| ensemble.stop(id, None));
         copy(&disk, &old, |path| path == newest_log(&old));
+        if is_started_alone && let Ok(opened) = alone::open(&disk, true) {
+            let log = TxnLog::open(opened.dirs.log_dir(), LOG).unwrap();
+            log.with_marks(opened.marks).unwrap();
+        }
         start(&mut ensemble, &MEMBERS);
         let tree = ensemble.running(1).unwrap().replica.tree();
         assert!(tree.get("/n200000002").is_none(), "epoch 3 did not have it");

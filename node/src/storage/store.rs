@@ -360,7 +360,7 @@ fn load(
         let found = EpochFiles::open(dirs.snap_dir(), last, None)?.epochs();
         (sure.accepted, sure.current) = (found.accepted, found.current);
     }
-    if is_unmarked && !options.is_alone {
+    if is_unmarked {
         apache::check_skipped(dirs, recovered.from, last, sure.current)?;
     }
     apache::note_standalone(dirs, &mut sure, options.others)?;

@@ -9,6 +9,7 @@ use node::storage::store;
 use node_core::peer::standing::Standing;
 use node_core::zxid::Epoch;
 
+use crate::alone;
 use crate::coincidences::{nothing_is_lost_if_member_3_is_late, start, without_member_2};
 use crate::ensemble::{DATA, DATA_LOG, Ensemble, MEMBERS, options};
 use crate::mounts::{copy, mount, starts_whole_whenever_the_power_fails};
@@ -484,4 +485,31 @@ fn an_epoch_that_we_promised_and_apache_began_is_no_damage() {
     let path = Path::new(DATA).join("version-2/currentEpoch");
     assert!(disk.rot(&path, |text| *text = b"2".to_vec()));
     starts_whole_whenever_the_power_fails(&ensemble);
+}
+
+/// Apache's server misses an epoch as member 1, and gets a snapshot in the next one. That snapshot is damaged, and our
+/// server is first started without its list of servers.
+#[test]
+fn a_standalone_start_does_not_hide_a_damaged_snapshot_that_apache_got() {
+    let mut ensemble = written();
+    start(&mut ensemble, &[2, 3]);
+    ensemble.write(10);
+    ensemble.snapshot(3, false);
+    let zxid = ensemble.running(3).unwrap().replica.last_zxid();
+    [2, 3].into_iter().for_each(|id| ensemble.stop(id, None));
+    start(&mut ensemble, &[2, 3]);
+    ensemble.write(10);
+    let epoch = ensemble.running(3).unwrap().peer.current_epoch();
+    [2, 3].into_iter().for_each(|id| ensemble.stop(id, None));
+    let [disk, other] = [1, 3].map(|id| ensemble.members[&id].disk.clone());
+    let snapshot = Path::new(DATA).join(format!("version-2/snapshot.{:x}", zxid.0));
+    let log = newest_log(&other);
+    copy(&disk, &other, |path| path == snapshot || path == log);
+    begin_epoch(&ensemble, 1, epoch.0);
+    assert!(disk.rot(&snapshot, |bytes| bytes[40] ^= 1));
+    drop(alone::open(&disk, true));
+    MEMBERS.into_iter().for_each(|id| ensemble.start(id));
+    let is_settled = ensemble.run(60_000, Ensemble::is_settled);
+    assert_eq!(ensemble.missing(1), Vec::<&String>::new());
+    assert!(is_settled);
 }

@@ -214,7 +214,10 @@ fn has_strays(dirs: &DataDirs) -> Result<bool, StorageError> {
 
 /// Removes this server's notes about files that an Apache server has changed, the marks last: they show the change.
 fn forget_notes(dirs: &DataDirs) -> Result<(), StorageError> {
-    not_voting::remove(dirs)?;
+    // The note of a finished repair stays. Without it, files that were set aside beside the log would show a missing disk.
+    if not_voting::read(dirs)?.is_some() {
+        not_voting::remove(dirs)?;
+    }
     let (log_dir, snap_dir) = (dirs.log_dir(), dirs.snap_dir());
     for (dir, note) in [
         (snap_dir, standalone::FILE),

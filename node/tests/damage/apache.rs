@@ -513,3 +513,14 @@ fn a_standalone_start_does_not_hide_a_damaged_snapshot_that_apache_got() {
     assert_eq!(ensemble.missing(1), Vec::<&String>::new());
     assert!(is_settled);
 }
+
+/// The files that were set aside at that repair are all beside the log.
+#[test]
+fn a_repair_after_the_loss_of_the_snapshots_is_no_damage_when_apache_has_run() {
+    let mut ensemble = written();
+    mount(&ensemble.members[&1].disk, DATA, &SimDisk::new());
+    start(&mut ensemble, &MEMBERS);
+    MEMBERS.into_iter().for_each(|id| ensemble.stop(id, None));
+    begin_epoch(&ensemble, 1, 7);
+    starts_whole_whenever_the_power_fails(&ensemble);
+}

@@ -74,6 +74,15 @@ pub(super) fn note_standalone(
     Ok(())
 }
 
+/// Notes that a server without marks was never used. Apache's saves an empty tree at its first start, also on the new disk of a
+/// member that has lost its data.
+pub(super) fn note_unused(dirs: &DataDirs, last: Zxid, current: Epoch) -> Result<(), StorageError> {
+    if last == Zxid::ZERO && current == Epoch(0) {
+        standalone::note(dirs, last, current)?;
+    }
+    Ok(())
+}
+
 /// Reads a log file of Apache's up to its first transaction after `zxid`. `None` if it has none, or if the file is ours.
 fn read_beyond(dir: &Dir, path: &Path, zxid: Zxid) -> Result<Option<LogFileReader>, StorageError> {
     let mut reader = LogFileReader::open(dir, path)?;

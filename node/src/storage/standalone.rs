@@ -5,6 +5,7 @@
 //! for example, and the others went on.
 
 use node_core::replica::Replica;
+use node_core::replica::tree::DataTree;
 use node_core::zxid::{Epoch, Zxid};
 
 use super::StorageError;
@@ -117,7 +118,9 @@ pub(crate) fn is_history(
     if found.was_member() && since < end {
         return Err(StorageError::WrittenAlone { note, since, end });
     }
-    if end == Zxid::ZERO {
+    // A person may have put any snapshot there under the name `snapshot.0`.
+    let tree = replica.tree();
+    if end == Zxid::ZERO && tree.node_count() <= DataTree::new(tree.options()).node_count() {
         return Ok(false);
     }
     dir.remove(&note)?;

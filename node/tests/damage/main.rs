@@ -16,5 +16,6 @@ mod mounts;
 mod notes;
 mod observers;
 mod peers;
+mod replaced;
 mod stories;
 mod unfinished;

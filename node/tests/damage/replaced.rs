@@ -1,0 +1,72 @@
+//! Members whose disk is lost, and on whose new disk a server has run before they return to their ensemble.
+
+use std::path::Path;
+
+use node::storage::files::{FileSystem, Open};
+use node::storage::simulated::{Keep, SimDisk};
+use node_core::peer::standing::Standing;
+
+use crate::alone;
+use crate::coincidences::{nothing_is_lost_if_member_3_is_late, without_member_2};
+use crate::ensemble::{DATA, Ensemble};
+use crate::mounts::copy;
+
+/// Members 1 and 3 have acknowledged writes that member 2 lacks. All are stopped, and member 1 has got this disk.
+fn replaced_by(disk: SimDisk) -> Ensemble {
+    let mut ensemble = without_member_2();
+    [1, 3].into_iter().for_each(|id| ensemble.stop(id, None));
+    ensemble.members.get_mut(&1).unwrap().disk = disk;
+    ensemble
+}
+
+/// An empty disk after a start of Apache's server, which saves an empty tree at once.
+fn unused_by_apache(epochs: &[(&str, &str)]) -> SimDisk {
+    let (disk, ours) = (SimDisk::new(), SimDisk::new());
+    drop(alone::open(&ours, true).unwrap());
+    copy(&disk, &ours, |path| path.ends_with("snapshot.0"));
+    for (name, epoch) in epochs {
+        let path = Path::new(DATA).join("version-2").join(name);
+        let file = disk.open_write(&path, Open::New).unwrap();
+        file.write_at(epoch.as_bytes(), 0).unwrap();
+    }
+    disk.crash(Keep::All);
+    disk
+}
+
+/// It ran standalone, as a package starts it; or as a member that found no leader, or got nothing from one.
+#[test]
+fn the_empty_snapshot_of_an_apache_server_is_no_history() {
+    let of_member = |promised| [("acceptedEpoch", promised), ("currentEpoch", "0")];
+    for epochs in [&[][..], &of_member("0"), &of_member("1")] {
+        nothing_is_lost_if_member_3_is_late(&mut replaced_by(unused_by_apache(epochs)));
+    }
+}
+
+#[test]
+fn the_empty_snapshot_of_an_apache_server_is_no_history_whenever_the_power_fails() {
+    let has_finished = (0..300).any(|operations| {
+        let disk = unused_by_apache(&[]);
+        let until = disk.operations() + operations;
+        disk.set_faults(|faults| faults.power_until = Some(until));
+        let is_done = alone::open(&disk, false).is_ok();
+        disk.crash(Keep::Some(operations));
+        let standing = alone::open(&disk, false).unwrap().standing;
+        assert_ne!(standing, Standing::Whole, "after {operations}");
+        is_done
+    });
+    assert!(has_finished);
+}
+
+#[test]
+fn a_snapshot_with_nodes_is_kept_under_the_name_of_the_empty_one() {
+    let mut ensemble = without_member_2();
+    ensemble.snapshot(1, false);
+    let zxid = ensemble.running(1).unwrap().replica.last_zxid();
+    let [full, empty] =
+        [zxid.0, 0].map(|zxid| Path::new(DATA).join(format!("version-2/snapshot.{zxid:x}")));
+    let content = ensemble.members[&1].disk.content(&full).unwrap();
+    let disk = unused_by_apache(&[]);
+    assert!(disk.rot(&empty, |bytes| bytes.clone_from(&content)));
+    drop(alone::open(&disk, false).unwrap());
+    assert_eq!(disk.content(&empty), Some(content));
+}

@@ -111,7 +111,7 @@ fn a_person_decides_about_writes_of_a_member_that_ran_standalone() {
 }
 
 /// The disk of a server that was standalone, and used.
-fn used() -> SimDisk {
+pub(crate) fn used() -> SimDisk {
     let disk = SimDisk::new();
     (0..3).for_each(|_| write_alone(&disk));
     let mut opened = open(&disk, true).unwrap();

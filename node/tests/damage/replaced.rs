@@ -70,3 +70,24 @@ fn a_snapshot_with_nodes_is_kept_under_the_name_of_the_empty_one() {
     drop(alone::open(&disk, false).unwrap());
     assert_eq!(disk.content(&empty), Some(content));
 }
+
+/// Members 2 and 3 elect 3, and member 1 promises to follow it. The power fails before anyone has got its history.
+#[test]
+fn a_promise_does_not_make_a_standalone_server_a_member() {
+    let mut ensemble = replaced_by(alone::used());
+    [2, 3].into_iter().for_each(|id| ensemble.start(id));
+    let slow = ensemble.members.get_mut(&2).unwrap().running.as_mut();
+    slow.unwrap().log_hangs = true;
+    ensemble.run(300, |_| false);
+    ensemble.start(1);
+    let disk = ensemble.members[&1].disk.clone();
+    let until = disk.operations() + 3;
+    disk.set_faults(|faults| faults.power_until = Some(until));
+    assert!(ensemble.run(1_000, |e| e.running(1).is_none()));
+    for id in [1, 2, 3] {
+        ensemble.stop(id, Some(Keep::Nothing));
+    }
+    let epochs = alone::open(&disk.duplicate(), false).unwrap().epochs;
+    assert!(epochs.epochs().accepted > epochs.epochs().current);
+    nothing_is_lost_if_member_3_is_late(&mut ensemble);
+}

@@ -16,7 +16,7 @@ use crate::peer::effect::Effect;
 use crate::peer::local::standing::HistoryNews;
 use crate::peer::local::{Context, Local};
 use crate::proto::election::{Notification, PeerState};
-use crate::zxid::{Epoch, ServerId, Time};
+use crate::zxid::{ServerId, Time};
 
 mod bans;
 pub mod vote;
@@ -348,11 +348,10 @@ impl Election {
     /// True if this server may give this vote. No other function judges candidates.
     fn may_elect(&self, now: Time, local: &Local, vote: Vote) -> bool {
         let id = vote.leader;
-        let has_begun = vote.peer_epoch > Epoch(0);
         if self.given_up.contains_key(&id)
             || local.avoids(now, id)
             || self.has_withdrawn(local, id)
-            || has_begun && local.only_ran_standalone()
+            || local.is_stranger_to(vote)
         {
             return false;
         }

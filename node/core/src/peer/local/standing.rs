@@ -174,12 +174,18 @@ impl Local {
         }
     }
 
-    /// True if this server has only what it wrote as a standalone server and has never promised anything to a leader.
-    /// An ensemble that has had a leader must not count on its vote: it may stand in for a lost server and never have
-    /// been a member.
-    pub(crate) fn only_ran_standalone(&self) -> bool {
+    /// True if this server has only what it wrote as a standalone server, and the candidate's ensemble has had a leader.
+    /// That ensemble must not count on its vote: it may stand in for a lost server and never have been a member.
+    ///
+    /// A promise alone does not make it one. But the ensemble may have begun with this server's data, just before a crash.
+    /// Then the candidate has that data, and nothing of a later epoch.
+    pub(crate) fn is_stranger_to(&self, vote: Vote) -> bool {
         let last = self.history.last();
-        self.accepted_epoch == Epoch(0) && last.epoch() == Epoch(0) && last != Zxid::ZERO
+        let only_ran_standalone =
+            self.current_epoch == Epoch(0) && last.epoch() == Epoch(0) && last != Zxid::ZERO;
+        let began_here =
+            self.accepted_epoch > Epoch(0) && vote.zxid >= last && vote.zxid.epoch() == Epoch(0);
+        only_ran_standalone && vote.peer_epoch > Epoch(0) && !began_here
     }
 
     /// True if it is configured as a voter but must not vote, because its history is not whole.

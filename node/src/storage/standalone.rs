@@ -97,6 +97,22 @@ pub(crate) fn note(dirs: &DataDirs, end: Zxid, current: Epoch) -> Result<(), Sto
     }
 }
 
+/// Removes the note after an Apache server has joined a leader, unless this server had written standalone as a member. Its log
+/// was `flushed` up to there. Apache's leaders compare only zxids, so they may have left those writes in place of their own.
+pub(super) fn forget_unless_written(dirs: &DataDirs, flushed: Zxid) -> Result<(), StorageError> {
+    match read(dirs) {
+        Ok(Some(note)) if !note.was_member() || flushed <= note.since => remove(dirs),
+        Ok(_) | Err(StorageError::AloneNoteDamaged { .. }) => Ok(()),
+        Err(error) => Err(error),
+    }
+}
+
+fn remove(dirs: &DataDirs) -> Result<(), StorageError> {
+    let dir = dirs.snap_dir();
+    dir.remove(&dir.join(FILE))?;
+    dir.sync()
+}
+
 /// True if the server's data is a history that its ensemble can count on. A server that was started standalone but
 /// never used has none. Fails if the ensemble may have gone on without what was written standalone. A server that is
 /// still standalone can go on with any data.
@@ -113,9 +129,8 @@ pub(crate) fn is_history(
     let Some(found @ Note { since, .. }) = read(dirs)? else {
         return Ok(true);
     };
-    let dir = dirs.snap_dir();
-    let note = dir.join(FILE);
     if found.was_member() && since < end {
+        let note = dirs.snap_dir().join(FILE);
         return Err(StorageError::WrittenAlone { note, since, end });
     }
     // A person may have put any snapshot there under the name `snapshot.0`.
@@ -123,7 +138,6 @@ pub(crate) fn is_history(
     if end == Zxid::ZERO && tree.node_count() <= DataTree::new(tree.options()).node_count() {
         return Ok(false);
     }
-    dir.remove(&note)?;
-    dir.sync()?;
+    remove(dirs)?;
     Ok(true)
 }

@@ -184,6 +184,7 @@ fn take_over(dirs: &DataDirs, options: &StoreOptions) -> Result<(), StorageError
     known.has_ends = false;
     Marks::create(dirs.log_dir(), known)?;
     tracing::info!("an Apache server has run on these files: using them as it left them");
+    standalone::forget_unless_written(dirs, known.flushed)?;
     forget_notes(dirs)
 }
 
@@ -220,7 +221,6 @@ fn forget_notes(dirs: &DataDirs) -> Result<(), StorageError> {
     }
     let (log_dir, snap_dir) = (dirs.log_dir(), dirs.snap_dir());
     for (dir, note) in [
-        (snap_dir, standalone::FILE),
         (log_dir, pair::FILE),
         (snap_dir, pair::FILE),
         (log_dir, log_ends::FILE),

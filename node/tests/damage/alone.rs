@@ -35,7 +35,7 @@ fn entry(zxid: Zxid) -> TxnEntry {
     TxnEntry::new(SessionId(1), 1, zxid, 1, txn)
 }
 
-fn write_alone(disk: &SimDisk) {
+pub(crate) fn write_alone(disk: &SimDisk) {
     let opened = open(disk, true).unwrap();
     let begun = opened.epochs.epochs().current.start();
     let zxid = opened.replica.last_zxid().max(begun).next().unwrap();

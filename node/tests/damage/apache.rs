@@ -524,3 +524,33 @@ fn a_repair_after_the_loss_of_the_snapshots_is_no_damage_when_apache_has_run() {
     begin_epoch(&ensemble, 1, 7);
     starts_whole_whenever_the_power_fails(&ensemble);
 }
+
+/// Member 1 writes standalone, and the others give the same zxids to other transactions. Apache's server then joins them in
+/// its place. It gets only what follows these zxids.
+#[test]
+fn an_epoch_of_apache_does_not_hide_that_our_server_wrote_standalone() {
+    for writes in [0, 3] {
+        let mut ensemble = written();
+        start(&mut ensemble, &MEMBERS);
+        ensemble.write(10);
+        ensemble.stop(1, None);
+        let [disk, other] = [1, 3].map(|id| ensemble.members[&id].disk.clone());
+        drop(alone::open(&disk, true).unwrap());
+        for _ in 0..writes {
+            ensemble.write(10);
+            alone::write_alone(&disk);
+        }
+        [2, 3].into_iter().for_each(|id| ensemble.stop(id, None));
+        start(&mut ensemble, &[2, 3]);
+        ensemble.write(10);
+        copy(&disk, &other, |path| path == newest_log(&other));
+        let epoch = ensemble.running(3).unwrap().peer.current_epoch();
+        begin_epoch(&ensemble, 1, epoch.0);
+        ensemble.start(1);
+        ensemble.run(10_000, Ensemble::is_settled);
+        match &ensemble.members[&1].failed {
+            Some(why) => assert!(writes > 0 && why.to_string().contains("started alone")),
+            None => assert_eq!(ensemble.missing(1), Vec::<&String>::new()),
+        }
+    }
+}

@@ -10,6 +10,7 @@ use node_core::zxid::{Epoch, Zxid};
 
 use super::StorageError;
 use super::dirs::DataDirs;
+use super::files::Open;
 use super::marks::{self, Epochs};
 
 /// The name of the file, in the snapshots' directory.
@@ -90,9 +91,14 @@ pub(crate) fn note(dirs: &DataDirs, end: Zxid, current: Epoch) -> Result<(), Sto
     let dir = dirs.snap_dir();
     let why = "This server runs alone. No other server has what it has written since.";
     let text = format!("{why}\n{}", new.sealed());
-    match dir.replace(&dir.join(FILE), text.as_bytes()) {
+    let path = dir.join(FILE);
+    match dir.replace(&path, text.as_bytes()) {
         // A standalone server whose zxid counter has run out has an epoch, too. It must start on a full disk.
-        Err(error) if error.is_full() && old.is_some() => Ok(()),
+        // An empty note needs no room. It counts as damaged, so a person decides before the data returns to an ensemble.
+        Err(error) if error.is_full() && old.is_some() => {
+            let file = dir.write(&path, Open::Empty)?;
+            file.sync_all().map_err(StorageError::flush(&path))
+        }
         noted => noted,
     }
 }

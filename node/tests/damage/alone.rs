@@ -484,12 +484,34 @@ fn the_note_of_an_unused_server_does_not_hide_that_a_member_ran_standalone() {
     ensemble.stop(1, None);
     ensemble.write(10);
     [2, 3].into_iter().for_each(|id| ensemble.stop(id, None));
-    let disk = SimDisk::new();
-    drop(open(&disk, true).unwrap());
-    copy(&disk, &ensemble.members[&1].disk, |_| true);
+    let disk = moved_to_an_unused_server(&ensemble.members[&1].disk);
     (0..3).for_each(|_| write_alone(&disk));
     ensemble.members.get_mut(&1).unwrap().disk = disk;
     MEMBERS.into_iter().for_each(|id| ensemble.start(id));
     assert!(ensemble.run(60_000, Ensemble::is_settled));
     assert_eq!(ensemble.missing(2), Vec::<&String>::new());
+}
+
+/// A member's files, copied to a machine on which a package has started a server.
+pub(crate) fn moved_to_an_unused_server(member: &SimDisk) -> SimDisk {
+    let disk = SimDisk::new();
+    drop(open(&disk, true).unwrap());
+    copy(&disk, member, |_| true);
+    disk
+}
+
+/// There is no room for a new note at the standalone start. Clients write when there is room again.
+#[test]
+fn a_full_disk_does_not_keep_the_note_of_an_unused_server_valid() {
+    let disk = moved_to_an_unused_server(&stopped().members[&1].disk);
+    disk.fill(0);
+    let opened = open(&disk, true).unwrap();
+    disk.set_faults(|faults| faults.capacity = None);
+    let zxid = opened.replica.last_zxid().next().unwrap();
+    let log = TxnLog::open(opened.dirs.log_dir(), LOG).unwrap();
+    let mut log = log.with_marks(opened.marks.clone()).unwrap();
+    log.append(zxid, &entry(zxid).encode());
+    log.flush().unwrap();
+    drop((log, opened));
+    assert!(open(&disk, false).is_err_and(|error| error.is_damage()));
 }

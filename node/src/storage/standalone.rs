@@ -69,7 +69,9 @@ fn read(dirs: &DataDirs) -> Result<Option<Note>, StorageError> {
 pub(crate) fn may_return(dirs: &DataDirs) -> Result<bool, StorageError> {
     match read(dirs) {
         Err(StorageError::AloneNoteDamaged { .. }) => Ok(false),
-        note => Ok(note?.is_none_or(Note::was_member)),
+        // The note may be older than the server's membership.
+        note => Ok(note?.is_none_or(Note::was_member)
+            || marks::read(dirs.log_dir())?.is_some_and(|known| known.current > Epoch(0))),
     }
 }
 

@@ -135,7 +135,12 @@ fn a_truncation_of_several_files_is_no_damage_whenever_the_power_fails() {
 /// Nothing is written after the truncation, so the file is the newest. With the copy, member 3 would win the next election.
 #[test]
 fn an_older_copy_of_the_newest_log_file_does_not_bring_back_a_truncated_write() {
-    for (is_own_file, is_started_alone) in [(false, false), (true, false), (false, true)] {
+    for (is_own_file, is_started_alone, is_moved) in [
+        (false, false, false),
+        (true, false, false),
+        (false, true, false),
+        (false, true, true),
+    ] {
         let mut ensemble = stopped();
         start(&mut ensemble, &MEMBERS);
         ensemble.write(10);
@@ -157,6 +162,9 @@ fn an_older_copy_of_the_newest_log_file_does_not_bring_back_a_truncated_write() 
         start(&mut ensemble, &[3]);
         MEMBERS.into_iter().for_each(|id| ensemble.stop(id, None));
         copy(&disk, &old, |path| path == newest_log(&old));
+        if is_moved {
+            copy(&disk, &alone::moved_to_an_unused_server(&disk), |_| true);
+        }
         if is_started_alone && let Ok(opened) = alone::open(&disk, true) {
             let log = TxnLog::open(opened.dirs.log_dir(), LOG).unwrap();
             log.with_marks(opened.marks).unwrap();

@@ -51,7 +51,7 @@ pub(crate) struct Client {
     watches: Vec<Watch>,
     /// Nodes that it has created.
     known: Vec<String>,
-    silent_until: u64,
+    pub(crate) silent_until: u64,
     /// The only server that it connects to, if set.
     pub(crate) only: Option<ServerId>,
     /// The timeout that it requests, instead of a random one.

@@ -266,7 +266,8 @@ fn clients_recover(world: &mut World) {
     let answered: Vec<u64> = world.clients.iter().map(|c| c.answered).collect();
     let all_write = |w: &World| {
         let mut both = w.clients.iter().zip(&answered);
-        both.all(|(client, before)| client.answered > before + 3)
+        // A client that has fallen silent may get the answers to its last requests, and lose its session later.
+        both.all(|(client, before)| client.answered > before + 3 && client.silent_until <= w.now)
     };
     let by = world.now + RECOVERY_MS;
     assert!(world.run_until(by, all_write), "a client is not served");

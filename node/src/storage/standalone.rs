@@ -105,11 +105,11 @@ pub(crate) fn note(dirs: &DataDirs, end: Zxid, current: Epoch) -> Result<(), Sto
     }
 }
 
-/// Removes the note after an Apache server has joined a leader, unless this server had written standalone as a member. Its log
-/// was `flushed` up to there. Apache's leaders compare only zxids, so they may have left those writes in place of their own.
-pub(super) fn forget_unless_written(dirs: &DataDirs, flushed: Zxid) -> Result<(), StorageError> {
+/// Removes the note after an Apache server has joined a leader, unless this server had run standalone as a member. Apache's
+/// leaders compare only zxids, so they may have left its writes in place of their own. The marks may not know of those writes.
+pub(super) fn forget_unless_member(dirs: &DataDirs) -> Result<(), StorageError> {
     match read(dirs) {
-        Ok(Some(note)) if !note.was_member() || flushed <= note.since => remove(dirs),
+        Ok(Some(note)) if !note.was_member() => remove(dirs),
         Ok(_) | Err(StorageError::AloneNoteDamaged { .. }) => Ok(()),
         Err(error) => Err(error),
     }

@@ -184,7 +184,7 @@ fn take_over(dirs: &DataDirs, options: &StoreOptions) -> Result<(), StorageError
     known.has_ends = false;
     Marks::create(dirs.log_dir(), known)?;
     tracing::info!("an Apache server has run on these files: using them as it left them");
-    standalone::forget_unless_written(dirs, known.flushed)?;
+    standalone::forget_unless_member(dirs)?;
     forget_notes(dirs)
 }
 

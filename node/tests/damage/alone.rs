@@ -36,14 +36,17 @@ fn entry(zxid: Zxid) -> TxnEntry {
 }
 
 pub(crate) fn write_alone(disk: &SimDisk) {
-    let opened = open(disk, true).unwrap();
+    try_to_write_alone(disk).unwrap();
+}
+
+pub(crate) fn try_to_write_alone(disk: &SimDisk) -> Result<(), StorageError> {
+    let opened = open(disk, true)?;
     let begun = opened.epochs.epochs().current.start();
     let zxid = opened.replica.last_zxid().max(begun).next().unwrap();
-    let log = TxnLog::open(opened.dirs.log_dir(), LOG).unwrap();
-    let mut log = log.with_marks(opened.marks).unwrap();
+    let mut log = TxnLog::open(opened.dirs.log_dir(), LOG)?.with_marks(opened.marks)?;
     log.append(zxid, &entry(zxid).encode());
-    log.flush().unwrap();
-    log.close().unwrap();
+    log.flush()?;
+    log.close()
 }
 
 /// Packages start a server as soon as it is installed, and somebody may use it. Here it replaces a lost one.
@@ -198,7 +201,7 @@ fn a_damaged_note_does_not_hide_that_a_member_ran_standalone() {
 }
 
 /// Writes after the end of the log as Apache's server does: in a new file that records no flushes, and without any note.
-fn write_as_apache(disk: &SimDisk, mut last: Zxid, count: usize) {
+pub(crate) fn write_as_apache(disk: &SimDisk, mut last: Zxid, count: usize) {
     let options = LogOptions {
         force_sync: false,
         ..LOG

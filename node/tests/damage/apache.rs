@@ -549,8 +549,42 @@ fn an_epoch_of_apache_does_not_hide_that_our_server_wrote_standalone() {
         ensemble.start(1);
         ensemble.run(10_000, Ensemble::is_settled);
         match &ensemble.members[&1].failed {
-            Some(why) => assert!(writes > 0 && why.to_string().contains("started alone")),
+            Some(why) => assert!(why.to_string().contains("started alone")),
             None => assert_eq!(ensemble.missing(1), Vec::<&String>::new()),
         }
     }
+}
+
+/// The power fails when the first standalone write is in the log, but not yet in the marks.
+#[test]
+fn an_epoch_of_apache_does_not_hide_a_standalone_write_that_the_marks_lack() {
+    let mut ensemble = written();
+    start(&mut ensemble, &MEMBERS);
+    ensemble.write(10);
+    ensemble.stop(1, None);
+    ensemble.write(10);
+    [2, 3].into_iter().for_each(|id| ensemble.stop(id, None));
+    start(&mut ensemble, &[2, 3]);
+    ensemble.write(10);
+    let [whole, other] = [1, 3].map(|id| ensemble.members[&id].disk.clone());
+    let is_logged = |disk: &SimDisk| {
+        let last = |disk: &SimDisk| alone::open(&disk.duplicate(), true).unwrap().replica;
+        last(disk).last_zxid() > last(&whole).last_zxid()
+    };
+    let interrupted = (0..300).map(|operations| {
+        let disk = whole.duplicate();
+        let until = disk.operations() + operations;
+        disk.set_faults(|faults| faults.power_until = Some(until));
+        drop(alone::try_to_write_alone(&disk));
+        disk.crash(Keep::Nothing);
+        disk
+    });
+    let disk = interrupted.into_iter().find(is_logged).unwrap();
+    copy(&disk, &other, |path| path == newest_log(&other));
+    ensemble.members.get_mut(&1).unwrap().disk = disk;
+    let epoch = ensemble.running(3).unwrap().peer.current_epoch();
+    begin_epoch(&ensemble, 1, epoch.0);
+    ensemble.start(1);
+    ensemble.run(10_000, Ensemble::is_settled);
+    assert!(ensemble.running(1).is_none() || ensemble.missing(1).is_empty());
 }

@@ -5,10 +5,11 @@ use std::path::Path;
 use node::storage::files::{FileSystem, Open};
 use node::storage::simulated::{Keep, SimDisk};
 use node_core::peer::standing::Standing;
+use node_core::zxid::Zxid;
 
 use crate::alone;
-use crate::coincidences::{nothing_is_lost_if_member_3_is_late, without_member_2};
-use crate::ensemble::{DATA, Ensemble};
+use crate::coincidences::{nothing_is_lost_if_member_3_is_late, start, without_member_2};
+use crate::ensemble::{DATA, Ensemble, MEMBERS};
 use crate::mounts::copy;
 
 /// Members 1 and 3 have acknowledged writes that member 2 lacks. All are stopped, and member 1 has got this disk.
@@ -71,10 +72,13 @@ fn a_snapshot_with_nodes_is_kept_under_the_name_of_the_empty_one() {
     assert_eq!(disk.content(&empty), Some(content));
 }
 
-/// Members 2 and 3 elect 3, and member 1 promises to follow it. The power fails before anyone has got its history.
 #[test]
 fn a_promise_does_not_make_a_standalone_server_a_member() {
-    let mut ensemble = replaced_by(alone::used());
+    nothing_is_lost_after_a_promise(replaced_by(alone::used()));
+}
+
+/// Members 2 and 3 elect 3, and member 1 promises to follow it. The power fails before anyone has got its history.
+fn nothing_is_lost_after_a_promise(mut ensemble: Ensemble) {
     [2, 3].into_iter().for_each(|id| ensemble.start(id));
     let slow = ensemble.members.get_mut(&2).unwrap().running.as_mut();
     slow.unwrap().log_hangs = true;
@@ -90,4 +94,44 @@ fn a_promise_does_not_make_a_standalone_server_a_member() {
     let epochs = alone::open(&disk.duplicate(), false).unwrap().epochs;
     assert!(epochs.epochs().accepted > epochs.epochs().current);
     nothing_is_lost_if_member_3_is_late(&mut ensemble);
+}
+
+/// Member 3 has the data of a standalone server, and member 1 is declared new. None has been started yet.
+fn about_to_begin_with_standalone_data() -> Ensemble {
+    let ensemble = Ensemble::new();
+    (0..6).for_each(|_| alone::write_alone(&ensemble.members[&3].disk));
+    ensemble.declare_new(1);
+    ensemble
+}
+
+/// Member 2 has only the data with which the ensemble began. Its zxids are those of any standalone server.
+#[test]
+fn a_promise_does_not_make_another_standalone_server_a_founder() {
+    let mut ensemble = about_to_begin_with_standalone_data();
+    start(&mut ensemble, &MEMBERS);
+    ensemble.stop(2, None);
+    ensemble.write(10);
+    [1, 3].into_iter().for_each(|id| ensemble.stop(id, None));
+    ensemble.members.get_mut(&1).unwrap().disk = alone::used();
+    nothing_is_lost_after_a_promise(ensemble);
+}
+
+#[test]
+fn a_standalone_server_becomes_an_ensemble_whenever_the_power_fails() {
+    let has_finished = (0..300).any(|operations| {
+        let mut ensemble = about_to_begin_with_standalone_data();
+        MEMBERS.into_iter().for_each(|id| ensemble.start(id));
+        let disk = ensemble.members[&1].disk.clone();
+        let until = disk.operations() + operations;
+        disk.set_faults(|faults| faults.power_until = Some(until));
+        ensemble.run(5_000, |e| e.running(1).is_none() || e.is_settled());
+        let is_done = ensemble.running(1).is_some();
+        for id in MEMBERS {
+            ensemble.stop(id, Some(Keep::Some(operations)));
+        }
+        start(&mut ensemble, &MEMBERS);
+        assert_eq!(ensemble.running(1).unwrap().replica.last_zxid(), Zxid(6));
+        is_done
+    });
+    assert!(has_finished);
 }

@@ -351,7 +351,7 @@ impl Election {
         if self.given_up.contains_key(&id)
             || local.avoids(now, id)
             || self.has_withdrawn(local, id)
-            || local.is_stranger_to(vote)
+            || self.is_stranger_to(local, vote)
         {
             return false;
         }
@@ -359,6 +359,15 @@ impl Election {
             || local.configs.last_seen().may_lead(id)
                 && (vote.peer_epoch, vote.zxid) >= (self.own.peer_epoch, self.own.zxid)
                 && local.reaches(id)
+    }
+
+    /// See [`Local::is_stranger_to`]. No server votes for a shorter history than its own.
+    fn is_stranger_to(&self, local: &Local, vote: Vote) -> bool {
+        let history = |vote: Vote| (vote.peer_epoch, vote.zxid);
+        let has_no_more = |heard: &Heard| history(heard.vote) <= history(vote);
+        local.is_stranger_to(vote, |id| {
+            id == vote.leader || self.received.get(&id).is_some_and(has_no_more)
+        })
     }
 
     /// True if the reachable servers with this vote and this server form a quorum.

@@ -178,14 +178,24 @@ impl Local {
     /// That ensemble must not count on its vote: it may stand in for a lost server and never have been a member.
     ///
     /// A promise alone does not make it one. But the ensemble may have begun with this server's data, just before a crash.
-    /// Then the candidate has that data, and nothing of a later epoch.
-    pub(crate) fn is_stranger_to(&self, vote: Vote) -> bool {
+    /// Then the candidate has that data, and nobody has anything of a later epoch. All standalone servers use the same zxids, so
+    /// every other voter must confirm that: it has no vote, or it `has_no_more` than the candidate.
+    pub(crate) fn is_stranger_to(
+        &self,
+        vote: Vote,
+        has_no_more: impl Fn(ServerId) -> bool,
+    ) -> bool {
         let last = self.history.last();
         let only_ran_standalone =
             self.current_epoch == Epoch(0) && last.epoch() == Epoch(0) && last != Zxid::ZERO;
-        let began_here =
-            self.accepted_epoch > Epoch(0) && vote.zxid >= last && vote.zxid.epoch() == Epoch(0);
-        only_ran_standalone && vote.peer_epoch > Epoch(0) && !began_here
+        let confirms = |id| id == self.my_id || self.has_lost_its_vote(id) || has_no_more(id);
+        let began_here = || {
+            self.accepted_epoch > Epoch(0)
+                && vote.zxid >= last
+                && vote.zxid.epoch() == Epoch(0)
+                && self.configs.voters().into_iter().all(confirms)
+        };
+        only_ran_standalone && vote.peer_epoch > Epoch(0) && !began_here()
     }
 
     /// True if it is configured as a voter but must not vote, because its history is not whole.

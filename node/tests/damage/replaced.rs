@@ -10,7 +10,7 @@ use node_core::zxid::Zxid;
 use crate::alone;
 use crate::coincidences::{nothing_is_lost_if_member_3_is_late, start, without_member_2};
 use crate::ensemble::{DATA, Ensemble, MEMBERS};
-use crate::mounts::copy;
+use crate::mounts::{copy, has_all, stopped};
 
 /// Members 1 and 3 have acknowledged writes that member 2 lacks. All are stopped, and member 1 has got this disk.
 fn replaced_by(disk: SimDisk) -> Ensemble {
@@ -134,4 +134,26 @@ fn a_standalone_server_becomes_an_ensemble_whenever_the_power_fails() {
         is_done
     });
     assert!(has_finished);
+}
+
+/// Member 3 leads and is suspended. The others go on without it. When it wakes, it reaches only the new member 1.
+#[test]
+fn a_standalone_server_gives_a_deposed_leader_no_quorum() {
+    let mut ensemble = stopped();
+    start(&mut ensemble, &MEMBERS);
+    assert_eq!(ensemble.leader(), Some(3));
+    let suspended = ensemble.members.get_mut(&3).unwrap().running.take();
+    ensemble.stop(3, None);
+    assert!(ensemble.run(60_000, Ensemble::is_settled));
+    ensemble.write(10);
+    [1, 2].into_iter().for_each(|id| ensemble.stop(id, None));
+    ensemble.members.get_mut(&1).unwrap().disk = alone::used();
+    ensemble.members.get_mut(&3).unwrap().running = suspended;
+    ensemble.start(1);
+    if ensemble.run(10_000, Ensemble::is_settled) {
+        ensemble.write(10);
+    }
+    [1, 3].into_iter().for_each(|id| ensemble.stop(id, None));
+    start(&mut ensemble, &MEMBERS);
+    has_all(&ensemble);
 }

@@ -436,7 +436,8 @@ impl Election {
         if heard.vote.leader == local.my_id {
             local.configs.is_quorum(agrees)
         } else {
-            let votes = |id| id == local.my_id && local.is_whole() || agrees(id);
+            let counts = local.is_whole() && !self.is_stranger_to(local, heard.vote);
+            let votes = |id| id == local.my_id && counts || agrees(id);
             local.configs.has_followers(votes)
         }
     }

@@ -9,7 +9,7 @@ use super::dirs::DataDirs;
 use super::files::Dir;
 use super::log_file::{LogFileReader, Next};
 use super::marks::Known;
-use super::{StorageError, dirs, epoch, log_ends, recovery, snapshot, standalone, txn_log};
+use super::{StorageError, dirs, epoch, log_ends, pair, recovery, snapshot, standalone, txn_log};
 
 /// Returns what must still be there. If the log looks truncated, updates the list of ends and the file's header.
 pub(super) fn allow_removals(dir: &Dir, mut known: Known) -> Result<Known, StorageError> {
@@ -79,6 +79,26 @@ pub(super) fn note_standalone(
 pub(super) fn note_unused(dirs: &DataDirs, last: Zxid, current: Epoch) -> Result<(), StorageError> {
     if last == Zxid::ZERO && current == Epoch(0) {
         standalone::note(dirs, last, current)?;
+    }
+    Ok(())
+}
+
+/// Fails if our epochs are all that is left of a member. If its files are removed while it runs, its next election writes them
+/// again. Apache's server does not miss the rest: it begins a standalone history, which now ends with `last`.
+pub(super) fn check_epochs(
+    dirs: &DataDirs,
+    last: Zxid,
+    current: Epoch,
+) -> Result<(), StorageError> {
+    let dir = dirs.snap_dir();
+    let is_ahead = last.epoch() == Epoch(0) && current > Epoch(0);
+    // A person who moves the log may leave the marks behind, but not this note.
+    if is_ahead && epoch::was_saved_by_us(dir)? && dir.content(&dir.join(pair::FILE))?.is_none() {
+        let what = format!(
+            "currentEpoch is {current}, but the data has nothing of an ensemble. If it is the data to keep, use it without acceptedEpoch and currentEpoch"
+        );
+        let dir = dir.path().to_owned();
+        return Err(StorageError::EpochMismatch { dir, what });
     }
     Ok(())
 }

@@ -362,6 +362,7 @@ fn load(
         // New marks need the epochs at once. Otherwise the epoch files would contradict them after a crash.
         let found = EpochFiles::open(dirs.snap_dir(), last, None)?.epochs();
         (sure.accepted, sure.current) = (found.accepted, found.current);
+        apache::check_epochs(dirs, last, found.current)?;
         apache::note_unused(dirs, last, found.current)?;
     }
     if is_unmarked {

@@ -157,3 +157,19 @@ fn a_standalone_server_gives_a_deposed_leader_no_quorum() {
     start(&mut ensemble, &MEMBERS);
     has_all(&ensemble);
 }
+
+/// The files are removed while member 1 runs, and its next election writes the epochs again. Then a package starts Apache's server.
+#[test]
+fn a_new_history_of_apache_does_not_count_with_our_epochs() {
+    for writes in [0, 3] {
+        let mut ensemble = without_member_2();
+        let disk = ensemble.members[&1].disk.clone();
+        disk.paths().iter().for_each(|path| disk.lose(path));
+        ensemble.stop(3, None);
+        start(&mut ensemble, &[3]);
+        [1, 3].into_iter().for_each(|id| ensemble.stop(id, None));
+        copy(&disk, &unused_by_apache(&[]), |_| true);
+        alone::write_as_apache(&disk, Zxid::ZERO, writes);
+        nothing_is_lost_if_member_3_is_late(&mut ensemble);
+    }
+}

@@ -117,19 +117,13 @@ fn set_copies_aside(_: &Target<'_>, observed: &Observed, committed: &Membership)
 /// While voters are missing, one that serves stays until new ones have copied its data. The exception: if servers 1 and 2 are the
 /// only voters and server 1 keeps its data, server 2 leaves first. Otherwise server 1 could never lead again once server 2 stopped.
 ///
-/// Of three voters that become one, two leave together. So one that runs also stays while a stopped rollout keeps the other,
-/// even if it does not answer.
+/// Of three voters that become one, two leave together.
 fn forget(target: &Target<'_>, observed: &Observed, committed: &Membership) -> Verdict {
     let voters = committed.voters().count();
     let is_safer_alone = voters == 2 && committed.voters().any(|id| observed.keeps_data(id));
     let grows_first = voters < target.cluster.voters.replicas && !is_safer_alone;
     let leaves_two = voters == 3 && target.cluster.voters.replicas == 1;
-    let waits_for_other = leaves_two && rollout::is_stopped(target.desired, observed);
-    let runs = |id: ServerId| {
-        let member = observed.members.get(&id);
-        member.is_some_and(|member| member.instance == Instance::Running)
-    };
-    let is_needed = |id| (grows_first && observed.healthy(id)) || (waits_for_other && runs(id));
+    let is_needed = |id| grows_first && observed.healthy(id);
     let stays = |id: ServerId| committed.role(id) == Some(Role::Voter) && is_needed(id);
     let lost = committed
         .servers
@@ -254,12 +248,12 @@ fn shrink_voters(
     observed: &Observed,
     committed: &Membership,
 ) -> Verdict {
-    // The last voter would get a template with which others fail. The rollout stops there, and says for whom it waits.
-    if cluster.voters.replicas == 1 && rollout::is_stopped(desired, observed) {
-        return Verdict::Pass;
-    }
     let mut ids = surplus(cluster, observed, committed, Role::Voter);
     if cluster.voters.replicas == 1 {
+        // The last voter should need no restart. That matters more than who leads.
+        ids = ranked(observed, committed, Role::Voter);
+        ids.sort_by_key(|id| rollout::proves_template(desired, observed, *id));
+        ids.pop();
         // The last voter must not come to need one that was given up, and may never come back once it has stopped.
         ids.extend(committed.voters().filter(|id| is_given_up(observed, *id)));
     }

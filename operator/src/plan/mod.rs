@@ -18,6 +18,8 @@
 //! 12. all members are up: done; otherwise wait for the rest
 //! 13. restarts that only a new operator release requires, when it is this ensemble's turn
 //!
+//! Several voters become one only when that one is ready with the current template. Until then all concerns aim at three.
+//!
 //! While the manifest says to pause, steps are planned but not taken. If the cluster refuses a volume, the step that needs
 //! it comes last.
 
@@ -52,7 +54,8 @@ pub struct Plan {
     pub waiting: Option<Reason>,
     /// The steps that follow if all goes well.
     pub upcoming: Vec<String>,
-    /// Members with problems: what is wrong with each, and what to do about it. Empty when nothing is left to do.
+    /// Members with problems: what is wrong with each, and what to do about it. Also why more voters stay than the manifest
+    /// asks for. Empty when nothing is left to do.
     pub blocked_by: Vec<String>,
 }
 
@@ -220,12 +223,20 @@ pub fn plan(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Plan {
         .collect();
     if plan.next.is_some() || plan.waiting.is_some() {
         plan.blocked_by = words::troubles(observed);
+        if rollout::keeps_three_voters(cluster, desired, observed) {
+            plan.blocked_by.push(words::KEEPS_THREE_VOTERS.into());
+        }
     }
     plan
 }
 
 /// Finds the next step, or what to wait for.
 pub fn next(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Plan {
+    if rollout::keeps_three_voters(cluster, desired, observed) {
+        let mut three = cluster.clone();
+        three.voters.replicas = 3;
+        return next(&three, desired, observed);
+    }
     let concerns = [
         bootstrap,
         start,

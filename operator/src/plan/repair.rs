@@ -3,7 +3,7 @@
 //! A lost member may still run where nobody sees it, so its replacement gets another id. Once the lost member has left
 //! the membership its pod is deleted, and then its data by policy, as soon as it is certain that it no longer runs.
 
-use super::{Reason, Step, Verdict};
+use super::{Reason, Step, Verdict, rollout};
 use crate::crd::spec::Retention;
 use crate::membership::{Membership, Role, ServerId};
 use crate::observed::{Condemned, Instance, Member, Observed};
@@ -11,7 +11,7 @@ use crate::plan::safety::{Unsafe, confirmed, may_leave, retention, unsettled};
 use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::Desired;
 
-pub(super) fn concern(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
+pub(super) fn concern(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
     let Some(committed) = &observed.committed else {
         return Verdict::Pass;
     };
@@ -19,8 +19,9 @@ pub(super) fn concern(cluster: &Cluster, _: &Desired, observed: &Observed) -> Ve
         Verdict::Pass => {}
         verdict => return verdict,
     }
-    let replaceable =
-        condemned(observed).find(|(id, why)| hindrance(cluster, observed, *id, why).is_none());
+    let replaceable = condemned(observed)
+        .filter(|(id, _)| !waits_for_rollout(desired, observed, *id))
+        .find(|(id, why)| hindrance(cluster, observed, *id, why).is_none());
     match replaceable {
         Some((id, why)) => Verdict::Do(Step::Replace {
             id,
@@ -28,6 +29,17 @@ pub(super) fn concern(cluster: &Cluster, _: &Desired, observed: &Observed) -> Ve
         }),
         None => Verdict::Pass,
     }
+}
+
+/// True if one of three voters still serves while the rollout is stopped. Its replacement would fail too, and leave two voters
+/// until the manifest is corrected. The pod's readiness tells that it serves, since an answer may be lost.
+fn waits_for_rollout(desired: &Desired, observed: &Observed, id: ServerId) -> bool {
+    let is_one_of_three =
+        |it: &Membership| it.role(id) == Some(Role::Voter) && it.voters().count() == 3;
+    let serves = |it: &Member| it.pod.ready == Some(true) && !it.is_ready_but_blocked();
+    observed.committed.as_ref().is_some_and(is_one_of_three)
+        && observed.members.get(&id).is_some_and(serves)
+        && rollout::is_stopped(desired, observed)
 }
 
 /// Reports members that must be replaced but cannot be, when there is nothing else to do or to wait for.

@@ -133,6 +133,31 @@ pub(super) fn is_stopped(desired: &Desired, observed: &Observed) -> bool {
     observed.members.iter().any(fails) && outdated(desired, observed).next().is_some()
 }
 
+/// True if several voters are to become one, but none has proved the template that the last would get. If it is wrong, only
+/// an ensemble of three goes on serving. No failure has to be remembered: the member that showed it may be gone.
+pub(super) fn keeps_three_voters(
+    cluster: &Cluster,
+    desired: &Desired,
+    observed: &Observed,
+) -> bool {
+    let voters = || observed.committed.iter().flat_map(Membership::voters);
+    cluster.voters.replicas == 1
+        && voters().count() > 1
+        && due(desired, observed).any(|id| voters().any(|voter| voter == id))
+        && !voters().any(|id| proves_template(desired, observed, id))
+}
+
+/// True if a voter is ready with the current template, and nothing speaks against its being the only one.
+pub(super) fn proves_template(desired: &Desired, observed: &Observed, id: ServerId) -> bool {
+    let role = observed.committed.as_ref().and_then(|it| it.role(id));
+    let fits =
+        |it: &Member| it.role == Role::Voter && it.trouble.is_none() && !is_outdated(desired, it);
+    role == Some(Role::Voter)
+        && observed.ready(id)
+        && observed.keeps_data(id)
+        && observed.members.get(&id).is_some_and(fits)
+}
+
 /// Reports what is left at the end: members whose update to the operator's new release waits for other ensembles.
 pub(super) fn turn(_: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
     match &observed.turn {

@@ -257,6 +257,7 @@ impl fmt::Display for Plan {
     }
 }
 
+pub(super) const KEEPS_THREE_VOTERS: &str = "the ensemble keeps three voters until one is ready with the new image and settings; to shrink first, take that change back";
 const DISK_BLOCKED: &str = "its disk is full or hangs, so it acknowledges no writes; if it is full, free some space or increase storage.size";
 const UNHEARD: &str = "its pod is ready, but it does not answer the operator; if this lasts, a network policy may be in the way";
 /// How many problems the one-line summary names.

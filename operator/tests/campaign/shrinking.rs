@@ -8,7 +8,8 @@ use super::api_model::World;
 use super::losses::delete_claim;
 use super::model::run;
 use super::pairs::{ensemble, lose_voter};
-use super::scenarios::{delete_pod, someone, spec, voters};
+use super::scenarios::{delete_pod, observers, someone, spec, voters};
+use super::sim::Sim;
 
 /// The claim of one follower is deleted, and an answer of the other is lost. If that one left alone, the leader would need
 /// the first, which cannot come back once its pod has ended.
@@ -60,8 +61,7 @@ fn a_voter_that_was_given_up_does_not_leave_two_behind_where_one_is_wanted() {
 fn a_voter_that_was_given_up_does_not_leave_alone_while_the_rollout_is_stopped() {
     run(async {
         let mut sim = ensemble(spec(3, 1)).await;
-        let image = |world: &mut World, it: &str| world.edit_spec(|spec| spec["image"] = json!(it));
-        image(&mut sim.world.lock(), "node:missing");
+        set_image(&mut sim.world.lock(), "node:missing");
         sim.until_said("cannot be pulled").await.unwrap();
         let leader = someone(&sim.world.lock(), Some(true));
         let (doomed, damaged) = (leader % 3 + 1, (leader + 1) % 3 + 1);
@@ -80,7 +80,7 @@ fn a_voter_that_was_given_up_does_not_leave_alone_while_the_rollout_is_stopped()
             }
             assert!(sim.world.lock().leader().is_some());
         }
-        image(&mut sim.world.lock(), "node:2");
+        set_image(&mut sim.world.lock(), "node:2");
         sim.converge().await.unwrap();
     });
 }
@@ -116,20 +116,69 @@ fn a_drain_waits_until_the_second_of_two_voters_has_left() {
 fn the_rollout_stays_stopped_while_the_pod_that_fails_is_deleted() {
     run(async {
         let mut sim = ensemble(spec(3, 0)).await;
-        let image = |world: &mut World, it: &str| world.edit_spec(|spec| spec["image"] = json!(it));
-        image(&mut sim.world.lock(), "node:missing");
+        set_image(&mut sim.world.lock(), "node:missing");
         sim.until_said("cannot be pulled").await.unwrap();
         voters(&mut sim.world.lock(), 1);
         sim.steps(5).await.unwrap();
         let failing = (1..=3).find(|id| !sim.world.lock().serves(ServerId(*id)));
         delete_pod(&mut sim.world.lock(), failing.unwrap());
-        for _ in 0..40 {
-            sim.step().await.unwrap();
-            if sim.world.lock().leader().is_none() {
-                panic!("{}", sim.tell("shrinking", "the last voter got the image"));
-            }
-        }
-        image(&mut sim.world.lock(), "node:2");
+        keep_leader(&mut sim, 40).await;
+        set_image(&mut sim.world.lock(), "node:2");
         sim.converge().await.unwrap();
     });
+}
+
+/// A wrong image has stopped the rollout, and one voter is wanted. Then the only member that has the image goes away.
+fn lose_the_member_that_fails(observers: u32, lose: fn(&mut World)) {
+    run(async {
+        let mut sim = ensemble(spec(3, observers)).await;
+        set_image(&mut sim.world.lock(), "node:missing");
+        sim.until_said("cannot be pulled").await.unwrap();
+        voters(&mut sim.world.lock(), 1);
+        lose(&mut sim.world.lock());
+        keep_leader(&mut sim, 60).await;
+        sim.until_said("keeps three voters").await.unwrap();
+        set_image(&mut sim.world.lock(), "node:2");
+        sim.converge().await.unwrap();
+    });
+}
+
+#[test]
+fn the_last_voter_does_not_get_an_image_whose_observer_was_removed() {
+    lose_the_member_that_fails(1, |world| observers(world, 0));
+}
+
+#[test]
+fn the_last_voter_does_not_get_an_image_whose_voter_has_lost_its_volume() {
+    lose_the_member_that_fails(0, |world| {
+        let failing = (1..=3).find(|id| !world.serves(ServerId(*id))).unwrap();
+        delete_claim(world, failing);
+        delete_pod(world, failing);
+    });
+}
+
+/// One edit asks for one voter and brings the image, so no member has failed yet.
+#[test]
+fn the_last_voter_does_not_get_an_image_that_nobody_has_tried() {
+    run(async {
+        let mut sim = ensemble(spec(5, 0)).await;
+        set_image(&mut sim.world.lock(), "node:missing");
+        voters(&mut sim.world.lock(), 1);
+        keep_leader(&mut sim, 60).await;
+        set_image(&mut sim.world.lock(), "node:2");
+        sim.converge().await.unwrap();
+    });
+}
+
+async fn keep_leader(sim: &mut Sim, passes: u32) {
+    for _ in 0..passes {
+        sim.step().await.unwrap();
+        if sim.world.lock().leader().is_none() {
+            panic!("{}", sim.tell("shrinking", "the last voter got the image"));
+        }
+    }
+}
+
+fn set_image(world: &mut World, image: &str) {
+    world.edit_spec(|spec| spec["image"] = json!(image));
 }

@@ -55,6 +55,22 @@ fn voters_shrink_by_leaving_first_and_the_leader_stays() {
 }
 
 #[test]
+fn the_voter_that_stays_gets_a_new_template_before_the_others_leave() {
+    check(
+        "voters: {replicas: 3}",
+        "voters: {replicas: 1}, config: {tickTime: 3000}",
+        expect![[r#"
+            restart member 1
+            start member 1
+            remove members 2 and 3 from the ensemble
+            stop members 3 and 2
+            delete the data of member 3
+            delete the data of member 2
+        "#]],
+    );
+}
+
+#[test]
 fn observers_come_and_go_without_touching_voters() {
     check(
         "observers: {replicas: 1}",

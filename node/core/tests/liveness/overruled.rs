@@ -1,4 +1,4 @@
-//! A server whose ensemble has begun again without it waits for the administrator.
+//! Servers that are ahead of a leader: by their history, or by a promise.
 
 use node_core::peer::standing::Standing;
 use node_core::peer::{Recovered, Timing};
@@ -65,4 +65,22 @@ fn a_deposed_leader_without_followers_overrules_nobody() {
     net.resume(THREE);
     net.run_for(10_000);
     assert_eq!(net.serving(), 3);
+}
+
+/// Server 3 has chosen epoch 1, and waits for server 2 to save its promise. Then server 1 comes, which can never follow that epoch.
+#[test]
+fn a_candidate_gives_up_its_epoch_at_once_if_a_voter_has_promised_a_later_one() {
+    let mut net = Net::stopped(3, |_| Timing::default());
+    net.servers.get_mut(&TWO).unwrap().save_ms = 60_000;
+    [TWO, THREE].into_iter().for_each(|id| net.start(id));
+    assert!(net.run_until(1_000, |net| peer(net, THREE).accepted_epoch() == Epoch(1)));
+    let promised = Recovered {
+        accepted_epoch: Epoch(7),
+        ..Recovered::default()
+    };
+    net.start_with(ONE, promised);
+    net.run_for(3_000);
+    let attempts = net.servers[&ONE].looked.len();
+    assert!(attempts < 5, "{attempts}");
+    assert_eq!(net.serving(), 2);
 }

@@ -392,7 +392,7 @@ impl Leader {
             send_epoch(cx.local.accepted_epoch, link, cx.effects);
             LearnerState::AwaitingAckEpoch
         };
-        if self.is_established()
+        if !matches!(self.phase, Phase::Discovery)
             && cx.local.configs.is_voter(info.id)
             && accepted > cx.local.accepted_epoch
         {

@@ -9,7 +9,33 @@ use super::dirs::DataDirs;
 use super::files::Dir;
 use super::log_file::{LogFileReader, Next};
 use super::marks::Known;
-use super::{StorageError, dirs, epoch, log_ends, pair, recovery, snapshot, standalone, txn_log};
+use super::not_voting::{self, NotVoting};
+use super::{
+    StorageError, dirs, epoch, log_ends, log_place, pair, recovery, snapshot, standalone, txn_log,
+};
+
+/// Keeps files that were set aside from replacing those of an Apache server. It ignores the `note`, and acknowledges writes.
+/// Returns the note that holds now.
+pub(super) fn forbid_taking_back(
+    dirs: &DataDirs,
+    note: Option<NotVoting>,
+) -> Result<Option<NotVoting>, StorageError> {
+    let has_begun = matches!(note, Some(NotVoting::TakingBack(_)));
+    let may_take_back = has_begun || note == Some(NotVoting::Lost);
+    if !may_take_back || !epoch::has_apache_joined(dirs.snap_dir())? {
+        return Ok(note);
+    }
+    if has_begun {
+        log_place::check_pair(dirs)?;
+    }
+    not_voting::forbid_taking_back(dirs)?;
+    if has_begun {
+        let why =
+            "An Apache server may have run while only a part of the files had their names back.";
+        not_voting::write(dirs, NotVoting::SettingAside, why)?;
+    }
+    not_voting::read(dirs)
+}
 
 /// Returns what must still be there. If the log looks truncated, updates the list of ends and the file's header.
 pub(super) fn allow_removals(dir: &Dir, mut known: Known) -> Result<Known, StorageError> {

@@ -98,10 +98,7 @@ pub fn open(files: &Arc<dyn FileSystem>, options: &StoreOptions) -> Result<Opene
         not_voting::remove(&dirs)?;
         note = None;
     }
-    // Apache's server ignores the note, and acknowledges writes.
-    if note == Some(NotVoting::Lost) && epoch::has_apache_joined(dirs.snap_dir())? {
-        not_voting::forbid_taking_back(&dirs)?;
-    }
+    note = apache::forbid_taking_back(&dirs, note)?;
     if let Some(half) = log_place::is_back(&dirs, note)? {
         tracing::info!("a missing disk is back: this server's history is complete again");
         not_voting::take_back(&dirs, half)?;

@@ -9,6 +9,7 @@ use node::storage::store::{self, Opened, StoreOptions};
 use node::storage::{StorageError, marks, not_voting};
 use node_core::peer::standing::Standing;
 
+use crate::backups::history;
 use crate::coincidences::{nothing_is_lost_if_member_3_is_late, start, without_member_2};
 use crate::ensemble::{DATA, DATA_LOG, MEMBERS, options};
 use crate::mounts::{copy, has_all, mount, stopped};
@@ -149,6 +150,43 @@ fn a_lost_epoch_file_does_not_let_an_old_installation_delete_what_apache_has_ack
     // Apache's files record no flushes.
     assert!(crashed.rot(&log, |bytes| bytes[8..16].fill(0)));
     crashed.lose(&Path::new(DATA).join("version-2/currentEpoch"));
+    mount(&disk, "/", &crashed);
+    nothing_is_lost_if_member_3_is_late(&mut ensemble);
+}
+
+/// Member 1 starts without the disk of its snapshots. That disk is back, and the power fails as the log is about to be taken
+/// back. Apache's server gets what follows the snapshot, and logs it under the name of a file that is still set aside.
+#[test]
+fn an_old_note_does_not_take_files_back_over_the_log_of_apache() {
+    let mut ensemble = without_member_2();
+    let disk = ensemble.members[&1].disk.clone();
+    ensemble.snapshot(1, false);
+    ensemble.write(10);
+    let whole = disk.duplicate();
+    whole.crash(Keep::All);
+    let crashed = whole.duplicate();
+    mount(&crashed, DATA, &SimDisk::new());
+    open(&crashed, &options(true)).unwrap();
+    mount(&crashed, DATA, &whole);
+    start_until(&crashed, "taking back");
+    ensemble.write(10);
+    [1, 3].into_iter().for_each(|id| ensemble.stop(id, None));
+    let log = newest_log(&disk);
+    copy(&crashed, &disk, |path| path == log);
+    assert!(crashed.rot(&log, |bytes| bytes[8..16].fill(0)));
+    join_as_apache(&crashed);
+    let has_finished = (0..500).any(|operations| {
+        let disk = crashed.duplicate();
+        let until = disk.operations() + operations;
+        disk.set_faults(|faults| faults.power_until = Some(until));
+        let is_done = open(&disk, &options(true)).is_ok();
+        disk.crash(Keep::Some(operations));
+        let standing = open(&disk, &options(true)).unwrap().standing;
+        assert_eq!(standing, Standing::Lost, "after {operations}");
+        assert!(history(&disk).contains(&crashed.content(&log).unwrap()));
+        is_done
+    });
+    assert!(has_finished);
     mount(&disk, "/", &crashed);
     nothing_is_lost_if_member_3_is_late(&mut ensemble);
 }

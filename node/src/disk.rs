@@ -20,7 +20,7 @@ use crate::storage::marks::Marks;
 use crate::storage::snapshot::SnapshotWriter;
 use crate::storage::store::{self, StoreOptions};
 use crate::storage::txn_log::TxnLog;
-use crate::storage::{StorageError, retention};
+use crate::storage::{StorageError, log_place, retention};
 use node_core::limits;
 
 /// Result of writing a snapshot.
@@ -52,6 +52,7 @@ fn write_snapshot(
         Purpose::Replacement => SnapshotWriter::create_new(dirs.snap_dir(), zxid)?,
         Purpose::Periodic => SnapshotWriter::create(dirs.snap_dir(), zxid)?,
     };
+    log_place::renew(dirs)?;
     let (mut piece, mut unflushed, mut begun) = (Vec::new(), 0, Instant::now());
     loop {
         let Some(done) = snapshot.chunk(&mut piece) else {

@@ -73,6 +73,21 @@ pub(crate) fn note(dirs: &DataDirs, marks: &Marks) -> Result<(), StorageError> {
     Ok(())
 }
 
+/// Notes again that there was a log, if all files were removed while this server runs. Otherwise its next snapshot would pass
+/// for a backup, though it may lack acknowledged writes. Called once the snapshot's file exists, so that a later removal takes it.
+pub(crate) fn renew(dirs: &DataDirs) -> Result<(), StorageError> {
+    let (log_dir, snap_dir) = (dirs.log_dir(), dirs.snap_dir());
+    let path = snap_dir.join(FILE);
+    let is_noticed = snap_dir.content(&path)?.is_some()
+        || marks::turns(log_dir)?.is_some()
+        || not_voting::read(dirs)?.is_some();
+    if is_noticed {
+        return Ok(());
+    }
+    let pair = Note::read(log_dir, FILE)?.map_or_else(draw, |note| note.pair);
+    snap_dir.replace(&path, &text(dirs, Note { pair, turns: 0 }))
+}
+
 /// Notes that the history is complete, before the not-voting note is removed. This needs no room on the disk.
 pub(crate) fn complete(dirs: &DataDirs) -> Result<(), StorageError> {
     for dir in [dirs.log_dir(), dirs.snap_dir()] {

@@ -530,16 +530,21 @@ pub fn trailer(zxid: Zxid, digest: Option<i64>, with_last_zxid: bool) -> Snapsho
 /// Writes a snapshot of a replica that nobody else changes.
 pub fn save(dirs: &DataDirs, replica: &mut Replica) -> Result<(), StorageError> {
     let file = SnapshotWriter::create(dirs.snap_dir(), replica.last_zxid())?;
-    write_snapshot(file, replica)
+    write_snapshot(dirs, file, replica)
 }
 
 /// Like [`save`], but the snapshot counts only when it is [installed](txn_log::TxnLog::install).
 pub fn save_to_install(dirs: &DataDirs, replica: &mut Replica) -> Result<(), StorageError> {
     let file = SnapshotWriter::create_new(dirs.snap_dir(), replica.last_zxid())?;
-    write_snapshot(file, replica)
+    write_snapshot(dirs, file, replica)
 }
 
-fn write_snapshot(mut file: SnapshotWriter, replica: &mut Replica) -> Result<(), StorageError> {
+fn write_snapshot(
+    dirs: &DataDirs,
+    mut file: SnapshotWriter,
+    replica: &mut Replica,
+) -> Result<(), StorageError> {
+    log_place::renew(dirs)?;
     let (zxid, digest) = (replica.last_zxid(), replica.tree().digest());
     let id = replica.begin_snapshot();
     let mut piece = Vec::new();

@@ -174,3 +174,44 @@ fn an_older_copy_of_the_newest_log_file_does_not_bring_back_a_truncated_write() 
         assert!(tree.get("/n200000002").is_none(), "epoch 3 did not have it");
     }
 }
+
+/// Its open log file still takes a write, which member 3 commits only after member 1 has taken a snapshot.
+#[test]
+fn a_snapshot_does_not_hide_that_all_files_were_removed_before_it() {
+    let mut ensemble = without_member_2();
+    let disk = ensemble.members[&1].disk.clone();
+    disk.paths().iter().for_each(|path| disk.lose(path));
+    let hang = |ensemble: &mut Ensemble, log_hangs| {
+        let leader = ensemble.members.get_mut(&3).unwrap().running.as_mut();
+        leader.unwrap().log_hangs = log_hangs;
+    };
+    let before = ensemble.acknowledged.len();
+    hang(&mut ensemble, true);
+    ensemble.write(10);
+    ensemble.snapshot(1, false);
+    hang(&mut ensemble, false);
+    assert!(ensemble.run(1_000, |e| e.acknowledged.len() > before));
+    [1, 3].into_iter().for_each(|id| ensemble.stop(id, None));
+    nothing_is_lost_if_member_3_is_late(&mut ensemble);
+}
+
+/// Member 1 has lost its disk, and its files are removed while it waits. It gets an old history, as from a deposed leader.
+#[test]
+fn a_snapshot_from_a_leader_does_not_hide_that_all_files_were_removed_before_it() {
+    let mut ensemble = without_member_2();
+    [1, 3].into_iter().for_each(|id| ensemble.stop(id, None));
+    let disk = ensemble.members[&1].disk.clone();
+    disk.wipe();
+    let [mut own, mut old] = [disk.clone(), ensemble.members[&2].disk.duplicate()]
+        .map(|disk| alone::open(&disk, false).unwrap());
+    let log = TxnLog::open(own.dirs.log_dir(), LOG).unwrap();
+    let mut log = log.with_marks(own.marks.clone()).unwrap();
+    disk.paths().iter().for_each(|path| disk.lose(path));
+    let zxid = old.replica.last_zxid();
+    own.epochs.save_accepted(zxid.epoch()).unwrap();
+    store::save_to_install(&own.dirs, &mut old.replica).unwrap();
+    log.install(zxid, own.dirs.snap_dir()).unwrap();
+    own.epochs.save_current(zxid.epoch()).unwrap();
+    drop((own, log));
+    nothing_is_lost_if_member_3_is_late(&mut ensemble);
+}

@@ -14,6 +14,23 @@ use super::{
     StorageError, dirs, epoch, log_ends, log_place, pair, recovery, snapshot, standalone, txn_log,
 };
 
+/// Gives a snapshot its final name if Apache's server has run on it. That server ignores endings such as `.tmp` and `.new`: it
+/// starts from the newest snapshot that looks whole, and its log continues from there.
+pub(super) fn finish_snapshots(dir: &Dir) -> Result<(), StorageError> {
+    for name in dir.names()? {
+        let stem = name.trim_end_matches(".tmp").trim_end_matches(".new");
+        let Some(zxid) = dirs::zxid_of(stem, dirs::SNAPSHOT).filter(|_| stem != name) else {
+            continue;
+        };
+        let path = dir.join(&name);
+        let newest = snapshot::plausible(dir, 1)?.pop().map(|file| file.zxid);
+        if Some(zxid) > newest && epoch::has_apache_joined(dir)? && snapshot::has_seal(dir, &path) {
+            dir.publish(&path, &dirs::data_path(dir, dirs::SNAPSHOT, zxid))?;
+        }
+    }
+    Ok(())
+}
+
 /// Keeps files that were set aside from replacing those of an Apache server. It ignores the `note`, and acknowledges writes.
 /// Returns the note that holds now.
 pub(super) fn forbid_taking_back(

@@ -64,6 +64,7 @@ impl DataDirs {
             refuse_strays(&snap_dir, LOG)?;
             refuse_strays(&log_dir, SNAPSHOT)?;
         }
+        super::apache::finish_snapshots(&snap_dir)?;
         remove_unfinished(&snap_dir)?;
         Ok(Self {
             data_dir: data_dir.to_owned(),
@@ -155,7 +156,7 @@ fn list(dir: &Dir, prefix: &'static str) -> Result<Vec<DataFile>, StorageError> 
 }
 
 /// The zxid in a file's name: `log.1f`, `snapshot.1f`, `snapshot.1f.gz`.
-fn zxid_of(name: &str, prefix: &str) -> Option<Zxid> {
+pub(super) fn zxid_of(name: &str, prefix: &str) -> Option<Zxid> {
     let rest = name.strip_prefix(prefix)?;
     let hex = match prefix {
         SNAPSHOT => rest

@@ -16,7 +16,7 @@ use crate::mounts::{copy, mount, starts_whole_whenever_the_power_fails};
 use crate::stories::newest_log;
 
 /// Writes a member's epoch files as Apache's server does.
-fn begin_epoch(ensemble: &Ensemble, id: i64, epoch: i64) {
+pub(crate) fn begin_epoch(ensemble: &Ensemble, id: i64, epoch: i64) {
     for name in ["acceptedEpoch", "currentEpoch"] {
         let path = format!("{DATA}/version-2/{name}");
         let text = epoch.to_string().into_bytes();

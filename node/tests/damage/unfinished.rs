@@ -6,12 +6,15 @@ use std::sync::Arc;
 use node::storage::files::FileSystem;
 use node::storage::simulated::{Keep, SimDisk};
 use node::storage::store::{self, Opened, StoreOptions};
+use node::storage::txn_log::TxnLog;
 use node::storage::{StorageError, marks, not_voting};
 use node_core::peer::standing::Standing;
+use node_core::zxid::Zxid;
 
+use crate::apache::begin_epoch;
 use crate::backups::history;
 use crate::coincidences::{nothing_is_lost_if_member_3_is_late, start, without_member_2};
-use crate::ensemble::{DATA, DATA_LOG, MEMBERS, options};
+use crate::ensemble::{DATA, DATA_LOG, Ensemble, LOG, MEMBERS, options};
 use crate::mounts::{copy, has_all, mount, stopped};
 use crate::stories::newest_log;
 
@@ -189,4 +192,63 @@ fn an_old_note_does_not_take_files_back_over_the_log_of_apache() {
     assert!(has_finished);
     mount(&disk, "/", &crashed);
     nothing_is_lost_if_member_3_is_late(&mut ensemble);
+}
+
+/// True if Apache's server finds a finished snapshot of `zxid`. It ignores what follows the second dot of a name.
+fn apache_finds(disk: &SimDisk, zxid: Zxid) -> bool {
+    let hex = format!("{:x}", zxid.0);
+    disk.paths().iter().any(|path| {
+        let name = path.file_name().unwrap().to_string_lossy();
+        let is_named = name.split('.').take(2).eq(["snapshot", &hex]);
+        is_named && disk.content(path).unwrap().ends_with(b"\0\0\0\x01/")
+    })
+}
+
+/// Member 1 saves a tree that is ahead of its log, at the end of an epoch, and the power fails. Apache's server starts from that
+/// snapshot if it finds it, and logs the next epoch. Then our server is back.
+fn interrupt_a_snapshot_before_apache(save: fn(&Opened, &mut Opened) -> Result<(), StorageError>) {
+    let mut ensemble = stopped();
+    start(&mut ensemble, &[2, 3]);
+    ensemble.write(10);
+    [2, 3].into_iter().for_each(|id| ensemble.stop(id, None));
+    let [disk, other] = [1, 3].map(|id| ensemble.members[&id].disk.clone());
+    let whole = disk.duplicate();
+    let mut ahead = open(&other.duplicate(), &options(true)).unwrap();
+    start(&mut ensemble, &[2, 3]);
+    ensemble.write(10);
+    let has_finished = (0..100).any(|operations| {
+        mount(&disk, "/", &whole);
+        let own = open(&disk, &options(true)).unwrap();
+        let until = disk.operations() + operations;
+        disk.set_faults(|faults| faults.power_until = Some(until));
+        let is_done = save(&own, &mut ahead).is_ok();
+        drop(own);
+        disk.crash(Keep::All);
+        if apache_finds(&disk, ahead.replica.last_zxid()) {
+            copy(&disk, &other, |path| path == newest_log(&other));
+            begin_epoch(&ensemble, 1, 3);
+            ensemble.start(1);
+            let is_settled = ensemble.run(60_000, Ensemble::is_settled);
+            let missing = ensemble.missing(1);
+            assert!(missing.is_empty(), "after {operations}: {missing:?}");
+            assert!(is_settled);
+            ensemble.stop(1, None);
+        }
+        is_done
+    });
+    assert!(has_finished);
+}
+
+#[test]
+fn a_temporary_snapshot_from_which_apache_started_is_kept() {
+    interrupt_a_snapshot_before_apache(|own, ahead| store::save(&own.dirs, &mut ahead.replica));
+}
+
+#[test]
+fn a_waiting_snapshot_from_which_apache_started_is_kept() {
+    interrupt_a_snapshot_before_apache(|own, sent| {
+        let mut log = TxnLog::open(own.dirs.log_dir(), LOG)?.with_marks(own.marks.clone())?;
+        store::save_to_install(&own.dirs, &mut sent.replica)?;
+        log.install(sent.replica.last_zxid(), own.dirs.snap_dir())
+    });
 }

@@ -6,8 +6,8 @@ use node_core::zxid::Epoch;
 
 use crate::net::Net;
 use crate::promises::{peer, start_without_disk};
-use crate::reconfig::write;
-use crate::{ONE, THREE, TWO};
+use crate::reconfig::{reconfigure, voter, write};
+use crate::{FOUR, ONE, THREE, TWO};
 
 /// Server 1 got its history from a leader, and has run ever since. With its later epoch it would win any election.
 #[test]
@@ -83,4 +83,74 @@ fn a_candidate_gives_up_its_epoch_at_once_if_a_voter_has_promised_a_later_one() 
     let attempts = net.servers[&ONE].looked.len();
     assert!(attempts < 5, "{attempts}");
     assert_eq!(net.serving(), 2);
+}
+
+/// The disk of a server that has promised a much later epoch than the others know of.
+fn far_ahead(standing: Standing) -> Recovered {
+    Recovered {
+        accepted_epoch: Epoch(300),
+        standing,
+        ..Recovered::default()
+    }
+}
+
+/// Server 1 needs a few milliseconds longer to connect than the others. So each candidate has chosen its epoch by then.
+#[test]
+fn a_voter_that_is_many_epochs_ahead_and_always_late_is_taken_in() {
+    let mut net = Net::started(3);
+    net.servers.values_mut().for_each(|s| s.save_ms = 10);
+    net.kill(ONE);
+    net.start_with(ONE, far_ahead(Standing::Whole));
+    let (begin, mut led_at, mut longest_ms) = (net.now, net.now, 0);
+    while net.now < begin + 30_000 {
+        let was_looking = net.is_looking(ONE);
+        if net.run_until(net.now + 1, |net| was_looking && !net.is_looking(ONE)) {
+            net.stall(ONE, TWO, 10);
+            net.stall(ONE, THREE, 10);
+        }
+        if net.leader().is_some() {
+            led_at = net.now;
+        }
+        longest_ms = longest_ms.max(net.now - led_at);
+    }
+    let elections = net.elections().len();
+    assert!(
+        longest_ms < 5_000 && elections < 20,
+        "{longest_ms} ms without a leader, {elections} elections"
+    );
+    assert_eq!(net.serving(), 3);
+}
+
+/// A server with a damaged disk takes no part in elections, so it only ever calls a leader that has its epoch.
+#[test]
+fn a_damaged_voter_that_is_many_epochs_ahead_is_taken_in() {
+    for voters in [3, 5] {
+        let mut net = Net::started(voters);
+        net.kill(ONE);
+        net.start_with(ONE, far_ahead(Standing::Lost));
+        net.run_for(10_000);
+        assert_eq!(net.serving(), voters as usize, "{:?}", net.elections());
+    }
+}
+
+/// Only server 1 remembers the proposal that gives it a vote. So it is bound by its promise, but no leader gives way to it.
+#[test]
+fn a_server_that_refuses_the_epoch_of_a_leader_does_not_call_it_all_the_time() {
+    let mut net = Net::reconfigurable(4, &[TWO, THREE, FOUR].map(voter).concat());
+    [TWO, THREE, FOUR].into_iter().for_each(|id| net.start(id));
+    assert!(net.run_until(3_000, |net| net.leader() == Some(FOUR)));
+    net.start_with(ONE, far_ahead(Standing::Whole));
+    net.run_for(5_000);
+    assert_eq!(net.serving(), 4);
+    // The leader dies while it sends the proposal.
+    [TWO, THREE]
+        .into_iter()
+        .for_each(|id| net.stall(FOUR, id, 5));
+    reconfigure(&mut net, FOUR, &[ONE, TWO, THREE, FOUR].map(voter).concat());
+    net.run_for(1);
+    net.kill(FOUR);
+    net.run_for(10_000);
+    assert_eq!(net.leader(), Some(THREE));
+    let calls = net.servers[&ONE].looked.len();
+    assert!(calls < 100, "{calls} elections in ten seconds");
 }

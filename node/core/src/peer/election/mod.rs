@@ -225,6 +225,8 @@ impl Election {
                 }
                 None
             }
+            // The next resend asks it again.
+            PeerState::Leading if cx.local.has_just_refused(cx.now, from) => None,
             PeerState::Following | PeerState::Leading => self.hear_settled(cx, from, heard),
         }
     }

@@ -87,6 +87,9 @@ pub(crate) struct Local {
     pub(crate) observer: bool,
     pub(crate) accepted_epoch: Epoch,
     pub(crate) current_epoch: Epoch,
+    /// The latest promise that a voter reported after this server had chosen its epoch. The next epoch that it chooses is later,
+    /// because that voter may always come too late.
+    pub(crate) late_promise: Epoch,
     pub(crate) configs: Configs,
     pub(crate) history: History,
     /// True while the disk accepts no writes.
@@ -117,6 +120,8 @@ pub(crate) struct Local {
     pub(crate) is_restored: bool,
     /// A leader whose epoch is older than this server's: its id, its round, and when we first heard of it.
     pub(crate) older_leader: Option<(ServerId, i64, Time)>,
+    /// The last leader whose epoch this server has refused, with the time until which it does not join that one again.
+    pub(crate) refused: Option<(ServerId, Time)>,
     /// Leaders that this server has lost, each with the time until which it does not vote for them.
     pub(crate) avoided: BTreeMap<ServerId, Time>,
     /// See [`Peer::leader_heard_at`](crate::peer::Peer::leader_heard_at).
@@ -158,6 +163,7 @@ impl Local {
             observer,
             accepted_epoch,
             current_epoch,
+            late_promise: Epoch(0),
             configs: Configs::new(config.config),
             history: History::recovered(recent, last_zxid),
             disk_blocked: false,
@@ -177,6 +183,7 @@ impl Local {
             asked_at: now,
             is_restored: false,
             older_leader: None,
+            refused: None,
             avoided: BTreeMap::new(),
             leader_heard_at: now,
             setbacks: 0,
@@ -219,6 +226,13 @@ impl Local {
     /// True while this server does not vote for `id`, a leader that it has lost.
     pub(crate) fn avoids(&self, now: Time, id: ServerId) -> bool {
         self.avoided.get(&id).is_some_and(|until| now < *until)
+    }
+
+    /// True if this server has refused the epoch of this leader a moment ago. The leader may stay all the same: it is Apache's, or
+    /// does not know that this server votes.
+    pub(crate) fn has_just_refused(&self, now: Time, leader: ServerId) -> bool {
+        self.refused
+            .is_some_and(|(id, until)| id == leader && now < until)
     }
 
     /// Records that a connection came up or broke. A new connection proves that both directions work, so its server is

@@ -117,7 +117,8 @@ impl Leader {
             LearnerState::AwaitingEpoch { accepted } => Some(accepted),
             _ => None,
         });
-        let newest = accepted.fold(cx.local.accepted_epoch, Epoch::max);
+        let known = cx.local.accepted_epoch.max(cx.local.late_promise);
+        let newest = accepted.fold(known, Epoch::max);
         // The configuration may be newer than the data, if those were deleted or restored. Its version is a zxid, and
         // that of the next one must be greater.
         let of_config = cx.local.configs.last_seen().version.epoch();

@@ -398,6 +398,7 @@ impl Leader {
         {
             // It has promised a later epoch to a leader that was never established, so it can never follow this one.
             // Start a newer epoch.
+            cx.local.late_promise = cx.local.late_promise.max(accepted);
             return Err(Leave::Look(format!(
                 "voter {} has promised epoch {accepted}",
                 info.id

@@ -111,6 +111,7 @@ impl Learner {
         // Only voters are bound by a promise; an observer may just have heard of a later epoch.
         if epoch < cx.local.accepted_epoch && cx.local.configs.is_voter(cx.local.my_id) {
             let accepted = cx.local.accepted_epoch;
+            cx.local.refused = Some((self.leader, cx.now.after(cx.local.timing.dial_pause_ms)));
             return Err(Leave::Look(format!(
                 "leader {} has epoch {epoch}, but this server has promised {accepted}",
                 self.leader

@@ -15,17 +15,17 @@ use super::{
 };
 
 /// Gives a snapshot its final name if Apache's server has run on it. That server ignores endings such as `.tmp` and `.new`: it
-/// starts from the newest snapshot that looks whole, and its log continues from there.
+/// starts from the newest snapshot that looks whole, and its log continues from there. An older or broken file may have been that
+/// snapshot, too, so [`check_skipped`] must see it.
 pub(super) fn finish_snapshots(dir: &Dir) -> Result<(), StorageError> {
     for name in dir.names()? {
         let stem = name.trim_end_matches(".tmp").trim_end_matches(".new");
         let Some(zxid) = dirs::zxid_of(stem, dirs::SNAPSHOT).filter(|_| stem != name) else {
             continue;
         };
-        let path = dir.join(&name);
-        let newest = snapshot::plausible(dir, 1)?.pop().map(|file| file.zxid);
-        if Some(zxid) > newest && epoch::has_apache_joined(dir)? && snapshot::has_seal(dir, &path) {
-            dir.publish(&path, &dirs::data_path(dir, dirs::SNAPSHOT, zxid))?;
+        let finished = dirs::data_path(dir, dirs::SNAPSHOT, zxid);
+        if epoch::has_apache_joined(dir)? && !snapshot::has_seal(dir, &finished) {
+            dir.publish(&dir.join(&name), &finished)?;
         }
     }
     Ok(())

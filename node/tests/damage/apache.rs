@@ -452,12 +452,13 @@ fn older_files_do_not_stand_in_for_a_damaged_snapshot_that_apache_got() {
     }
 }
 
-/// It writes them under their final names, and its tree can be ahead of its log.
+/// It writes them under their final names, and its tree can be ahead of its log. It ignores those that we did not finish.
 #[test]
 fn snapshots_that_apache_did_not_finish_are_no_damage() {
     let (ensemble, disk) = left_by_apache();
-    for zxid in ["100000002", "200000000", "2000000ff"] {
-        let path = Path::new(DATA).join(format!("version-2/snapshot.{zxid}"));
+    let ours = ["0.tmp", "100000003.tmp", "200000002.new.tmp"];
+    for end in [["100000002", "200000000", "2000000ff"], ours].concat() {
+        let path = Path::new(DATA).join(format!("version-2/snapshot.{end}"));
         disk.open_write(&path, Open::New).unwrap();
     }
     disk.crash(Keep::All);

@@ -205,8 +205,12 @@ fn apache_finds(disk: &SimDisk, zxid: Zxid) -> bool {
 }
 
 /// Member 1 saves a tree that is ahead of its log, at the end of an epoch, and the power fails. Apache's server starts from that
-/// snapshot if it finds it, and logs the next epoch. Then our server is back.
-fn interrupt_a_snapshot_before_apache(save: fn(&Opened, &mut Opened) -> Result<(), StorageError>) {
+/// snapshot if it finds it, and logs the next epoch. Then our server is back. Before that, `damage` gets the disk, and one
+/// with a later snapshot.
+fn interrupt_a_snapshot_before_apache(
+    save: fn(&Opened, &mut Opened) -> Result<(), StorageError>,
+    damage: fn(&SimDisk, &SimDisk),
+) {
     let mut ensemble = stopped();
     start(&mut ensemble, &[2, 3]);
     ensemble.write(10);
@@ -216,6 +220,7 @@ fn interrupt_a_snapshot_before_apache(save: fn(&Opened, &mut Opened) -> Result<(
     let mut ahead = open(&other.duplicate(), &options(true)).unwrap();
     start(&mut ensemble, &[2, 3]);
     ensemble.write(10);
+    ensemble.snapshot(3, false);
     let has_finished = (0..100).any(|operations| {
         mount(&disk, "/", &whole);
         let own = open(&disk, &options(true)).unwrap();
@@ -227,6 +232,7 @@ fn interrupt_a_snapshot_before_apache(save: fn(&Opened, &mut Opened) -> Result<(
         if apache_finds(&disk, ahead.replica.last_zxid()) {
             copy(&disk, &other, |path| path == newest_log(&other));
             begin_epoch(&ensemble, 1, 3);
+            damage(&disk, &other);
             ensemble.start(1);
             let is_settled = ensemble.run(60_000, Ensemble::is_settled);
             let missing = ensemble.missing(1);
@@ -239,16 +245,44 @@ fn interrupt_a_snapshot_before_apache(save: fn(&Opened, &mut Opened) -> Result<(
     assert!(has_finished);
 }
 
+fn save(own: &Opened, ahead: &mut Opened) -> Result<(), StorageError> {
+    store::save(&own.dirs, &mut ahead.replica)
+}
+
+fn install(own: &Opened, sent: &mut Opened) -> Result<(), StorageError> {
+    let mut log = TxnLog::open(own.dirs.log_dir(), LOG)?.with_marks(own.marks.clone())?;
+    store::save_to_install(&own.dirs, &mut sent.replica)?;
+    log.install(sent.replica.last_zxid(), own.dirs.snap_dir())
+}
+
 #[test]
 fn a_temporary_snapshot_from_which_apache_started_is_kept() {
-    interrupt_a_snapshot_before_apache(|own, ahead| store::save(&own.dirs, &mut ahead.replica));
+    interrupt_a_snapshot_before_apache(save, |_, _| {});
 }
 
 #[test]
 fn a_waiting_snapshot_from_which_apache_started_is_kept() {
-    interrupt_a_snapshot_before_apache(|own, sent| {
-        let mut log = TxnLog::open(own.dirs.log_dir(), LOG)?.with_marks(own.marks.clone())?;
-        store::save_to_install(&own.dirs, &mut sent.replica)?;
-        log.install(sent.replica.last_zxid(), own.dirs.snap_dir())
-    });
+    interrupt_a_snapshot_before_apache(install, |_, _| {});
+}
+
+#[test]
+fn a_snapshot_from_which_apache_started_stands_in_for_a_damaged_later_one() {
+    for save in [save, install] {
+        interrupt_a_snapshot_before_apache(save, |disk, other| {
+            let later = Path::new(DATA).join("version-2/snapshot.300000001");
+            copy(disk, other, |path| path == later);
+            assert!(disk.rot(&later, |bytes| bytes[40] ^= 1));
+        });
+    }
+}
+
+#[test]
+fn a_snapshot_from_which_apache_started_is_missed_if_it_is_cut_off() {
+    for save in [save, install] {
+        interrupt_a_snapshot_before_apache(save, |disk, _| {
+            let is_it = |path: &Path| path.to_string_lossy().contains("/snapshot.200000001");
+            let path = disk.paths().into_iter().find(|path| is_it(path)).unwrap();
+            assert!(disk.rot(&path, |bytes| bytes.truncate(40)));
+        });
+    }
 }

@@ -17,7 +17,7 @@ use crate::storage::dirs::DataDirs;
 use crate::storage::epoch::{self, EpochFiles};
 use crate::storage::log_writer::{DiskState, LogEvent, LogStats, LogWriter};
 use crate::storage::marks::Marks;
-use crate::storage::snapshot::SnapshotWriter;
+use crate::storage::snapshot::{SnapshotTrailer, SnapshotWriter};
 use crate::storage::store::{self, StoreOptions};
 use crate::storage::txn_log::TxnLog;
 use crate::storage::{StorageError, log_place, retention};
@@ -73,7 +73,7 @@ fn write_snapshot(
         }
     }
     let with_last_zxid = config.storage.serialize_last_zxid;
-    file.finish(store::trailer(zxid, snapshot.digest, with_last_zxid))?;
+    file.finish(SnapshotTrailer::new(zxid, snapshot.digest, with_last_zxid))?;
     Ok(Written::Whole(zxid))
 }
 

@@ -64,8 +64,6 @@ impl DataDirs {
             refuse_strays(&snap_dir, LOG)?;
             refuse_strays(&log_dir, SNAPSHOT)?;
         }
-        super::apache::finish_snapshots(&snap_dir)?;
-        remove_unfinished(&snap_dir)?;
         Ok(Self {
             data_dir: data_dir.to_owned(),
             snap_dir,
@@ -99,16 +97,6 @@ pub(crate) fn same_dir(files: &dyn FileSystem, a: &Path, b: &Path) -> bool {
         (Ok(a), Ok(b)) => a == b,
         _ => a == b,
     }
-}
-
-/// Removes snapshots that a crash interrupted. Temporary epoch files stay, because they may count.
-fn remove_unfinished(snap_dir: &Dir) -> Result<(), StorageError> {
-    for name in snap_dir.names()? {
-        if name.starts_with(SNAPSHOT) && name.ends_with(".tmp") {
-            snap_dir.remove(&snap_dir.join(name))?;
-        }
-    }
-    Ok(())
 }
 
 fn refuse_strays(dir: &Dir, prefix: &'static str) -> Result<(), StorageError> {
@@ -232,12 +220,6 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let (data, log) = (dir.path().join("data"), dir.path().join("log"));
         drop(DataDirs::open(&data, &log, true).unwrap());
-        fs::write(data.join("version-2/snapshot.5.tmp"), b"").unwrap();
-        drop(DataDirs::open(&data, &log, true).unwrap());
-        assert!(
-            !data.join("version-2/snapshot.5.tmp").exists(),
-            "an unfinished snapshot is removed"
-        );
         fs::write(log.join("version-2/snapshot.5"), b"").unwrap();
         let error = DataDirs::open(&data, &log, true).unwrap_err();
         assert!(

@@ -38,6 +38,18 @@ pub struct SnapshotTrailer {
     pub last_zxid: Option<Zxid>,
 }
 
+impl SnapshotTrailer {
+    /// The trailer for a tree with this digest.
+    #[must_use]
+    pub fn new(zxid: Zxid, digest: Option<i64>, with_last_zxid: bool) -> Self {
+        Self {
+            // Apache writes a digest of 0 for the tree before the first transaction.
+            digest: digest.map(|digest| (zxid, if zxid == Zxid::ZERO { 0 } else { digest })),
+            last_zxid: with_last_zxid.then_some(zxid),
+        }
+    }
+}
+
 /// Writes one snapshot. The file gets its name in [`finish`](Self::finish).
 pub struct SnapshotWriter {
     dir: Dir,
@@ -169,10 +181,19 @@ pub(crate) fn check_new(
     })
 }
 
+/// Removes snapshots that a crash interrupted. Temporary epoch files stay, because they may count.
+pub(crate) fn remove_unfinished(dir: &Dir) -> Result<(), StorageError> {
+    remove_with_ending(dir, ".tmp")
+}
+
 /// Removes snapshots that were written to be installed but never were.
 pub(crate) fn remove_new(dir: &Dir) -> Result<(), StorageError> {
+    remove_with_ending(dir, ".new")
+}
+
+fn remove_with_ending(dir: &Dir, ending: &str) -> Result<(), StorageError> {
     for name in dir.names()? {
-        if name.starts_with(SNAPSHOT) && name.ends_with(".new") {
+        if name.starts_with(SNAPSHOT) && name.ends_with(ending) {
             dir.remove(&dir.join(name))?;
         }
     }

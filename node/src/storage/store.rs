@@ -88,6 +88,8 @@ pub fn open(files: &Arc<dyn FileSystem>, options: &StoreOptions) -> Result<Opene
         &options.data_log_dir,
         options.autocreate,
     )?;
+    apache::finish_snapshots(dirs.snap_dir())?;
+    snapshot::remove_unfinished(dirs.snap_dir())?;
     // A process that was killed may have left directory entries that are not flushed yet.
     dirs.snap_dir().sync()?;
     dirs.log_dir().sync()?;
@@ -517,16 +519,6 @@ fn restore(body: Body, path: &Path, zxid: Zxid) -> Result<Replica, StorageError>
     Ok(Replica::restored(restored, zxid))
 }
 
-/// Trailer for a snapshot of a tree with this digest.
-#[must_use]
-pub fn trailer(zxid: Zxid, digest: Option<i64>, with_last_zxid: bool) -> SnapshotTrailer {
-    SnapshotTrailer {
-        // Apache writes a digest of 0 for the tree before the first transaction.
-        digest: digest.map(|digest| (zxid, if zxid == Zxid::ZERO { 0 } else { digest })),
-        last_zxid: with_last_zxid.then_some(zxid),
-    }
-}
-
 /// Writes a snapshot of a replica that nobody else changes.
 pub fn save(dirs: &DataDirs, replica: &mut Replica) -> Result<(), StorageError> {
     let file = SnapshotWriter::create(dirs.snap_dir(), replica.last_zxid())?;
@@ -555,7 +547,9 @@ fn write_snapshot(
         }
         piece.clear();
         if done {
-            break file.finish(trailer(zxid, digest, true)).map(|_| ());
+            break file
+                .finish(SnapshotTrailer::new(zxid, digest, true))
+                .map(|_| ());
         }
     };
     replica.end_snapshot(id);
@@ -575,6 +569,8 @@ pub fn trust(dirs: &DataDirs, tree: TreeOptions) -> Result<(), StorageError> {
 
 /// Prepares the directories of a server that begins to keep data. Nothing in them counts until a snapshot is installed.
 pub fn empty(dirs: &DataDirs) -> Result<(Marks, EpochFiles), StorageError> {
+    apache::finish_snapshots(dirs.snap_dir())?;
+    snapshot::remove_unfinished(dirs.snap_dir())?;
     let why = "This server has only begun to keep its data.";
     match not_voting::read(dirs)? {
         None | Some(NotVoting::SettingAside) => not_voting::set_aside(dirs, why)?,

@@ -11,7 +11,7 @@ use node::storage::epoch::{self, EpochFiles};
 use node::storage::files::FileSystem;
 use node::storage::retention;
 use node::storage::simulated::{Keep, SECTOR, SimDisk};
-use node::storage::snapshot::SnapshotWriter;
+use node::storage::snapshot::{SnapshotTrailer, SnapshotWriter};
 use node::storage::store::{self, StoreOptions};
 use node::storage::txn_log::{LogOptions, TxnLog};
 use node_core::member::config_in;
@@ -484,6 +484,6 @@ fn write(mut file: SnapshotWriter, image: &Image) -> Result<(), StorageError> {
     for piece in image.bytes.chunks(1000) {
         file.write(piece)?;
     }
-    file.finish(store::trailer(image.zxid, image.digest, true))?;
+    file.finish(SnapshotTrailer::new(image.zxid, image.digest, true))?;
     Ok(())
 }

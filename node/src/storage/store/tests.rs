@@ -263,3 +263,13 @@ fn a_declaration_that_cannot_be_removed_never_counts() {
     assert_eq!(standing(Some(true)), Standing::Whole);
     assert_eq!(standing(None), Standing::Whole);
 }
+
+#[test]
+fn an_unfinished_snapshot_is_removed() {
+    let disk = SimDisk::new();
+    with_data(&disk);
+    let path = Path::new(DATA).join("version-2/snapshot.5.tmp");
+    disk.open_write(&path, Open::New).unwrap();
+    start(&disk, &options());
+    assert_eq!(disk.content(&path), None);
+}

@@ -81,6 +81,8 @@ pub(crate) struct Ensemble {
     pub(crate) acknowledged: Vec<String>,
     /// True if something declares each member new before every start, as a script might.
     pub(crate) are_declared_new: bool,
+    /// A member that its leader takes for one of Apache's servers.
+    pub(crate) of_apache: Option<i64>,
 }
 
 pub(crate) fn options(others: bool) -> StoreOptions {
@@ -117,6 +119,7 @@ impl Ensemble {
             now: 0,
             acknowledged,
             are_declared_new: false,
+            of_apache: None,
         }
     }
 
@@ -410,7 +413,7 @@ impl Ensemble {
                         .as_mut()
                         .unwrap()
                         .replica;
-                    assert_eq!(replica.last_zxid(), zxid);
+                    assert!(replica.last_zxid() == zxid || self.of_apache.is_some());
                     let (mut bytes, snapshot) = (Vec::new(), replica.begin_snapshot());
                     while !replica.snapshot_chunk(snapshot, 64, &mut bytes) {}
                     replica.end_snapshot(snapshot);
@@ -446,7 +449,10 @@ impl Ensemble {
         }
     }
 
-    fn send(&mut self, from: (i64, LinkId), packet: Packet) {
+    fn send(&mut self, from: (i64, LinkId), mut packet: Packet) {
+        if let Packet::FollowerInfo { info, .. } = &mut packet {
+            info.late_syncs &= self.of_apache != Some(from.0);
+        }
         if let Some((to, link)) = self.links.get(&from) {
             let input = Input::Packet {
                 link: *link,

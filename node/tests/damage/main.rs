@@ -18,4 +18,5 @@ mod observers;
 mod peers;
 mod replaced;
 mod stories;
+mod uncommitted;
 mod unfinished;

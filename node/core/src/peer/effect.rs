@@ -175,7 +175,7 @@ pub enum Effect {
     SendSnapshot {
         /// The connection.
         link: LinkId,
-        /// The last transaction in the tree.
+        /// The last transaction in the tree, or the start of a later epoch in which nothing is committed yet.
         zxid: Zxid,
     },
     /// Replace the tree with the snapshot received on this connection, and what the leader has committed since.

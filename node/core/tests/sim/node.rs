@@ -402,7 +402,8 @@ impl World {
             }
             Effect::SendSnapshot { link, zxid } => {
                 let last = self.nodes[&id].tree.replica.last_zxid();
-                assert_eq!(last, zxid, "{id} sends a snapshot");
+                let is_start = zxid == self.peer(id).current_epoch().start() && zxid > last;
+                assert!(last == zxid || is_start, "{id} sends {last} as {zxid}");
                 self.begin_snapshot(id, Purpose::Learner(link, Vec::new()));
             }
             other => self.execute_locally(id, other),

@@ -110,12 +110,8 @@ pub(crate) fn send_history(
 ) {
     let history = &cx.local.history;
     let mut send = |packet| cx.effects.push(Effect::Send { link, packet });
-    let after = match plan_sync(
-        last_zxid,
-        history,
-        committed,
-        cx.local.current_epoch.start(),
-    ) {
+    let start = cx.local.current_epoch.start();
+    let after = match plan_sync(last_zxid, history, committed, start) {
         SyncPlan::Diff { after } => {
             send(Packet::Diff(history.last_up_to(committed).max(after)));
             after
@@ -127,11 +123,16 @@ pub(crate) fn send_history(
         // Without that transaction, the learner could not tell if it has the same history up to there.
         SyncPlan::Truncate { .. } | SyncPlan::Snapshot => {
             learner.gets_snapshot = true;
-            cx.effects.push(Effect::SendSnapshot {
-                link,
-                zxid: history.applied(),
-            });
-            history.applied()
+            let applied = history.applied();
+            // Apache's learners keep their log, and their next start replays whatever follows the snapshot's zxid. The start of
+            // our epoch names the same tree, and comes after all that they have from earlier leaders.
+            let keeps_more = !learner.late_syncs && last_zxid > committed;
+            let zxid = match keeps_more && applied == committed {
+                true => applied.max(start),
+                false => applied,
+            };
+            cx.effects.push(Effect::SendSnapshot { link, zxid });
+            applied
         }
     };
     for proposal in history.after(after) {

@@ -83,6 +83,8 @@ pub(crate) struct Ensemble {
     pub(crate) are_declared_new: bool,
     /// A member that its leader takes for one of Apache's servers.
     pub(crate) of_apache: Option<i64>,
+    /// True if UPTODATE does not arrive, because its sender is about to crash.
+    pub(crate) loses_up_to_date: bool,
 }
 
 pub(crate) fn options(others: bool) -> StoreOptions {
@@ -120,6 +122,7 @@ impl Ensemble {
             acknowledged,
             are_declared_new: false,
             of_apache: None,
+            loses_up_to_date: false,
         }
     }
 
@@ -453,7 +456,8 @@ impl Ensemble {
         if let Packet::FollowerInfo { info, .. } = &mut packet {
             info.late_syncs &= self.of_apache != Some(from.0);
         }
-        if let Some((to, link)) = self.links.get(&from) {
+        let is_lost = self.loses_up_to_date && matches!(packet, Packet::UpToDate);
+        if !is_lost && let Some((to, link)) = self.links.get(&from) {
             let input = Input::Packet {
                 link: *link,
                 packet,

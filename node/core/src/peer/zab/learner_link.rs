@@ -15,8 +15,8 @@ pub(crate) enum LearnerState {
     AwaitingEpoch { accepted: Epoch },
     /// It must promise to follow the new epoch.
     AwaitingAckEpoch,
-    /// A quorum must promise first. `promised` is true if it promised this epoch for the first time; only that
-    /// counts.
+    /// A quorum must promise first. `promised` is true if it promised this epoch for the first time, and before
+    /// the epoch was opened; only that counts.
     AwaitingEpochQuorum { last_zxid: Zxid, promised: bool },
     /// It must acknowledge NEWLEADER, which means that it has the history.
     AwaitingNewLeaderAck,

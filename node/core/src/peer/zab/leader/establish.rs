@@ -155,11 +155,27 @@ impl Leader {
             );
         }
         self.phase = Phase::Synchronization;
+        self.synchronize_waiting(cx);
+    }
+
+    /// Synchronizes the learners that wait for it.
+    ///
+    /// One of Apache's with a longer log needs a snapshot that hides the rest (`send_history`). Only a tree with our whole
+    /// history can do that. So it waits until we are established, unless its promise was counted: then we may need it for that.
+    pub(super) fn synchronize_waiting(&mut self, cx: &mut Context<'_>) {
+        let last = cx.local.history.last();
+        let is_ready = self.is_established() || cx.local.history.applied() == last;
         let waiting: Vec<(LinkId, Zxid)> = self
             .learners
             .iter()
             .filter_map(|(link, l)| match l.state {
-                LearnerState::AwaitingEpochQuorum { last_zxid, .. } => Some((*link, last_zxid)),
+                LearnerState::AwaitingEpochQuorum {
+                    last_zxid,
+                    promised,
+                } => {
+                    let is_due = is_ready || promised || l.late_syncs || last_zxid <= last;
+                    is_due.then_some((*link, last_zxid))
+                }
                 _ => None,
             })
             .collect();
@@ -169,7 +185,7 @@ impl Leader {
     }
 
     /// Sends a learner what it lacks, then NEWLEADER. From then on it gets every new proposal.
-    pub(super) fn synchronize(&mut self, cx: &mut Context<'_>, link: LinkId, last_zxid: Zxid) {
+    fn synchronize(&mut self, cx: &mut Context<'_>, link: LinkId, last_zxid: Zxid) {
         let Some(learner) = self.learners.get_mut(&link) else {
             return;
         };
@@ -219,6 +235,7 @@ impl Leader {
         for link in links {
             self.activate_learner(cx, link);
         }
+        self.synchronize_waiting(cx);
         cx.effects.push(Effect::RoleChanged(RoleInfo {
             state: PeerState::Leading,
             epoch: cx.local.current_epoch,

@@ -432,14 +432,14 @@ impl Leader {
         if refused || learner.state != LearnerState::AwaitingAckEpoch {
             return self.drop_link(cx, link);
         }
-        let promised = current_epoch.is_some() && last_zxid != NO_HISTORY;
+        let promised = counting && current_epoch.is_some() && last_zxid != NO_HISTORY;
         let last_zxid = shared_end(last_zxid, current_epoch, last_txn, &cx.local.history);
         learner.state = LearnerState::AwaitingEpochQuorum {
             last_zxid,
             promised,
         };
         if matches!(self.phase, Phase::Synchronization | Phase::Broadcast(_)) {
-            self.synchronize(cx, link, last_zxid);
+            self.synchronize_waiting(cx);
             return Ok(());
         }
         self.advance(cx)

@@ -175,7 +175,7 @@ impl Local {
     }
 
     /// True if this server has only what it wrote as a standalone server, and the candidate's ensemble has had a leader.
-    /// That ensemble must not count on its vote: it may stand in for a lost server and never have been a member.
+    /// The ensemble must not count on its vote: it may stand in for a lost server and never have been a member.
     ///
     /// A promise alone does not make it one. But the ensemble may have begun with this server's data, just before a crash.
     /// Then the candidate has that data, and nobody has anything of a later epoch. All standalone servers use the same zxids, so

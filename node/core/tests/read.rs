@@ -238,7 +238,7 @@ fn the_other_reads_answer() {
     let replica = replica();
     let mut watches = WatchTable::new();
     let mut ask = |request: Request| ask(&replica, &mut watches, &[bob()], &request);
-    let names = |names: &[&str]| Response::Names(names.iter().map(|n| (*n).to_owned()).collect());
+    let names = |names: &[&str]| Response::Names(names.iter().collect());
     let ephemerals = |prefix: Option<&str>| Request::GetEphemerals {
         prefix: prefix.map(Into::into),
     };
@@ -265,7 +265,7 @@ fn the_other_reads_answer() {
         panic!()
     };
     assert_eq!(results[0], MultiResult::Error(ErrorCode::NO_NODE));
-    assert!(matches!(&results[1], MultiResult::GetChildren(names) if names.len() == 2));
+    assert!(matches!(&results[1], MultiResult::GetChildren(names) if names.iter().count() == 2));
     let check = |watcher_type| Request::CheckWatches {
         path: "/w".into(),
         watcher_type,

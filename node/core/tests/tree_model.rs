@@ -342,6 +342,7 @@ fn assert_same(replica: &Replica, model: &Model) {
         );
         let mut names: Vec<String> = node
             .children()
+            .map(String::from_utf8_lossy)
             .map(|name| format!("{}/{name}", path.trim_end_matches('/')))
             .collect();
         names.sort();

@@ -8,7 +8,7 @@ use bytes::{BufMut, BytesMut};
 use crate::jute::Jute;
 use crate::limits;
 use crate::proto::client::multi::MultiResult;
-use crate::proto::client::{EventType, OpCode, ReplyHeader, Request, Response, write_frame};
+use crate::proto::client::{EventType, Names, OpCode, ReplyHeader, Request, Response, write_frame};
 use crate::proto::code::ErrorCode;
 use crate::proto::data::{Id, Stat, perms};
 use crate::replica::Replica;
@@ -179,7 +179,7 @@ fn children(
     caller: &Caller<'_>,
     path: &str,
     watch: bool,
-) -> Result<(Vec<String>, Stat), ErrorCode> {
+) -> Result<(Names, Stat), ErrorCode> {
     let node = readable(replica, caller, path)?;
     let names = names(&node, caller.answer_bytes.max(limits::LIST_BYTES));
     let names = names.ok_or(TOO_LONG)?;
@@ -190,24 +190,24 @@ fn children(
 }
 
 /// Matches the prefix as text, not by path segments.
-fn ephemerals(replica: &Replica, caller: &Caller<'_>, prefix: Option<&str>) -> Vec<String> {
+fn ephemerals(replica: &Replica, caller: &Caller<'_>, prefix: Option<&str>) -> Names {
     let mut paths = replica.tree().ephemerals(caller.session);
     let prefix = prefix.unwrap_or_default();
     if !prefix.trim().is_empty() && prefix != "/" {
         paths.retain(|path| path.starts_with(prefix));
     }
-    paths
+    paths.iter().collect()
 }
 
 /// The names of the children, if they fit into `room` bytes of a reply.
-fn names(node: &Node<'_>, room: usize) -> Option<Vec<String>> {
-    let mut names = Vec::with_capacity(node.num_children().min(room / limits::CHILD_BYTES));
-    list(node, room, |name| names.push(name.to_owned()))?;
+fn names(node: &Node<'_>, room: usize) -> Option<Names> {
+    let mut names = Names::default();
+    list(node, room, |name| names.push(name))?;
     Some(names)
 }
 
 /// Passes on the names of the children. Gives up if they do not fit into `room` bytes of a reply.
-fn list(node: &Node<'_>, mut room: usize, mut take: impl FnMut(&str)) -> Option<()> {
+fn list(node: &Node<'_>, mut room: usize, mut take: impl FnMut(&[u8])) -> Option<()> {
     room.checked_sub(node.num_children() * limits::CHILD_BYTES)?;
     for name in node.children() {
         room = room.checked_sub(4 + name.len())?;
@@ -266,9 +266,8 @@ fn multi_read(replica: &Replica, caller: &Caller<'_>, ops: &[Request]) -> Vec<Mu
             ),
             Ok(node) => {
                 let names = names(&node, room)?;
-                let bytes: usize = names.iter().map(|name| 4 + name.len()).sum();
-                let least = names.len() * limits::CHILD_BYTES;
-                (bytes.max(least), MultiResult::GetChildren(names))
+                let least = node.num_children() * limits::CHILD_BYTES;
+                (names.bytes().max(least), MultiResult::GetChildren(names))
             }
         };
         room = room.checked_sub(bytes)?;
@@ -423,7 +422,7 @@ fn write_body(op: OpCode, node: &Node<'_>, out: &mut BytesMut) -> Option<()> {
             out.put_i32(node.num_children() as i32);
             list(node, limits::LIST_BYTES, |name| {
                 out.put_i32(name.len() as i32);
-                out.put_slice(name.as_bytes());
+                out.put_slice(name);
             })?;
         }
         _ => {}

@@ -144,12 +144,14 @@ fn read_is_right(checkers: &Checkers, request: &Request, answer: &Answer, zxid: 
             .map(|n| Response::Data(n.data.clone(), n.stat())),
         Request::GetChildren2 { path, .. } => model
             .at(path, zxid)
-            .map(|n| Response::NamesStat(model.children(path, zxid), n.stat())),
+            .map(|n| Response::NamesStat(model.children(path, zxid).iter().collect(), n.stat())),
         _ => Some(Response::Empty),
     };
     let mut found = answer.clone();
     if let Ok(Response::NamesStat(names, _)) = &mut found {
-        names.sort_unstable();
+        let mut sorted: Vec<_> = names.iter().collect();
+        sorted.sort_unstable();
+        *names = sorted.iter().collect();
     }
     let expected = expected.ok_or(ErrorCode::NO_NODE);
     assert_eq!(found, expected, "{request:?} at {zxid}");

@@ -2,6 +2,7 @@
 
 mod connect;
 pub mod multi;
+mod names;
 mod operations;
 mod request;
 
@@ -14,6 +15,7 @@ use crate::record;
 use crate::zxid::Zxid;
 pub use connect::{ConnectRequest, ConnectResponse};
 use multi::MultiResult;
+pub use names::Names;
 pub use operations::{Kind, OpCode, Request};
 pub use request::{CreateMode, CreateRequest, SetWatches};
 
@@ -91,9 +93,9 @@ pub enum Response {
     /// `getACL`.
     Acl(Vec<Acl>, Stat),
     /// `getChildren`, `getEphemerals`.
-    Names(Vec<String>),
+    Names(Names),
     /// `getChildren2`.
-    NamesStat(Vec<String>, Stat),
+    NamesStat(Names, Stat),
     /// `getAllChildrenNumber`.
     Number(i32),
     /// `multi`, `multiRead`.

@@ -2,7 +2,7 @@
 
 use bytes::{Bytes, BytesMut};
 
-use super::{CreateMode, CreateRequest, Kind, OpCode, Request};
+use super::{CreateMode, CreateRequest, Kind, Names, OpCode, Request};
 use crate::jute::{DecodeError, Jute, Reader};
 use crate::limits::LEVELS_PER_OPERATION;
 use crate::proto::code::ErrorCode;
@@ -115,7 +115,7 @@ pub enum MultiResult {
     /// `getData`.
     GetData(Option<Bytes>, Stat),
     /// `getChildren`.
-    GetChildren(Vec<String>),
+    GetChildren(Names),
     /// It failed, or another operation did.
     Error(ErrorCode),
 }

@@ -5,7 +5,7 @@
 
 use bytes::{Bytes, BytesMut};
 
-use super::{ClientInfo, CreateRequest, Response, SetWatches};
+use super::{ClientInfo, CreateRequest, Names, Response, SetWatches};
 use crate::jute::{DecodeError, Jute, Reader};
 use crate::proto::client::multi::{self, MultiResult};
 use crate::proto::code::ErrorCode;
@@ -175,13 +175,13 @@ operations! {
         /// Set an ACL.
         SetAcl = 7: Write, Alone, { path: String, acl: AclList, version: i32 } -> Stat(Stat);
         /// List children.
-        GetChildren = 8: Read, Anywhere, { path: String, watch: bool } -> Names(Vec<String>);
+        GetChildren = 8: Read, Anywhere, { path: String, watch: bool } -> Names(Names);
         /// Wait until this server has everything that the leader has committed.
         Sync = 9: Write, Alone, { path: String } -> Path(String);
         /// Keep the session alive.
         Ping = 11: Read, Alone, -> Empty;
         /// List children, with the stat.
-        GetChildren2 = 12: Read, Alone, { path: String, watch: bool } -> NamesStat(Vec<String>, Stat);
+        GetChildren2 = 12: Read, Alone, { path: String, watch: bool } -> NamesStat(Names, Stat);
         /// Check a version.
         Check = 13: Write, InMulti, { path: String, version: i32 } -> Empty;
         /// Change the ensemble's configuration.
@@ -197,7 +197,7 @@ operations! {
         /// A SASL token.
         Sasl = 102: Read, Alone, { token: Option<Bytes> } -> Token(Option<Bytes>);
         /// List the session's ephemeral nodes.
-        GetEphemerals = 103: Read, Alone, { prefix: Option<String> } -> Names(Vec<String>);
+        GetEphemerals = 103: Read, Alone, { prefix: Option<String> } -> Names(Names);
         /// Count descendants.
         GetAllChildrenNumber = 104: Read, Alone, { path: String } -> Number(i32);
         /// Like `SetWatches`, but with persistent watches.

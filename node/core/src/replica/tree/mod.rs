@@ -432,12 +432,10 @@ impl<'a> Node<'a> {
         self.tree.nodes.num_children(self.id)
     }
 
-    /// The names of its children, in no particular order.
-    pub fn children(&self) -> impl Iterator<Item = &'a str> + use<'a> {
+    /// The names of its children, in no particular order. They are UTF-8, but to check that again would take longer than to list them.
+    pub fn children(&self) -> impl Iterator<Item = &'a [u8]> + use<'a> {
         let nodes = &self.tree.nodes;
-        nodes
-            .children(self.id)
-            .map(|id| std::str::from_utf8(nodes.name(id)).expect("names come from strings"))
+        nodes.children(self.id).map(|id| nodes.name(id))
     }
 
     /// The number of nodes below it.

@@ -139,10 +139,9 @@ pub const ACL_ADDED_BYTES: usize = 512 * 1024;
 
 /// ACL entries that are checked for one request, or for the events of one transaction. Each of thousands of nodes can have a
 /// long ACL of its own. Further operations fail with `ThrottledOp`, and further watchers lose their connections.
-pub const ACL_CHECKED_ENTRIES: usize = 500_000;
-
-/// An `ip` entry counts as this many of them, because each check parses its text.
-pub const ACL_ADDRESS_ENTRIES: usize = 8;
+///
+/// An `ip` entry counts twice, because each check parses its text. Each check also counts one for each identity of its client.
+pub const ACL_CHECKED_ENTRIES: usize = 125_000;
 
 /// Identities of one connection. Each of its requests is checked against all of them.
 pub const IDENTITIES: usize = 64;

@@ -2,10 +2,11 @@
 
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bytes::BytesMut;
-use node_core::limits::Limit;
+use node_core::limits::{self, Limit};
 use node_core::member::prep::{Prep, PrepSettings, ReconfigView, Stamp, WriteRequest};
 use node_core::member::session::SessionTracker;
 use node_core::member::work::{self, Clients, Work};
@@ -200,19 +201,24 @@ fn time<T>(work: impl FnOnce() -> T) -> Duration {
     begin.elapsed()
 }
 
-/// Counts the work for the watchers.
+fn user(n: usize) -> Id {
+    let (scheme, id) = ("digest".into(), format!("{n}:x"));
+    Id { scheme, id }
+}
+
+/// Counts the work for the watchers. Each has as many identities as are allowed.
 #[derive(Default)]
 struct Watchers {
-    entries: Cell<usize>,
+    checks: Cell<usize>,
     bytes: usize,
     events: usize,
     closed: usize,
 }
 
 impl Clients for Watchers {
-    fn may_read(&self, _: ConnectionId, acl: &[Acl]) -> bool {
-        self.entries.set(self.entries.get() + acl.len());
-        true
+    fn identities(&self, _: ConnectionId) -> Arc<[Id]> {
+        self.checks.set(self.checks.get() + 1);
+        (0..limits::IDENTITIES).map(user).collect()
     }
     fn event(&mut self, to: &[ConnectionId], _: Zxid, _: EventType, path: &str) {
         self.events += to.len();
@@ -246,11 +252,31 @@ fn watched(leader: &mut Leader, count: u64, kind: WatchKind, ops: Vec<Request>) 
 #[test]
 fn events_check_only_so_many_long_acls() {
     let mut leader = Leader::new();
-    let paths = with_long_acls(&mut leader, 200);
+    let paths = with_long_acls(&mut leader, 100);
     let sets = paths.iter().map(|path| set(path)).collect();
     let watchers = watched(&mut leader, 59, WatchKind::Recursive, sets);
-    assert!(watchers.entries.get() < 1_000_000, "{:?}", watchers.entries);
+    assert!(watchers.checks.get() < 150, "{:?}", watchers.checks);
     assert_eq!(watchers.closed, 59);
+}
+
+/// Each check compares the entry with all identities of the watcher.
+#[test]
+fn events_check_only_so_many_short_acls() {
+    let creates = (0..1_000).map(|n| {
+        let acl = vec![Acl {
+            id: user(n),
+            ..Acl::open()
+        }];
+        create_with(&format!("/{n}"), acl.into(), 0)
+    });
+    let watchers = watched(
+        &mut Leader::new(),
+        50,
+        WatchKind::Recursive,
+        creates.collect(),
+    );
+    assert!(watchers.checks.get() < 2_500, "{:?}", watchers.checks);
+    assert_eq!(watchers.closed, 50);
 }
 
 #[test]

@@ -4,6 +4,7 @@
 
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bytes::{Bytes, BytesMut};
@@ -404,9 +405,9 @@ struct Watcher {
 }
 
 impl Clients for Watcher {
-    fn may_read(&self, _: ConnectionId, _: &[Acl]) -> bool {
+    fn identities(&self, _: ConnectionId) -> Arc<[Id]> {
         self.checks.set(self.checks.get() + 1);
-        true
+        Arc::default()
     }
     fn event(&mut self, to: &[ConnectionId], _: Zxid, _: EventType, _: &str) {
         self.events += to.len();
@@ -425,9 +426,11 @@ fn of_a_transaction_with_many_changes_one_list_is_checked_once_for_each_watcher(
     let mut leader = Leader::new();
     let mut request = create("/a", 0);
     if let Request::Create(create) = &mut request {
-        let mut other = Acl::open();
-        other.perms = 1;
-        create.acl = vec![Acl::open(), other].into();
+        let open_for = |perms| Acl {
+            perms,
+            ..Acl::open()
+        };
+        create.acl = (1..=31).map(open_for).collect();
     }
     ask(&mut leader, SessionId(1), &request, true);
     let set = Request::SetData {

@@ -11,9 +11,8 @@ use node_core::proto::client::{
     ConnectResponse, EventType, ReplyHeader, Response, write_event, write_frame, write_reply,
 };
 use node_core::proto::code::ErrorCode;
-use node_core::proto::data::{Acl, perms};
+use node_core::proto::data::Id;
 use node_core::replica::Replica;
-use node_core::replica::acl;
 use node_core::replica::read;
 use node_core::replica::watch::ConnectionId;
 use node_core::zxid::{SessionId, Zxid};
@@ -100,15 +99,10 @@ impl LocalClients {
 }
 
 impl Clients for LocalClients {
-    fn may_read(&self, connection: ConnectionId, acl: &[Acl]) -> bool {
-        if self.shared.config.access.skip_acl || acl::permits(acl, perms::READ, &[]) {
-            return true;
-        }
+    fn identities(&self, connection: ConnectionId) -> Arc<[Id]> {
         let connections = self.shared.connections.lock();
-        let ids = connections
-            .get(&connection)
-            .map(|connection| connection.ids.lock().clone());
-        ids.is_some_and(|ids| acl::permits(acl, perms::READ, &ids))
+        let connection = connections.get(&connection);
+        connection.map_or_else(Arc::default, |connection| connection.ids.lock().clone())
     }
 
     fn event(&mut self, to: &[ConnectionId], zxid: Zxid, event: EventType, path: &str) {

@@ -4,14 +4,15 @@
 //! before the watch event for it is in the queue of the reader's connection.
 
 use std::collections::{BTreeSet, VecDeque};
+use std::sync::Arc;
 
 use crate::limits::{self, Limit};
 use crate::proto::client::{ConnectResponse, EventType, OpCode, Response};
 use crate::proto::code::ErrorCode;
-use crate::proto::data::Acl;
+use crate::proto::data::{Id, perms};
 use crate::proto::txn::{Txn, TxnEntry, TxnHeader};
 use crate::replica::Replica;
-use crate::replica::acl::CheckedAcls;
+use crate::replica::acl::{self, CheckedAcls};
 use crate::replica::path;
 use crate::replica::tree::{Change, ChangeKind};
 use crate::replica::watch::{ConnectionId, WatchTable};
@@ -108,8 +109,8 @@ pub(crate) fn fitting(all: &VecDeque<Work>, most: usize) -> usize {
 
 /// The connections to the clients, as work needs them. Everything must reach a connection in the order of these calls.
 pub trait Clients {
-    /// True if this connection may read a node with this ACL.
-    fn may_read(&self, connection: ConnectionId, acl: &[Acl]) -> bool;
+    /// The identities of a connection. One that has ended has none.
+    fn identities(&self, connection: ConnectionId) -> Arc<[Id]>;
     /// Sends a watch event to these connections.
     fn event(&mut self, to: &[ConnectionId], zxid: Zxid, event: EventType, path: &str);
     /// Answers a write or a sync, and then the reads that the client has sent behind it, from the replica as it is now. So a
@@ -204,7 +205,10 @@ fn set_config(
     let mut fired = Vec::new();
     watches.trigger(
         change.as_slice(),
-        |connection, acl| clients.may_read(connection, acl),
+        |connection, acl| {
+            replica.tree().options().skip_acl
+                || acl::permits(acl, perms::READ, &clients.identities(connection))
+        },
         &mut fired,
     );
     for event in fired {
@@ -223,7 +227,7 @@ fn apply(
 ) {
     let applied = replica.apply(&entry.header, &entry.txn);
     if !mutant!(WatchAfterReply) {
-        notify(&entry.header, &applied.changes, watches, clients);
+        notify(&entry.header, &applied.changes, replica, watches, clients);
     }
     if let Some(Waiter {
         connection,
@@ -239,7 +243,7 @@ fn apply(
         }
     }
     if mutant!(WatchAfterReply) {
-        notify(&entry.header, &applied.changes, watches, clients);
+        notify(&entry.header, &applied.changes, replica, watches, clients);
     }
 }
 
@@ -248,9 +252,11 @@ fn apply(
 fn notify(
     header: &TxnHeader,
     changes: &[Change],
+    replica: &Replica,
     watches: &mut WatchTable,
     clients: &mut impl Clients,
 ) {
+    let skip_acl = replica.tree().options().skip_acl;
     let (mut fired, mut checked) = (Vec::new(), CheckedAcls::new());
     let (mut changes, mut events, mut bytes) = (changes.iter(), 0, 0);
     let (mut missing, examined) = (BTreeSet::new(), watches.examined());
@@ -270,7 +276,8 @@ fn notify(
                     missing.insert(connection);
                     return false;
                 }
-                checked.permits(connection, acl, || clients.may_read(connection, acl))
+                let ids = || clients.identities(connection);
+                skip_acl || checked.permits(connection, acl, perms::READ, ids)
             },
             &mut fired,
         );

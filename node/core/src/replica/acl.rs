@@ -32,9 +32,10 @@ pub fn permits(acl: &[Acl], wanted: i32, ids: &[Id]) -> bool {
     // Comparing a thousand long entries with each of many long identities would take milliseconds.
     let mut sorted: Vec<_> = ids.iter().map(end_first).collect();
     sorted.sort_unstable();
+    let others: Vec<_> = ids.iter().filter(|id| id.scheme != "digest").collect();
     entries.any(|Acl { id: entry, .. }| match entry.scheme.as_str() {
         "digest" | "x509" => sorted.binary_search(&end_first(entry)).is_ok(),
-        _ => is_world(entry) || ids.iter().any(|id| matches(entry, id)),
+        _ => is_world(entry) || others.iter().any(|id| matches(entry, id)),
     })
 }
 
@@ -43,7 +44,7 @@ pub fn permits(acl: &[Acl], wanted: i32, ids: &[Id]) -> bool {
 #[derive(Debug)]
 pub(crate) struct CheckedAcls<W> {
     answers: BTreeMap<(W, usize), Answer>,
-    /// The work so far, in entries.
+    /// The work so far; see [`limits::ACL_CHECKED_ENTRIES`].
     entries: usize,
 }
 
@@ -63,18 +64,23 @@ impl<W: Ord> CheckedAcls<W> {
         self.entries >= limits::ACL_CHECKED_ENTRIES
     }
 
-    /// Returns the result of `check`, and remembers it. With a single entry, checking again is faster than remembering.
-    pub(crate) fn permits(&mut self, who: W, acl: &AclList, check: impl FnOnce() -> bool) -> bool {
-        if acl.len() == 1 {
-            return check();
+    /// Like [`permits`], but remembers the answer. `who` must differ whenever `wanted` or the identities do.
+    pub(crate) fn permits<I: AsRef<[Id]>>(
+        &mut self,
+        who: W,
+        acl: &AclList,
+        wanted: i32,
+        ids: impl FnOnce() -> I,
+    ) -> bool {
+        if acl.len() <= FEW_IDENTITIES && world_perms(acl) & wanted != 0 {
+            return true;
         }
         let checked = self.answers.entry((who, acl.as_ptr().addr()));
         let answer = checked.or_insert_with(|| {
-            // Add an allowance for the cost of a caller with many identities.
-            self.entries += acl.len() + (3 * acl.len()).min(32);
+            let ids = ids();
             let addresses = acl.iter().filter(|entry| entry.id.scheme == "ip").count();
-            self.entries += addresses * (limits::ACL_ADDRESS_ENTRIES - 1);
-            (acl.clone(), check())
+            self.entries += acl.len() + addresses + ids.as_ref().len();
+            (acl.clone(), permits(acl, wanted, ids.as_ref()))
         });
         answer.1
     }

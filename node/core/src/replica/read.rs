@@ -151,7 +151,9 @@ fn readable<'a>(
     caller: &Caller<'_>,
     path: &str,
 ) -> Result<Node<'a>, ErrorCode> {
-    readable_cached(replica, caller, path, &mut CheckedAcls::new())
+    let node = replica.tree().get(path).ok_or(ErrorCode::NO_NODE)?;
+    let may_read = node.permits(perms::READ, caller.ids);
+    may_read.then_some(node).ok_or(ErrorCode::NO_AUTH)
 }
 
 /// Like `readable`, but remembers the ACL checks of several reads.
@@ -165,11 +167,9 @@ fn readable_cached<'a>(
         return Err(ErrorCode::THROTTLED_OP);
     }
     let node = replica.tree().get(path).ok_or(ErrorCode::NO_NODE)?;
-    if checked.permits((), node.acl(), || node.permits(perms::READ, caller.ids)) {
-        Ok(node)
-    } else {
-        Err(ErrorCode::NO_AUTH)
-    }
+    let may_read = replica.tree().options().skip_acl
+        || checked.permits((), node.acl(), perms::READ, || caller.ids);
+    may_read.then_some(node).ok_or(ErrorCode::NO_AUTH)
 }
 
 /// A list that is too long is refused, and sets no watch.

@@ -11,7 +11,7 @@ use node_core::member::prep::WriteRequest;
 use node_core::member::work::Clients;
 use node_core::proto::client::{ConnectRequest, ConnectResponse, EventType, Request, Response};
 use node_core::proto::code::ErrorCode;
-use node_core::proto::data::{Acl, Id, SessionTimeout};
+use node_core::proto::data::{Id, SessionTimeout};
 use node_core::replica::Replica;
 use node_core::replica::read::{self, Caller};
 use node_core::replica::watch::{ConnectionId, WatchTable};
@@ -118,8 +118,8 @@ impl<'a> Outbox<'a> {
 }
 
 impl Clients for Outbox<'_> {
-    fn may_read(&self, _connection: ConnectionId, _acl: &[Acl]) -> bool {
-        true
+    fn identities(&self, _connection: ConnectionId) -> Arc<[Id]> {
+        Arc::default()
     }
 
     fn event(&mut self, to: &[ConnectionId], zxid: Zxid, event: EventType, path: &str) {

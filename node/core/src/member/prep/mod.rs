@@ -313,8 +313,7 @@ impl Check<'_> {
             *self.reached = Some(Limit::Acl);
             return Err(ErrorCode::THROTTLED_OP);
         }
-        let check = || acl::permits(&node.acl, perms, self.ids);
-        if self.checked.permits(perms, &node.acl, check) {
+        if self.checked.permits(perms, &node.acl, perms, || self.ids) {
             Ok(())
         } else {
             Err(ErrorCode::NO_AUTH)

@@ -379,12 +379,17 @@ pub fn is_long_list(replica: &Replica, body: &[u8]) -> bool {
 }
 
 /// Answers a request frame (without its length) that reads one node and sets no watch, by appending the whole reply to
-/// `out`. Returns false, with nothing appended, for any other request and for a very long list; use [`read`] for those.
+/// `out`. Returns false, with nothing appended, for any other request and for a long list; use [`read`] for those.
 pub fn read_plainly(replica: &Replica, ids: &[Id], frame: &[u8], out: &mut BytesMut) -> bool {
     let Some(PlainRead { xid, op, path }) = PlainRead::parse(frame) else {
         return false;
     };
     let node = replica.tree().get_bytes(path);
+    // A long list may turn out to be too long only at its end, and would then be made twice.
+    let is_list = matches!(op, OpCode::GetChildren | OpCode::GetChildren2);
+    if is_list && node.is_some_and(|node| node.num_children() > limits::LONG_LIST) {
+        return false;
+    }
     let result = match node {
         None => Err(ErrorCode::NO_NODE),
         Some(node) if !node.permits(perms::READ, ids) => Err(ErrorCode::NO_AUTH),

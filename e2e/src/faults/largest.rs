@@ -9,7 +9,8 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use node_core::limits;
 use node_core::proto::client::{Request as Ask, SetWatches};
-use node_core::proto::data::Acl;
+use node_core::proto::data::{Acl, Id, perms};
+use node_core::replica::acl;
 use node_core::zxid::Zxid;
 
 use super::hostile::{METRICS_PORT, ask_create, in_multis, multi};
@@ -30,7 +31,7 @@ struct Meter<'a> {
     addresses: &'a [SocketAddr],
     client: Client,
     /// For each operation, the greatest of [`LONG_MS`] that it has exceeded every time; or 0.
-    exceeded: BTreeMap<&'static str, u64>,
+    exceeded: BTreeMap<String, u64>,
 }
 
 /// Runs the operations one after the other. Returns a list of those that caused a turn of more than 20 ms.
@@ -47,6 +48,8 @@ pub(super) fn operations(addresses: &[SocketAddr]) -> Result<String> {
         meter.multis(root)?;
         meter.many_nodes(root)?;
         meter.watches(root)?;
+        meter.long_names(root)?;
+        meter.acl_checks(root)?;
     }
     let long = meter.exceeded.iter().filter(|(_, ms)| **ms > 0);
     let long: Vec<_> = long
@@ -61,26 +64,22 @@ pub(super) fn operations(addresses: &[SocketAddr]) -> Result<String> {
 }
 
 impl Meter<'_> {
-    fn measure(
-        &mut self,
-        name: &'static str,
-        play: impl FnOnce(&mut Client) -> Result<()>,
-    ) -> Result<()> {
+    fn measure(&mut self, name: &str, play: impl FnOnce(&mut Client) -> Result<()>) -> Result<()> {
         let before = turns(self.addresses)?;
-        play(&mut self.client).context(name)?;
+        play(&mut self.client).with_context(|| name.to_owned())?;
         let mut longer = LONG_MS.into_iter().zip(before).zip(turns(self.addresses)?);
         let most = longer.rfind(|((_, before), after)| after > before);
         let ms = most.map_or(0, |((ms, _), _)| ms);
-        let least = self.exceeded.entry(name).or_insert(ms);
+        let least = self.exceeded.entry(name.to_owned()).or_insert(ms);
         *least = ms.min(*least);
         Ok(())
     }
 
-    fn request(&mut self, name: &'static str, request: &Request) -> Result<()> {
+    fn request(&mut self, name: &str, request: &Request) -> Result<()> {
         self.measure(name, |client| done(client, request))
     }
 
-    fn multi(&mut self, name: &'static str, all: Vec<Ask>) -> Result<()> {
+    fn multi(&mut self, name: &str, all: Vec<Ask>) -> Result<()> {
         self.measure(name, |client| in_multis(client, all.len(), all.into_iter()))
     }
 
@@ -89,7 +88,8 @@ impl Meter<'_> {
         self.request("create", &create(&path, BYTES, flags::PERSISTENT))?;
         self.request("setData", &Request::set(&path, &vec![0; BYTES], -1))?;
         self.request("getData", &Request::get(&path))?;
-        let acl = (1..limits::ACL_ENTRIES).map(|n| entry(&format!("10.0.{}.{}", n / 250, n % 250)));
+        let acl =
+            (1..limits::ACL_ENTRIES).map(|n| entry("ip", &format!("10.0.{}.{}", n / 250, n % 250)));
         let acl = acl.chain([Acl::open()]).collect();
         self.request(
             "setACL",
@@ -128,7 +128,7 @@ impl Meter<'_> {
         self.refused("too long a multi", &checks)
     }
 
-    fn refused(&mut self, name: &'static str, request: &Ask) -> Result<()> {
+    fn refused(&mut self, name: &str, request: &Ask) -> Result<()> {
         self.measure(name, |client| {
             let reply = client.call(&Request::of(request))?;
             ensure!(reply.err != 0, "it was accepted");
@@ -177,20 +177,94 @@ impl Meter<'_> {
             child: vec![],
         };
         self.request("setWatches", &Request::of(&Ask::SetWatches(watches)))?;
-        let mut watchers = Vec::new();
-        for _ in 0..100 {
-            let (mut watcher, path) = (connect(self.addresses)?, root.to_owned());
-            done(&mut watcher, &Request::of(&Ask::AddWatch { path, mode: 1 }))?;
-            watchers.push(watcher);
-        }
+        let watchers = self.watchers(root, 0)?;
         let changes = limits::TRANSACTION_EVENTS / watchers.len();
         self.multi("the most events", vec![set(root.to_owned()); changes])
+    }
+
+    /// A hundred clients with this many identities besides their address. They watch everything below `path`.
+    fn watchers(&self, path: &str, identities: usize) -> Result<Vec<Client>> {
+        let watcher = |_| {
+            let (mut watcher, path) = (connect(self.addresses)?, path.to_owned());
+            authenticate(&mut watcher, identities)?;
+            done(&mut watcher, &Request::of(&Ask::AddWatch { path, mode: 1 }))?;
+            Ok(watcher)
+        };
+        (0..100).map(watcher).collect()
+    }
+
+    /// A list that turns out to be too long only near its end.
+    fn long_names(&mut self, root: &str) -> Result<()> {
+        let (path, watch) = (format!("{root}-names"), false);
+        done(&mut self.client, &create(&path, 0, flags::PERSISTENT))?;
+        let most = limits::LIST_BYTES / limits::CHILD_BYTES;
+        let names = (0..most).map(|n| format!("{path}/{n:017}"));
+        let nodes = names
+            .clone()
+            .map(|path| ask_create(path, flags::PERSISTENT));
+        in_multis(&mut self.client, 1_000, nodes)?;
+        let path = path.clone();
+        self.refused("too long a list", &Ask::GetChildren { path, watch })?;
+        // The trees are compared at the end, and for that the list must fit.
+        let some = names
+            .take(most / 20)
+            .map(|path| Ask::Delete { path, version: -1 });
+        in_multis(&mut self.client, 1_000, some)
+    }
+
+    /// Requests and events that reach [`limits::ACL_CHECKED_ENTRIES`]. Each node has an ACL of its own, and only its last entry matches.
+    fn acl_checks(&mut self, root: &str) -> Result<()> {
+        authenticate(&mut self.client, limits::IDENTITIES - 1)?;
+        for (name, scheme, entries) in [
+            ("long ACLs", "digest", limits::ACL_ENTRIES),
+            ("short ACLs", "digest", 4),
+            ("ip ACLs", "ip", limits::ACL_ENTRIES),
+        ] {
+            let top = format!("{root}-{scheme}-{entries}");
+            let paths = self.with_acls(&top, scheme, entries)?;
+            let all = |make: fn(String) -> Ask| paths.iter().cloned().map(make).collect();
+            let reads = Ask::MultiRead(all(|path| Ask::GetData { path, watch: false }));
+            self.request(&format!("reads with {name}"), &Request::of(&reads))?;
+            let changes = Request::of(&Ask::Multi(all(set)));
+            self.request(&format!("changes with {name}"), &changes)?;
+            let _watchers = self.watchers(&top, limits::IDENTITIES - 1)?;
+            let changes = paths.into_iter().take(50).map(set).collect();
+            self.multi(&format!("events with {name}"), changes)?;
+        }
+        Ok(())
+    }
+
+    /// Creates more nodes below `top` than one request may check.
+    fn with_acls(&mut self, top: &str, scheme: &str, entries: usize) -> Result<Vec<String>> {
+        done(&mut self.client, &create(top, 0, flags::PERSISTENT))?;
+        let count = limits::ACL_CHECKED_ENTRIES / (entries + limits::IDENTITIES) + 1;
+        let own = entry("digest", &acl::digest_id("0:secret"));
+        let create = |node: usize| {
+            let other = |n| {
+                entry(
+                    scheme,
+                    &match scheme {
+                        "ip" => format!("1::{node}:{n}"),
+                        _ => acl::digest_id(&format!("{node}:{n}")),
+                    },
+                )
+            };
+            let acl: Vec<_> = (1..entries).map(other).chain([own.clone()]).collect();
+            let path = format!("{top}/{node}");
+            let request = Request::create(&path, b"", &acl, flags::PERSISTENT);
+            done(&mut self.client, &request).map(|()| path)
+        };
+        (0..count).map(create).collect()
     }
 }
 
 fn connect(addresses: &[SocketAddr]) -> Result<Client> {
     let address = *addresses.last().context("the ensemble has no members")?;
     Client::connect(address, SESSION_TIMEOUT)
+}
+
+fn authenticate(client: &mut Client, identities: usize) -> Result<()> {
+    (0..identities).try_for_each(|n| client.authenticate(&format!("{n}:secret")))
 }
 
 fn set(path: String) -> Ask {
@@ -202,14 +276,10 @@ fn set(path: String) -> Ask {
     }
 }
 
-fn entry(address: &str) -> Acl {
-    Acl {
-        perms: 31,
-        id: node_core::proto::data::Id {
-            scheme: "ip".to_owned(),
-            id: address.to_owned(),
-        },
-    }
+fn entry(scheme: &str, id: &str) -> Acl {
+    let (scheme, id) = (scheme.to_owned(), id.to_owned());
+    let (perms, id) = (perms::ALL, Id { scheme, id });
+    Acl { perms, id }
 }
 
 fn create(path: &str, bytes: usize, flags: i32) -> Request {

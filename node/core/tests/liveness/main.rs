@@ -6,6 +6,7 @@
 mod apache_leads;
 mod growth;
 mod long_faults;
+mod longer_log;
 mod net;
 mod new_voters;
 mod overruled;

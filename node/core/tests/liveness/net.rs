@@ -73,6 +73,8 @@ pub(crate) struct Net {
     /// Leaders that do as Apache's: they put the last seen configuration into NEWLEADER, although it may not be committed,
     /// repeat transactions that are in their snapshot already, and keep no record of moves.
     pub(crate) of_apache: BTreeSet<ServerId>,
+    /// Learners that do as Apache's: they get no pings before they serve, and wait `initLimit` for the history.
+    pub(crate) learners_of_apache: BTreeSet<ServerId>,
     links: BTreeMap<End, End>,
     events: BTreeMap<(u64, u64), (ServerId, What)>,
     sequence: u64,
@@ -152,6 +154,7 @@ impl Net {
             blocked: BTreeSet::new(),
             refused: BTreeSet::new(),
             of_apache: BTreeSet::new(),
+            learners_of_apache: BTreeSet::new(),
             links: BTreeMap::new(),
             events: BTreeMap::new(),
             sequence: 0,
@@ -485,6 +488,12 @@ impl Net {
         let Some(other) = self.links.get(&(id, link)).copied() else {
             return;
         };
+        let is_apache = |id| self.learners_of_apache.contains(&id);
+        match &mut packet {
+            Packet::FollowerInfo { info, .. } => info.late_syncs &= !is_apache(id),
+            Packet::LeaderInfo { leader, .. } => leader.records_moves &= !is_apache(other.0),
+            _ => {}
+        }
         if !self.both_ways(id, other.0) {
             let after_ms = unacknowledged_ms(link);
             self.at(after_ms, id, What::Input(Input::LinkDown(link)));

@@ -162,6 +162,7 @@ impl Leader {
     ///
     /// One of Apache's with a longer log needs a snapshot that hides the rest (`send_history`). Only a tree with our whole
     /// history can do that. So it waits until we are established, unless its promise was counted: then we may need it for that.
+    /// We need it, too, if another follower fails, so it does not wait for long.
     pub(super) fn synchronize_waiting(&mut self, cx: &mut Context<'_>) {
         let last = cx.local.history.last();
         let is_ready = self.is_established() || cx.local.history.applied() == last;
@@ -174,7 +175,8 @@ impl Leader {
                     promised,
                 } => {
                     let is_due = is_ready || promised || l.late_syncs || last_zxid <= last;
-                    is_due.then_some((*link, last_zxid))
+                    let is_overdue = l.asked_at.after(cx.local.timing.connect_ms) <= cx.now;
+                    (is_due || is_overdue).then_some((*link, last_zxid))
                 }
                 _ => None,
             })

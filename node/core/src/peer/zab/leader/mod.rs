@@ -248,6 +248,9 @@ impl Leader {
             self.drop_link(cx, link)?;
         }
         self.check_hearing(cx.now, cx.local)?;
+        if matches!(self.phase, Phase::Synchronization) {
+            self.synchronize_waiting(cx);
+        }
         if self.ping_at <= cx.now {
             self.ping_at = cx.now.after(cx.local.timing.beat_ms());
             self.ping(cx);

@@ -34,10 +34,25 @@ fn check_template(path: &str, template: &Map<String, Value>, beyond: &mut Vec<St
     }
     for list in ["containers", "initContainers"] {
         for (path, container) in items(&format!("{path}.spec"), spec, list) {
-            others(&path, container.as_object(), &CONTAINER, beyond);
-            for (path, variable) in items(&path, container, "env") {
-                let source = variable.get("valueFrom").and_then(Value::as_object);
-                others(&format!("{path}.valueFrom"), source, &SOURCE, beyond);
+            check_container(&path, container, beyond);
+        }
+    }
+}
+
+fn check_container(path: &str, container: &Value, beyond: &mut Vec<String>) {
+    others(path, container.as_object(), &CONTAINER, beyond);
+    for (path, variable) in items(path, container, "env") {
+        let source = variable.get("valueFrom").and_then(Value::as_object);
+        others(&format!("{path}.valueFrom"), source, &SOURCE, beyond);
+    }
+    for (path, port) in items(path, container, "ports") {
+        others(&path, port.as_object(), &PORT, beyond);
+    }
+    for handler in HANDLERS {
+        for action in ["httpGet", "tcpSocket"] {
+            let host = format!("/{handler}/{action}/host");
+            if container.pointer(&host).is_some() {
+                beyond.push(format!("{path}{}", host.replace('/', ".")));
             }
         }
     }
@@ -111,3 +126,13 @@ const CONTAINER: [&str; 16] = [
     "workingDir",
 ];
 const SOURCE: [&str; 2] = ["fieldRef", "resourceFieldRef"];
+/// Without `hostPort` and `hostIP`, which take traffic that is meant for the node.
+const PORT: [&str; 3] = ["containerPort", "name", "protocol"];
+/// Calls that the kubelet makes from the node's network. With a `host` they go to others than the pod.
+const HANDLERS: [&str; 5] = [
+    "lifecycle/postStart",
+    "lifecycle/preStop",
+    "livenessProbe",
+    "readinessProbe",
+    "startupProbe",
+];

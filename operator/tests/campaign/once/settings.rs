@@ -144,6 +144,34 @@ fn keys_for_protection_that_the_servers_lack_are_refused() {
 }
 
 #[test]
+fn overrides_reach_the_node_only_with_the_operators_flag() {
+    play(async || {
+        let mut sim = applied(spec(1, 0), |_| {});
+        let call = json!({"httpGet": {"host": "127.0.0.1", "port": 10248}});
+        let container = json!({
+            "name": "side", "image": "side", "ports": [{"containerPort": 80, "hostPort": 10250}],
+            "livenessProbe": call, "lifecycle": {"preStop": call},
+        });
+        let overrides = json!({"spec": {"hostPID": true, "containers": [container]}});
+        sim.edit(|spec| spec["pod"]["overrides"] = overrides);
+        sim.steps(5).await?;
+        assert!(sim.object("pods", "demo-1").is_null());
+        for field in [
+            "hostPID",
+            "hostPort",
+            "livenessProbe.httpGet.host",
+            "preStop.httpGet.host",
+        ] {
+            sim.assert_event(&format!("{field}: reaches beyond"));
+        }
+        sim.world.lock().settings.any_pod_overrides = true;
+        sim.restart(Watch::Fresh);
+        let has_pod = |sim: &Sim| sim.object("pods", "demo-1")["spec"]["hostPID"] == true;
+        sim.until("the pod is created", has_pod).await
+    });
+}
+
+#[test]
 fn observers_that_come_and_go_use_up_neither_ids_nor_volumes() {
     play(async || {
         let mut spec = spec(1, 1);

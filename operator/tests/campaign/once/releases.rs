@@ -1,13 +1,28 @@
 //! Another release of the operator: a newer definition, a new image for the members, two releases at once.
 
 use operator::kubernetes::metrics::Metrics;
+use operator::membership::ServerId;
 use serde_json::{Value, json};
 
 use super::{NODES, applied, play, running};
 use crate::api_model::{CUSTOM, Key, World};
 use crate::process::{Operator, Watch};
-use crate::scenarios::{observers, spec};
+use crate::scenarios::{delete_pod, observers, spec};
 use crate::sim::{Sim, ensemble_key};
+
+#[test]
+fn a_new_operator_starts_a_dead_member_though_a_key_is_mistyped() {
+    play(async || {
+        let mut sim = running(spec(3, 0)).await;
+        sim.edit(|spec| spec["config"] = json!({"tickTme": 2000}));
+        sim.until_said("did you mean").await?;
+        sim.restart(Watch::Fresh);
+        let serves = |sim: &Sim| sim.world.lock().serves(ServerId(1));
+        delete_pod(&mut sim.world.lock(), 1);
+        sim.until("member 1 is down", |sim| !serves(sim)).await?;
+        sim.until("member 1 is back", serves).await
+    });
+}
 
 #[test]
 fn an_ensemble_with_fields_of_a_newer_definition_is_still_managed() {
@@ -71,6 +86,7 @@ fn a_bad_release_costs_the_fleet_one_observer_and_shows_in_status_and_metrics() 
             ["node:1", "node:1", "node:1", "node:missing"]
         );
         assert_eq!(images(second), ["node:1"; 4]);
+        assert_eq!(first.status()["updating"], true);
         let summary = second.status()["plan"]["summary"].to_string();
         assert!(
             summary.contains("new release, after first/demo"),

@@ -143,6 +143,9 @@ pub const ACL_ADDED_BYTES: usize = 512 * 1024;
 /// An `ip` entry counts twice, because each check parses its text. Each check also counts one for each identity of its client.
 pub const ACL_CHECKED_ENTRIES: usize = 125_000;
 
+/// Entries of unused ACLs that are freed after one transaction. That is about as many as one request can add.
+pub const ACL_FREED_ENTRIES: usize = 75_000;
+
 /// Identities of one connection. Each of its requests is checked against all of them.
 pub const IDENTITIES: usize = 64;
 

@@ -2,9 +2,13 @@
 //! (docs/protocol.md §5.5).
 
 use std::collections::BTreeMap;
+use std::hash::BuildHasher;
 
+use crate::hash::Seed;
+use crate::limits;
 use crate::proto::data::{Acl, AclList, Id};
 use crate::replica::acl;
+use crate::replica::index::Index;
 
 /// An ACL's slot in the cache.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -24,6 +28,8 @@ struct Entry {
     uses: u64,
     /// The permissions of everyone, which settle most checks at once.
     world_perms: i32,
+    /// The hash of the list. With it, the entry is removed without a look at a thousand identities.
+    hash: u64,
     list: AclList,
 }
 
@@ -31,24 +37,30 @@ struct Entry {
 pub(super) struct AclCache {
     entries: Vec<Entry>,
     free: Vec<u32>,
-    by_list: BTreeMap<AclList, AclId>,
+    by_list: Index<AclId>,
+    /// Lists that no node has any more. One transaction can delete thousands of long ones, so later ones free them in parts.
+    unused: Vec<AclList>,
+    seed: Seed,
     last_number: i64,
 }
 
 impl AclCache {
-    pub(super) fn new() -> Self {
+    pub(super) fn new(seed: Seed) -> Self {
         let list = AclList::open();
         let world_perms = acl::world_perms(&list);
         let open = Entry {
             number: OPEN_NUMBER,
             uses: 0,
             world_perms,
+            hash: 0,
             list,
         };
         Self {
             entries: vec![open],
             free: Vec::new(),
-            by_list: BTreeMap::new(),
+            by_list: Index::default(),
+            unused: Vec::new(),
+            seed,
             last_number: 0,
         }
     }
@@ -72,22 +84,27 @@ impl AclCache {
 
     /// Returns the slot of an ACL, and counts another use.
     pub(super) fn intern(&mut self, list: &AclList) -> AclId {
-        if let Some(id) = self.by_list.get(list).copied() {
-            self.add_use(id);
-            return id;
-        }
-        self.last_number += 1;
-        let id = self.insert(self.last_number, list.clone());
-        self.by_list.insert(list.clone(), id);
+        let hash = self.seed.hash_one(&**list);
+        let id = self.find(hash, list).unwrap_or_else(|| {
+            self.last_number += 1;
+            let id = self.insert(self.last_number, hash, list.clone());
+            self.by_list.insert(hash, id);
+            id
+        });
         self.add_use(id);
         id
     }
 
-    fn insert(&mut self, number: i64, list: AclList) -> AclId {
+    fn find(&self, hash: u64, list: &AclList) -> Option<AclId> {
+        self.by_list.find(hash, |id| self.list(id) == list)
+    }
+
+    fn insert(&mut self, number: i64, hash: u64, list: AclList) -> AclId {
         let entry = Entry {
             number,
             uses: 0,
             world_perms: acl::world_perms(&list),
+            hash,
             list,
         };
         match self.free.pop() {
@@ -116,12 +133,22 @@ impl AclCache {
     }
 
     fn forget(&mut self, id: AclId) {
-        let list = std::mem::replace(&mut self.entries[id.0 as usize].list, AclList::open());
-        if self.by_list.get(&list) == Some(&id) {
-            self.by_list.remove(&list);
-        }
-        self.entries[id.0 as usize].number = 0;
+        let entry = &mut self.entries[id.0 as usize];
+        entry.number = 0;
+        self.by_list.remove(entry.hash, id);
+        self.unused
+            .push(std::mem::replace(&mut entry.list, AclList::open()));
         self.free.push(id.0);
+    }
+
+    /// Frees unused lists, up to [`limits::ACL_FREED_ENTRIES`].
+    pub(super) fn free_some(&mut self) {
+        let mut freed = 0;
+        while freed < limits::ACL_FREED_ENTRIES
+            && let Some(list) = self.unused.pop()
+        {
+            freed += list.len();
+        }
     }
 
     /// The ACLs in use, sorted by number, as snapshots list them.
@@ -144,10 +171,10 @@ pub(super) struct AclLoader {
 }
 
 impl AclLoader {
-    pub(super) fn new() -> Self {
+    pub(super) fn new(seed: Seed) -> Self {
         let by_number = BTreeMap::from([(OPEN_NUMBER, AclId::OPEN)]);
         Self {
-            cache: AclCache::new(),
+            cache: AclCache::new(seed),
             by_number,
         }
     }
@@ -155,8 +182,12 @@ impl AclLoader {
     /// Adds an entry of the snapshot's list.
     pub(super) fn add(&mut self, number: i64, list: Vec<Acl>) {
         let list: AclList = list.into();
-        let id = self.cache.insert(number, list.clone());
-        self.cache.by_list.entry(list).or_insert(id);
+        let hash = self.cache.seed.hash_one(&*list);
+        let is_new = self.cache.find(hash, &list).is_none();
+        let id = self.cache.insert(number, hash, list);
+        if is_new {
+            self.cache.by_list.insert(hash, id);
+        }
         self.cache.last_number = self.cache.last_number.max(number);
         self.by_number.insert(number, id);
     }
@@ -173,7 +204,7 @@ impl AclLoader {
             perms: 0,
             ..Acl::open()
         };
-        let id = self.cache.insert(number, vec![nobody].into());
+        let id = self.cache.insert(number, 0, vec![nobody].into());
         self.cache.last_number = self.cache.last_number.max(number);
         self.by_number.insert(number, id);
         self.cache.add_use(id);
@@ -192,6 +223,7 @@ impl AclLoader {
                 self.cache.forget(AclId(slot));
             }
         }
+        self.cache.unused = Vec::new();
         self.cache
     }
 }

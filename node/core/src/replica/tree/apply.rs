@@ -64,6 +64,7 @@ impl DataTree {
             ))),
             txn => self.apply_one(header, txn, &mut changes),
         };
+        self.acls.free_some();
         Applied { result, changes }
     }
 

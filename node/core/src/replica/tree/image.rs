@@ -82,7 +82,7 @@ impl ImageReader {
             section: Section::SessionCount,
             carry: Vec::new(),
             tree: DataTree::bare(options),
-            acls: AclLoader::new(),
+            acls: AclLoader::new(options.seed),
             sessions: Vec::new(),
             has_root: false,
             parent_path: Vec::new(),

@@ -113,7 +113,7 @@ impl DataTree {
     fn bare(options: TreeOptions) -> Self {
         Self {
             nodes: Znodes::new(options.seed),
-            acls: AclCache::new(),
+            acls: AclCache::new(options.seed),
             ephemerals: BTreeSet::new(),
             ephemeral_bytes: BTreeMap::new(),
             expiring: BTreeSet::new(),

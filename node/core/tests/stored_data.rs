@@ -1,0 +1,61 @@
+//! Small transactions that delete much, and snapshots of it. The work of one step must not grow with what clients have stored.
+
+use std::time::{Duration, Instant};
+
+use bytes::Bytes;
+use node_core::proto::data::{Acl, AclList, Id};
+use node_core::proto::txn::{CreateOp, CreateTxn, Txn, TxnEntry};
+use node_core::replica::Replica;
+use node_core::replica::tree::TreeOptions;
+use node_core::zxid::{SessionId, Zxid};
+
+const END: Txn = Txn::CloseSession { paths: None };
+
+/// Returns how long it took.
+#[expect(
+    clippy::disallowed_methods,
+    reason = "how long it takes is the question"
+)]
+fn apply(replica: &mut Replica, txn: Txn) -> Duration {
+    let zxid = Zxid(replica.last_zxid().0 + 1);
+    let (entry, begin) = (TxnEntry::new(SessionId(1), 0, zxid, 0, txn), Instant::now());
+    assert!(replica.apply(&entry.header, &entry.txn).result.is_ok());
+    begin.elapsed()
+}
+
+fn ephemeral(n: usize, data: Option<Bytes>, acl: AclList) -> Txn {
+    Txn::Create(CreateTxn {
+        op: CreateOp::Create,
+        path: format!("/{n}"),
+        data,
+        acl,
+        ephemeral: true,
+        parent_cversion: -1,
+    })
+}
+
+/// These lists differ only in their last entry.
+fn long_acl(n: usize) -> AclList {
+    let entry = |n| {
+        let (scheme, id) = ("digest".into(), format!("{n}:x"));
+        let id = Id { scheme, id };
+        Acl { id, ..Acl::open() }
+    };
+    (1..1_000).chain([1_000 + n]).map(entry).collect()
+}
+
+/// With 6,000 such nodes, the end of one session took three seconds, and cost the ensemble three leaders.
+#[test]
+fn the_end_of_a_session_frees_long_acls_in_parts() {
+    let mut replica = Replica::new(TreeOptions::default());
+    let lists: Vec<_> = (0..200).map(long_acl).collect();
+    for (n, acl) in lists.iter().enumerate() {
+        apply(&mut replica, ephemeral(n, None, acl.clone()));
+    }
+    let held = |replica: &Replica| format!("{replica:?}").matches("\"1:x\"").count();
+    let kept = [END, END, END].map(|txn| {
+        apply(&mut replica, txn);
+        held(&replica)
+    });
+    assert_eq!(kept, [125, 50, 0]);
+}

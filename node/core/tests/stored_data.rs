@@ -6,7 +6,7 @@ use bytes::Bytes;
 use node_core::proto::data::{Acl, AclList, Id};
 use node_core::proto::txn::{CreateOp, CreateTxn, Txn, TxnEntry};
 use node_core::replica::Replica;
-use node_core::replica::tree::TreeOptions;
+use node_core::replica::tree::{ImageReader, TreeOptions};
 use node_core::zxid::{SessionId, Zxid};
 
 const END: Txn = Txn::CloseSession { paths: None };
@@ -58,4 +58,23 @@ fn the_end_of_a_session_frees_long_acls_in_parts() {
         held(&replica)
     });
     assert_eq!(kept, [125, 50, 0]);
+}
+
+#[test]
+fn a_snapshot_writes_long_acls_in_parts_and_as_they_were() {
+    let mut replica = Replica::new(TreeOptions::default());
+    for n in 0..200 {
+        apply(&mut replica, ephemeral(n, None, long_acl(n)));
+    }
+    let id = replica.begin_snapshot();
+    let (mut reader, mut is_done) = (ImageReader::new(TreeOptions::default()), false);
+    while !is_done {
+        let mut chunk = Vec::new();
+        is_done = replica.snapshot_chunk(id, 1_000, &mut chunk);
+        assert!(chunk.len() < 1_200_000, "{}", chunk.len());
+        reader.feed(&chunk).unwrap();
+        apply(&mut replica, END);
+    }
+    let tree = reader.finish().unwrap().tree;
+    assert!((0..200).all(|n| *tree.get(&format!("/{n}")).unwrap().acl() == long_acl(n)));
 }

@@ -152,12 +152,14 @@ impl AclCache {
     }
 
     /// The ACLs in use, sorted by number, as snapshots list them.
-    pub(super) fn numbered(&self) -> Vec<(i64, &AclList)> {
+    pub(super) fn numbered(&self) -> Vec<(i64, AclList)> {
         let used = self
             .entries
             .iter()
             .filter(|entry| entry.number > 0 && entry.uses > 0);
-        let mut numbered: Vec<_> = used.map(|entry| (entry.number, &entry.list)).collect();
+        let mut numbered: Vec<_> = used
+            .map(|entry| (entry.number, entry.list.clone()))
+            .collect();
         numbered.sort_unstable_by_key(|(number, _)| *number);
         numbered
     }

@@ -16,7 +16,7 @@ use super::DataTree;
 use super::acls::AclCache;
 use super::slab::NodeId;
 use super::znode::Znodes;
-use crate::proto::data::SessionTimeout;
+use crate::proto::data::{AclList, SessionTimeout};
 use crate::zxid::Zxid;
 
 /// Identifies a snapshot in progress.
@@ -41,7 +41,11 @@ struct Snapshot {
     /// The end of the slots when the snapshot began.
     end: u32,
     written: Vec<u64>,
-    /// Bytes that are written but not yet handed out.
+    /// The sessions and the number of ACLs, until they are handed out.
+    head: Vec<u8>,
+    /// The ACLs that are not handed out yet, with their numbers. They come before all nodes.
+    acls: std::vec::IntoIter<(i64, AclList)>,
+    /// Nodes that are written but not yet handed out.
     pending: Vec<u8>,
     /// The copies that wait for their turn, each with its parent. Their slots may be vacant or used again.
     saved: BTreeMap<NodeId, (NodeId, Vec<u8>)>,
@@ -169,17 +173,13 @@ fn write_text(text: &str, out: &mut Vec<u8>) {
     out.put_slice(text.as_bytes());
 }
 
-fn write_acls(acls: &AclCache, out: &mut Vec<u8>) {
-    let numbered = acls.numbered();
-    out.put_i32(numbered.len() as i32);
-    for (number, list) in numbered {
-        out.put_i64(number);
-        out.put_i32(list.len() as i32);
-        for entry in list.iter() {
-            out.put_i32(entry.perms);
-            write_text(&entry.id.scheme, out);
-            write_text(&entry.id.id, out);
-        }
+fn write_acl(number: i64, list: &AclList, out: &mut Vec<u8>) {
+    out.put_i64(number);
+    out.put_i32(list.len() as i32);
+    for entry in list.iter() {
+        out.put_i32(entry.perms);
+        write_text(&entry.id.scheme, out);
+        write_text(&entry.id.id, out);
     }
 }
 
@@ -190,17 +190,18 @@ impl DataTree {
         &mut self,
         sessions: impl ExactSizeIterator<Item = SessionTimeout>,
     ) -> SnapshotId {
-        let mut pending = Vec::new();
-        pending.put_i32(sessions.len() as i32);
+        let mut head = Vec::new();
+        head.put_i32(sessions.len() as i32);
         for SessionTimeout {
             session,
             timeout_ms,
         } in sessions
         {
-            pending.put_i64(session.0);
-            pending.put_i32(timeout_ms);
+            head.put_i64(session.0);
+            head.put_i32(timeout_ms);
         }
-        write_acls(&self.acls, &mut pending);
+        let acls = self.acls.numbered();
+        head.put_i32(acls.len() as i32);
         let id = SnapshotId(self.snapshots.next);
         self.snapshots.next += 1;
         let end = self.nodes.end();
@@ -210,7 +211,9 @@ impl DataTree {
             cursor: 0,
             end,
             written,
-            pending,
+            head,
+            acls: acls.into_iter(),
+            pending: Vec::new(),
             saved: BTreeMap::new(),
             due: Vec::new(),
         });
@@ -223,6 +226,14 @@ impl DataTree {
         let active = &mut self.snapshots.active;
         let snapshot = active.iter_mut().find(|snapshot| snapshot.id == id);
         let snapshot = snapshot.expect("a snapshot is asked for between its beginning and end");
+        let full = out.len() + CHUNK_BYTES;
+        out.extend(std::mem::take(&mut snapshot.head));
+        for (number, list) in &mut snapshot.acls {
+            write_acl(number, &list, out);
+            if out.len() >= full {
+                return false;
+            }
+        }
         for _ in 0..nodes_max {
             if snapshot.pending.len() >= CHUNK_BYTES {
                 break;

@@ -78,3 +78,26 @@ fn a_snapshot_writes_long_acls_in_parts_and_as_they_were() {
     let tree = reader.finish().unwrap().tree;
     assert!((0..200).all(|n| *tree.get(&format!("/{n}")).unwrap().acl() == long_acl(n)));
 }
+
+#[test]
+fn the_deletion_of_large_nodes_does_not_read_their_data() {
+    let ending = |digest| {
+        let mut replica = Replica::new(TreeOptions {
+            digest,
+            ..TreeOptions::default()
+        });
+        let data = Bytes::from(vec![7; 100_000]);
+        for n in 0..100 {
+            apply(
+                &mut replica,
+                ephemeral(n, Some(data.clone()), AclList::open()),
+            );
+        }
+        apply(&mut replica, END)
+    };
+    let [with, without] = [true, false].map(|digest| (0..5).map(|_| ending(digest)).min().unwrap());
+    assert!(
+        with < 5 * without,
+        "{with:?} with the digest, {without:?} without"
+    );
+}

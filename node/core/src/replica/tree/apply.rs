@@ -182,7 +182,9 @@ impl DataTree {
         let stat = created_stat(header, Owner::of_new(header.session, txn.op, txn.ephemeral));
         let data = txn.data.as_deref();
         let id = self.attach(parent, name, data, acl, &stat);
-        self.digest = self.digest.wrapping_add(self.digest_of(id, &txn.path));
+        self.digest = self
+            .digest
+            .wrapping_add(self.cached_digest_of(id, &txn.path));
         self.quota_created(&txn.path, data.unwrap_or_default().len());
         changes.push(Change {
             kind: ChangeKind::Created,
@@ -246,7 +248,7 @@ impl DataTree {
             acl: self.acl_of(id),
             parent_acl: self.acl_of(parent),
         });
-        self.digest = self.digest.wrapping_sub(self.digest_of(id, path));
+        self.digest = self.digest.wrapping_sub(self.cached_digest_of(id, path));
         self.unlist_owner(id);
         self.acls.release(self.nodes.acl(id));
         let bytes = self.nodes.data(id).unwrap_or_default().len();

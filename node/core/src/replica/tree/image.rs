@@ -238,6 +238,7 @@ impl ImageReader {
             let before = tree.nodes.data(id).unwrap_or_default().len() as i64;
             tree.data_size += data.unwrap_or_default().len() as i64 - before;
             tree.nodes.set_data(id, data);
+            tree.content_hashes.remove(&id);
             tree.nodes.set_stat(id, stat);
             let old = tree.nodes.set_acl(id, acl);
             if !path.is_empty() {
@@ -254,7 +255,7 @@ impl ImageReader {
             }
             id
         };
-        tree.digest = tree.digest.wrapping_add(tree.digest_of(id, path));
+        tree.digest = tree.digest.wrapping_add(tree.cached_digest_of(id, path));
         Ok(())
     }
 }

@@ -87,8 +87,8 @@ pub struct DataTree {
     /// True if the tree may contain a quota. Otherwise changes skip the lookup.
     has_had_quotas: bool,
     digest: i64,
-    /// Cached hashes of path and data, for changed nodes with much data. Each new or deleted child changes its parent's
-    /// digest, but not this part of it.
+    /// Cached hashes of path and data, for nodes with much data. Each new or deleted child changes its parent's
+    /// digest, but not this part of it. And one transaction can delete thousands of such nodes.
     content_hashes: BTreeMap<NodeId, crc32fast::Hasher>,
     /// Characters of all paths and bytes of all data.
     data_size: i64,

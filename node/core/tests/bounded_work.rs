@@ -471,3 +471,14 @@ fn a_short_multi_does_not_parse_megabytes_of_quota_usage() {
     let took = time(|| leader.write(&Request::Multi(creates)));
     assert!(took < Duration::from_millis(300), "{took:?}");
 }
+
+/// The end of their session looks up each level of each.
+#[test]
+fn a_session_has_fewer_ephemeral_nodes_if_they_are_deep() {
+    let mut leader = Leader::new();
+    (1..1_000).for_each(|depth| leader.write(&create(&"/d".repeat(depth))));
+    let deep = |n| create_with(&format!("{}/{n}", "/d".repeat(999)), AclList::open(), 1);
+    (0..83).for_each(|n| leader.write(&deep(n)));
+    let txn = leader.prepare(&deep(83)).txn;
+    assert!(matches!(txn, Txn::Error { code } if code == ErrorCode::QUOTA_EXCEEDED.0));
+}

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use super::Check;
-use crate::limits::{EPHEMERAL_BYTES, Limit};
+use crate::limits::{self, Limit};
 use crate::proto::code::ErrorCode;
 use crate::zxid::{SessionId, Zxid};
 
@@ -63,5 +63,5 @@ impl Check<'_> {
 }
 
 fn bytes(path: &str) -> isize {
-    EPHEMERAL_BYTES.max(path.len()).cast_signed()
+    limits::ephemeral_weight(path.len(), path.matches('/').count()).cast_signed()
 }

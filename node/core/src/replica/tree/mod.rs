@@ -27,7 +27,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 
 use crate::hash::Seed;
-use crate::limits::EPHEMERAL_BYTES;
+use crate::limits;
 use crate::proto::data::{Acl, AclList, Id, Stat, StatPersisted, perms};
 use crate::replica::path;
 use crate::zxid::{SessionId, Zxid};
@@ -168,7 +168,7 @@ impl DataTree {
             Owner::Session(session) => {
                 self.ephemerals.insert((session, id));
                 *self.ephemeral_bytes.entry(session).or_default() +=
-                    EPHEMERAL_BYTES.max(self.nodes.path_len(id));
+                    ephemeral_weight(&self.nodes, id);
             }
             Owner::Container | Owner::Ttl(_) => drop(self.expiring.insert(id)),
         }
@@ -181,7 +181,7 @@ impl DataTree {
                 if self.ephemerals.remove(&(session, id))
                     && let Entry::Occupied(mut bytes) = self.ephemeral_bytes.entry(session)
                 {
-                    *bytes.get_mut() -= EPHEMERAL_BYTES.max(self.nodes.path_len(id));
+                    *bytes.get_mut() -= ephemeral_weight(&self.nodes, id);
                     if *bytes.get() == 0 {
                         bytes.remove();
                     }
@@ -273,7 +273,7 @@ impl DataTree {
         self.ephemeral_bytes.keys().copied()
     }
 
-    /// The size of a session's ephemeral nodes: their paths, but at least [`EPHEMERAL_BYTES`] for each.
+    /// The size of a session's ephemeral nodes: see [`limits::ephemeral_weight`].
     #[must_use]
     pub fn ephemeral_bytes(&self, session: SessionId) -> usize {
         self.ephemeral_bytes.get(&session).copied().unwrap_or(0)
@@ -365,6 +365,11 @@ impl DataTree {
             sum.wrapping_add(self.digest_of(id, &self.path_of(id)))
         })
     }
+}
+
+fn ephemeral_weight(nodes: &Znodes, id: NodeId) -> usize {
+    let above = std::iter::successors(nodes.parent(id), |id| nodes.parent(*id));
+    limits::ephemeral_weight(nodes.path_len(id), above.count())
 }
 
 /// A znode in its tree.

@@ -218,10 +218,13 @@ pub const WEIGHT: usize = 64;
 pub const TRANSACTION_EVENTS: usize = 100_000;
 
 /// The same for the bytes of the paths in these events.
-pub const TRANSACTION_EVENT_BYTES: usize = 128 * 1024 * 1024;
+pub const TRANSACTION_EVENT_BYTES: usize = 16 * 1024 * 1024;
 
 /// The same for the watches that are examined to find these events. Many may be of another kind, or of the same connection.
-pub const TRANSACTION_WATCHES: u64 = 10_000_000;
+pub const TRANSACTION_WATCHES: u64 = 2_000_000;
+
+/// A recursive watch counts as this many of them, because those on all levels of a path are sorted to find each connection once.
+pub const RECURSIVE_WATCH_WEIGHT: usize = 5;
 
 /// The time allowed for applying a backlog of committed transactions. After that, connections with watches are closed.
 /// The other servers do not have to send these events, so they would commit more until this one runs out of memory.

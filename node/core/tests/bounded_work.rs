@@ -237,15 +237,20 @@ impl Clients for Watchers {
 
 /// Carries out a multi while `count` connections watch the root.
 fn watched(leader: &mut Leader, count: u64, kind: WatchKind, ops: Vec<Request>) -> Watchers {
-    let (mut watches, mut watchers) = (WatchTable::new(), Watchers::default());
+    let mut watches = WatchTable::new();
     (0..count).for_each(|id| watches.add(ConnectionId(id), "/", kind));
+    perform(leader, &mut watches, ops)
+}
+
+fn perform(leader: &mut Leader, watches: &mut WatchTable, ops: Vec<Request>) -> Watchers {
+    let mut watchers = Watchers::default();
     let apply = Work::Apply {
         entry: leader.prepare(&Request::Multi(ops)),
         waiting: None,
         connected: None,
         closing: None,
     };
-    work::perform(apply, &mut leader.replica, &mut watches, &mut watchers);
+    work::perform(apply, &mut leader.replica, watches, &mut watchers);
     watchers
 }
 
@@ -283,7 +288,7 @@ fn events_check_only_so_many_short_acls() {
 fn events_have_only_so_many_bytes() {
     let long = create(&format!("/{}", "x".repeat(1_000_000)));
     let watchers = watched(&mut Leader::new(), 5_000, WatchKind::Recursive, vec![long]);
-    assert!(watchers.bytes < 200_000_000, "{}", watchers.bytes);
+    assert!(watchers.bytes < 20_000_000, "{}", watchers.bytes);
     assert_eq!(watchers.events + watchers.closed, 5_000);
 }
 
@@ -481,4 +486,18 @@ fn a_session_has_fewer_ephemeral_nodes_if_they_are_deep() {
     (0..83).for_each(|n| leader.write(&deep(n)));
     let txn = leader.prepare(&deep(83)).txn;
     assert!(matches!(txn, Txn::Error { code } if code == ErrorCode::QUOTA_EXCEEDED.0));
+}
+
+/// Each connection gets one event for each change, but has 200 watches that cause it.
+#[test]
+fn nested_recursive_watches_are_examined_only_so_often() {
+    let (mut leader, mut watches) = (Leader::new(), WatchTable::new());
+    for path in (1..=200).map(|depth| "/d".repeat(depth)) {
+        leader.write(&create(&path));
+        (0..125).for_each(|id| watches.add(ConnectionId(id), &path, WatchKind::Recursive));
+    }
+    let sets = vec![set(&"/d".repeat(200)); 380];
+    let watchers = perform(&mut leader, &mut watches, sets);
+    assert!(watchers.events < 20 * 125, "{}", watchers.events);
+    assert_eq!(watchers.closed, 125);
 }

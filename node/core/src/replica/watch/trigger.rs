@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use super::{
     CHILD, CHILD_TABLE, ConnectionId, DATA, DATA_TABLE, Fired, RECURSIVE, WatchKind, WatchTable,
 };
+use crate::limits;
 use crate::proto::client::{EventType, SetWatches};
 use crate::proto::data::AclList;
 use crate::replica::path;
@@ -187,6 +188,7 @@ impl WatchTable {
                 let recursive = watchers.filter(|watcher| watcher.modes & RECURSIVE != 0);
                 heard.extend(recursive.map(|watcher| watcher.connection));
             }
+            self.examined += (heard.len() * (limits::RECURSIVE_WATCH_WEIGHT - 1)) as u64;
             heard.sort_unstable();
             heard.dedup();
         }

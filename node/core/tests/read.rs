@@ -4,6 +4,7 @@
 
 use bytes::{BufMut, Bytes, BytesMut};
 use node_core::jute::Jute;
+use node_core::limits;
 use node_core::proto::client::multi::MultiResult;
 use node_core::proto::client::{
     EventType, OpCode, ReplyHeader, Request, RequestHeader, Response, SetWatches, write_reply,
@@ -12,7 +13,9 @@ use node_core::proto::code::ErrorCode;
 use node_core::proto::data::{Acl, Id, perms};
 use node_core::proto::txn::{CreateOp, CreateTxn, Txn, TxnHeader};
 use node_core::replica::Replica;
-use node_core::replica::read::{Caller, is_plain_and_small, needs_watches, read, read_plainly};
+use node_core::replica::read::{
+    Caller, is_long_list, is_plain_and_small, needs_watches, read, read_plainly,
+};
 use node_core::replica::tree::TreeOptions;
 use node_core::replica::watch::{ConnectionId, WatchTable};
 use node_core::zxid::{SessionId, Zxid};
@@ -345,4 +348,23 @@ fn a_list_that_is_too_long_leaves_no_large_buffer() {
     assert!(!read_plainly(&replica, &[], &frame, &mut out));
     assert_eq!(out, "an earlier answer");
     assert!(out.capacity() < 4_096, "{}", out.capacity());
+}
+
+/// Otherwise it would not wait with the other costly requests.
+#[test]
+fn a_long_list_is_recognized_however_its_path_is_written() {
+    let mut replica = replica();
+    apply(
+        &mut replica,
+        &create("/\u{10000}", None, Acl::open(), false),
+    );
+    for n in 0..=limits::LONG_LIST {
+        for path in [format!("/{n}"), format!("/\u{10000}/{n}")] {
+            apply(&mut replica, &create(&path, None, Acl::open(), false));
+        }
+    }
+    let null = b"\xff\xff\xff\xff\0";
+    let surrogates = b"\0\0\0\x07/\xed\xa0\x80\xed\xb0\x80\0";
+    assert!(is_long_list(&replica, null) && is_long_list(&replica, surrogates));
+    assert!(!is_long_list(&replica, b"\0\0\0\x02/a\0"));
 }

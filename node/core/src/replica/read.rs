@@ -5,7 +5,7 @@
 
 use bytes::{BufMut, BytesMut};
 
-use crate::jute::Jute;
+use crate::jute::{self, Jute};
 use crate::limits;
 use crate::proto::client::multi::MultiResult;
 use crate::proto::client::{EventType, Names, OpCode, ReplyHeader, Request, Response, write_frame};
@@ -371,10 +371,10 @@ pub fn is_plain_and_small(replica: &Replica, frame: &[u8], bytes_max: usize) -> 
 /// True if the body of a `getChildren` request names a node with more than [`limits::LONG_LIST`] children.
 #[must_use]
 pub fn is_long_list(replica: &Replica, body: &[u8]) -> bool {
+    // As in decoding, null is the empty path, which names the root, and text that is not valid is repaired.
     let path = body.split_first_chunk();
-    let path = path.and_then(|(len, rest)| rest.get(..u32::from_be_bytes(*len) as usize));
-    // Decoding repairs text that is not valid, so the node may have other bytes in its name.
-    let node = path.and_then(|path| replica.tree().get(&String::from_utf8_lossy(path)));
+    let path = path.and_then(|(len, rest)| rest.get(..i32::from_be_bytes(*len).max(0) as usize));
+    let node = path.and_then(|path| replica.tree().get(&jute::text(path)));
     node.is_some_and(|node| node.num_children() > limits::LONG_LIST)
 }
 

@@ -41,6 +41,9 @@ const WATCHES_AT_ONCE: usize = 10_000;
 /// that brings requests.
 const LISTEN_PAUSE: Duration = Duration::from_millis(100);
 
+/// How long a write that found no room waits before it tries again.
+const RETRY_PAUSE: Duration = Duration::from_millis(20);
+
 /// The size of a connection's first buffer for input. A handshake fits.
 const FIRST_READ_BYTES: usize = 128;
 
@@ -51,9 +54,9 @@ fn after(pause: Duration) -> tokio::time::Instant {
     tokio::time::Instant::now() + pause
 }
 
-/// Waits until a write that found no room may try again. The timer is boxed, because few tasks ever need it.
-async fn before_retry() {
-    Box::pin(tokio::time::sleep(Duration::from_millis(20))).await;
+/// Waits with a boxed timer, because few tasks ever need it.
+async fn sleep(pause: Duration) {
+    Box::pin(tokio::time::sleep(pause)).await;
 }
 
 /// Accepts clients.
@@ -267,7 +270,7 @@ impl Task {
                 tokio::select! {
                     () = self.connection.changed.notified() => Woken::ToGoOn,
                     () = renewed, if pause == Pause::Freshness => Woken::ToGoOn,
-                    () = before_retry(), if pause == Pause::Room => Woken::ToGoOn,
+                    () = sleep(RETRY_PAUSE), if pause == Pause::Room => Woken::ToGoOn,
                     () = &mut listen_again, if looks_again => Woken::ToGoOn,
                     _ = self.stream.writable(), if !unsent.is_empty() => Woken::ToGoOn,
                     ready = self.stream.readable(), if listens => Woken::Readable(ready.is_ok()),

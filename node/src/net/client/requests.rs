@@ -1,5 +1,6 @@
 //! Takes a client's requests out of its input: the handshake, and then reads and writes.
 
+use std::pin::{Pin, pin};
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
@@ -12,7 +13,7 @@ use node_core::replica::Replica;
 use node_core::replica::read;
 use rustix::net::RecvFlags;
 
-use super::{Pause, State, Task, set_watches};
+use super::{LISTEN_PAUSE, Pause, State, Task, set_watches, sleep};
 use crate::clients::outbox::Outbox;
 use crate::four_letter;
 use crate::inbox::Message;
@@ -128,7 +129,7 @@ impl Task {
     async fn requests(&mut self) -> Pause {
         let mut slow_line = None;
         loop {
-            let began = threads::join_round().await;
+            let began = self.in_line(pin!(threads::join_round())).await;
             if self.shared.is_serving() && !self.shared.freshness.is_fresh() {
                 return Pause::Freshness;
             }
@@ -153,9 +154,29 @@ impl Task {
             }
             match outcome {
                 Ok(Batch::Paused(pause)) => return pause,
-                Ok(Batch::Costly) => slow_line = Some(threads::join_slow_line().await),
+                Ok(Batch::Costly) => {
+                    slow_line = Some(self.in_line(pin!(threads::join_slow_line())).await)
+                }
                 Ok(Batch::More) => {}
                 Err(()) => return self.end(),
+            }
+        }
+    }
+
+    /// Waits for a turn. The client's pings are not read meanwhile, so a request that waits counts as a sign of life.
+    async fn in_line<T>(&self, mut turn: Pin<&mut impl Future<Output = T>>) -> T {
+        loop {
+            tokio::select! {
+                biased;
+                turn = &mut turn => return turn,
+                () = sleep(LISTEN_PAUSE) => {}
+            }
+            if !self.has_left
+                && self
+                    .frame_len()
+                    .is_some_and(|len| 4 + len <= self.input.len())
+            {
+                self.connection.touch();
             }
         }
     }

@@ -221,6 +221,7 @@ pub const TRANSACTION_EVENTS: usize = 100_000;
 pub const TRANSACTION_EVENT_BYTES: usize = 16 * 1024 * 1024;
 
 /// The same for the watches that are examined to find these events. Many may be of another kind, or of the same connection.
+/// As many again are examined to find the connections that miss events. Beyond that, all connections with watches are closed.
 pub const TRANSACTION_WATCHES: u64 = 2_000_000;
 
 /// A recursive watch counts as this many of them, because those on all levels of a path are sorted to find each connection once.

@@ -501,3 +501,25 @@ fn nested_recursive_watches_are_examined_only_so_often() {
     assert!(watchers.events < 20 * 125, "{}", watchers.events);
     assert_eq!(watchers.closed, 125);
 }
+
+/// To remove ten million watches in one step took four seconds, and cost the ensemble its leader.
+#[test]
+fn the_watches_of_connections_that_miss_events_are_left_for_later() {
+    let (mut leader, mut watches) = (Leader::new(), WatchTable::new());
+    let paths: Vec<_> = (0..1_000).map(|n| format!("/{n}")).collect();
+    for path in &paths {
+        leader.write(&create(path));
+        (0..300).for_each(|id| watches.add(ConnectionId(id), path, WatchKind::Data));
+    }
+    watches.add(ConnectionId(300), "/other", WatchKind::Data);
+    let watchers = perform(
+        &mut leader,
+        &mut watches,
+        paths.iter().map(|path| set(path)).collect(),
+    );
+    assert_eq!(
+        (watchers.events, watchers.closed),
+        (limits::TRANSACTION_EVENTS, 300)
+    );
+    assert!(watches.watch_count() > 199_000, "{}", watches.watch_count());
+}

@@ -285,7 +285,7 @@ fn notify(
             clients.event(&event.connections, header.zxid, event.event, &event.path);
         }
     }
-    missing.extend(watches.abandon(changes.as_slice()));
+    missing.extend(watches.concerned(changes.as_slice()));
     if !missing.is_empty() {
         clients.reached(Limit::Events, header.session);
     }

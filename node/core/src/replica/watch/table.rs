@@ -198,7 +198,7 @@ impl WatchTable {
     }
 
     /// Removes modes from a connection at a path. Returns true if it had one of them.
-    pub(super) fn take_modes(&mut self, at: u32, slot: u32, modes: u8) -> bool {
+    fn take_modes(&mut self, at: u32, slot: u32, modes: u8) -> bool {
         let watchers = &mut self.watched[at as usize].watchers;
         let found = watchers.binary_search_by_key(&slot, |watcher| watcher.connection);
         let Ok(place) = found else { return false };

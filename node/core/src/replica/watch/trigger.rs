@@ -82,9 +82,14 @@ impl WatchTable {
         self.release_idle();
     }
 
-    /// Removes every watch that these changes would trigger, without an event. Returns their connections, which must be closed.
-    pub fn abandon(&mut self, changes: &[Change]) -> BTreeSet<ConnectionId> {
-        let (mut connections, mut done) = (BTreeSet::new(), BTreeSet::<(u32, u8)>::new());
+    /// The connections that these changes would send an event to. If finding them takes too long, all that have a watch.
+    /// Their watches stay: there can be millions, so they are removed in parts when the connections have closed.
+    pub fn concerned(&self, changes: &[Change]) -> Vec<ConnectionId> {
+        if changes.is_empty() {
+            return Vec::new();
+        }
+        let (mut is_hit, mut examined) = (vec![false; self.connections.len()], 0);
+        let mut done = BTreeSet::<(u32, u8)>::new();
         for Change { kind, path, .. } in changes {
             let (own, parents) = match kind {
                 ChangeKind::Created => (DATA_TABLE, CHILD_TABLE),
@@ -100,17 +105,18 @@ impl WatchTable {
             places.extend(self.find(path::parent(path)).map(|at| (at, parents)));
             places.retain(|place| done.insert(*place));
             for (at, modes) in places {
-                let watchers = self.watched[at as usize].watchers.iter().rev();
-                let slots = watchers
-                    .filter(|it| it.modes & modes != 0)
-                    .map(|it| it.connection);
-                for slot in slots.collect::<Vec<_>>() {
-                    connections.insert(self.connections[slot as usize].id);
-                    self.take_modes(at, slot, modes);
+                let watchers = &self.watched[at as usize].watchers;
+                examined += watchers.len() as u64;
+                if examined > limits::TRANSACTION_WATCHES {
+                    return self.by_id.keys().copied().collect();
+                }
+                for watcher in watchers {
+                    is_hit[watcher.connection as usize] |= watcher.modes & modes != 0;
                 }
             }
         }
-        connections
+        let hit = self.connections.iter().zip(is_hit).filter(|(_, is)| *is);
+        hit.map(|(watching, _)| watching.id).collect()
     }
 
     fn fire_parent(

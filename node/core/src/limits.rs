@@ -146,6 +146,9 @@ pub const ACL_CHECKED_ENTRIES: usize = 125_000;
 /// Entries of unused ACLs that are freed after one transaction. That is about as many as one request can add.
 pub const ACL_FREED_ENTRIES: usize = 75_000;
 
+/// Where paths or ACL entries are counted to limit work, each counts once more for this many of its bytes.
+pub const LONG_TEXT_BYTES: usize = 256;
+
 /// Identities of one connection. Each of its requests is checked against all of them.
 pub const IDENTITIES: usize = 64;
 
@@ -387,6 +390,9 @@ pub const NODES_PER_TICK: usize = 2_000;
 /// hundreds of thousands would keep its followers waiting for so long that they look for another leader, which would
 /// begin with the same ones again.
 pub const EXPIRED_AT_ONCE: u64 = 1_000;
+
+/// No more are deleted at once after their paths have reached this many bytes.
+pub const EXPIRED_BYTES: usize = 128 * 1024;
 
 /// The most containers and TTL nodes examined at once.
 pub const EXAMINED_AT_ONCE: usize = 20_000;

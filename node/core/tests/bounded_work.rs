@@ -21,7 +21,7 @@ use node_core::quorum::config::QuorumConfig;
 use node_core::replica::Replica;
 use node_core::replica::acl;
 use node_core::replica::read::{self, Caller};
-use node_core::replica::tree::TreeOptions;
+use node_core::replica::tree::{ScanPosition, TreeOptions};
 use node_core::replica::watch::{ConnectionId, WatchKind, WatchTable};
 use node_core::zxid::{SessionId, Time, Zxid};
 
@@ -522,4 +522,43 @@ fn the_watches_of_connections_that_miss_events_are_left_for_later() {
         (limits::TRANSACTION_EVENTS, 300)
     );
     assert!(watches.watch_count() > 199_000, "{}", watches.watch_count());
+}
+
+#[test]
+fn containers_with_long_paths_expire_one_at_a_time() {
+    let (mut leader, top) = (Leader::new(), format!("/{}", "x".repeat(500_000)));
+    leader.write(&create(&top));
+    for n in 0..3 {
+        let mut container = create_with(&format!("{top}/{n}"), AclList::open(), 4);
+        if let Request::Create(create) = &mut container {
+            create.op = OpCode::CreateContainer;
+        }
+        leader.write(&container);
+    }
+    let (expired, next) = leader
+        .prep
+        .expired(&leader.replica, ScanPosition::default(), 10, 1, 16);
+    assert_eq!((expired.len(), next.is_some()), (1, true));
+}
+
+#[test]
+fn long_acl_entries_count_as_several() {
+    let mut leader = Leader::new();
+    let reads = (0..12).map(|n| {
+        let id = Id {
+            id: "x".repeat(3_000) + ":x",
+            ..user(0)
+        };
+        let entry = |perms| Acl {
+            perms: perms << 5 | n,
+            id: id.clone(),
+        };
+        let path = format!("/{n}");
+        leader.write(&create_with(&path, (0..1_000).map(entry).collect(), 0));
+        Request::GetData { path, watch: false }
+    });
+    let reads = reads.collect();
+    let results = multi_read(&leader, reads);
+    assert_eq!(results[10], MultiResult::Error(ErrorCode::NO_AUTH));
+    assert_eq!(results[11], MultiResult::Error(ErrorCode::THROTTLED_OP));
 }

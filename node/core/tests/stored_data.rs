@@ -7,6 +7,7 @@ use node_core::proto::data::{Acl, AclList, Id};
 use node_core::proto::txn::{CreateOp, CreateTxn, Txn, TxnEntry};
 use node_core::replica::Replica;
 use node_core::replica::tree::{ImageReader, TreeOptions};
+use node_core::replica::watch::{ConnectionId, WatchKind, WatchTable};
 use node_core::zxid::{SessionId, Zxid};
 
 const END: Txn = Txn::CloseSession { paths: None };
@@ -100,4 +101,18 @@ fn the_deletion_of_large_nodes_does_not_read_their_data() {
         with < 5 * without,
         "{with:?} with the digest, {without:?} without"
     );
+}
+
+#[test]
+fn watches_on_long_paths_are_removed_a_few_at_a_time() {
+    let (mut watches, id) = (WatchTable::new(), ConnectionId(1));
+    for n in 0..10 {
+        watches.add(
+            id,
+            &format!("/{n}{}", "x".repeat(1_000_000)),
+            WatchKind::Data,
+        );
+    }
+    assert!(watches.remove_some(id, 10_000));
+    assert_eq!(watches.watch_count(), 7);
 }

@@ -78,8 +78,10 @@ impl<W: Ord> CheckedAcls<W> {
         let checked = self.answers.entry((who, acl.as_ptr().addr()));
         let answer = checked.or_insert_with(|| {
             let ids = ids();
-            let addresses = acl.iter().filter(|entry| entry.id.scheme == "ip").count();
-            self.entries += acl.len() + addresses + ids.as_ref().len();
+            let cost = |Acl { id, .. }: &Acl| {
+                1 + usize::from(id.scheme == "ip") + id.id.len() / limits::LONG_TEXT_BYTES
+            };
+            self.entries += acl.iter().map(cost).sum::<usize>() + ids.as_ref().len();
             (acl.clone(), permits(acl, wanted, ids.as_ref()))
         });
         answer.1

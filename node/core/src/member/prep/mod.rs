@@ -135,12 +135,16 @@ impl Prep {
         never_used_ms: i64,
         most: usize,
     ) -> (Vec<String>, Option<ScanPosition>) {
-        let mut expired = Vec::new();
+        let (mut expired, mut bytes) = (Vec::new(), 0);
         let expiring = replica.tree().expiring(from, now, never_used_ms);
         for (examined, (place, path)) in expiring.enumerate() {
-            if examined == limits::EXAMINED_AT_ONCE || expired.len() == most {
+            if examined == limits::EXAMINED_AT_ONCE
+                || expired.len() == most
+                || bytes >= limits::EXPIRED_BYTES
+            {
                 return (expired, Some(place));
             }
+            bytes += path.as_ref().map_or(0, String::len);
             expired.extend(path.filter(|path| !self.overlay.changes(path, replica.last_zxid())));
         }
         (expired, None)

@@ -246,15 +246,16 @@ impl WatchTable {
     }
 
     /// Removes a connection's watches at up to `most` paths, and returns true if it has more. It can have millions, and
-    /// no events go out while this runs.
+    /// no events go out while this runs. A long path counts as several, because it is hashed.
     pub fn remove_some(&mut self, id: ConnectionId, most: usize) -> bool {
         let Some(slot) = self.by_id.get(&id).copied() else {
             return false;
         };
-        for _ in 0..most {
-            let Some(at) = self.connections[slot as usize].paths.first().copied() else {
-                break;
-            };
+        let mut removed = 0;
+        while removed < most
+            && let Some(at) = self.connections[slot as usize].paths.first().copied()
+        {
+            removed += 1 + self.watched[at as usize].path.len() / limits::LONG_TEXT_BYTES;
             self.take_modes(at, slot, DATA_TABLE | CHILD_TABLE);
         }
         !self.connections[slot as usize].paths.is_empty()

@@ -6,6 +6,7 @@ pub mod acl;
 mod index;
 pub mod path;
 pub mod read;
+mod slab;
 pub mod tree;
 pub mod watch;
 

@@ -9,6 +9,7 @@ use crate::limits;
 use crate::proto::data::{Acl, AclList, Id};
 use crate::replica::acl;
 use crate::replica::index::Index;
+use crate::replica::slab::Slab;
 
 /// An ACL's slot in the cache.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -33,10 +34,22 @@ struct Entry {
     list: AclList,
 }
 
+impl Entry {
+    /// An entry without uses.
+    fn new(number: i64, hash: u64, list: AclList) -> Self {
+        Self {
+            number,
+            uses: 0,
+            world_perms: acl::world_perms(&list),
+            hash,
+            list,
+        }
+    }
+}
+
 #[derive(Debug)]
 pub(super) struct AclCache {
-    entries: Vec<Entry>,
-    free: Vec<u32>,
+    entries: Slab<Entry>,
     by_list: Index<AclId>,
     /// Lists that no node has any more. One transaction can delete thousands of long ones, so later ones free them in parts.
     unused: Vec<AclList>,
@@ -46,18 +59,10 @@ pub(super) struct AclCache {
 
 impl AclCache {
     pub(super) fn new(seed: Seed) -> Self {
-        let list = AclList::open();
-        let world_perms = acl::world_perms(&list);
-        let open = Entry {
-            number: OPEN_NUMBER,
-            uses: 0,
-            world_perms,
-            hash: 0,
-            list,
-        };
+        let mut entries = Slab::default();
+        entries.insert(Entry::new(OPEN_NUMBER, 0, AclList::open()));
         Self {
-            entries: vec![open],
-            free: Vec::new(),
+            entries,
             by_list: Index::default(),
             unused: Vec::new(),
             seed,
@@ -66,7 +71,7 @@ impl AclCache {
     }
 
     fn entry(&self, id: AclId) -> &Entry {
-        &self.entries[id.0 as usize]
+        &self.entries[id.0]
     }
 
     pub(super) fn list(&self, id: AclId) -> &AclList {
@@ -100,32 +105,16 @@ impl AclCache {
     }
 
     fn insert(&mut self, number: i64, hash: u64, list: AclList) -> AclId {
-        let entry = Entry {
-            number,
-            uses: 0,
-            world_perms: acl::world_perms(&list),
-            hash,
-            list,
-        };
-        match self.free.pop() {
-            Some(slot) => {
-                self.entries[slot as usize] = entry;
-                AclId(slot)
-            }
-            None => {
-                self.entries.push(entry);
-                AclId((self.entries.len() - 1) as u32)
-            }
-        }
+        AclId(self.entries.insert(Entry::new(number, hash, list)))
     }
 
     pub(super) fn add_use(&mut self, id: AclId) {
-        self.entries[id.0 as usize].uses += 1;
+        self.entries[id.0].uses += 1;
     }
 
     /// Drops a use. The last one frees the slot, except that of the open ACL.
     pub(super) fn release(&mut self, id: AclId) {
-        let entry = &mut self.entries[id.0 as usize];
+        let entry = &mut self.entries[id.0];
         entry.uses -= 1;
         if entry.uses == 0 && id != AclId::OPEN {
             self.forget(id);
@@ -133,12 +122,9 @@ impl AclCache {
     }
 
     fn forget(&mut self, id: AclId) {
-        let entry = &mut self.entries[id.0 as usize];
-        entry.number = 0;
+        let entry = self.entries.remove(id.0, Entry::new(0, 0, AclList::open()));
         self.by_list.remove(entry.hash, id);
-        self.unused
-            .push(std::mem::replace(&mut entry.list, AclList::open()));
-        self.free.push(id.0);
+        self.unused.push(entry.list);
     }
 
     /// Frees unused lists, up to [`limits::ACL_FREED_ENTRIES`].
@@ -215,12 +201,12 @@ impl AclLoader {
 
     /// Drops the use of a node that the snapshot holds twice.
     pub(super) fn drop_use(&mut self, id: AclId) {
-        self.cache.entries[id.0 as usize].uses -= 1;
+        self.cache.entries[id.0].uses -= 1;
     }
 
     /// The cache, without unused ACLs.
     pub(super) fn finish(mut self) -> AclCache {
-        for slot in 1..self.cache.entries.len() as u32 {
+        for slot in 1..self.cache.entries.end() {
             if self.cache.entry(AclId(slot)).uses == 0 {
                 self.cache.forget(AclId(slot));
             }

@@ -6,7 +6,7 @@
 //! closed sessions. Then an ephemeral node may already have a successor at the same path, which an older `setData` must
 //! not change, because no deletion in the log would undo that.
 
-use super::slab::NodeId;
+use super::znode::NodeId;
 use super::{DataTree, Owner};
 use crate::proto::client::Response;
 use crate::proto::client::multi::MultiResult;

@@ -4,7 +4,7 @@
 //! sends.
 
 use super::acls::AclLoader;
-use super::slab::NodeId;
+use super::znode::NodeId;
 use super::{DataTree, TreeOptions};
 use crate::jute::{self, DecodeError};
 use crate::proto::data::{Acl, SessionTimeout, StatPersisted};

@@ -10,7 +10,6 @@ mod digest;
 mod image;
 mod owner;
 mod quota;
-mod slab;
 mod snapshot;
 mod znode;
 
@@ -32,9 +31,8 @@ use crate::proto::data::{Acl, AclList, Id, Stat, StatPersisted, perms};
 use crate::replica::path;
 use crate::zxid::{SessionId, Zxid};
 use acls::AclCache;
-use slab::NodeId;
 use snapshot::Snapshots;
-use znode::Znodes;
+use znode::{NodeId, Znodes};
 
 /// From this many bytes of data on, looking up a cached hash is faster than computing it.
 const CACHED_HASH_MIN_BYTES: usize = 4 * 1024;

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use super::DataTree;
-use super::slab::NodeId;
+use super::znode::NodeId;
 use crate::limits::QUOTA_USAGE_BYTES;
 use crate::replica::path;
 

@@ -14,8 +14,7 @@ use bytes::BufMut;
 
 use super::DataTree;
 use super::acls::AclCache;
-use super::slab::NodeId;
-use super::znode::Znodes;
+use super::znode::{NodeId, Znodes};
 use crate::proto::data::{AclList, SessionTimeout};
 use crate::zxid::Zxid;
 

@@ -8,8 +8,23 @@ use crate::proto::data::{Stat, StatPersisted};
 use crate::zxid::Zxid;
 
 use super::acls::AclId;
-use super::slab::{NodeId, Slab};
 use crate::replica::index::Index;
+use crate::replica::slab::Slab;
+
+/// A znode's slot.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct NodeId(pub(super) u32);
+
+impl NodeId {
+    pub(super) const ROOT: Self = Self(0);
+    pub(super) const NONE: Self = Self(u32::MAX);
+    /// Marks a free slot, in place of its parent.
+    pub(super) const VACANT: Self = Self(u32::MAX - 1);
+
+    pub(super) fn some(self) -> Option<Self> {
+        (self != Self::NONE).then_some(self)
+    }
+}
 
 const NO_EXTRA: u32 = u32::MAX;
 
@@ -110,8 +125,8 @@ impl Znodes {
     /// The root alone.
     pub(super) fn new(seed: Seed) -> Self {
         let mut nodes = Self {
-            slots: Slab::new(),
-            extras: Slab::new(),
+            slots: Slab::default(),
+            extras: Slab::default(),
             index: Index::default(),
             seed,
         };
@@ -135,11 +150,11 @@ impl Znodes {
     }
 
     fn node(&self, id: NodeId) -> &Znode {
-        self.slots.get(id.0)
+        &self.slots[id.0]
     }
 
     fn node_mut(&mut self, id: NodeId) -> &mut Znode {
-        self.slots.get_mut(id.0)
+        &mut self.slots[id.0]
     }
 
     fn extra(&self, id: NodeId) -> Extra {
@@ -156,7 +171,7 @@ impl Znodes {
                 pzxid: node.czxid,
             };
         }
-        *self.extras.get(node.extra)
+        self.extras[node.extra]
     }
 
     fn extra_mut(&mut self, id: NodeId) -> &mut Extra {
@@ -165,7 +180,7 @@ impl Znodes {
             self.node_mut(id).extra = self.extras.insert(implied);
         }
         let extra = self.node(id).extra;
-        self.extras.get_mut(extra)
+        &mut self.extras[extra]
     }
 
     fn new_slot(
@@ -257,7 +272,7 @@ impl Znodes {
         }
         self.extra_mut(parent).num_children -= 1;
         if extra != NO_EXTRA {
-            let implied = *self.extras.get(extra);
+            let implied = self.extras[extra];
             self.extras.remove(extra, implied);
         }
         let vacant = Znode {
@@ -381,7 +396,7 @@ impl Znodes {
         if extra == NO_EXTRA {
             0
         } else {
-            self.extras.get(extra).owner
+            self.extras[extra].owner
         }
     }
 

@@ -9,6 +9,7 @@ use super::{
 use crate::hash::Seed;
 use crate::limits;
 use crate::replica::index::Index;
+use crate::replica::slab::Slab;
 
 /// A connection's slot and its modes at a path.
 #[derive(Clone, Copy, Debug)]
@@ -52,8 +53,7 @@ impl Watching {
 #[derive(Debug, Default)]
 pub struct WatchTable {
     seed: Seed,
-    pub(super) watched: Vec<Watched>,
-    free_watched: Vec<u32>,
+    pub(super) watched: Slab<Watched>,
     by_path: Index<u32>,
     pub(super) connections: Vec<Watching>,
     pub(super) free_connections: Vec<u32>,
@@ -88,7 +88,7 @@ impl WatchTable {
     pub fn add(&mut self, connection: ConnectionId, path: &str, kind: WatchKind) {
         let at = self.watch_path(path);
         let slot = self.connection_slot(connection);
-        let watchers = &mut self.watched[at as usize].watchers;
+        let watchers = &mut self.watched[at].watchers;
         let (before, after) =
             match watchers.binary_search_by_key(&slot, |watcher| watcher.connection) {
                 Ok(found) => {
@@ -121,16 +121,7 @@ impl WatchTable {
             path: path.into(),
             watchers: Vec::new(),
         };
-        let at = match self.free_watched.pop() {
-            Some(at) => {
-                self.watched[at as usize] = watched;
-                at
-            }
-            None => {
-                self.watched.push(watched);
-                (self.watched.len() - 1) as u32
-            }
-        };
+        let at = self.watched.insert(watched);
         self.by_path.insert(self.seed.of_path(path), at);
         at
     }
@@ -138,7 +129,7 @@ impl WatchTable {
     /// True if nothing is watched.
     #[cfg(test)]
     pub(super) fn is_empty(&self) -> bool {
-        self.watched.len() == self.free_watched.len()
+        self.watched.iter().all(|watched| watched.path.is_empty())
     }
 
     pub(super) fn find(&self, path: &str) -> Option<u32> {
@@ -146,7 +137,7 @@ impl WatchTable {
     }
 
     fn find_hashed(&self, path: &str, hash: u64, wanted: impl Fn(u32) -> bool) -> Option<u32> {
-        let is_it = |at: u32| wanted(at) && *self.watched[at as usize].path == *path;
+        let is_it = |at: u32| wanted(at) && *self.watched[at].path == *path;
         self.by_path.find(hash, is_it)
     }
 
@@ -199,7 +190,7 @@ impl WatchTable {
 
     /// Removes modes from a connection at a path. Returns true if it had one of them.
     fn take_modes(&mut self, at: u32, slot: u32, modes: u8) -> bool {
-        let watchers = &mut self.watched[at as usize].watchers;
+        let watchers = &mut self.watched[at].watchers;
         let found = watchers.binary_search_by_key(&slot, |watcher| watcher.connection);
         let Ok(place) = found else { return false };
         let before = watchers[place].modes;
@@ -216,7 +207,7 @@ impl WatchTable {
     /// Unlinks a connection and a path when no mode is left between them. Frees their slots if nothing else uses them.
     fn forget_pair(&mut self, at: u32, slot: u32) {
         let watching = &mut self.connections[slot as usize];
-        watching.lose(at, &self.watched[at as usize].path);
+        watching.lose(at, &self.watched[at].path);
         if watching.paths.is_empty() {
             self.by_id.remove(&watching.id);
             self.free_connections.push(slot);
@@ -225,7 +216,7 @@ impl WatchTable {
     }
 
     pub(super) fn forget_path_if_unwatched(&mut self, at: u32) {
-        let watched = &mut self.watched[at as usize];
+        let watched = &mut self.watched[at];
         if !watched.watchers.is_empty() {
             // Spare capacity is charged to no connection, so free it. Shrinking in place would fragment the heap.
             if watched.watchers.capacity() > 4 * watched.watchers.len() {
@@ -235,8 +226,7 @@ impl WatchTable {
         }
         let hash = self.seed.of_path(&watched.path);
         if self.by_path.remove(hash, at).is_some() {
-            self.watched[at as usize] = Watched::default();
-            self.free_watched.push(at);
+            self.watched.remove(at, Watched::default());
         }
     }
 
@@ -255,7 +245,7 @@ impl WatchTable {
         while removed < most
             && let Some(at) = self.connections[slot as usize].paths.first().copied()
         {
-            removed += 1 + self.watched[at as usize].path.len() / limits::LONG_TEXT_BYTES;
+            removed += 1 + self.watched[at].path.len() / limits::LONG_TEXT_BYTES;
             self.take_modes(at, slot, DATA_TABLE | CHILD_TABLE);
         }
         !self.connections[slot as usize].paths.is_empty()
@@ -278,7 +268,7 @@ impl WatchTable {
         let (Some(at), Some(slot)) = (self.find(path), self.by_id.get(&connection)) else {
             return false;
         };
-        let watchers = &self.watched[at as usize].watchers;
+        let watchers = &self.watched[at].watchers;
         let found = watchers.binary_search_by_key(slot, |watcher| watcher.connection);
         found.is_ok_and(|place| watchers[place].modes & modes != 0)
     }

@@ -105,7 +105,7 @@ impl WatchTable {
             places.extend(self.find(path::parent(path)).map(|at| (at, parents)));
             places.retain(|place| done.insert(*place));
             for (at, modes) in places {
-                let watchers = &self.watched[at as usize].watchers;
+                let watchers = &self.watched[at].watchers;
                 examined += watchers.len() as u64;
                 if examined > limits::TRANSACTION_WATCHES {
                     return self.by_id.keys().copied().collect();
@@ -165,7 +165,7 @@ impl WatchTable {
     fn take(&mut self, path: &str, table: u8) -> Vec<u32> {
         let mut heard = Vec::new();
         if let Some(at) = self.find(path) {
-            let mut watchers = std::mem::take(&mut self.watched[at as usize].watchers);
+            let mut watchers = std::mem::take(&mut self.watched[at].watchers);
             self.examined += watchers.len() as u64;
             watchers.retain_mut(|watcher| {
                 let before = watcher.modes;
@@ -183,12 +183,12 @@ impl WatchTable {
                 }
                 watcher.modes != 0
             });
-            self.watched[at as usize].watchers = watchers;
+            self.watched[at].watchers = watchers;
             self.forget_path_if_unwatched(at);
         }
         if table == DATA_TABLE && self.recursive > 0 && path != "/" {
             for at in self.find_ancestors(path::parent(path), |_| true) {
-                let watched = &self.watched[at as usize];
+                let watched = &self.watched[at];
                 self.examined += (watched.watchers.len() + watched.path.len() / 64) as u64;
                 let watchers = watched.watchers.iter();
                 let recursive = watchers.filter(|watcher| watcher.modes & RECURSIVE != 0);

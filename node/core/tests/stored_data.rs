@@ -75,6 +75,10 @@ fn a_snapshot_writes_long_acls_in_parts_and_as_they_were() {
         assert!(chunk.len() < 1_200_000, "{}", chunk.len());
         reader.feed(&chunk).unwrap();
         apply(&mut replica, END);
+        // These take the slots that have become free.
+        for n in 200..210 {
+            apply(&mut replica, ephemeral(n, None, long_acl(n)));
+        }
     }
     let tree = reader.finish().unwrap().tree;
     assert!((0..200).all(|n| *tree.get(&format!("/{n}")).unwrap().acl() == long_acl(n)));

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::hash::BuildHasher;
+use std::ops::{Range, RangeInclusive};
 
 use crate::hash::Seed;
 use crate::limits;
@@ -55,6 +56,8 @@ pub(super) struct AclCache {
     unused: Vec<AclList>,
     seed: Seed,
     last_number: i64,
+    /// The entries with a positive number, which snapshots list.
+    listed: usize,
 }
 
 impl AclCache {
@@ -67,6 +70,7 @@ impl AclCache {
             unused: Vec::new(),
             seed,
             last_number: 0,
+            listed: 0,
         }
     }
 
@@ -105,6 +109,7 @@ impl AclCache {
     }
 
     fn insert(&mut self, number: i64, hash: u64, list: AclList) -> AclId {
+        self.listed += usize::from(number > 0);
         AclId(self.entries.insert(Entry::new(number, hash, list)))
     }
 
@@ -124,6 +129,7 @@ impl AclCache {
     fn forget(&mut self, id: AclId) {
         let entry = self.entries.remove(id.0, Entry::new(0, 0, AclList::open()));
         self.by_list.remove(entry.hash, id);
+        self.listed -= usize::from(entry.number > 0);
         self.unused.push(entry.list);
     }
 
@@ -137,17 +143,44 @@ impl AclCache {
         }
     }
 
-    /// The ACLs in use, sorted by number, as snapshots list them.
-    pub(super) fn numbered(&self) -> Vec<(i64, AclList)> {
-        let used = self
-            .entries
-            .iter()
-            .filter(|entry| entry.number > 0 && entry.uses > 0);
-        let mut numbered: Vec<_> = used
-            .map(|entry| (entry.number, entry.list.clone()))
-            .collect();
-        numbered.sort_unstable_by_key(|(number, _)| *number);
-        numbered
+    /// The number of ACLs that a snapshot lists, and a listing of them as they are now.
+    pub(super) fn begin_listing(&self) -> (usize, AclListing) {
+        let listing = AclListing {
+            slots: 0..self.entries.end(),
+            numbers: 1..=self.last_number,
+            saved: Vec::new(),
+        };
+        (self.listed, listing)
+    }
+}
+
+/// Goes through the ACLs that were in use when a snapshot began, while the cache changes.
+#[derive(Debug)]
+pub(super) struct AclListing {
+    /// The slots that are still to come.
+    slots: Range<u32>,
+    /// Other numbers are of vacant slots, or of later ACLs.
+    numbers: RangeInclusive<i64>,
+    /// ACLs that lost their last use before their turn.
+    saved: Vec<(i64, AclList)>,
+}
+
+impl AclListing {
+    /// The next ACL with its number.
+    pub(super) fn next(&mut self, cache: &AclCache) -> Option<(i64, AclList)> {
+        self.saved.pop().or_else(|| {
+            let mut entries = self.slots.by_ref().map(|slot| &cache.entries[slot]);
+            let entry = entries.find(|entry| self.numbers.contains(&entry.number))?;
+            Some((entry.number, entry.list.clone()))
+        })
+    }
+
+    /// Keeps an ACL that is about to lose its last use, if it is still to come.
+    pub(super) fn before_release(&mut self, cache: &AclCache, id: AclId) {
+        let entry = cache.entry(id);
+        if entry.uses == 1 && self.slots.contains(&id.0) && self.numbers.contains(&entry.number) {
+            self.saved.push((entry.number, entry.list.clone()));
+        }
     }
 }
 

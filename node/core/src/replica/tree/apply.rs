@@ -250,7 +250,7 @@ impl DataTree {
         });
         self.digest = self.digest.wrapping_sub(self.cached_digest_of(id, path));
         self.unlist_owner(id);
-        self.acls.release(self.nodes.acl(id));
+        self.release_acl(self.nodes.acl(id));
         let bytes = self.nodes.data(id).unwrap_or_default().len();
         self.data_size -= (path.chars().count() + bytes) as i64;
         self.nodes.remove(id);
@@ -306,7 +306,7 @@ impl DataTree {
         self.before_change(id);
         let new = self.acls.intern(acl);
         let old = self.nodes.set_acl(id, new);
-        self.acls.release(old);
+        self.release_acl(old);
     }
 
     /// Deletes the nodes that are listed for a closing session, then any others that it owns.

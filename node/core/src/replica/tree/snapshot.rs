@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 use bytes::BufMut;
 
 use super::DataTree;
-use super::acls::AclCache;
+use super::acls::{AclCache, AclId, AclListing};
 use super::znode::{NodeId, Znodes};
 use crate::proto::data::{AclList, SessionTimeout};
 use crate::zxid::Zxid;
@@ -42,8 +42,8 @@ struct Snapshot {
     written: Vec<u64>,
     /// The sessions and the number of ACLs, until they are handed out.
     head: Vec<u8>,
-    /// The ACLs that are not handed out yet, with their numbers. They come before all nodes.
-    acls: std::vec::IntoIter<(i64, AclList)>,
+    /// The ACLs that are not handed out yet. They come before all nodes.
+    acls: AclListing,
     /// Nodes that are written but not yet handed out.
     pending: Vec<u8>,
     /// The copies that wait for their turn, each with its parent. Their slots may be vacant or used again.
@@ -199,8 +199,8 @@ impl DataTree {
             head.put_i64(session.0);
             head.put_i32(timeout_ms);
         }
-        let acls = self.acls.numbered();
-        head.put_i32(acls.len() as i32);
+        let (count, acls) = self.acls.begin_listing();
+        head.put_i32(count as i32);
         let id = SnapshotId(self.snapshots.next);
         self.snapshots.next += 1;
         let end = self.nodes.end();
@@ -211,7 +211,7 @@ impl DataTree {
             end,
             written,
             head,
-            acls: acls.into_iter(),
+            acls,
             pending: Vec::new(),
             saved: BTreeMap::new(),
             due: Vec::new(),
@@ -227,7 +227,7 @@ impl DataTree {
         let snapshot = snapshot.expect("a snapshot is asked for between its beginning and end");
         let full = out.len() + CHUNK_BYTES;
         out.extend(std::mem::take(&mut snapshot.head));
-        for (number, list) in &mut snapshot.acls {
+        while let Some((number, list)) = snapshot.acls.next(&self.acls) {
             write_acl(number, &list, out);
             if out.len() >= full {
                 return false;
@@ -246,6 +246,14 @@ impl DataTree {
         }
         out.append(&mut snapshot.pending);
         false
+    }
+
+    /// Drops a use of an ACL. Snapshots that still need it keep it.
+    pub(super) fn release_acl(&mut self, id: AclId) {
+        for snapshot in &mut self.snapshots.active {
+            snapshot.acls.before_release(&self.acls, id);
+        }
+        self.acls.release(id);
     }
 
     /// Ends a snapshot, and drops what it has buffered.

@@ -166,6 +166,9 @@ pub const LEADERS_PER_REQUEST: u8 = 2;
 /// client that does not read its replies costs this much plus one reply.
 pub const OUTBOX_PAUSE_BYTES: usize = 256 * 1024;
 
+/// Once a connection's buffer has this many bytes, further events and answers to writes begin another one.
+pub const OUTBOX_PIECE_BYTES: usize = 8 * 1024;
+
 /// The largest buffer that a connection keeps after everything is sent.
 pub const OUTBOX_KEPT_BYTES: usize = 16 * 1024;
 

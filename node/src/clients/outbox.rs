@@ -1,5 +1,6 @@
 //! A client's connection as the rest of the server sees it: its session, and the frames to send, in order.
 
+use std::collections::VecDeque;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI32, AtomicI64, AtomicU64, Ordering};
@@ -20,14 +21,41 @@ use crate::clients::unanswered::{Unanswered, Write};
 /// Frames that wait to be sent, and the answers that are still to come.
 #[derive(Debug, Default)]
 pub struct Outbox {
-    /// Whole frames.
+    /// The newest frames, each of them whole. Empty only if nothing waits.
     pub bytes: BytesMut,
+    /// Older frames, in pieces. One buffer would be copied whenever it grows, and those of all watchers grow in the same step.
+    older: VecDeque<BytesMut>,
+    /// The bytes of all these pieces.
+    older_len: usize,
     /// Requests that the driver has not answered yet.
     pub unanswered: Unanswered,
     /// True if the connection closes once everything has been sent.
     pub closing: bool,
     /// True if it closes because too much was waiting.
     pub has_overflowed: bool,
+}
+
+impl Outbox {
+    /// The bytes that wait.
+    #[must_use]
+    pub fn waiting(&self) -> usize {
+        self.older_len + self.bytes.len()
+    }
+
+    fn take_oldest(&mut self) -> Option<BytesMut> {
+        let piece = self.older.pop_front()?;
+        self.older_len -= piece.len();
+        if self.older.is_empty() {
+            self.older = VecDeque::new();
+        }
+        Some(piece)
+    }
+
+    /// Throws all frames away. The connection is to close.
+    fn discard(&mut self) {
+        (self.bytes, self.older, self.older_len) = Default::default();
+        self.closing = true;
+    }
 }
 
 /// Frames that were taken from an outbox and are on their way into the socket.
@@ -61,12 +89,21 @@ impl Unsent {
         self.sent = (self.sent + n).min(self.bytes.len());
     }
 
-    /// Takes everything from the outbox, if everything taken before has been sent.
+    /// Takes the next frames from the outbox, if everything taken before has been sent.
     pub fn take(&mut self, outbox: &mut Outbox) {
-        if self.is_empty() && !outbox.bytes.is_empty() {
-            self.sent = 0;
-            self.bytes.clear();
-            std::mem::swap(&mut self.bytes, &mut outbox.bytes);
+        if !self.is_empty() || outbox.bytes.is_empty() {
+            return;
+        }
+        self.sent = 0;
+        self.bytes.clear();
+        let Some(oldest) = outbox.take_oldest() else {
+            return std::mem::swap(&mut self.bytes, &mut outbox.bytes);
+        };
+        self.bytes = oldest;
+        while self.bytes.len() < limits::OUTBOX_PAUSE_BYTES
+            && let Some(next) = outbox.take_oldest()
+        {
+            self.bytes.extend_from_slice(&next);
         }
     }
 
@@ -192,15 +229,19 @@ impl Connection {
     /// answer would make it believe that it has seen everything before.
     fn append(&self, outbox: &mut Outbox, fill: impl FnOnce(&mut BytesMut)) -> usize {
         if outbox.closing {
-            return outbox.bytes.len();
+            return outbox.waiting();
+        }
+        if outbox.bytes.len() >= limits::OUTBOX_PIECE_BYTES {
+            outbox.older_len += outbox.bytes.len();
+            outbox.older.push_back(std::mem::take(&mut outbox.bytes));
         }
         fill(&mut outbox.bytes);
-        if outbox.bytes.len() > limits::OUTBOX_CLOSE_BYTES {
-            outbox.bytes = BytesMut::new();
-            (outbox.closing, outbox.has_overflowed) = (true, true);
+        if outbox.waiting() > limits::OUTBOX_CLOSE_BYTES {
+            outbox.discard();
+            outbox.has_overflowed = true;
         }
         self.sent.fetch_add(1, Ordering::Relaxed);
-        outbox.bytes.len()
+        outbox.waiting()
     }
 
     /// The connection has ended, and nobody waits for its requests any more. Returns them.
@@ -211,9 +252,7 @@ impl Connection {
 
     /// Closes the connection at once, and discards everything that it has not read.
     pub fn discard(&self) {
-        let mut outbox = self.outbox.lock();
-        outbox.bytes = BytesMut::new();
-        outbox.closing = true;
+        self.outbox.lock().discard();
         self.changed.notify_one();
     }
 
@@ -279,6 +318,26 @@ mod tests {
         assert_eq!(&outbox.bytes[..], b"second");
         unsent.take(&mut outbox);
         assert_eq!(unsent.rest(), b"second");
+    }
+
+    #[test]
+    fn a_long_backlog_is_never_copied_as_a_whole_and_keeps_its_order() {
+        let connection = Connection::new(ConnectionId(1), "127.0.0.1:5".parse().unwrap());
+        let frames: Vec<_> = (0..1_000).map(|n| vec![n as u8; 1 + 7 * n]).collect();
+        for frame in &frames {
+            connection.push(|out| out.extend_from_slice(frame));
+            assert!(connection.outbox.lock().bytes.capacity() < 50_000);
+        }
+        let (mut outbox, all) = (connection.outbox.lock(), frames.concat());
+        let (mut unsent, mut sent) = (Unsent::default(), Vec::new());
+        while !outbox.bytes.is_empty() {
+            assert_eq!(sent.len() + outbox.waiting(), all.len());
+            unsent.take(&mut outbox);
+            sent.extend_from_slice(unsent.rest());
+            unsent.advance(usize::MAX / 2);
+            unsent.give_back(&mut outbox);
+        }
+        assert!(sent == all);
     }
 
     #[test]

@@ -330,7 +330,7 @@ impl Task {
             }
             (
                 outbox.closing,
-                outbox.bytes.len(),
+                outbox.waiting(),
                 !outbox.unanswered.is_empty(),
             )
         };

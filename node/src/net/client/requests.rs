@@ -404,5 +404,5 @@ fn pause_for(outbox: &Outbox) -> Option<Pause> {
     if outbox.closing || outbox.unanswered.len() >= limits::CONNECTION_OUTSTANDING {
         return Some(Pause::Outbox);
     }
-    (outbox.bytes.len() >= limits::OUTBOX_PAUSE_BYTES).then_some(Pause::Sending)
+    (outbox.waiting() >= limits::OUTBOX_PAUSE_BYTES).then_some(Pause::Sending)
 }

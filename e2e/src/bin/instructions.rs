@@ -196,7 +196,7 @@ impl Server {
         let entry = TxnEntry::decode(TxnEntry::new(SESSION, 1, zxid, 0, txn).encode())?;
         let applied = self.replica.apply(&entry.header, &entry.txn);
         self.watches
-            .trigger(&applied.changes, |_, _| true, &mut Vec::new());
+            .trigger(&applied.changes, |_, _, _| true, &mut Vec::new());
         let response = applied.result.ok().context("the write failed")?;
         write_reply(
             ReplyHeader {

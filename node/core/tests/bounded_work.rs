@@ -293,6 +293,13 @@ fn events_have_only_so_many_bytes() {
 }
 
 #[test]
+fn an_event_about_children_counts_with_the_path_of_their_parent() {
+    let long = create(&format!("/{}", "x".repeat(1_000_000)));
+    let watchers = watched(&mut Leader::new(), 30, WatchKind::Child, vec![long]);
+    assert_eq!((watchers.events, watchers.closed), (30, 0));
+}
+
+#[test]
 fn events_do_not_look_at_other_watchers_for_each_change() {
     let took = time(|| {
         let sets = vec![set("/"); 40_000];

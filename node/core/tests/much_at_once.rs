@@ -540,7 +540,7 @@ fn changes_far_below_a_watch_are_told_soon() {
     };
     let mut fired = Vec::new();
     let begin = Instant::now();
-    watches.trigger(&vec![change; times], |_, _| true, &mut fired);
+    watches.trigger(&vec![change; times], |_, _, _| true, &mut fired);
     let took = begin.elapsed();
     println!("{took:?}");
     assert_eq!(fired.len(), times);

@@ -184,7 +184,7 @@ proptest! {
                 Step::Change(changes) => {
                     let (mut fired, mut expected) = (Vec::new(), Heard::new());
                     let all: Vec<Change> = changes.iter().map(change).collect();
-                    table.trigger(&all, |_, _| true, &mut fired);
+                    table.trigger(&all, |_, _, _| true, &mut fired);
                     changes.iter().for_each(|(kind, path)| naive.change(*kind, path, &mut expected));
                     prop_assert_eq!(heard_by(fired), expected, "{:?}", step);
                 }

@@ -152,7 +152,7 @@ impl Server {
         let header: &TxnHeader = &entry.header;
         let applied = self.replica.apply(header, &entry.txn);
         self.watches
-            .trigger(&applied.changes, |_, _| true, &mut Vec::new());
+            .trigger(&applied.changes, |_, _, _| true, &mut Vec::new());
     }
 
     fn is_the_same_from_a_snapshot(&mut self) {

@@ -205,7 +205,7 @@ fn set_config(
     let mut fired = Vec::new();
     watches.trigger(
         change.as_slice(),
-        |connection, acl| {
+        |connection, acl, _| {
             replica.tree().options().skip_acl
                 || acl::permits(acl, perms::READ, &clients.identities(connection))
         },
@@ -266,9 +266,9 @@ fn notify(
     {
         watches.trigger(
             std::slice::from_ref(change),
-            |connection, acl| {
+            |connection, acl, path| {
                 events += 1;
-                bytes += change.path.len();
+                bytes += path.len();
                 if events > limits::TRANSACTION_EVENTS
                     || bytes > limits::TRANSACTION_EVENT_BYTES
                     || checked.is_at_limit()

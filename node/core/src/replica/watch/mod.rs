@@ -132,7 +132,7 @@ mod tests {
     /// The events that a change triggers, one per line.
     fn check(table: &mut WatchTable, kind: ChangeKind, path: &str) -> Vec<String> {
         let mut fired = Vec::new();
-        table.trigger(&[change(kind, path)], |_, _| true, &mut fired);
+        table.trigger(&[change(kind, path)], |_, _, _| true, &mut fired);
         let line = |fired: &Fired| {
             let ids: Vec<u64> = fired.connections.iter().map(|id| id.0).collect();
             format!("{:?} {} {ids:?}", fired.event, fired.path)
@@ -221,7 +221,7 @@ mod tests {
         let mut fired = Vec::new();
         table.trigger(
             &[change(ChangeKind::Created, "/a")],
-            |_, _| false,
+            |_, _, _| false,
             &mut fired,
         );
         assert!(fired.is_empty());

@@ -13,12 +13,12 @@ use crate::replica::tree::{Change, ChangeKind, DataTree};
 
 impl WatchTable {
     /// Appends the events that a transaction's changes trigger to `fired`, in order. `may_read` tells whether a
-    /// connection may read a node with this ACL. If it may not, it gets no event, but its one-time watch is used up all
+    /// connection may read a node with this ACL and path. If it may not, it gets no event, but its one-time watch is used up all
     /// the same.
     pub fn trigger(
         &mut self,
         changes: &[Change],
-        mut may_read: impl FnMut(ConnectionId, &AclList) -> bool,
+        mut may_read: impl FnMut(ConnectionId, &AclList, &str) -> bool,
         fired: &mut Vec<Fired>,
     ) {
         if self.by_id.is_empty() {
@@ -123,7 +123,7 @@ impl WatchTable {
         &mut self,
         path: &str,
         acl: &AclList,
-        may_read: &mut impl FnMut(ConnectionId, &AclList) -> bool,
+        may_read: &mut impl FnMut(ConnectionId, &AclList, &str) -> bool,
         fired: &mut Vec<Fired>,
     ) {
         let parent = path::parent(path);
@@ -144,13 +144,13 @@ impl WatchTable {
         path: &str,
         heard: Vec<u32>,
         acl: &AclList,
-        may_read: &mut impl FnMut(ConnectionId, &AclList) -> bool,
+        may_read: &mut impl FnMut(ConnectionId, &AclList, &str) -> bool,
         fired: &mut Vec<Fired>,
     ) {
         let ids = heard
             .into_iter()
             .map(|slot| self.connections[slot as usize].id);
-        let connections: Vec<_> = ids.filter(|id| may_read(*id, acl)).collect();
+        let connections: Vec<_> = ids.filter(|id| may_read(*id, acl, path)).collect();
         if !connections.is_empty() {
             fired.push(Fired {
                 event,

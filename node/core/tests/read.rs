@@ -368,3 +368,16 @@ fn a_long_list_is_recognized_however_its_path_is_written() {
     assert!(is_long_list(&replica, null) && is_long_list(&replica, surrogates));
     assert!(!is_long_list(&replica, b"\0\0\0\x02/a\0"));
 }
+
+/// Only the length of unread answers counts towards the memory of clients.
+#[test]
+fn no_room_is_reserved_for_data_that_is_not_sent() {
+    let mut replica = replica();
+    apply(
+        &mut replica,
+        &create("/large", Some(&[0; 100_000]), Acl::open(), false),
+    );
+    let (exists, mut out) = (frame(1, &plain(OpCode::Exists, "/large")), BytesMut::new());
+    assert!(read_plainly(&replica, &[], &exists, &mut out));
+    assert!(out.capacity() < 4_096, "{}", out.capacity());
+}

@@ -396,7 +396,8 @@ pub fn read_plainly(replica: &Replica, ids: &[Id], frame: &[u8], out: &mut Bytes
         Some(node) => Ok(node),
     };
     let err = result.as_ref().err().map_or(0, |code| code.0);
-    out.reserve(96 + node.and_then(|node| node.data()).unwrap_or_default().len());
+    let sent = result.as_ref().ok().filter(|_| op == OpCode::GetData);
+    out.reserve(96 + sent.and_then(Node::data).unwrap_or_default().len());
     let (start, mut fits) = (out.len(), true);
     write_frame(out, |out| {
         ReplyHeader {

@@ -68,14 +68,14 @@ pub struct Shared {
 
 impl Shared {
     /// Notes how much memory of one kind a connection holds now. If all connections hold too much together, closes
-    /// the one that holds the most. The caller must not hold the lock of an outbox or of the connections.
+    /// those that hold the most. The caller must not hold the lock of an outbox or of the connections.
     pub fn count_memory(&self, connection: &Connection, part: Part, bytes: usize) {
         if self.memory.note(&connection.held, part, bytes) {
             return;
         }
         let connections = self.connections.lock();
         let all = connections.values().map(|one| (&one.held, one));
-        if let Some(most) = self.memory.give_up(all) {
+        for most in self.memory.give_up(all) {
             self.metrics.reached(Limit::Memory, &most.peer);
             most.discard();
         }

@@ -194,6 +194,9 @@ pub const LEVELS_PER_OPERATION: usize = 8;
 /// The system's memory is divided by this to get what clients may use together, unless `clientMemoryLimitInMb` is set.
 pub const CLIENT_MEMORY_PART: u64 = 4;
 
+/// If they use more, connections are closed until one of this many parts of the limit is free.
+pub const CLIENT_MEMORY_SLACK: usize = 32;
+
 /// The buffers of a connection count towards that in steps of this size. Smaller ones do not count.
 pub const UNCOUNTED_BYTES: usize = 4 * 1024;
 

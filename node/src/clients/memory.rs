@@ -1,7 +1,7 @@
 //! A limit for the memory that all clients take up together.
 //!
 //! It counts, for each connection, answers and events that the client has not read, a partly received request,
-//! identities and watches. If they take up too much together, the connection that holds the most is closed at once.
+//! identities and watches. If they take up too much together, those that hold the most are closed at once.
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering, fence};
 
@@ -103,17 +103,25 @@ impl Memory {
         self.held() <= self.limit
     }
 
-    /// Gives up the connection that holds the most, and returns it. `None` if the total is below the limit by now.
-    pub fn give_up<'a, T>(&self, connections: impl Iterator<Item = (&'a Held, T)>) -> Option<T> {
+    /// Gives up the connections that hold the most, and returns them; none if the total is below the limit by now. Makes
+    /// [some room](limits::CLIENT_MEMORY_SLACK), so that not every further event needs another look at all connections.
+    pub fn give_up<'a, T>(&self, connections: impl Iterator<Item = (&'a Held, T)>) -> Vec<T> {
+        let mut given_up = Vec::new();
         if self.held() <= self.limit {
-            return None;
+            return given_up;
         }
-        let holding = connections.filter(|(held, _)| held.sum() > 0);
-        let (most, connection) = holding.max_by_key(|(held, _)| held.sum())?;
-        most.is_given_up.store(true, Ordering::Release);
-        fence(Ordering::SeqCst);
-        self.forget(most);
-        Some(connection)
+        let sums = connections.map(|(held, connection)| (held.sum(), held, connection));
+        let mut holding: Vec<_> = sums.filter(|(sum, ..)| *sum > 0).collect();
+        holding.sort_unstable_by_key(|(sum, ..)| *sum);
+        while self.held() > self.limit - self.limit / limits::CLIENT_MEMORY_SLACK
+            && let Some((_, most, connection)) = holding.pop()
+        {
+            most.is_given_up.store(true, Ordering::Release);
+            fence(Ordering::SeqCst);
+            self.forget(most);
+            given_up.push(connection);
+        }
+        given_up
     }
 
     /// Stops counting a connection that has ended.
@@ -135,9 +143,20 @@ mod tests {
         let (greedy, modest) = (Held::default(), Held::default());
         let all = || [(&greedy, "greedy"), (&modest, "modest")].into_iter();
         assert!(!memory.note(&greedy, Part::Outbox, 2_000_000));
-        assert_eq!(memory.give_up(all()), Some("greedy"));
+        assert_eq!(memory.give_up(all()), ["greedy"]);
         // The connection's own task has not noticed yet.
         assert!(memory.note(&greedy, Part::Buffers, 3_000_000));
-        assert_eq!((memory.held(), memory.give_up(all())), (0, None));
+        assert_eq!((memory.held(), memory.give_up(all())), (0, vec![]));
+    }
+
+    /// With 18,000 connections, one look for each that was closed took half a second in one transaction.
+    #[test]
+    fn many_small_connections_are_closed_in_one_look() {
+        let memory = Memory::new(Some(3_200 * limits::UNCOUNTED_BYTES as u64));
+        let all: Vec<_> = (0..3_201).map(|_| Held::default()).collect();
+        for held in &all {
+            memory.note(held, Part::Watches, limits::UNCOUNTED_BYTES);
+        }
+        assert_eq!(memory.give_up(all.iter().map(|held| (held, ()))).len(), 101);
     }
 }

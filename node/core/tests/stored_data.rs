@@ -119,4 +119,17 @@ fn watches_on_long_paths_are_removed_a_few_at_a_time() {
     }
     assert!(watches.remove_some(id, 10_000));
     assert_eq!(watches.watch_count(), 7);
+    watches.end(id);
+    (0..100).for_each(|n| watches.add(ConnectionId(2), &format!("/{n}"), WatchKind::Data));
+    assert_eq!(watches.watch_count(), 6 + 100);
+}
+
+/// Nothing else may remove them for seconds.
+#[test]
+fn watches_of_an_ended_connection_go_faster_than_new_ones_come() {
+    let (mut watches, [old, new]) = (WatchTable::new(), [1, 2].map(ConnectionId));
+    (0..1_000).for_each(|n| watches.add(old, &format!("/{n}"), WatchKind::Data));
+    watches.end(old);
+    (0..510).for_each(|n| watches.add(new, &format!("/{n}"), WatchKind::Data));
+    assert_eq!((watches.bytes(old), watches.watch_count()), (0, 510));
 }

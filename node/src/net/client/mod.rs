@@ -33,9 +33,8 @@ use crate::shared::Shared;
 use crate::threads::{self, Turn};
 use node_core::limits::{self, Limit};
 
-/// Maximum number of watches of an ended connection that are removed under one lock. They no longer count towards the
-/// memory of clients, so they must go as fast as a part of a `setWatches` adds others.
-const WATCHES_AT_ONCE: usize = 10_000;
+/// Maximum number of watches of an ended connection that are removed under one lock.
+const WATCHES_AT_ONCE: usize = 4_000;
 
 /// How often a socket is read while its client waits for answers. Only pings are of use then, and each look costs as much as one
 /// that brings requests.
@@ -105,9 +104,30 @@ pub async fn listen(
             // It may no longer count towards the memory of clients, and the rest can take seconds.
             task.input = BytesMut::new();
             task.set_queued(false);
-            task.forget_watches().await;
+            connection.discard();
+            let (shared, id) = (task.shared.clone(), connection.id);
+            shared.watches.lock().end(id);
             task.see_off().await;
+            drop((task, connection));
+            forget_watches(&shared, id).await;
         });
+    }
+}
+
+/// Removes the watches of an ended connection in parts, because the driver needs the table for each change.
+async fn forget_watches(shared: &Shared, id: ConnectionId) {
+    let bytes = || shared.watches.lock().bytes(id);
+    while bytes() > 0 {
+        // Thousands of connections can end at once, and small requests must not wait for all of them.
+        let first = match bytes() >= limits::LARGE_REQUEST_BYTES {
+            true => Some(threads::join_slow_line().await),
+            false => None,
+        };
+        let began = threads::join_round().await;
+        shared.watches.lock().remove_some(id, WATCHES_AT_ONCE);
+        if first.is_some() {
+            threads::count_costly(began.elapsed());
+        }
     }
 }
 
@@ -210,7 +230,7 @@ enum Delivery {
     },
 }
 
-/// Removes every trace of a connection, however it ended.
+/// Removes every trace of a connection but its watches, however it ended.
 impl Drop for Task {
     fn drop(&mut self) {
         self.set_queued(false);
@@ -222,7 +242,6 @@ impl Drop for Task {
         shared.admission.leave(self.place);
         shared.last_touches.lock().extend(connection.take_touch());
         shared.connections.lock().remove(&connection.id);
-        shared.watches.lock().remove_connection(connection.id);
         self.report.send(Message::Closed(connection.clone()));
     }
 }
@@ -337,18 +356,6 @@ impl Task {
         match self.may_hold(waiting, unsent) {
             true => Delivery::Rest { closing, is_owed },
             false => Delivery::Over,
-        }
-    }
-
-    /// Removes the watches in parts, because the driver needs them for each change. Little is left for `Drop` then.
-    async fn forget_watches(&self) {
-        self.connection.discard();
-        let id = self.connection.id;
-        while self.shared.watches.lock().bytes(id) > 0 {
-            // Thousands of connections can end at once.
-            threads::join_round().await;
-            self.shared.watches.lock().remove_some(id, WATCHES_AT_ONCE);
-            tokio::task::yield_now().await;
         }
     }
 

@@ -163,7 +163,7 @@ impl Task {
         }
     }
 
-    /// Waits for a turn. The client's pings are not read meanwhile, so a request that waits counts as a sign of life.
+    /// Waits for a turn. The client's pings are not read meanwhile, so whatever it has sent counts as a sign of life.
     async fn in_line<T>(&self, mut turn: Pin<&mut impl Future<Output = T>>) -> T {
         loop {
             tokio::select! {
@@ -171,11 +171,11 @@ impl Task {
                 turn = &mut turn => return turn,
                 () = sleep(LISTEN_PAUSE) => {}
             }
-            if !self.has_left
-                && self
-                    .frame_len()
-                    .is_some_and(|len| 4 + len <= self.input.len())
-            {
+            let has_request = self
+                .frame_len()
+                .is_some_and(|len| 4 + len <= self.input.len());
+            let has_unread = || rustix::io::ioctl_fionread(&self.stream).is_ok_and(|n| n > 0);
+            if !self.has_left && (has_request || has_unread()) {
                 self.connection.touch();
             }
         }

@@ -31,6 +31,8 @@ pub(super) struct Watched {
 pub(super) struct Watching {
     pub(super) id: ConnectionId,
     pub(super) paths: BTreeSet<u32>,
+    /// True if its watches only wait to be removed.
+    pub(super) has_ended: bool,
     /// Estimated memory of its watches.
     bytes: usize,
 }
@@ -58,6 +60,10 @@ pub struct WatchTable {
     pub(super) connections: Vec<Watching>,
     pub(super) free_connections: Vec<u32>,
     pub(super) by_id: BTreeMap<ConnectionId, u32>,
+    /// Connections that have ended, and may still have watches.
+    ended: BTreeSet<ConnectionId>,
+    /// The bytes of their watches that were removed for new ones, beyond what those needed.
+    removed_ahead: usize,
     /// Pairs with a recursive mode. If there are none, no ancestor needs to be looked up.
     pub(super) recursive: usize,
     pub(super) data: usize,
@@ -86,6 +92,7 @@ impl WatchTable {
 
     /// Registers a watch. Kinds at the same path coexist.
     pub fn add(&mut self, connection: ConnectionId, path: &str, kind: WatchKind) {
+        self.make_room(limits::WATCH_BYTES + path.len());
         let at = self.watch_path(path);
         let slot = self.connection_slot(connection);
         let watchers = &mut self.watched[at].watchers;
@@ -111,6 +118,19 @@ impl WatchTable {
                 }
             };
         self.count(before, after);
+    }
+
+    /// Removes twice these bytes of the watches of ended connections. Those count towards no limit, so they must go faster than
+    /// others come.
+    fn make_room(&mut self, bytes: usize) {
+        while self.removed_ahead < 2 * bytes
+            && let Some(ended) = self.ended.first().copied()
+        {
+            let before = self.bytes(ended);
+            self.remove_some(ended, 1);
+            self.removed_ahead += before - self.bytes(ended);
+        }
+        self.removed_ahead = self.removed_ahead.saturating_sub(2 * bytes);
     }
 
     fn watch_path(&mut self, path: &str) -> u32 {
@@ -161,6 +181,7 @@ impl WatchTable {
         let watching = Watching {
             id,
             paths: BTreeSet::new(),
+            has_ended: false,
             bytes: 0,
         };
         let slot = match self.free_connections.pop() {
@@ -230,6 +251,14 @@ impl WatchTable {
         }
     }
 
+    /// Notes that a connection has ended. It gets no more events, and each watch that others add removes some of its own.
+    pub fn end(&mut self, id: ConnectionId) {
+        if let Some(slot) = self.by_id.get(&id) {
+            self.connections[*slot as usize].has_ended = true;
+            self.ended.insert(id);
+        }
+    }
+
     /// Removes all watches of a connection that has closed.
     pub fn remove_connection(&mut self, id: ConnectionId) {
         self.remove_some(id, usize::MAX);
@@ -239,6 +268,7 @@ impl WatchTable {
     /// no events go out while this runs. A long path counts as several, because it is hashed.
     pub fn remove_some(&mut self, id: ConnectionId, most: usize) -> bool {
         let Some(slot) = self.by_id.get(&id).copied() else {
+            self.ended.remove(&id);
             return false;
         };
         let mut removed = 0;
@@ -248,7 +278,11 @@ impl WatchTable {
             removed += 1 + self.watched[at].path.len() / limits::LONG_TEXT_BYTES;
             self.take_modes(at, slot, DATA_TABLE | CHILD_TABLE);
         }
-        !self.connections[slot as usize].paths.is_empty()
+        let has_more = !self.connections[slot as usize].paths.is_empty();
+        if !has_more {
+            self.ended.remove(&id);
+        }
+        has_more
     }
 
     /// Estimated memory of a connection's watches, including their paths, which may be long.

@@ -147,9 +147,10 @@ impl WatchTable {
         may_read: &mut impl FnMut(ConnectionId, &AclList, &str) -> bool,
         fired: &mut Vec<Fired>,
     ) {
-        let ids = heard
+        let heard = heard
             .into_iter()
-            .map(|slot| self.connections[slot as usize].id);
+            .map(|slot| &self.connections[slot as usize]);
+        let ids = heard.filter(|it| !it.has_ended).map(|it| it.id);
         let connections: Vec<_> = ids.filter(|id| may_read(*id, acl, path)).collect();
         if !connections.is_empty() {
             fired.push(Fired {

@@ -22,6 +22,7 @@ mod queued_handshakes;
 mod quorum_port;
 mod regrowth;
 mod rounds;
+mod slow_line;
 mod stopping;
 mod turns;
 mod watches;

@@ -363,36 +363,3 @@ fn small_multi_reads_do_not_each_wait_for_all_busy_clients() {
     });
     assert!(multi < 10 * plain.max(BUSY), "{multi} against {plain}");
 }
-
-/// More and more clients ask for a list that is refused at its very end, until the line takes longer than the session may be silent.
-#[test]
-fn a_client_keeps_its_session_while_its_request_waits_in_the_slow_line() {
-    const TIMEOUT: Duration = Duration::from_secs(1);
-    let ensemble = Ensemble::start_with(1, "maxClientCnxns=0\n");
-    let mut filler = ensemble.client(1);
-    for part in 0..20 {
-        let creates = (0..10_000).map(|n| create(format!("/{part:02}{n:015}"), None));
-        filler.send(&Request::Multi(creates.collect())).unwrap();
-        assert_eq!(filler.answer().unwrap(), 0);
-    }
-    let (path, watch) = ("/".into(), false);
-    let list = Request::GetChildren { path, watch };
-    for count in [100, 200, 400, 800] {
-        let mut busy: Vec<Client> = (0..count).map(|_| ensemble.client(1)).collect();
-        let mut patient = ensemble.client_for(1, TIMEOUT.as_millis() as i32);
-        busy.iter_mut().for_each(|it| it.send(&list).unwrap());
-        let begin = Instant::now();
-        patient.send(&list).unwrap();
-        patient.answer().unwrap();
-        let waited = begin.elapsed();
-        assert_eq!(
-            patient.create(&format!("/{count}")).unwrap(),
-            0,
-            "after {waited:?}"
-        );
-        if waited > 3 * TIMEOUT {
-            return;
-        }
-    }
-    panic!("the line is too short for this test");
-}

@@ -129,7 +129,9 @@ impl Task {
     async fn requests(&mut self) -> Pause {
         let mut slow_line = None;
         loop {
-            let began = self.in_line(pin!(threads::join_round())).await;
+            let Some(began) = self.in_line(pin!(threads::join_round())).await else {
+                return self.end();
+            };
             if self.shared.is_serving() && !self.shared.freshness.is_fresh() {
                 return Pause::Freshness;
             }
@@ -155,7 +157,7 @@ impl Task {
             match outcome {
                 Ok(Batch::Paused(pause)) => return pause,
                 Ok(Batch::Costly) => {
-                    slow_line = Some(self.in_line(pin!(threads::join_slow_line())).await)
+                    slow_line = self.in_line(pin!(threads::join_slow_line())).await
                 }
                 Ok(Batch::More) => {}
                 Err(()) => return self.end(),
@@ -164,11 +166,13 @@ impl Task {
     }
 
     /// Waits for a turn. The client's pings are not read meanwhile, so whatever it has sent counts as a sign of life.
-    async fn in_line<T>(&self, mut turn: Pin<&mut impl Future<Output = T>>) -> T {
-        loop {
+    /// `None` if the connection was closed for its memory, which must then be freed at once.
+    async fn in_line<T>(&self, mut turn: Pin<&mut impl Future<Output = T>>) -> Option<T> {
+        while !self.connection.held.is_given_up() {
             tokio::select! {
                 biased;
-                turn = &mut turn => return turn,
+                turn = &mut turn => return Some(turn),
+                () = self.connection.changed.notified() => {}
                 () = sleep(LISTEN_PAUSE) => {}
             }
             let has_request = self
@@ -179,6 +183,7 @@ impl Task {
                 self.connection.touch();
             }
         }
+        None
     }
 
     /// Processes up to [`BATCH`](crate::net::request::BATCH) requests under one lock. One of them may be costly if

@@ -117,9 +117,9 @@ fn watches_on_long_paths_are_removed_a_few_at_a_time() {
             WatchKind::Data,
         );
     }
-    assert!(watches.remove_some(id, 10_000));
-    assert_eq!(watches.watch_count(), 7);
     watches.end(id);
+    watches.remove_ended(10_000);
+    assert_eq!(watches.watch_count(), 7);
     (0..100).for_each(|n| watches.add(ConnectionId(2), &format!("/{n}"), WatchKind::Data));
     assert_eq!(watches.watch_count(), 6 + 100);
 }
@@ -130,6 +130,18 @@ fn watches_of_an_ended_connection_go_faster_than_new_ones_come() {
     let (mut watches, [old, new]) = (WatchTable::new(), [1, 2].map(ConnectionId));
     (0..1_000).for_each(|n| watches.add(old, &format!("/{n}"), WatchKind::Data));
     watches.end(old);
-    (0..510).for_each(|n| watches.add(new, &format!("/{n}"), WatchKind::Data));
-    assert_eq!((watches.bytes(old), watches.watch_count()), (0, 510));
+    (0..500).for_each(|n| watches.add(new, &format!("/{n}"), WatchKind::Data));
+    assert_eq!((watches.bytes(old), watches.watch_count()), (0, 500));
+}
+
+/// Each removal moves the other watchers of its path.
+#[test]
+fn a_new_watch_removes_few_of_a_much_watched_path_and_a_repeated_one_none() {
+    let (mut watches, ids) = (WatchTable::new(), (1..=6_000).map(ConnectionId));
+    ids.clone()
+        .for_each(|id| watches.add(id, "/a", WatchKind::Data));
+    ids.for_each(|id| watches.end(id));
+    (0..1_000)
+        .for_each(|n| watches.add(ConnectionId(0), &format!("/{}", n % 100), WatchKind::Data));
+    assert_eq!(watches.watch_count(), 6_000 - 9 + 100);
 }

@@ -22,6 +22,7 @@ use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::net::sockopt::set_socket_send_buffer_size;
 use tokio::io::AsyncReadExt;
 use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::Notify;
 use tokio::time::Sleep;
 
 use crate::clients::admission::Place;
@@ -33,7 +34,7 @@ use crate::shared::Shared;
 use crate::threads::{self, Turn};
 use node_core::limits::{self, Limit};
 
-/// Maximum number of watches of an ended connection that are removed under one lock.
+/// Maximum number of watches of ended connections that are removed under one lock.
 const WATCHES_AT_ONCE: usize = 4_000;
 
 /// How often a socket is read while its client waits for answers. Only pings are of use then, and each look costs as much as one
@@ -65,6 +66,8 @@ pub async fn listen(
     report: Report,
     numbers: Arc<Numbers>,
 ) {
+    let ended = Arc::new(Notify::new());
+    tokio::spawn(forget_watches(shared.clone(), ended.clone()));
     loop {
         let Some((stream, peer)) = crate::net::accept(&listener).await else {
             continue;
@@ -79,7 +82,7 @@ pub async fn listen(
         };
         shared.metrics.connected();
         let connection = Arc::new(Connection::new(numbers.next(), peer));
-        let (shared, report) = (shared.clone(), report.clone());
+        let (shared, report, ended) = (shared.clone(), report.clone(), ended.clone());
         tokio::spawn(async move {
             let mut task = Task {
                 connection: connection.clone(),
@@ -105,27 +108,22 @@ pub async fn listen(
             task.input = BytesMut::new();
             task.set_queued(false);
             connection.discard();
-            let (shared, id) = (task.shared.clone(), connection.id);
-            shared.watches.lock().end(id);
+            task.shared.watches.lock().end(connection.id);
+            ended.notify_one();
             task.see_off().await;
-            drop((task, connection));
-            forget_watches(&shared, id).await;
         });
     }
 }
 
-/// Removes the watches of an ended connection in parts, because the driver needs the table for each change.
-async fn forget_watches(shared: &Shared, id: ConnectionId) {
-    let bytes = || shared.watches.lock().bytes(id);
-    while bytes() > 0 {
-        // Thousands of connections can end at once, and small requests must not wait for all of them.
-        let first = match bytes() >= limits::LARGE_REQUEST_BYTES {
-            true => Some(threads::join_slow_line().await),
-            false => None,
-        };
-        let began = threads::join_round().await;
-        shared.watches.lock().remove_some(id, WATCHES_AT_ONCE);
-        if first.is_some() {
+/// Removes the watches of connections that have `ended`. It does so in parts, because the driver needs the table for each change,
+/// and in the slow line, because thousands of connections can end at once.
+async fn forget_watches(shared: Arc<Shared>, ended: Arc<Notify>) {
+    loop {
+        ended.notified().await;
+        while shared.watches.lock().has_ended() {
+            let _first = threads::join_slow_line().await;
+            let began = threads::join_round().await;
+            shared.watches.lock().remove_ended(WATCHES_AT_ONCE);
             threads::count_costly(began.elapsed());
         }
     }

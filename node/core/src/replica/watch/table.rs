@@ -26,6 +26,13 @@ pub(super) struct Watched {
     pub(super) watchers: Vec<Watcher>,
 }
 
+impl Watched {
+    /// The work to add or remove one watch here: the path is hashed, and the other watchers are moved.
+    fn weight(&self) -> usize {
+        1 + (self.path.len() + self.watchers.len()) / limits::LONG_TEXT_BYTES
+    }
+}
+
 /// A connection and the paths that it watches.
 #[derive(Debug)]
 pub(super) struct Watching {
@@ -62,7 +69,7 @@ pub struct WatchTable {
     pub(super) by_id: BTreeMap<ConnectionId, u32>,
     /// Connections that have ended, and may still have watches.
     ended: BTreeSet<ConnectionId>,
-    /// The bytes of their watches that were removed for new ones, beyond what those needed.
+    /// The weight of their watches that were removed for new ones, beyond what those needed.
     removed_ahead: usize,
     /// Pairs with a recursive mode. If there are none, no ancestor needs to be looked up.
     pub(super) recursive: usize,
@@ -92,7 +99,6 @@ impl WatchTable {
 
     /// Registers a watch. Kinds at the same path coexist.
     pub fn add(&mut self, connection: ConnectionId, path: &str, kind: WatchKind) {
-        self.make_room(limits::WATCH_BYTES + path.len());
         let at = self.watch_path(path);
         let slot = self.connection_slot(connection);
         let watchers = &mut self.watched[at].watchers;
@@ -118,19 +124,15 @@ impl WatchTable {
                 }
             };
         self.count(before, after);
+        if before == 0 {
+            self.make_room(2 * self.watched[at].weight());
+        }
     }
 
-    /// Removes twice these bytes of the watches of ended connections. Those count towards no limit, so they must go faster than
-    /// others come.
-    fn make_room(&mut self, bytes: usize) {
-        while self.removed_ahead < 2 * bytes
-            && let Some(ended) = self.ended.first().copied()
-        {
-            let before = self.bytes(ended);
-            self.remove_some(ended, 1);
-            self.removed_ahead += before - self.bytes(ended);
-        }
-        self.removed_ahead = self.removed_ahead.saturating_sub(2 * bytes);
+    /// Removes watches of ended connections. Those count towards no limit, so they must go faster than others come.
+    fn make_room(&mut self, weight: usize) {
+        self.removed_ahead += self.remove_ended(weight.saturating_sub(self.removed_ahead));
+        self.removed_ahead = self.removed_ahead.saturating_sub(weight);
     }
 
     fn watch_path(&mut self, path: &str) -> u32 {
@@ -259,30 +261,35 @@ impl WatchTable {
         }
     }
 
-    /// Removes all watches of a connection that has closed.
-    pub fn remove_connection(&mut self, id: ConnectionId) {
-        self.remove_some(id, usize::MAX);
+    /// True if connections that have ended may still have watches.
+    #[must_use]
+    pub fn has_ended(&self) -> bool {
+        !self.ended.is_empty()
     }
 
-    /// Removes a connection's watches at up to `most` paths, and returns true if it has more. It can have millions, and
-    /// no events go out while this runs. A long path counts as several, because it is hashed.
-    pub fn remove_some(&mut self, id: ConnectionId, most: usize) -> bool {
-        let Some(slot) = self.by_id.get(&id).copied() else {
-            self.ended.remove(&id);
-            return false;
-        };
+    /// Removes about `most` watches of ended connections, and returns how many. A long or much watched path counts as several.
+    /// There can be millions, and no events go out while this runs.
+    pub fn remove_ended(&mut self, most: usize) -> usize {
         let mut removed = 0;
         while removed < most
-            && let Some(at) = self.connections[slot as usize].paths.first().copied()
+            && let Some(id) = self.ended.first()
         {
-            removed += 1 + self.watched[at].path.len() / limits::LONG_TEXT_BYTES;
+            let Some(slot) = self.by_id.get(id).copied() else {
+                self.ended.pop_first();
+                continue;
+            };
+            let paths = &self.connections[slot as usize].paths;
+            let at = *paths.first().expect("a listed connection has a watch");
+            removed += self.watched[at].weight();
             self.take_modes(at, slot, DATA_TABLE | CHILD_TABLE);
         }
-        let has_more = !self.connections[slot as usize].paths.is_empty();
-        if !has_more {
-            self.ended.remove(&id);
-        }
-        has_more
+        removed
+    }
+
+    /// Removes all watches of a connection that has closed, at once.
+    pub fn remove_connection(&mut self, id: ConnectionId) {
+        self.end(id);
+        self.remove_ended(usize::MAX);
     }
 
     /// Estimated memory of a connection's watches, including their paths, which may be long.

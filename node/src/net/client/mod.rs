@@ -301,6 +301,10 @@ impl Task {
                         listen_again.as_mut().reset(after(LISTEN_PAUSE));
                     }
                     self.has_left |= !is_open || !self.receive();
+                    // A large request may wait in line for seconds before anything is delivered.
+                    if self.input.len() >= limits::UNCOUNTED_BYTES {
+                        self.count_buffers(&unsent);
+                    }
                     let has_all = pause == Pause::Input && unsent.is_empty() && !is_owed;
                     // A client that leaves during the handshake also gives up the requests behind it.
                     if self.has_left && (has_all || self.state == State::Connecting) {
@@ -367,12 +371,16 @@ impl Task {
 
     /// Counts the memory for answers, requests and identities. Returns false if the connection was closed for holding the most.
     fn may_hold(&self, waiting: usize, unsent: &Unsent) -> bool {
-        let buffers = unsent.held() + self.input.len() + ids_len(&self.connection.ids.lock());
         self.shared
             .count_memory(&self.connection, Part::Outbox, waiting);
+        self.count_buffers(unsent);
+        !self.connection.held.is_given_up()
+    }
+
+    fn count_buffers(&self, unsent: &Unsent) {
+        let buffers = unsent.held() + self.input.len() + ids_len(&self.connection.ids.lock());
         self.shared
             .count_memory(&self.connection, Part::Buffers, buffers);
-        !self.connection.held.is_given_up()
     }
 
     /// Tries to move a connection from above the limits to a place within them. Returns true if it succeeded.

@@ -381,7 +381,7 @@ pub const LINK_CLOSE_MS: u64 = 2_000;
 /// are all deleted in one step, so their number and their size must be limited.
 pub const EPHEMERAL_BYTES: usize = 200;
 
-/// What an ephemeral node counts for, if its path has these `bytes` and `levels`. As in a `multi`, each level is looked up.
+/// The bytes that an ephemeral node counts for, if its path has these `bytes` and `levels`. As in a `multi`, each level is looked up.
 #[must_use]
 pub fn ephemeral_weight(bytes: usize, levels: usize) -> usize {
     let of_levels = levels * EPHEMERAL_BYTES / LEVELS_PER_OPERATION;

@@ -80,6 +80,8 @@ pub async fn listen(
             shared.metrics.connection_rejected();
             continue;
         };
+        // Otherwise small answers would wait for acknowledgements. A socket that refuses this is about to close.
+        let _ = stream.set_nodelay(true);
         shared.metrics.connected();
         let connection = Arc::new(Connection::new(numbers.next(), peer));
         let (shared, report, ended) = (shared.clone(), report.clone(), ended.clone());
@@ -246,8 +248,6 @@ impl Drop for Task {
 
 impl Task {
     async fn run(&mut self) {
-        // Otherwise small answers would wait for acknowledgements. A socket that refuses this is about to close.
-        let _ = self.stream.set_nodelay(true);
         let mut unsent = Unsent::default();
         // For the handshake, and later for sending the last answers.
         let mut timeout = pin!(tokio::time::sleep(self.handshake_timeout()));
@@ -301,10 +301,7 @@ impl Task {
                         listen_again.as_mut().reset(after(LISTEN_PAUSE));
                     }
                     self.has_left |= !is_open || !self.receive();
-                    // A large request may wait in line for seconds before anything is delivered.
-                    if self.input.len() >= limits::UNCOUNTED_BYTES {
-                        self.count_buffers(&unsent);
-                    }
+                    self.count_large_input(&unsent);
                     let has_all = pause == Pause::Input && unsent.is_empty() && !is_owed;
                     // A client that leaves during the handshake also gives up the requests behind it.
                     if self.has_left && (has_all || self.state == State::Connecting) {
@@ -375,6 +372,13 @@ impl Task {
             .count_memory(&self.connection, Part::Outbox, waiting);
         self.count_buffers(unsent);
         !self.connection.held.is_given_up()
+    }
+
+    /// Counts input that has just been read, because a large request may wait in line for seconds.
+    fn count_large_input(&self, unsent: &Unsent) {
+        if self.input.len() >= limits::UNCOUNTED_BYTES {
+            self.count_buffers(unsent);
+        }
     }
 
     fn count_buffers(&self, unsent: &Unsent) {

@@ -130,18 +130,36 @@ fn watches_of_an_ended_connection_go_faster_than_new_ones_come() {
     let (mut watches, [old, new]) = (WatchTable::new(), [1, 2].map(ConnectionId));
     (0..1_000).for_each(|n| watches.add(old, &format!("/{n}"), WatchKind::Data));
     watches.end(old);
-    (0..500).for_each(|n| watches.add(new, &format!("/{n}"), WatchKind::Data));
-    assert_eq!((watches.bytes(old), watches.watch_count()), (0, 500));
+    (0..510).for_each(|n| watches.add(new, &format!("/{n}"), WatchKind::Data));
+    assert_eq!((watches.bytes(old), watches.watch_count()), (0, 510));
 }
 
-/// Each removal moves the other watchers of its path.
+/// Otherwise each of 6,000 removals would move the other watchers of the path.
 #[test]
-fn a_new_watch_removes_few_of_a_much_watched_path_and_a_repeated_one_none() {
+fn ended_connections_leave_a_path_together_and_a_repeated_watch_removes_none() {
     let (mut watches, ids) = (WatchTable::new(), (1..=6_000).map(ConnectionId));
-    ids.clone()
-        .for_each(|id| watches.add(id, "/a", WatchKind::Data));
+    for path in ["/a", "/b"] {
+        ids.clone()
+            .for_each(|id| watches.add(id, path, WatchKind::Data));
+    }
     ids.for_each(|id| watches.end(id));
-    (0..1_000)
-        .for_each(|n| watches.add(ConnectionId(0), &format!("/{}", n % 100), WatchKind::Data));
-    assert_eq!(watches.watch_count(), 6_000 - 9 + 100);
+    (0..13_000).for_each(|_| watches.add(ConnectionId(0), "/", WatchKind::Data));
+    assert_eq!(watches.watch_count(), 6_000 + 1);
+}
+
+/// Watches on much watched paths once used up all removals, and those that ended later grew to 535 MB.
+#[test]
+fn the_watches_of_ended_connections_never_take_more_memory_than_before() {
+    let (mut watches, ids) = (WatchTable::new(), (0..3_100).map(ConnectionId));
+    for id in ids.clone().take(3_000) {
+        (0..20).for_each(|n| watches.add(id, &format!("/{n}"), WatchKind::Data));
+    }
+    ids.clone().for_each(|id| watches.end(id));
+    let bytes = |watches: &WatchTable| ids.clone().map(|id| watches.bytes(id)).sum::<usize>();
+    let before = bytes(&watches);
+    for id in ids.clone().skip(3_000) {
+        (0..100).for_each(|n| watches.add(id, &format!("/{n}-{:0240}", id.0), WatchKind::Data));
+        watches.end(id);
+        assert!(bytes(&watches) < before);
+    }
 }

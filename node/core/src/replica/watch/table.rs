@@ -26,13 +26,6 @@ pub(super) struct Watched {
     pub(super) watchers: Vec<Watcher>,
 }
 
-impl Watched {
-    /// The work to add or remove one watch here: the path is hashed, and the other watchers are moved.
-    fn weight(&self) -> usize {
-        1 + (self.path.len() + self.watchers.len()) / limits::LONG_TEXT_BYTES
-    }
-}
-
 /// A connection and the paths that it watches.
 #[derive(Debug)]
 pub(super) struct Watching {
@@ -69,7 +62,7 @@ pub struct WatchTable {
     pub(super) by_id: BTreeMap<ConnectionId, u32>,
     /// Connections that have ended, and may still have watches.
     ended: BTreeSet<ConnectionId>,
-    /// The weight of their watches that were removed for new ones, beyond what those needed.
+    /// The bytes of their watches that were removed for new ones, beyond what those needed.
     removed_ahead: usize,
     /// Pairs with a recursive mode. If there are none, no ancestor needs to be looked up.
     pub(super) recursive: usize,
@@ -125,14 +118,19 @@ impl WatchTable {
             };
         self.count(before, after);
         if before == 0 {
-            self.make_room(2 * self.watched[at].weight());
+            self.make_room(2 * (limits::WATCH_BYTES + path.len()));
         }
     }
 
     /// Removes watches of ended connections. Those count towards no limit, so they must go faster than others come.
-    fn make_room(&mut self, weight: usize) {
-        self.removed_ahead += self.remove_ended(weight.saturating_sub(self.removed_ahead));
-        self.removed_ahead = self.removed_ahead.saturating_sub(weight);
+    fn make_room(&mut self, bytes: usize) {
+        while self.removed_ahead < bytes
+            && let Some(at) = self.next_of_ended()
+        {
+            let each = limits::WATCH_BYTES + self.watched[at].path.len();
+            self.removed_ahead += each * self.remove_ended_at(at);
+        }
+        self.removed_ahead = self.removed_ahead.saturating_sub(bytes);
     }
 
     fn watch_path(&mut self, path: &str) -> u32 {
@@ -267,22 +265,49 @@ impl WatchTable {
         !self.ended.is_empty()
     }
 
-    /// Removes about `most` watches of ended connections, and returns how many. A long or much watched path counts as several.
-    /// There can be millions, and no events go out while this runs.
-    pub fn remove_ended(&mut self, most: usize) -> usize {
-        let mut removed = 0;
-        while removed < most
-            && let Some(id) = self.ended.first()
+    /// Removes about `most` watches of ended connections. A long or much watched path counts as several. There can be millions,
+    /// and no events go out while this runs.
+    pub fn remove_ended(&mut self, most: usize) {
+        let mut work = 0;
+        while work < most
+            && let Some(at) = self.next_of_ended()
         {
-            let Some(slot) = self.by_id.get(id).copied() else {
-                self.ended.pop_first();
-                continue;
-            };
-            let paths = &self.connections[slot as usize].paths;
-            let at = *paths.first().expect("a listed connection has a watch");
-            removed += self.watched[at].weight();
-            self.take_modes(at, slot, DATA_TABLE | CHILD_TABLE);
+            let Watched { path, watchers } = &self.watched[at];
+            work += (path.len() + watchers.len()) / limits::LONG_TEXT_BYTES;
+            work += self.remove_ended_at(at);
         }
+    }
+
+    /// A path that an ended connection watches.
+    fn next_of_ended(&mut self) -> Option<u32> {
+        loop {
+            if let Some(slot) = self.by_id.get(self.ended.first()?) {
+                return self.connections[*slot as usize].paths.first().copied();
+            }
+            self.ended.pop_first();
+        }
+    }
+
+    /// Removes all ended connections from a path, and returns their number. To remove one at a time would move all others each time.
+    fn remove_ended_at(&mut self, at: u32) -> usize {
+        let mut watched = std::mem::take(&mut self.watched[at]);
+        let before = watched.watchers.len();
+        watched.watchers.retain(|watcher| {
+            let watching = &mut self.connections[watcher.connection as usize];
+            if !watching.has_ended {
+                return true;
+            }
+            watching.lose(at, &watched.path);
+            if watching.paths.is_empty() {
+                self.idle.push(watcher.connection);
+            }
+            self.count(watcher.modes, 0);
+            false
+        });
+        let removed = before - watched.watchers.len();
+        self.watched[at] = watched;
+        self.forget_path_if_unwatched(at);
+        self.release_idle();
         removed
     }
 

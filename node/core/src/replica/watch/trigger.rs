@@ -203,7 +203,7 @@ impl WatchTable {
     }
 
     /// Frees the slots of connections that have no watch left.
-    fn release_idle(&mut self) {
+    pub(super) fn release_idle(&mut self) {
         for slot in std::mem::take(&mut self.idle) {
             self.by_id.remove(&self.connections[slot as usize].id);
             self.free_connections.push(slot);

@@ -254,7 +254,7 @@ async fn finish<M: Members>(
         true => Ok(()),
         false => {
             let shared = backend.keep_shared(&observed, owned).await;
-            shared.and(backend.update_pods_metadata(&observed).await)
+            shared.and(backend.update_pods(&observed).await)
         }
     };
     // Claims are updated even during a pause, like the status: if the ensemble is deleted meanwhile, its data must be

@@ -27,7 +27,7 @@ use super::objects::{self, Kind, Object};
 use super::owned::{Applied, Owned};
 use super::seen;
 use crate::kubernetes::objects::claim::{claims_uid, goes_with_ensemble};
-use crate::kubernetes::objects::given::GivenMetadata;
+use crate::kubernetes::objects::given::Given;
 use crate::kubernetes::objects::names;
 use crate::kubernetes::seen::condition::is_terminating;
 use crate::kubernetes::seen::health::has_volume;
@@ -96,37 +96,34 @@ impl<M: Members> KubernetesBackend<'_, M> {
         }
     }
 
-    /// Updates the labels and annotations of running pods.
-    pub(super) async fn update_pods_metadata(
-        &self,
-        observed: &Observed,
-    ) -> Result<(), BackendError> {
+    /// Updates the labels, annotations and tolerations of running pods.
+    pub(super) async fn update_pods(&self, observed: &Observed) -> Result<(), BackendError> {
         let mut outcome = Ok(());
         for (id, member) in &observed.members {
             let pod = self.pod_seen(*id);
             let pod = pod.filter(|pod| pod.metadata.deletion_timestamp.is_none());
             if let Some(pod) = pod.filter(|pod| self.owns(*pod)) {
-                outcome = outcome.and(self.update_pod_metadata(pod, *id, member.role).await);
+                outcome = outcome.and(self.update_pod(pod, *id, member.role).await);
             }
         }
         outcome
     }
 
-    /// Adds the labels and annotations that a member's pod lacks.
-    pub(super) async fn update_pod_metadata(
+    /// Adds the labels, annotations and tolerations that a member's pod lacks.
+    pub(super) async fn update_pod(
         &self,
         pod: &Pod,
         id: ServerId,
         role: Role,
     ) -> Result<(), BackendError> {
         let own = names::member_labels(&self.cluster.name, id, role);
-        let Some(patch) = GivenMetadata::of(self.cluster, role).patch(pod, &own) else {
+        let Some(patch) = Given::of(self.cluster, role).patch(pod, &own) else {
             return Ok(());
         };
         let (name, api): (String, Api<Pod>) = (pod.name_any(), self.api());
         let (params, patch) = (PatchParams::default(), Patch::Merge(&patch));
         let write = api.patch(&name, &params, &patch);
-        self.write(format!("labelling pod {name}"), write).await?;
+        self.write(format!("updating pod {name}"), write).await?;
         Ok(())
     }
 

@@ -208,7 +208,7 @@ impl<M: Members> KubernetesBackend<'_, M> {
         let name = names::member(&self.cluster.name, id);
         let pod = call(format!("reading pod {name}"), api.get(&name)).await?;
         if self.owns(&pod) {
-            return self.update_pod_metadata(&pod, id, role).await;
+            return self.update_pod(&pod, id, role).await;
         }
         Err(BackendError::Refused(format!(
             "pod {name} does not belong to this ensemble; delete it, or give the ensemble another name"

@@ -69,9 +69,9 @@ pub struct Member {
     /// The state of its process or pod.
     pub instance: Instance,
     /// Hash of the template that it runs with, or last ran with. Also `None` if its pod has failed and would be created
-    /// differently now, or if its `zoo.cfg` was rewritten from another template.
+    /// differently now, if it has a toleration that was taken away, or if its `zoo.cfg` was rewritten from another template.
     pub template_hash: Option<String>,
-    /// The part of that hash that depends on the manifest alone, if known.
+    /// The part of that hash that depends on the manifest alone, if known. Empty if a toleration was taken away.
     pub manifest_hash: Option<String>,
     /// The pod's restart count when it was first seen serving with the current template still pending. If set, that
     /// template was not meant as a fix for this pod.

@@ -84,10 +84,11 @@ fn template(cluster: &Cluster, role: Role) -> Template {
         keys.remove("observer.syncEnabled");
     }
     add_own_words(&mut keys);
-    // Labels and annotations are updated on running pods.
+    // Labels, annotations and tolerations are updated on running pods.
     let mut pod = spec.pod.clone();
     pod.labels.clear();
     pod.annotations.clear();
+    pod.tolerations = None;
     let manifest = (
         &spec.config,
         &cluster.image,

@@ -172,6 +172,11 @@ fn check_pod(live: &Value, spec: &Value) -> Result<(), String> {
         spec["tolerations"] = Value::Null;
         spec
     };
+    let tolerations = |spec: &Value| spec["tolerations"].as_array().cloned().unwrap_or_default();
+    let kept = tolerations(spec);
+    if !tolerations(live).iter().all(|it| kept.contains(it)) {
+        return Err("spec.tolerations: Forbidden: existing toleration can not be modified".into());
+    }
     if fixed(live) == fixed(spec) {
         return Ok(());
     }

@@ -1,9 +1,9 @@
-//! The labels and annotations that the manifest gives to the members' pods. They are updated on running pods, so no
-//! member restarts for them.
+//! The labels, annotations and tolerations that the manifest gives to the members' pods. They are updated on running pods, so no
+//! member restarts for them. The exception is a toleration that is taken away, which Kubernetes does not allow.
 
 use std::collections::BTreeMap;
 
-use k8s_openapi::api::core::v1::Pod;
+use k8s_openapi::api::core::v1::{Pod, Toleration};
 use kube::ResourceExt;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -15,15 +15,17 @@ use crate::wanted::cluster::Cluster;
 
 type Texts = BTreeMap<String, String>;
 
-/// The labels and annotations for the pods of a role. Each pod also records them in an annotation, so that they can be
-/// removed when the manifest no longer has them.
+/// The labels, annotations and tolerations for the pods of a role. Each pod also records them in an annotation, to tell them
+/// from those that others have added.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub(crate) struct GivenMetadata {
+pub(crate) struct Given {
     pub(crate) labels: Texts,
     pub(crate) annotations: Texts,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    tolerations: Vec<Toleration>,
 }
 
-impl GivenMetadata {
+impl Given {
     pub(crate) fn of(cluster: &Cluster, role: Role) -> Self {
         let pod = &cluster.role(role).pod;
         let mut annotations = pod.annotations.clone();
@@ -31,10 +33,27 @@ impl GivenMetadata {
         // member on it.
         let evictable = annotations.entry(SAFE_TO_EVICT.into());
         evictable.or_insert_with(|| "true".into());
+        // A list in the overrides replaces this one.
+        let mut overrides = cluster.role(role).overrides.iter();
+        let is_replaced = overrides.any(|it| it.spec.iter().any(|it| it.tolerations.is_some()));
+        let tolerations = pod.tolerations.clone().filter(|_| !is_replaced);
         Self {
             labels: pod.labels.clone(),
             annotations,
+            tolerations: tolerations.unwrap_or_default(),
         }
+    }
+
+    fn noted_on(pod: &Pod) -> Self {
+        let text = pod.annotations().get(names::GIVEN);
+        let noted = text.and_then(|text| serde_json::from_str(text).ok());
+        noted.unwrap_or_default()
+    }
+
+    /// True if a pod was given a toleration that the manifest no longer has. Only a new pod gets rid of it.
+    pub(crate) fn needs_new_pod(&self, pod: &Pod) -> bool {
+        let noted = Self::noted_on(pod).tolerations;
+        noted.iter().any(|it| !self.tolerations.contains(it))
     }
 
     /// As recorded on a pod.
@@ -45,23 +64,35 @@ impl GivenMetadata {
     /// The merge patch that brings a pod up to date, including labels of the operator's own that it has lost. `None` if
     /// nothing is missing.
     pub(crate) fn patch(&self, pod: &Pod, own: &Texts) -> Option<Value> {
-        let noted = pod.annotations().get(names::GIVEN);
-        let noted: Self = noted
-            .and_then(|text| serde_json::from_str(text).ok())
-            .unwrap_or_default();
-        let mut metadata = difference(&json!(noted), json!(self));
+        let noted = Self::noted_on(pod);
+        let mut given = self.clone();
+        given.tolerations = with_more(&noted.tolerations, &self.tolerations);
+        let texts = |it: &Self| json!({"labels": it.labels, "annotations": it.annotations});
+        let mut metadata = difference(&texts(&noted), texts(self));
         for (key, value) in own {
             if pod.labels().get(key) != Some(value) {
                 metadata["labels"][key] = json!(value);
             }
         }
-        if metadata == json!({}) {
+        let tolerates_more = given.tolerations != noted.tolerations;
+        if metadata == json!({}) && !tolerates_more {
             return None;
         }
         metadata["resourceVersion"] = json!(pod.resource_version());
-        metadata["annotations"][names::GIVEN] = self.text().into();
-        Some(json!({ "metadata": metadata }))
+        metadata["annotations"][names::GIVEN] = given.text().into();
+        let mut patch = json!({ "metadata": metadata });
+        if tolerates_more {
+            let has = pod.spec.as_ref().and_then(|it| it.tolerations.as_deref());
+            let all = with_more(has.unwrap_or_default(), &self.tolerations);
+            patch["spec"]["tolerations"] = json!(all);
+        }
+        Some(patch)
     }
+}
+
+fn with_more(has: &[Toleration], wanted: &[Toleration]) -> Vec<Toleration> {
+    let more = wanted.iter().filter(|it| !has.contains(it));
+    has.iter().chain(more).cloned().collect()
 }
 
 const SAFE_TO_EVICT: &str = "cluster-autoscaler.kubernetes.io/safe-to-evict";
@@ -70,14 +101,13 @@ const SAFE_TO_EVICT: &str = "cluster-autoscaler.kubernetes.io/safe-to-evict";
 mod tests {
     use super::*;
 
-    fn given(labels: &[(&str, &str)]) -> GivenMetadata {
+    fn given(labels: &[(&str, &str)]) -> Given {
         let labels = labels
             .iter()
             .map(|(key, value)| ((*key).into(), (*value).into()));
-        let (labels, annotations) = (labels.collect(), Texts::new());
-        GivenMetadata {
-            labels,
-            annotations,
+        Given {
+            labels: labels.collect(),
+            ..Given::default()
         }
     }
 

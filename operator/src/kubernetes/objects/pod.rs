@@ -12,7 +12,7 @@ use kube::Resource;
 
 use crate::crd::ZooKeeperEnsemble;
 use crate::kubernetes::Settings;
-use crate::kubernetes::objects::given::GivenMetadata;
+use crate::kubernetes::objects::given::Given;
 use crate::kubernetes::objects::names;
 use crate::membership::{Role, ServerId};
 use crate::wanted::cluster::Cluster;
@@ -28,7 +28,7 @@ pub fn pod(
     role: Role,
 ) -> Pod {
     let spec = cluster.role(role);
-    let given = GivenMetadata::of(cluster, role);
+    let given = Given::of(cluster, role);
     let mut template = PodTemplateSpec {
         metadata: Some(ObjectMeta {
             labels: Some(given.labels.clone()),

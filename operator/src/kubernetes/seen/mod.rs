@@ -22,6 +22,7 @@ use thiserror::Error;
 use crate::crd::status::MembershipStatus;
 use crate::crd::{ZooKeeperEnsemble, ZooKeeperEnsembleStatus};
 use crate::kubernetes::Settings;
+use crate::kubernetes::objects::given::Given;
 use crate::kubernetes::objects::names;
 use crate::kubernetes::objects::pod;
 use crate::membership::{Membership, Role, Server, ServerId};
@@ -159,6 +160,13 @@ pub fn observed(
             member
                 .template_hash
                 .take_if(|_| !is_made_like(failed, &now));
+        }
+        if parts
+            .pod
+            .is_some_and(|pod| Given::of(cluster, member.role).needs_new_pod(pod))
+        {
+            // This comes from the manifest, so it does not wait for a turn.
+            (member.template_hash, member.manifest_hash) = (None, Some(String::new()));
         }
         adoption::note_copy(ensemble, parts.data, &mut member);
         if !member.retired {

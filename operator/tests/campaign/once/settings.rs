@@ -4,7 +4,7 @@ use k8s_openapi::api::core::v1::Secret;
 use operator::kubernetes::objects::names;
 use operator::membership::{Role, ServerId};
 use operator::reconfigure::Change;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::{applied, play, running};
 use crate::process::Watch;
@@ -30,30 +30,58 @@ fn members_find_each_other_once_the_cluster_domain_is_corrected() {
 }
 
 #[test]
-fn labels_and_annotations_restart_nobody_but_tolerations_and_priority_do() {
+fn new_labels_annotations_and_tolerations_restart_nobody() {
     play(async || {
         let mut sim = running(spec(3, 0)).await;
-        let mut pods = sim.each("pods", "/metadata/uid");
+        let pods = sim.each("pods", "/metadata/uid");
         sim.edit(|spec| spec["pod"] = json!({"labels": {"a": "b"}, "annotations": {"c": "d"}}));
-        sim.converge().await?;
+        for keys in [&["one"][..], &["two", "one"]] {
+            sim.edit(|spec| spec["pod"]["tolerations"] = tolerations(keys));
+            sim.converge().await?;
+        }
         assert_eq!(sim.each("pods", "/metadata/labels/a"), ["b"; 3]);
         assert_eq!(sim.each("pods", "/metadata/annotations/c"), ["d"; 3]);
-        assert_eq!(
-            sim.each("pods", "/metadata/uid"),
-            pods,
-            "pods were replaced"
-        );
-        for (field, value) in [
-            ("tolerations", json!([{"operator": "Exists"}])),
-            ("priorityClassName", json!("data")),
-        ] {
-            sim.edit(|spec| spec["pod"][field] = value);
-            sim.converge().await?;
-            let before = std::mem::replace(&mut pods, sim.each("pods", "/metadata/uid"));
-            assert!(pods.iter().all(|pod| !before.contains(pod)), "{field}");
+        assert_eq!(sim.each("pods", "/metadata/uid"), pods);
+        for pod in ["demo-1", "demo-2", "demo-3"] {
+            assert_eq!(tolerated(&sim, pod), ["one", "two"]);
         }
         Ok(())
     });
+}
+
+/// Kubernetes can do neither to a pod that exists.
+#[test]
+fn taking_a_toleration_away_or_changing_the_priority_restarts_the_members() {
+    play(async || {
+        let mut sim = running(spec(3, 0)).await;
+        sim.edit(|spec| spec["pod"]["tolerations"] = tolerations(&["one", "two"]));
+        sim.converge().await?;
+        for (field, value) in [
+            ("tolerations", tolerations(&["two", "three"])),
+            ("priorityClassName", json!("data")),
+        ] {
+            let before = sim.each("pods", "/metadata/uid");
+            sim.edit(|spec| spec["pod"][field] = value);
+            sim.converge().await?;
+            let pods = sim.each("pods", "/metadata/uid");
+            assert!(pods.iter().all(|pod| !before.contains(pod)), "{field}");
+            assert_eq!(tolerated(&sim, "demo-1"), ["two", "three"]);
+        }
+        Ok(())
+    });
+}
+
+fn tolerations(keys: &[&str]) -> Value {
+    let of = |key| json!({"key": key, "operator": "Exists"});
+    keys.iter().map(of).collect()
+}
+
+/// The keys that a pod tolerates, without those that Kubernetes adds by itself.
+fn tolerated(sim: &Sim, pod: &str) -> Vec<String> {
+    let pod = sim.object("pods", pod);
+    let all = pod["spec"]["tolerations"].as_array().into_iter().flatten();
+    let keys = all.filter_map(|it| it["key"].as_str().map(str::to_owned));
+    keys.filter(|key| !key.contains("kubernetes.io")).collect()
 }
 
 #[test]

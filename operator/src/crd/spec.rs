@@ -3,7 +3,7 @@
 // KubeSchema copies each struct into a function, where `pub` reaches nothing.
 #![allow(unreachable_pub)]
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use k8s_openapi::api::core::v1::{LocalObjectReference, ResourceRequirements};
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
@@ -18,6 +18,7 @@ use super::rules::{same_class, same_log, same_log_class};
 use super::schema;
 use super::setting::Setting;
 use super::status::ZooKeeperEnsembleStatus;
+use crate::membership::{SERVER_ID_MAX, ServerId};
 
 /// Maximum number of voters. More would only slow down every write.
 pub const VOTERS_MAX: i32 = 9;
@@ -195,6 +196,12 @@ pub struct ObserversSpec {
     #[schemars(range(min = 0, max = OBSERVERS_MAX))]
     pub replicas: i32,
 
+    /// Server ids of observers that run elsewhere and that you add with `reconfig`. The operator leaves them in the membership, and
+    /// gives these ids to no new member. It removes any other server that it does not know.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 64), inner(range(min = 1, max = SERVER_ID_MAX)))]
+    pub external: Vec<i32>,
+
     /// Settings of `zoo.cfg` for observers only. They override `spec.config`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(schema_with = "schema::config")]
@@ -318,6 +325,14 @@ pub enum PullPolicy {
     IfNotPresent,
     /// Never; the node must already have it.
     Never,
+}
+
+impl ObserversSpec {
+    /// The ids in `external`.
+    pub fn external_ids(&self) -> BTreeSet<ServerId> {
+        let ids = self.external.iter();
+        ids.map(|id| ServerId(id.unsigned_abs())).collect()
+    }
 }
 
 impl Default for VotersSpec {

@@ -466,9 +466,13 @@ impl Backend for LocalBackend {
             observed.members.insert(*id, member);
         }
         let leader = observed.leader().and_then(|id| reports.remove(&id));
-        observed.committed = leader
-            .filter(|report| report.answer.state == State::Leader)
-            .and_then(|report| report.membership);
+        let leader = leader.filter(|report| report.answer.state == State::Leader);
+        let external = self
+            .ensemble
+            .as_ref()
+            .map(|it| it.spec.observers.external_ids());
+        let reported = leader.and_then(|report| report.membership);
+        observed.set_committed(reported, &external.unwrap_or_default());
         Ok(observed)
     }
 

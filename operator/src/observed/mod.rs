@@ -2,7 +2,7 @@
 
 pub mod query;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use crate::membership::{Address, Membership, Role, ServerId};
@@ -217,6 +217,19 @@ pub enum State {
 pub const LAG_MAX: u64 = 5_000;
 
 impl Observed {
+    /// Takes the membership that the leader reports, without the `external` observers. No quorum needs them, and changes of the
+    /// membership name only the servers that they concern. An id that has a home here is a member's, whatever the manifest says.
+    pub fn set_committed(&mut self, reported: Option<Membership>, external: &BTreeSet<ServerId>) {
+        self.committed = reported;
+        if let Some(committed) = &mut self.committed {
+            committed.servers.retain(|id, server| {
+                server.role == Role::Voter
+                    || self.members.contains_key(id)
+                    || !external.contains(id)
+            });
+        }
+    }
+
     /// The leader. If several members say that they lead, the one with the newest epoch. `None` if some member serves
     /// in a newer epoch: then the leader we see is deposed, and the current one did not answer. Also `None` if the
     /// leader has changed the membership since it answered.

@@ -335,7 +335,9 @@ fn create(
             return Verdict::Wait(Reason::Stopping(vec![id]));
         }
         let taken = |id: ServerId| {
-            observed.members.contains_key(&id) || committed.servers.contains_key(&id)
+            observed.members.contains_key(&id)
+                || committed.servers.contains_key(&id)
+                || cluster.external.contains(&id)
         };
         let Some(id) = (1..=SERVER_ID_MAX).map(ServerId).find(|id| !taken(*id)) else {
             return Verdict::Wait(Reason::NoFreeId);

@@ -347,13 +347,12 @@ fn begin_anew(cluster: &Cluster, observed: &Observed, initial: &Membership) -> V
 }
 
 fn first_members(cluster: &Cluster) -> Step {
-    let (voters, observers) = (
-        cluster.voters.replicas as u32,
-        cluster.observers.replicas as u32,
-    );
+    let mut ids = (1..)
+        .map(ServerId)
+        .filter(|id| !cluster.external.contains(id));
     Step::Bootstrap {
-        voters: (1..=voters).map(ServerId).collect(),
-        observers: (voters + 1..=voters + observers).map(ServerId).collect(),
+        voters: ids.by_ref().take(cluster.voters.replicas).collect(),
+        observers: ids.take(cluster.observers.replicas).collect(),
     }
 }
 

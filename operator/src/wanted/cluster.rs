@@ -2,7 +2,7 @@
 //!
 //! Plain data, which the planner and the renderer can rely on.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use k8s_openapi::api::core::v1::{PodTemplateSpec, ResourceRequirements};
@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::crd::pod::PodSettings;
 use crate::crd::spec::StorageSpec;
-use crate::membership::Role;
+use crate::membership::{Role, ServerId};
 
 /// The target state, as the manifest describes it.
 ///
@@ -32,6 +32,9 @@ pub struct Cluster {
     pub voters: RoleSpec,
     /// The members that do not vote.
     pub observers: RoleSpec,
+    /// Observers that somebody else runs.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub external: BTreeSet<ServerId>,
     /// Image of the members, if the manifest names one.
     pub image: Option<String>,
     /// Default image of the members, which comes with the operator's release.

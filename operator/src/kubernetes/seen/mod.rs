@@ -177,7 +177,8 @@ pub fn observed(
     }
     let leader = observed.leader().and_then(|id| reports.get(&id));
     let leader = leader.filter(|report| report.answer.state == State::Leader);
-    observed.committed = leader.and_then(|report| report.membership.clone());
+    let reported = leader.and_then(|report| report.membership.clone());
+    observed.set_committed(reported, &cluster.external);
     drop_outdated_membership(&mut observed);
     observed.initial = observed
         .initial

@@ -105,6 +105,7 @@ pub fn validate(ensemble: &ZooKeeperEnsemble) -> Result<Cluster, Vec<Problem>> {
         generation: metadata.generation,
         voters,
         observers,
+        external: spec.observers.external_ids(),
         image: spec.image.clone(),
         release_image: None,
         restarted_at: spec.restarted_at.clone(),
@@ -257,7 +258,8 @@ fn check_counts(spec: &ZooKeeperEnsembleSpec, problems: &mut Vec<Problem>) {
         );
         problems.push(Problem::new("spec.voters.replicas", message));
     }
-    if i64::from(voters) + i64::from(observers) > i64::from(SERVER_ID_MAX) {
+    let external = spec.observers.external.len() as i64;
+    if i64::from(voters) + i64::from(observers) + external > i64::from(SERVER_ID_MAX) {
         let message = format!(
             "at most {SERVER_ID_MAX} voters and observers are allowed in total, because there are no more server ids"
         );

@@ -14,7 +14,7 @@ use tikv_jemallocator::Jemalloc;
 use tracing_subscriber::EnvFilter;
 
 /// A server allocates many small objects that live briefly. In the benchmark of `create`, the system's allocator took clearly
-/// more CPU time.
+/// more CPU time. A thread of its own gives free memory back to the system, which can take longer than a turn of the driver may.
 #[global_allocator]
 static ALLOCATOR: Jemalloc = Jemalloc;
 

@@ -3,8 +3,8 @@
 
 use std::ops::{Index, IndexMut};
 
-/// Slots per chunk.
-const CHUNK: usize = 1024;
+/// The size of a chunk. Allocators waste nothing on it.
+const CHUNK_BYTES: usize = 64 * 1024;
 
 /// Numbered slots.
 #[derive(Debug)]
@@ -23,11 +23,14 @@ impl<T> Default for Slab<T> {
 }
 
 impl<T> Slab<T> {
+    /// Slots per chunk.
+    const CHUNK: usize = CHUNK_BYTES / size_of::<T>();
+
     /// One more than the largest number used so far.
     pub(super) fn end(&self) -> u32 {
         match self.chunks.last() {
             None => 0,
-            Some(last) => ((self.chunks.len() - 1) * CHUNK + last.len()) as u32,
+            Some(last) => ((self.chunks.len() - 1) * Self::CHUNK + last.len()) as u32,
         }
     }
 
@@ -48,9 +51,9 @@ impl<T> Slab<T> {
             "there are more slots than can be numbered"
         );
         match self.chunks.last_mut() {
-            Some(last) if last.len() < CHUNK => last.push(value),
+            Some(last) if last.len() < Self::CHUNK => last.push(value),
             _ => {
-                let mut chunk = Vec::with_capacity(CHUNK);
+                let mut chunk = Vec::with_capacity(Self::CHUNK);
                 chunk.push(value);
                 self.chunks.push(chunk);
             }
@@ -69,12 +72,12 @@ impl<T> Index<u32> for Slab<T> {
     type Output = T;
 
     fn index(&self, slot: u32) -> &T {
-        &self.chunks[slot as usize / CHUNK][slot as usize % CHUNK]
+        &self.chunks[slot as usize / Self::CHUNK][slot as usize % Self::CHUNK]
     }
 }
 
 impl<T> IndexMut<u32> for Slab<T> {
     fn index_mut(&mut self, slot: u32) -> &mut T {
-        &mut self.chunks[slot as usize / CHUNK][slot as usize % CHUNK]
+        &mut self.chunks[slot as usize / Self::CHUNK][slot as usize % Self::CHUNK]
     }
 }

@@ -245,7 +245,7 @@ fn watched(leader: &mut Leader, count: u64, kind: WatchKind, ops: Vec<Request>) 
 fn perform(leader: &mut Leader, watches: &mut WatchTable, ops: Vec<Request>) -> Watchers {
     let mut watchers = Watchers::default();
     let apply = Work::Apply {
-        entry: leader.prepare(&Request::Multi(ops)),
+        entry: Box::new(leader.prepare(&Request::Multi(ops))),
         waiting: None,
         connected: None,
         closing: None,

@@ -444,11 +444,11 @@ fn of_a_transaction_with_many_changes_one_list_is_checked_once_for_each_watcher(
         watches.add(ConnectionId(id), "/a", WatchKind::Persistent);
     }
     let apply = Work::Apply {
-        entry: TxnEntry {
+        entry: Box::new(TxnEntry {
             header,
             txn,
             digest: None,
-        },
+        }),
         waiting: None,
         connected: None,
         closing: None,

@@ -411,7 +411,7 @@ impl Member {
 
     fn commit(&mut self, cx: &mut Context<'_>, proposal: Proposal) {
         let entry = match TxnEntry::decode(proposal.data) {
-            Ok(entry) => entry,
+            Ok(entry) => Box::new(entry),
             Err(error) => {
                 let line = format!(
                     "the committed transaction {} cannot be decoded: {error}",
@@ -451,7 +451,7 @@ impl Member {
         cx.work(Work::Apply {
             entry,
             waiting: waiting.and_then(|pending| pending.waiter()),
-            connected,
+            connected: connected.map(Box::new),
             closing,
         });
         self.release_syncs(cx, session);
@@ -580,6 +580,6 @@ fn answer_sync(cx: &mut Context<'_>, pending: Pending) {
     cx.work(Work::Reply {
         connection,
         xid: pending.request.xid,
-        result,
+        result: Box::new(result),
     });
 }

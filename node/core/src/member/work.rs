@@ -34,12 +34,12 @@ pub struct Waiter {
 pub enum Work {
     /// Apply a committed transaction, fire watches, and answer the client that waits for it.
     Apply {
-        /// The transaction.
-        entry: TxnEntry,
+        /// The transaction. It is boxed, because every action of a member would be as large otherwise.
+        entry: Box<TxnEntry>,
         /// The client of this server to answer, if there is one.
         waiting: Option<Waiter>,
         /// The answer to its handshake, if it asked for a new session.
-        connected: Option<ConnectResponse>,
+        connected: Option<Box<ConnectResponse>>,
         /// The connection to close, because the transaction ends or moves its session.
         closing: Option<ConnectionId>,
     },
@@ -59,7 +59,7 @@ pub enum Work {
         /// The client's number for the request.
         xid: i32,
         /// The answer.
-        result: Result<Response, ErrorCode>,
+        result: Box<Result<Response, ErrorCode>>,
     },
     /// Answer a handshake. If the timeout is 0, the connection closes afterwards.
     Connected {
@@ -220,7 +220,7 @@ fn set_config(
 fn apply(
     entry: &TxnEntry,
     waiting: Option<Waiter>,
-    connected: Option<ConnectResponse>,
+    connected: Option<Box<ConnectResponse>>,
     replica: &mut Replica,
     watches: &mut WatchTable,
     clients: &mut impl Clients,
@@ -302,13 +302,13 @@ mod tests {
     #[test]
     fn many_changes_are_performed_in_parts() {
         let apply = |changes| Work::Apply {
-            entry: TxnEntry::new(
+            entry: Box::new(TxnEntry::new(
                 SessionId(1),
                 1,
                 Zxid(1),
                 0,
                 Txn::Multi(vec![error(); changes]),
-            ),
+            )),
             waiting: None,
             connected: None,
             closing: None,

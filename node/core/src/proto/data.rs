@@ -73,6 +73,12 @@ impl AclList {
     pub fn open() -> Self {
         OPEN.0.clone()
     }
+
+    /// True if dropping this frees nothing.
+    #[must_use]
+    pub fn is_shared(&self) -> bool {
+        Arc::strong_count(&self.0) > 1
+    }
 }
 
 impl Deref for AclList {

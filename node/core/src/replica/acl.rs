@@ -241,6 +241,26 @@ fn ip_matches(network: &str, caller: &str) -> bool {
     both.is_some_and(|(network, caller)| network.contains(caller))
 }
 
+/// Lists that wait to be freed. One step can drop thousands of long ones, so later steps free them in parts.
+#[derive(Debug, Default)]
+pub(crate) struct UnusedAcls(Vec<AclList>);
+
+impl UnusedAcls {
+    pub(crate) fn push(&mut self, list: AclList) {
+        self.0.push(list);
+    }
+
+    /// Frees lists, up to [`limits::ACL_FREED_ENTRIES`].
+    pub(crate) fn free_some(&mut self) {
+        let mut freed = 0;
+        while freed < limits::ACL_FREED_ENTRIES
+            && let Some(list) = self.0.pop()
+        {
+            freed += if list.is_shared() { 1 } else { list.len() };
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -18,10 +18,13 @@ pub fn validate(path: &str) -> Result<(), ErrorCode> {
     if rest.is_empty() {
         return Ok(());
     }
-    let valid = rest
-        .split('/')
-        .all(|segment| !matches!(segment, "" | "." | ".."))
-        && rest.chars().all(is_allowed);
+    let mut segments = rest.as_bytes().split(|byte| *byte == b'/');
+    // Without a branch for each byte, the usual path is checked many bytes at a time.
+    let is_plain = rest
+        .bytes()
+        .fold(true, |all, byte| all & matches!(byte, b' '..=b'~'));
+    let valid = segments.all(|segment| !matches!(segment, b"" | b"." | b".."))
+        && (is_plain || rest.chars().all(is_allowed));
     if valid {
         Ok(())
     } else {

@@ -63,5 +63,9 @@ impl Check<'_> {
 }
 
 fn bytes(path: &str) -> isize {
-    limits::ephemeral_weight(path.len(), path.matches('/').count()).cast_signed()
+    limits::ephemeral_weight(
+        path.len(),
+        path.bytes().filter(|byte| *byte == b'/').count(),
+    )
+    .cast_signed()
 }

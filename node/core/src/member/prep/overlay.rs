@@ -9,6 +9,7 @@ use hashbrown::hash_table::Entry;
 use crate::hash::Seed;
 use crate::proto::data::AclList;
 use crate::proto::data::StatPersisted;
+use crate::replica::acl::UnusedAcls;
 use crate::replica::tree::DataTree;
 use crate::zxid::{SessionId, Zxid};
 
@@ -53,6 +54,8 @@ pub struct Overlay {
     /// Sessions whose end is proposed, and with it the deletion of all nodes that the tree still has of them. If there
     /// are very many, they are not recorded one by one.
     ended: BTreeMap<SessionId, Zxid>,
+    /// Lists of deleted nodes that only forgotten changes still had.
+    unused: UnusedAcls,
 }
 
 impl Overlay {
@@ -66,6 +69,7 @@ impl Overlay {
             latest: HashTable::new(),
             ephemerals: BTreeSet::new(),
             ended: BTreeMap::new(),
+            unused: UnusedAcls::default(),
         }
     }
 
@@ -187,7 +191,11 @@ impl Overlay {
             if let Ok(latest) = self.latest.find_entry(change.hash, |it| *it == number) {
                 latest.remove();
             }
+            if let Some(node) = change.node.filter(|node| !node.acl.is_shared()) {
+                self.unused.push(node.acl);
+            }
         }
+        self.unused.free_some();
         self.ended.retain(|_, zxid| *zxid > applied);
     }
 

@@ -6,9 +6,8 @@ use std::hash::BuildHasher;
 use std::ops::{Range, RangeInclusive};
 
 use crate::hash::Seed;
-use crate::limits;
 use crate::proto::data::{Acl, AclList, Id};
-use crate::replica::acl;
+use crate::replica::acl::{self, UnusedAcls};
 use crate::replica::index::Index;
 use crate::replica::slab::Slab;
 
@@ -52,8 +51,10 @@ impl Entry {
 pub(super) struct AclCache {
     entries: Slab<Entry>,
     by_list: Index<AclId>,
-    /// Lists that no node has any more. One transaction can delete thousands of long ones, so later ones free them in parts.
-    unused: Vec<AclList>,
+    /// The slot that was asked for last. Most nodes get the same ACL as the one before, and then no hash is needed.
+    last: Option<AclId>,
+    /// Lists that no node has any more.
+    pub(super) unused: UnusedAcls,
     seed: Seed,
     last_number: i64,
     /// The entries with a positive number, which snapshots list.
@@ -67,7 +68,8 @@ impl AclCache {
         Self {
             entries,
             by_list: Index::default(),
-            unused: Vec::new(),
+            last: None,
+            unused: UnusedAcls::default(),
             seed,
             last_number: 0,
             listed: 0,
@@ -93,15 +95,21 @@ impl AclCache {
 
     /// Returns the slot of an ACL, and counts another use.
     pub(super) fn intern(&mut self, list: &AclList) -> AclId {
+        let last = self.last.filter(|last| self.list(*last) == list);
+        let id = last.unwrap_or_else(|| self.find_or_insert(list));
+        self.last = Some(id);
+        self.add_use(id);
+        id
+    }
+
+    fn find_or_insert(&mut self, list: &AclList) -> AclId {
         let hash = self.seed.hash_one(&**list);
-        let id = self.find(hash, list).unwrap_or_else(|| {
+        self.find(hash, list).unwrap_or_else(|| {
             self.last_number += 1;
             let id = self.insert(self.last_number, hash, list.clone());
             self.by_list.insert(hash, id);
             id
-        });
-        self.add_use(id);
-        id
+        })
     }
 
     fn find(&self, hash: u64, list: &AclList) -> Option<AclId> {
@@ -129,18 +137,9 @@ impl AclCache {
     fn forget(&mut self, id: AclId) {
         let entry = self.entries.remove(id.0, Entry::new(0, 0, AclList::open()));
         self.by_list.remove(entry.hash, id);
+        self.last = None;
         self.listed -= usize::from(entry.number > 0);
         self.unused.push(entry.list);
-    }
-
-    /// Frees unused lists, up to [`limits::ACL_FREED_ENTRIES`].
-    pub(super) fn free_some(&mut self) {
-        let mut freed = 0;
-        while freed < limits::ACL_FREED_ENTRIES
-            && let Some(list) = self.unused.pop()
-        {
-            freed += list.len();
-        }
     }
 
     /// The number of ACLs that a snapshot lists, and a listing of them as they are now.
@@ -244,7 +243,7 @@ impl AclLoader {
                 self.cache.forget(AclId(slot));
             }
         }
-        self.cache.unused = Vec::new();
+        self.cache.unused = UnusedAcls::default();
         self.cache
     }
 }

@@ -64,7 +64,7 @@ impl DataTree {
             ))),
             txn => self.apply_one(header, txn, &mut changes),
         };
-        self.acls.free_some();
+        self.acls.unused.free_some();
         Applied { result, changes }
     }
 
@@ -111,6 +111,7 @@ impl DataTree {
     ) -> Vec<MultiResult> {
         let failed = txns.iter().position(|txn| matches!(txn, Txn::Error { .. }));
         let mut results = Vec::with_capacity(txns.len());
+        changes.reserve(txns.len());
         for (at, txn) in txns.iter().enumerate() {
             results.push(match (failed, txn) {
                 (_, Txn::Error { code }) => MultiResult::Error(ErrorCode(*code)),
@@ -219,9 +220,9 @@ impl DataTree {
         // There are children only if a log is replayed over a fuzzy snapshot; the log will create them again.
         while let Some(leaf) = self.first_leaf_below(id) {
             let path = self.path_of(leaf);
-            self.remove_leaf(leaf, &path, changes);
+            self.remove_leaf(leaf, path, changes);
         }
-        self.remove_leaf(id, path, changes);
+        self.remove_leaf(id, path.to_owned(), changes);
         Ok(())
     }
 
@@ -239,23 +240,24 @@ impl DataTree {
         down.last()
     }
 
-    fn remove_leaf(&mut self, id: NodeId, path: &str, changes: &mut Vec<Change>) {
+    fn remove_leaf(&mut self, id: NodeId, path: String, changes: &mut Vec<Change>) {
         self.before_change(id);
         let parent = self.nodes.parent(id).expect("the root is never removed");
-        changes.push(Change {
-            kind: ChangeKind::Deleted,
-            path: path.to_owned(),
-            acl: self.acl_of(id),
-            parent_acl: self.acl_of(parent),
-        });
-        self.digest = self.digest.wrapping_sub(self.cached_digest_of(id, path));
+        let (acl, parent_acl) = (self.acl_of(id), self.acl_of(parent));
+        self.digest = self.digest.wrapping_sub(self.cached_digest_of(id, &path));
         self.unlist_owner(id);
         self.release_acl(self.nodes.acl(id));
         let bytes = self.nodes.data(id).unwrap_or_default().len();
         self.data_size -= (path.chars().count() + bytes) as i64;
         self.nodes.remove(id);
         self.content_hashes.remove(&id);
-        self.quota_changed(path, -1, -(bytes as i64));
+        self.quota_changed(&path, -1, -(bytes as i64));
+        changes.push(Change {
+            kind: ChangeKind::Deleted,
+            path,
+            acl,
+            parent_acl,
+        });
     }
 
     fn set_data(
@@ -330,7 +332,7 @@ impl DataTree {
             match self.nodes.parent(id).filter(|_| is_leaf) {
                 Some(parent) => {
                     self.count_deletion(parent, path::parent(&path), zxid);
-                    self.remove_leaf(id, &path, changes);
+                    self.remove_leaf(id, path, changes);
                 }
                 None => drop(self.delete(&path, zxid, changes)),
             }

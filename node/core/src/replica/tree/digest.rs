@@ -8,12 +8,24 @@ use crate::replica::path;
 /// The version of the algorithm, as snapshots and transactions carry it.
 pub const DIGEST_VERSION: i32 = 2;
 
+/// Up to this size, it is faster to join the parts of a node than to hash them one by one.
+const SMALL_BYTES: usize = 256;
+
 /// A node's part of the digest. The root's path is empty here. The server's own nodes do not count.
 pub(super) fn node_digest(path: &str, data: Option<&[u8]>, stat: &StatPersisted) -> i64 {
-    match is_excluded(path) {
-        true => 0,
-        false => with_stat(hash_content(path, data), stat),
+    if is_excluded(path) {
+        return 0;
     }
+    let parts = [path.as_bytes(), data.unwrap_or_default(), &fields(stat)];
+    if parts[0].len() + parts[1].len() + parts[2].len() > SMALL_BYTES {
+        return with_stat(hash_content(path, data), stat);
+    }
+    let (mut all, mut len) = ([0; SMALL_BYTES], 0);
+    for part in parts {
+        all[len..][..part.len()].copy_from_slice(part);
+        len += part.len();
+    }
+    i64::from(crc32fast::hash(&all[..len]))
 }
 
 /// The hash of a node's path and data, with which its part of the digest begins.
@@ -26,6 +38,11 @@ pub(super) fn hash_content(path: &str, data: Option<&[u8]>) -> Hasher {
 
 /// Completes a node's part of the digest with its stat.
 pub(super) fn with_stat(mut crc: Hasher, stat: &StatPersisted) -> i64 {
+    crc.update(&fields(stat));
+    i64::from(crc.finalize())
+}
+
+fn fields(stat: &StatPersisted) -> [u8; 60] {
     let mut fields = [0; 60];
     let longs = [
         stat.czxid.0,
@@ -44,8 +61,7 @@ pub(super) fn with_stat(mut crc: Hasher, stat: &StatPersisted) -> i64 {
         fields[40 + at * 4..44 + at * 4].copy_from_slice(&value.to_be_bytes());
     }
     fields[52..].copy_from_slice(&stat.ephemeral_owner.to_be_bytes());
-    crc.update(&fields);
-    i64::from(crc.finalize())
+    fields
 }
 
 /// True if nothing at or below this path counts.

@@ -82,8 +82,8 @@ pub struct DataTree {
     ephemeral_bytes: BTreeMap<SessionId, usize>,
     /// Containers and TTL nodes.
     expiring: BTreeSet<NodeId>,
-    /// True if the tree may contain a quota. Otherwise changes skip the lookup.
-    has_had_quotas: bool,
+    /// The node `/zookeeper/quota`, if the tree may contain a quota. Otherwise changes skip the lookup.
+    quotas: Option<NodeId>,
     digest: i64,
     /// Cached hashes of path and data, for nodes with much data. Each new or deleted child changes its parent's
     /// digest, but not this part of it. And one transaction can delete thousands of such nodes.
@@ -115,7 +115,7 @@ impl DataTree {
             ephemerals: BTreeSet::new(),
             ephemeral_bytes: BTreeMap::new(),
             expiring: BTreeSet::new(),
-            has_had_quotas: false,
+            quotas: None,
             digest: 0,
             content_hashes: BTreeMap::new(),
             data_size: 1,
@@ -209,6 +209,12 @@ impl DataTree {
     #[must_use]
     pub fn get_bytes(&self, path: &[u8]) -> Option<Node<'_>> {
         self.nodes.find(path).map(|id| Node { tree: self, id })
+    }
+
+    /// Looks up many paths, of which siblings often follow each other.
+    pub(crate) fn finder(&self) -> Finder<'_> {
+        let parent = ("", Some(NodeId::ROOT));
+        Finder { tree: self, parent }
     }
 
     /// The number of nodes as ZooKeeper counts them: the root counts twice, because it has two names.
@@ -370,6 +376,29 @@ fn ephemeral_weight(nodes: &Znodes, id: NodeId) -> usize {
     limits::ephemeral_weight(nodes.path_len(id), above.count())
 }
 
+/// Looks up paths, and remembers the parent of the last one.
+pub(crate) struct Finder<'a> {
+    tree: &'a DataTree,
+    parent: (&'a str, Option<NodeId>),
+}
+
+impl<'a> Finder<'a> {
+    /// The same as [`DataTree::get`].
+    pub(crate) fn get(&mut self, path: &'a str) -> Option<Node<'a>> {
+        let tree = self.tree;
+        // The root is nobody's child, and "//a" does not name "/a".
+        let split = path::split(path).filter(|(parent, name)| *parent != "/" && !name.is_empty());
+        let Some((parent, name)) = split else {
+            return tree.get(path);
+        };
+        if self.parent.0 != parent {
+            self.parent = (parent, tree.nodes.find(parent.as_bytes()));
+        }
+        let id = tree.nodes.child(self.parent.1?, name.as_bytes())?;
+        Some(Node { tree, id })
+    }
+}
+
 /// A znode in its tree.
 #[derive(Clone, Copy)]
 pub struct Node<'a> {
@@ -460,5 +489,37 @@ impl std::fmt::Debug for Node<'_> {
             .field("path", &self.path())
             .field("stat", &self.persisted())
             .finish()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_finder_finds_what_the_tree_finds_whatever_came_before() {
+        let tree = DataTree::new(TreeOptions::default());
+        let paths = [
+            "",
+            "/",
+            "//",
+            "zookeeper",
+            "/zookeeper",
+            "//zookeeper",
+            "/zookeeper/",
+            "zookeeper/quota",
+            "/zookeeper//quota",
+            "/none/quota",
+            path::QUOTA,
+            path::CONFIG,
+        ];
+        let mut finder = tree.finder();
+        for path in paths
+            .iter()
+            .flat_map(|first| paths.iter().flat_map(move |then| [first, then]))
+        {
+            let id = |node: Node<'_>| node.id;
+            assert_eq!(finder.get(path).map(id), tree.get(path).map(id), "{path}");
+        }
     }
 }

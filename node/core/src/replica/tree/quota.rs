@@ -129,10 +129,7 @@ impl DataTree {
 
     /// The deepest limited subtree that contains `path`; the tree's own root cannot be limited.
     fn deepest_limited<'a>(&self, path: &'a str) -> Option<&'a str> {
-        if !self.has_had_quotas {
-            return None;
-        }
-        let mut id = self.nodes.find(path::QUOTA.as_bytes())?;
+        let mut id = self.quotas?;
         let (mut end, mut deepest) = (0, None);
         for name in path.strip_prefix('/')?.split('/') {
             let Some(child) = self.nodes.child(id, name.as_bytes()) else {
@@ -150,7 +147,7 @@ impl DataTree {
     /// Updates the quotas after a creation.
     pub(super) fn quota_created(&mut self, path: &str, bytes: usize) {
         if limited_subtree(path, LIMITS).is_some() {
-            self.has_had_quotas = true;
+            self.quotas = self.nodes.find(path::QUOTA.as_bytes());
         } else if let Some(limited) = limited_subtree(path, STATS) {
             self.recount_quota(limited);
         }
@@ -189,7 +186,7 @@ impl DataTree {
             }
             at = self.nodes.next_below(top, id);
         }
-        self.has_had_quotas = !roots.is_empty();
+        self.quotas = Some(top).filter(|_| !roots.is_empty());
         for limited in roots {
             self.recount_quota(&limited);
         }

@@ -31,9 +31,10 @@ impl WatchTable {
             parent_acl,
         } in changes
         {
+            let at = self.find(path);
             match kind {
                 ChangeKind::Created => {
-                    let heard = self.take(path, DATA_TABLE);
+                    let heard = self.take(at, path, DATA_TABLE);
                     self.fire(
                         EventType::NodeCreated,
                         path,
@@ -45,7 +46,7 @@ impl WatchTable {
                     self.fire_parent(path, parent_acl, &mut may_read, fired);
                 }
                 ChangeKind::DataChanged => {
-                    let heard = self.take(path, DATA_TABLE);
+                    let heard = self.take(at, path, DATA_TABLE);
                     self.fire(
                         EventType::NodeDataChanged,
                         path,
@@ -56,8 +57,8 @@ impl WatchTable {
                     );
                 }
                 ChangeKind::Deleted => {
-                    let heard = self.take(path, DATA_TABLE);
-                    let mut child = self.take(path, CHILD_TABLE);
+                    let heard = self.take(at, path, DATA_TABLE);
+                    let mut child = self.take(at, path, CHILD_TABLE);
                     child.retain(|slot| heard.binary_search(slot).is_err());
                     self.fire(
                         EventType::NodeDeleted,
@@ -127,7 +128,8 @@ impl WatchTable {
         fired: &mut Vec<Fired>,
     ) {
         let parent = path::parent(path);
-        let heard = self.take(parent, CHILD_TABLE);
+        let at = (self.child > 0).then(|| self.find(parent)).flatten();
+        let heard = self.take(at, parent, CHILD_TABLE);
         self.fire(
             EventType::NodeChildrenChanged,
             parent,
@@ -163,9 +165,10 @@ impl WatchTable {
 
     /// Returns the connections that an event in a table reaches, sorted, and removes their one-time watches there.
     /// Connections without any watch left keep their slot until [`release_idle`](Self::release_idle).
-    fn take(&mut self, path: &str, table: u8) -> Vec<u32> {
+    /// `at` is where the path was found. The event before may have left it vacant.
+    fn take(&mut self, at: Option<u32>, path: &str, table: u8) -> Vec<u32> {
         let mut heard = Vec::new();
-        if let Some(at) = self.find(path) {
+        if let Some(at) = at.filter(|at| !self.watched[*at].watchers.is_empty()) {
             let mut watchers = std::mem::take(&mut self.watched[at].watchers);
             self.examined += watchers.len() as u64;
             watchers.retain_mut(|watcher| {
@@ -221,7 +224,7 @@ impl WatchTable {
         recursive: &[String],
     ) -> Vec<(EventType, String)> {
         let since = watches.relative_zxid;
-        let mut missed = Vec::new();
+        let (mut missed, mut tree) = (Vec::new(), tree.finder());
         for path in &watches.data {
             match tree.get(path).map(|node| node.persisted().mzxid) {
                 None => missed.push((EventType::NodeDeleted, path.clone())),

@@ -40,6 +40,8 @@ struct Queue {
     /// End of the last packet that is committed.
     committed: u64,
     closing: bool,
+    /// An empty buffer that was sent before. A new one would be copied several times while it grows.
+    spare: BytesMut,
 }
 
 impl Queue {
@@ -85,7 +87,8 @@ impl Link {
     pub fn push(&self, packet: &Packet) -> bool {
         let mut queue = self.queue.lock();
         if !matches!(queue.segments.back(), Some(Segment::Bytes(_))) {
-            queue.segments.push_back(Segment::Bytes(BytesMut::new()));
+            let spare = std::mem::take(&mut queue.spare);
+            queue.segments.push_back(Segment::Bytes(spare));
         }
         let Some(Segment::Bytes(bytes)) = queue.segments.back_mut() else {
             return false;
@@ -162,7 +165,13 @@ async fn send_all(
             (next, queue.closing)
         };
         match next {
-            Some(Segment::Bytes(bytes)) => stream.write_all(&bytes).await?,
+            Some(Segment::Bytes(mut bytes)) => {
+                stream.write_all(&bytes).await?;
+                if bytes.capacity() <= limits::LINK_KEPT_BYTES {
+                    bytes.clear();
+                    link.queue.lock().spare = bytes;
+                }
+            }
             Some(Segment::Snapshot(snapshot)) => {
                 send_snapshot(stream, link, snapshot, progress).await?
             }

@@ -85,6 +85,7 @@ impl Reader {
     }
 
     /// Takes `n` bytes.
+    #[inline]
     pub fn take(&mut self, n: usize) -> Result<Bytes, DecodeError> {
         if self.input.len() < n {
             return Err(self.short(n));
@@ -101,6 +102,7 @@ impl Reader {
         found
     }
 
+    #[inline]
     fn array<const N: usize>(&mut self) -> Result<[u8; N], DecodeError> {
         let Some(bytes) = self.input.first_chunk::<N>().copied() else {
             return Err(self.short(N));
@@ -117,6 +119,7 @@ impl Reader {
     }
 
     /// Reads one value.
+    #[inline]
     pub fn read<T: Jute>(&mut self) -> Result<T, DecodeError> {
         T::read(self)
     }
@@ -158,9 +161,11 @@ pub fn decode<T: Jute>(input: impl Into<Bytes>) -> Result<T, DecodeError> {
 
 impl Jute for bool {
     const MIN_LEN: usize = 1;
+    #[inline]
     fn read(input: &mut Reader) -> Result<Self, DecodeError> {
         Ok(input.array::<1>()? != [0])
     }
+    #[inline]
     fn write(&self, out: &mut BytesMut) {
         out.put_u8(u8::from(*self));
     }
@@ -168,21 +173,25 @@ impl Jute for bool {
 
 impl Jute for i32 {
     const MIN_LEN: usize = 4;
+    #[inline]
     fn read(input: &mut Reader) -> Result<Self, DecodeError> {
         input.array().map(Self::from_be_bytes)
     }
+    #[inline]
     fn write(&self, out: &mut BytesMut) {
-        out.put_i32(*self);
+        out.extend_from_slice(&self.to_be_bytes());
     }
 }
 
 impl Jute for i64 {
     const MIN_LEN: usize = 8;
+    #[inline]
     fn read(input: &mut Reader) -> Result<Self, DecodeError> {
         input.array().map(Self::from_be_bytes)
     }
+    #[inline]
     fn write(&self, out: &mut BytesMut) {
-        out.put_i64(*self);
+        out.extend_from_slice(&self.to_be_bytes());
     }
 }
 

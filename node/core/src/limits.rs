@@ -300,11 +300,17 @@ pub const QUORUM_LINKS: usize = 1_024;
 /// synchronized, by a snapshot if necessary.
 pub const LEARNER_QUEUE_BYTES: usize = 256 * 1024 * 1024;
 
+/// The largest buffer that a connection to another server keeps after it was sent.
+pub const LINK_KEPT_BYTES: usize = 256 * 1024;
+
 /// Bytes of the committed proposals kept in memory.
 pub const COMMITTED_LOG_BYTES: usize = 64 * 1024 * 1024;
 
 /// The most bytes of transactions to write together for one fsync.
 pub const LOG_BATCH_BYTES: usize = 4 * 1024 * 1024;
+
+/// Zeros that are written ahead of small batches in the log. Their flushes then need not record that new blocks are in use.
+pub const LOG_ZEROS_BYTES: usize = 256 * 1024;
 
 /// Bytes of transactions that may wait for space on a full disk. Beyond that the process ends. At half of it, a learner
 /// leaves its leader, which then sends it no more.

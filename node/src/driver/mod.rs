@@ -18,10 +18,11 @@ use anyhow::anyhow;
 use node_core::limits;
 use node_core::member::work::{self, Clients, Work};
 use node_core::member::{Clock, Event as MemberEvent, config_in};
-use node_core::peer::effect::{Input, LogCommand};
+use node_core::peer::effect::{Effect, Input, LogCommand};
 use node_core::peer::standing::Standing;
 use node_core::proto::data::SessionTimeout;
 use node_core::proto::election::PeerState;
+use node_core::proto::quorum::Packet;
 use node_core::replica::Replica;
 use node_core::server::{Event, Output, Server, Step};
 use node_core::zxid::{ServerId, SessionId, Time};
@@ -272,8 +273,12 @@ impl Driver {
                     self.input(Input::SignOfLife(link)).await?;
                 }
                 for packet in packets {
+                    // These are only queued or stored. That takes hardly longer than to read the clock.
+                    let is_quick = matches!(packet, Packet::Request(_) | Packet::Proposal(_));
                     self.packet(link, packet).await?;
-                    self.end_turn_if_long(begun).await?;
+                    if !is_quick {
+                        self.end_turn_if_long(begun).await?;
+                    }
                 }
                 Ok(())
             }
@@ -364,7 +369,11 @@ impl Driver {
 
     async fn carry_out(&mut self, mut output: Output) -> anyhow::Result<()> {
         for step in output.steps.drain(..) {
-            self.step(step).await?;
+            match step {
+                // Most steps are of this kind, and need no future.
+                Step::Effect(Effect::Send { link, packet }) => self.links.send(link, &packet),
+                step => self.step(step).await?,
+            }
         }
         self.output = output;
         Ok(())

@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use bytes::{BufMut, Bytes, BytesMut};
+use bytes::{Buf, BufMut, Bytes, BytesMut};
 
 use super::data::{Id, SessionTimeout};
 use super::txn::TxnHeader;
@@ -375,7 +375,17 @@ impl Packet {
 
     /// Appends the record to `out`.
     pub fn encode(&self, out: &mut BytesMut) {
-        self.to_wire().write(out);
+        // The packets of every write need no record in between.
+        match self {
+            Self::Commit(zxid) => out.put_slice(&bare(kind::COMMIT, *zxid)),
+            Self::Proposal(Proposal { zxid, data }) => {
+                out.reserve(BARE_LEN + data.len());
+                out.put_slice(&bare(kind::PROPOSAL, *zxid)[..12]);
+                data.write(out);
+                out.put_i32(-1);
+            }
+            _ => self.to_wire().write(out),
+        }
     }
 
     /// Decodes a record from the wire.
@@ -386,7 +396,7 @@ impl Packet {
             data,
             auth,
         } = wire;
-        let bytes = data.clone().unwrap_or_default();
+        let (has_data, bytes) = (data.is_some(), data.unwrap_or_default());
         Ok(match kind {
             kind::REQUEST => {
                 let mut input = Reader::new(bytes);
@@ -404,7 +414,7 @@ impl Packet {
             kind::COMMIT => Self::Commit(zxid),
             kind::PING => Self::Ping {
                 zxid,
-                sessions: data.map(read_sessions).transpose()?,
+                sessions: has_data.then(|| read_sessions(bytes)).transpose()?,
             },
             kind::REVALIDATE if bytes.len() == 9 => {
                 let mut input = Reader::new(bytes);
@@ -422,7 +432,7 @@ impl Packet {
             },
             kind::NEW_LEADER => Self::NewLeader {
                 epoch: epoch_start(zxid)?,
-                config: data,
+                config: has_data.then_some(bytes),
             },
             kind::FOLLOWER_INFO => Self::FollowerInfo {
                 accepted_epoch: epoch_start(zxid)?,
@@ -462,6 +472,17 @@ impl Packet {
     }
 }
 
+/// The length of a record without data and identities.
+const BARE_LEN: usize = 20;
+
+/// A record without data and identities.
+fn bare(kind: i32, zxid: Zxid) -> [u8; BARE_LEN] {
+    let mut record = [0xff; BARE_LEN];
+    record[..4].copy_from_slice(&kind.to_be_bytes());
+    record[4..12].copy_from_slice(&zxid.0.to_be_bytes());
+    record
+}
+
 /// Checks that the transaction has a header, and that its zxid is that of the packet.
 fn proposal(zxid: Zxid, data: Bytes) -> Result<Proposal, DecodeError> {
     if data.len() < TXN_HEADER_LEN {
@@ -470,7 +491,7 @@ fn proposal(zxid: Zxid, data: Bytes) -> Result<Proposal, DecodeError> {
             left: data.len(),
         });
     }
-    let inner: Zxid = Reader::new(data.slice(12..20)).read()?;
+    let inner = Zxid((&data[12..]).get_i64());
     if inner != zxid {
         return Err(DecodeError::Value {
             what: "the zxid in a proposal's header",
@@ -556,6 +577,11 @@ pub fn decode_packet(input: &mut BytesMut, max_len: usize) -> Result<Option<Pack
     let Some(len) = packet_len(input, max_len)? else {
         return Ok(None);
     };
+    if len == BARE_LEN && input[..len] == bare(kind::COMMIT, Zxid((&input[4..]).get_i64())) {
+        let zxid = Zxid((&input[4..]).get_i64());
+        input.advance(len);
+        return Ok(Some(Packet::Commit(zxid)));
+    }
     let record = input.split_to(len).freeze();
     Packet::from_wire(jute::decode(record)?).map(Some)
 }

@@ -137,11 +137,11 @@ impl Txn {
 
     /// Reads the body of a transaction with the number `op`.
     pub fn read(op: i32, input: &mut Reader) -> Result<Self, DecodeError> {
-        let unsupported = DecodeError::Value {
+        let unsupported = || DecodeError::Value {
             what: "the type of a transaction",
             value: op.into(),
         };
-        Ok(match OpCode::from_number(op).ok_or(unsupported.clone())? {
+        Ok(match OpCode::from_number(op).ok_or_else(unsupported)? {
             OpCode::CreateSession => Self::CreateSession {
                 timeout_ms: input.read()?,
             },
@@ -185,7 +185,7 @@ impl Txn {
             OpCode::Error => Self::Error {
                 code: input.read()?,
             },
-            _ => return Err(unsupported),
+            _ => return Err(unsupported()),
         })
     }
 

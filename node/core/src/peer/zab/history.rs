@@ -32,8 +32,8 @@ enum Rewrite {
 pub(crate) struct History {
     /// The zxid before the first entry.
     base: Zxid,
-    /// The header of the transaction at `base`, if that was an entry before.
-    base_txn: Option<TxnHeader>,
+    /// The transaction at `base`, if that was an entry before.
+    base_txn: Option<Proposal>,
     entries: VecDeque<Proposal>,
     bytes: usize,
     last: Zxid,
@@ -144,7 +144,7 @@ impl History {
     /// The header of the transaction at `zxid`, if it is known.
     pub(crate) fn txn_at(&self, zxid: Zxid) -> Option<TxnHeader> {
         if zxid == self.base {
-            return self.base_txn;
+            return self.base_txn.as_ref()?.header().ok();
         }
         let at = self.entries.binary_search_by_key(&zxid, |p| p.zxid).ok()?;
         self.entries[at].header().ok()
@@ -165,12 +165,11 @@ impl History {
 
     fn trim(&mut self) {
         while self.entries.len() > KEEP_COUNT || self.bytes > KEEP_BYTES {
-            let Some(first) = self.entries.front().filter(|p| p.zxid < self.applied) else {
+            let Some(first) = self.entries.pop_front_if(|p| p.zxid < self.applied) else {
                 return;
             };
-            (self.base, self.base_txn) = (first.zxid, first.header().ok());
             self.bytes -= first.data.len();
-            self.entries.pop_front();
+            (self.base, self.base_txn) = (first.zxid, Some(first));
         }
     }
 

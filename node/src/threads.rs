@@ -7,7 +7,7 @@
 
 use std::cell::Cell;
 use std::future::poll_fn;
-use std::pin::pin;
+use std::pin::Pin;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -116,9 +116,9 @@ impl Turn {
         is_long
     }
 
-    /// Waits for an event. Unless it has happened already, the turn ends, and the event begins another.
-    pub async fn wait<T>(&mut self, event: impl Future<Output = T>) -> T {
-        let mut event = pin!(event);
+    /// Waits for an event. Unless it has happened already, the turn ends, and the event begins another. It comes pinned, because
+    /// every task would have room for two copies otherwise.
+    pub async fn wait<T>(&mut self, mut event: Pin<&mut impl Future<Output = T>>) -> T {
         poll_fn(|cx| {
             let polled = event.as_mut().poll(cx);
             if polled.is_pending() {

@@ -7,6 +7,7 @@
 mod requests;
 mod set_watches;
 
+use std::future::poll_fn;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -283,18 +284,18 @@ impl Task {
             let looks_again = waits && (was_early || !listen_again.is_elapsed());
             turn.end_if_long().await;
             let is_timed = self.state == State::New || parting || may_be_gone || self.must_leave();
-            let event = async {
+            let woken = turn.wait(pin!(async {
                 tokio::select! {
                     () = self.connection.changed.notified() => Woken::ToGoOn,
                     () = renewed, if pause == Pause::Freshness => Woken::ToGoOn,
                     () = sleep(RETRY_PAUSE), if pause == Pause::Room => Woken::ToGoOn,
                     () = &mut listen_again, if looks_again => Woken::ToGoOn,
-                    _ = self.stream.writable(), if !unsent.is_empty() => Woken::ToGoOn,
-                    ready = self.stream.readable(), if listens => Woken::Readable(ready.is_ok()),
+                    _ = poll_fn(|cx| self.stream.poll_write_ready(cx)), if !unsent.is_empty() => Woken::ToGoOn,
+                    ready = poll_fn(|cx| self.stream.poll_read_ready(cx)), if listens => Woken::Readable(ready.is_ok()),
                     () = &mut timeout, if is_timed => Woken::TimedOut,
                 }
-            };
-            match turn.wait(event).await {
+            })).await;
+            match woken {
                 Woken::ToGoOn => {}
                 Woken::Readable(is_open) => {
                     if waits {

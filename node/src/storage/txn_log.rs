@@ -10,6 +10,7 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
+use node_core::limits;
 use node_core::zxid::{Epoch, Zxid};
 
 use super::dirs::{self, DataFile, LOG};
@@ -95,6 +96,8 @@ struct OpenFile {
     position: u64,
     /// Size including the reserved space.
     size: u64,
+    /// End of the zeros that were written into the reserved space.
+    zeroed: u64,
     /// True if the file's name is on stable storage.
     published: bool,
 }
@@ -343,6 +346,7 @@ impl TxnLog {
         open.reserve(needed, self.options.preallocate_bytes);
         if self.options.force_sync {
             open.mark_begin()?;
+            open.write_zeros(needed)?;
         }
         open.file
             .write_at(&self.buffer, open.position)
@@ -367,7 +371,7 @@ impl TxnLog {
             sync_time,
         };
         self.buffer.clear();
-        self.buffer.shrink_to(node_core::limits::LOG_BATCH_BYTES);
+        self.buffer.shrink_to(limits::LOG_BATCH_BYTES);
         self.waiting = 0;
         // Once for each file, so that its existence is recorded durably.
         if let Some(marks) = self
@@ -528,6 +532,7 @@ impl OpenFile {
             first,
             position: header,
             size: header,
+            zeroed: header,
             published: false,
         })
     }
@@ -544,6 +549,19 @@ impl OpenFile {
                 tracing::warn!(file = %self.path.display(), error = %e, "cannot reserve space for the log; writes go on without it")
             }
         }
+    }
+
+    /// Writes zeros behind a small batch of `needed` bytes, if it reaches the end of the earlier ones. The reserved space reads
+    /// as zeros anyway. But the first write to each of its blocks changes the file's metadata, which must be flushed, too.
+    fn write_zeros(&mut self, needed: u64) -> Result<(), StorageError> {
+        let (end, ahead) = (self.position + needed, limits::LOG_ZEROS_BYTES as u64);
+        if end <= self.zeroed || needed > ahead / 16 || !self.published {
+            return Ok(());
+        }
+        self.zeroed = self.size.clamp(end, end + ahead);
+        let zeros = vec![0; (self.zeroed - end) as usize];
+        let written = self.file.write_at(&zeros, end);
+        may_lag(written.map_err(StorageError::io("write", &self.path)))
     }
 
     /// Notes in the header where the next flush begins. After a power failure any part of that flush may be on disk,

@@ -11,7 +11,7 @@ pub(crate) struct Args {
     /// Parts to run
     #[arg(long, value_enum, value_delimiter = ',', default_values_t = Part::value_variants().to_vec())]
     pub(crate) parts: Vec<Part>,
-    /// Run only cases whose name contains this text; may be repeated
+    /// Run only cases whose name contains this text, or begins with it after `^`; may be repeated
     #[arg(long)]
     only: Vec<String>,
     /// Systems to measure, in the order of each round
@@ -58,6 +58,7 @@ pub(crate) struct Args {
 
 impl Args {
     pub(crate) fn selects(&self, case: &str) -> bool {
+        let case = format!("^{case}");
         self.only.is_empty() || self.only.iter().any(|text| case.contains(text))
     }
 }

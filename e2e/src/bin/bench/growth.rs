@@ -27,6 +27,7 @@ pub(crate) fn large(args: &Args, system: System) -> Result<Sample> {
     let mut sample = loads::measure(args, &ensemble, &MODERATE, &paths, 3 * args.seconds)?;
     sample.sort_by_key(|(metric, _)| *metric != "p99.9 ms");
     sample.push(("snapshots", snapshots_since(&ensemble, start)? as f64));
+    finish_snapshots(&ensemble)?;
     sample.extend(recovery::restart(args, &mut ensemble)?);
     ensemble.passed()?;
     Ok(sample)
@@ -80,9 +81,18 @@ fn measure(args: &Args, size: Size) -> Result<Sample> {
     let paths = setup::spread(size.nodes);
     let mut sample = loads::measure(args, &ensemble, &MODERATE, &paths, args.seconds)?;
     idle.stop();
+    finish_snapshots(&ensemble)?;
     sample.extend(recovery::restart(args, &mut ensemble)?);
     ensemble.passed()?;
     Ok(sample)
+}
+
+/// Waits until no server has written to a snapshot for a second. Otherwise a restart would replay the log that filled the tree.
+fn finish_snapshots(ensemble: &Ensemble) -> Result<()> {
+    wait_for("the snapshots", 4 * MAX_WAIT, || {
+        let recent = snapshots_since(ensemble, SystemTime::now() - Duration::from_secs(1))?;
+        Ok((recent == 0).then_some(()))
+    })
 }
 
 /// Number of snapshot files that all servers have written to since `start`.

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use anyhow::{Result, ensure};
 
+use e2e::client::Request;
 use e2e::servers::{Ensemble, Kind, Server};
 
 use crate::args::{Args, System};
@@ -21,6 +22,7 @@ pub(crate) fn measure(args: &Args, system: System) -> Result<Sample> {
     let sessions = setup::open_sessions(&ensemble)?;
     let with_sessions = used(&ensemble)?;
     setup::fill(&ensemble, args.nodes)?;
+    push_out_transactions(&ensemble)?;
     let with_nodes = used(&ensemble)?;
     // On each server, 100 clients watch the same 10,000 nodes.
     let watched = args.nodes.min(10_000);
@@ -73,9 +75,18 @@ pub(crate) fn measure(args: &Args, system: System) -> Result<Sample> {
     Ok(values(0).chain(values(1)).collect())
 }
 
-/// Resident memory and live heap of all servers in bytes, after a pause in which they finish their work.
+/// Both kinds of server keep their last 500 transactions in memory. Those that filled the tree hold a third of its data again.
+fn push_out_transactions(ensemble: &Ensemble) -> Result<()> {
+    let mut client = setup::connect(ensemble.servers[0].address())?;
+    let writes: Vec<_> = (0..600).map(|_| Request::set("/bench", b"", -1)).collect();
+    client.pipeline(&writes)?;
+    Ok(())
+}
+
+/// Resident memory and live heap of all servers in bytes, after a pause in which they finish their work. Our allocator gives free
+/// memory back within ten seconds.
 fn used(ensemble: &Ensemble) -> Result<[Option<f64>; 2]> {
-    std::thread::sleep(Duration::from_secs(2));
+    std::thread::sleep(Duration::from_secs(12));
     let heap = ensemble.servers.iter().map(live_heap).sum();
     let rss: u64 = ensemble
         .servers

@@ -3,7 +3,9 @@
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use node_core::proto::data::{Acl, AclList, Id};
+use node_core::hash::Seed;
+use node_core::member::prep::overlay::{Node, Overlay};
+use node_core::proto::data::{Acl, AclList, Id, StatPersisted};
 use node_core::proto::txn::{CreateOp, CreateTxn, Txn, TxnEntry};
 use node_core::replica::Replica;
 use node_core::replica::tree::{ImageReader, TreeOptions};
@@ -57,6 +59,26 @@ fn the_end_of_a_session_frees_long_acls_in_parts() {
     let kept = [END, END, END].map(|txn| {
         apply(&mut replica, txn);
         held(&replica)
+    });
+    assert_eq!(kept, [125, 50, 0]);
+}
+
+/// The leader's record of pending changes can be the last to have the lists of deleted nodes. The next write freed them all.
+#[test]
+fn the_overlay_frees_long_acls_in_parts() {
+    let mut overlay = Overlay::new(Seed::default());
+    for n in 0..200 {
+        let node = Node {
+            stat: StatPersisted::default(),
+            children: 0,
+            data_len: 0,
+            acl: long_acl(n),
+        };
+        overlay.put(Zxid(1), &format!("/{n}"), Some(node));
+    }
+    let kept = [(); 3].map(|()| {
+        overlay.forget_applied(Zxid(1));
+        format!("{overlay:?}").matches("\"1:x\"").count()
     });
     assert_eq!(kept, [125, 50, 0]);
 }

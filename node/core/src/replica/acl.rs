@@ -256,7 +256,7 @@ impl UnusedAcls {
         while freed < limits::ACL_FREED_ENTRIES
             && let Some(list) = self.0.pop()
         {
-            freed += if list.is_shared() { 1 } else { list.len() };
+            freed += list.len();
         }
     }
 }

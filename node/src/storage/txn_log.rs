@@ -6,21 +6,22 @@
 //! written anything. Only if the disk was full ([`StorageError::is_full`]) the same call may be repeated. Then
 //! nothing was done, or nothing that cannot be done twice.
 
+mod open_file;
+
 use std::io::ErrorKind;
-use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant};
+use std::path::Path;
+use std::time::Duration;
 
 use node_core::limits;
 use node_core::zxid::{Epoch, Zxid};
 
-use super::dirs::{self, DataFile, LOG};
-use super::files::{Dir, DiskFile, Open};
+use super::dirs::{self, DataFile};
+use super::files::{Dir, Open};
 use super::log_ends::{self, End};
-use super::log_file::{
-    BEGIN_MARK_AT, FILE_HEADER, LogFileReader, Next, begin_mark, file_header, put_record,
-};
+use super::log_file::{BEGIN_MARK_AT, LogFileReader, Next, begin_mark, put_record};
 use super::marks::{self, Marks};
 use super::{StorageError, not_voting, snapshot, standalone};
+use open_file::OpenFile;
 
 /// Options for writing the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -84,22 +85,6 @@ struct CutPoint {
     end: u64,
     /// The last transaction that stays in it.
     last: Zxid,
-}
-
-#[derive(Debug)]
-struct OpenFile {
-    file: Box<dyn DiskFile>,
-    path: PathBuf,
-    /// The zxid in its name.
-    first: Zxid,
-    /// Offset of the next record.
-    position: u64,
-    /// Size including the reserved space.
-    size: u64,
-    /// End of the zeros that were written into the reserved space.
-    zeroed: u64,
-    /// True if the file's name is on stable storage.
-    published: bool,
 }
 
 impl TxnLog {
@@ -346,13 +331,14 @@ impl TxnLog {
         open.reserve(needed, self.options.preallocate_bytes);
         if self.options.force_sync {
             open.mark_begin()?;
-            open.write_zeros(needed)?;
         }
         open.file
             .write_at(&self.buffer, open.position)
             .map_err(StorageError::io("write", &open.path))?;
         let is_first = !open.published;
         let sync_time = if self.options.force_sync {
+            // After the records, which must get the last free blocks of a disk that cannot reserve any.
+            open.write_zeros(needed)?;
             open.sync(&self.dir)?
         } else {
             Duration::ZERO
@@ -514,91 +500,4 @@ fn may_lag(marked: Result<(), StorageError>) -> Result<(), StorageError> {
         Err(error) if error.is_full() => Ok(()),
         other => other,
     }
-}
-
-impl OpenFile {
-    fn create(dir: &Dir, first: Zxid) -> Result<Self, StorageError> {
-        let path = dirs::data_path(dir, LOG, first);
-        // A file of that name would already hold this transaction, so it is never overwritten.
-        let file = dir.write(&path, Open::New)?;
-        if let Err(e) = file.write_at(&file_header(), 0) {
-            dir.remove(&path)?;
-            return Err(StorageError::io("write", &path)(e));
-        }
-        let header = FILE_HEADER as u64;
-        Ok(Self {
-            file,
-            path,
-            first,
-            position: header,
-            size: header,
-            zeroed: header,
-            published: false,
-        })
-    }
-
-    /// Reserves space for `needed` more bytes. A failure does no harm: the write itself shows whether there is room.
-    fn reserve(&mut self, needed: u64, step: u64) {
-        let Some(size) = padded_size(self.position + needed, self.size, step) else {
-            return;
-        };
-        match self.file.reserve(self.size, size) {
-            Ok(()) => self.size = size,
-            Err(e) if e.kind() == ErrorKind::StorageFull => {}
-            Err(e) => {
-                tracing::warn!(file = %self.path.display(), error = %e, "cannot reserve space for the log; writes go on without it")
-            }
-        }
-    }
-
-    /// Writes zeros behind a small batch of `needed` bytes, if it reaches the end of the earlier ones. The reserved space reads
-    /// as zeros anyway. But the first write to each of its blocks changes the file's metadata, which must be flushed, too.
-    fn write_zeros(&mut self, needed: u64) -> Result<(), StorageError> {
-        let (end, ahead) = (self.position + needed, limits::LOG_ZEROS_BYTES as u64);
-        if end <= self.zeroed || needed > ahead / 16 || !self.published {
-            return Ok(());
-        }
-        self.zeroed = self.size.clamp(end, end + ahead);
-        let zeros = vec![0; (self.zeroed - end) as usize];
-        let written = self.file.write_at(&zeros, end);
-        may_lag(written.map_err(StorageError::io("write", &self.path)))
-    }
-
-    /// Notes in the header where the next flush begins. After a power failure any part of that flush may be on disk,
-    /// and that is not damage.
-    fn mark_begin(&mut self) -> Result<(), StorageError> {
-        self.file
-            .write_at(&begin_mark(self.position), BEGIN_MARK_AT)
-            .map_err(StorageError::io("write", &self.path))?;
-        if !self.published {
-            // The header itself must not be among the missing parts.
-            self.file
-                .sync_data()
-                .map_err(StorageError::flush(&self.path))?;
-        }
-        Ok(())
-    }
-
-    /// Flushes the file, and after its first write also its name.
-    fn sync(&mut self, dir: &Dir) -> Result<Duration, StorageError> {
-        let begin = Instant::now();
-        self.file
-            .sync_data()
-            .map_err(StorageError::flush(&self.path))?;
-        if !self.published {
-            dir.sync()?;
-            self.published = true;
-        }
-        Ok(begin.elapsed())
-    }
-}
-
-/// New size of a file that is written up to `end`, or `None` if the reserved space still suffices. Like Apache, grows
-/// by whole steps as soon as there is no room for another small record.
-fn padded_size(end: u64, size: u64, step: u64) -> Option<u64> {
-    const SPARE: u64 = 4096;
-    if step == 0 || end + SPARE < size {
-        return None;
-    }
-    Some(size + ((end + SPARE - size) / step + 1) * step)
 }

@@ -1,7 +1,7 @@
 //! Counts the instructions of the core's hot paths with callgrind, so that a regression shows on a noisy machine too.
 //! A request is decoded, checked, applied and answered. Sockets, the log and the broadcast are not counted.
 //!
-//! The figures depend on the compiler and the profile. The recorded ones are from a release build.
+//! The figures depend on the compiler and the profile. The recorded ones are from the build that `e2e/cluster/images` makes for CI.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;

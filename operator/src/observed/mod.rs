@@ -218,14 +218,14 @@ pub const LAG_MAX: u64 = 5_000;
 
 impl Observed {
     /// Takes the membership that the leader reports, without the `external` observers. No quorum needs them, and changes of the
-    /// membership name only the servers that they concern. An id that has a home here is a member's, whatever the manifest says.
+    /// membership name only the servers that they concern. A server at a member's address is that member, whatever the manifest says.
     pub fn set_committed(&mut self, reported: Option<Membership>, external: &BTreeSet<ServerId>) {
         self.committed = reported;
         if let Some(committed) = &mut self.committed {
             committed.servers.retain(|id, server| {
-                server.role == Role::Voter
-                    || self.members.contains_key(id)
-                    || !external.contains(id)
+                let member = self.members.get(id);
+                let is_ours = member.is_some_and(|it| it.address.is_same_place(&server.address));
+                is_ours || server.role == Role::Voter || !external.contains(id)
             });
         }
     }

@@ -328,7 +328,7 @@ fn create(
         if members(observed, committed, role).count() >= cluster.role(role).replicas {
             continue;
         }
-        if let Some(id) = kept(observed, role) {
+        if let Some(id) = kept(cluster, observed, role) {
             return Verdict::Do(Step::Return { id });
         }
         if let Some(id) = frees_its_node(observed).filter(|_| role == Role::Voter) {
@@ -365,12 +365,15 @@ fn frees_its_node(observed: &Observed) -> Option<ServerId> {
 
 /// An observer that was scaled down and has kept its data. Voters do not return: their data has an old membership, in
 /// which they might form a quorum.
-fn kept(observed: &Observed, role: Role) -> Option<ServerId> {
+fn kept(cluster: &Cluster, observed: &Observed, role: Role) -> Option<ServerId> {
     let returns = |member: &Member| {
         let away = matches!(member.instance, Instance::New | Instance::Stopped);
         member.role == Role::Observer && member.retired && !member.replaced && away
     };
-    let mut members = observed.members.iter();
+    let mut members = observed
+        .members
+        .iter()
+        .filter(|(id, _)| !cluster.external.contains(id));
     let kept = members.find(|(_, member)| role == Role::Observer && returns(member));
     kept.map(|(id, _)| *id)
 }

@@ -66,7 +66,10 @@ impl Given {
     pub(crate) fn patch(&self, pod: &Pod, own: &Texts) -> Option<Value> {
         let noted = Self::noted_on(pod);
         let mut given = self.clone();
-        given.tolerations = with_more(&noted.tolerations, &self.tolerations);
+        if self.needs_new_pod(pod) {
+            // The new ones may be a mistake, and this pod could not get rid of them either.
+            given.tolerations.clone_from(&noted.tolerations);
+        }
         let texts = |it: &Self| json!({"labels": it.labels, "annotations": it.annotations});
         let mut metadata = difference(&texts(&noted), texts(self));
         for (key, value) in own {
@@ -82,17 +85,21 @@ impl Given {
         metadata["annotations"][names::GIVEN] = given.text().into();
         let mut patch = json!({ "metadata": metadata });
         if tolerates_more {
-            let has = pod.spec.as_ref().and_then(|it| it.tolerations.as_deref());
-            let all = with_more(has.unwrap_or_default(), &self.tolerations);
-            patch["spec"]["tolerations"] = json!(all);
+            // The first one that matches a taint counts, and Kubernetes has added some of its own.
+            let has = pod
+                .spec
+                .iter()
+                .flat_map(|it| it.tolerations.iter().flatten());
+            let others = has.filter(|it| !self.tolerations.contains(it));
+            patch["spec"]["tolerations"] = self
+                .tolerations
+                .iter()
+                .chain(others)
+                .map(|it| json!(it))
+                .collect();
         }
         Some(patch)
     }
-}
-
-fn with_more(has: &[Toleration], wanted: &[Toleration]) -> Vec<Toleration> {
-    let more = wanted.iter().filter(|it| !has.contains(it));
-    has.iter().chain(more).cloned().collect()
 }
 
 const SAFE_TO_EVICT: &str = "cluster-autoscaler.kubernetes.io/safe-to-evict";

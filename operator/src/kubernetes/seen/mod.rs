@@ -155,18 +155,10 @@ pub fn observed(
         if parts.pod.is_some_and(is_of_earlier_ensemble) {
             member.instance = Instance::Stopping;
         }
-        if let (Instance::Failed, Some(failed)) = (member.instance, parts.pod) {
-            let now = pod::pod(ensemble, cluster, desired, settings, *id, member.role);
-            member
-                .template_hash
-                .take_if(|_| !is_made_like(failed, &now));
-        }
-        if parts
-            .pod
-            .is_some_and(|pod| Given::of(cluster, member.role).needs_new_pod(pod))
-        {
-            // This comes from the manifest, so it does not wait for a turn.
-            (member.template_hash, member.manifest_hash) = (None, Some(String::new()));
+        if let Some(pod) = parts.pod {
+            let role = member.role;
+            let anew = || pod::pod(ensemble, cluster, desired, settings, *id, role);
+            note_outdated_pod(cluster, &mut member, pod, anew);
         }
         adoption::note_copy(ensemble, parts.data, &mut member);
         if !member.retired {
@@ -190,6 +182,17 @@ pub fn observed(
     find_stale_files(&mut observed, cluster, seen);
     note_outdated_service(&mut observed, desired, status);
     Ok(observed)
+}
+
+/// Notes if a pod must be replaced although the hash of its template says otherwise. `anew` is the pod that would be created now.
+fn note_outdated_pod(cluster: &Cluster, member: &mut Member, pod: &Pod, anew: impl Fn() -> Pod) {
+    if member.instance == Instance::Failed && !is_made_like(pod, &anew()) {
+        member.template_hash = None;
+    }
+    if Given::of(cluster, member.role).needs_new_pod(pod) {
+        // This comes from the manifest, so it does not wait for a turn.
+        (member.template_hash, member.manifest_hash) = (None, Some(String::new()));
+    }
 }
 
 /// Notes which pods serve, or have served, though the current template should replace them.

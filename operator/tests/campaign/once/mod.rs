@@ -1,9 +1,11 @@
 //! Stories that are played once, without crashes. Each checks something that a user sees: an object, the status, an
 //! event or a metric.
 
+mod foreign_servers;
 mod neighbours;
 mod releases;
 mod reports;
+mod running_pods;
 mod settings;
 
 use serde_json::Value;

@@ -1,10 +1,8 @@
 //! The effect of single settings of the operator and of the spec.
 
-use k8s_openapi::api::core::v1::Secret;
 use operator::kubernetes::objects::names;
-use operator::membership::{Role, ServerId};
-use operator::reconfigure::Change;
-use serde_json::{Value, json};
+use operator::membership::ServerId;
+use serde_json::json;
 
 use super::{applied, play, running};
 use crate::process::Watch;
@@ -27,61 +25,6 @@ fn members_find_each_other_once_the_cluster_domain_is_corrected() {
         assert_eq!(sim.each("persistentvolumeclaims", "/metadata/uid"), claims);
         Ok(())
     });
-}
-
-#[test]
-fn new_labels_annotations_and_tolerations_restart_nobody() {
-    play(async || {
-        let mut sim = running(spec(3, 0)).await;
-        let pods = sim.each("pods", "/metadata/uid");
-        sim.edit(|spec| spec["pod"] = json!({"labels": {"a": "b"}, "annotations": {"c": "d"}}));
-        for keys in [&["one"][..], &["two", "one"]] {
-            sim.edit(|spec| spec["pod"]["tolerations"] = tolerations(keys));
-            sim.converge().await?;
-        }
-        assert_eq!(sim.each("pods", "/metadata/labels/a"), ["b"; 3]);
-        assert_eq!(sim.each("pods", "/metadata/annotations/c"), ["d"; 3]);
-        assert_eq!(sim.each("pods", "/metadata/uid"), pods);
-        for pod in ["demo-1", "demo-2", "demo-3"] {
-            assert_eq!(tolerated(&sim, pod), ["one", "two"]);
-        }
-        Ok(())
-    });
-}
-
-/// Kubernetes can do neither to a pod that exists.
-#[test]
-fn taking_a_toleration_away_or_changing_the_priority_restarts_the_members() {
-    play(async || {
-        let mut sim = running(spec(3, 0)).await;
-        sim.edit(|spec| spec["pod"]["tolerations"] = tolerations(&["one", "two"]));
-        sim.converge().await?;
-        for (field, value) in [
-            ("tolerations", tolerations(&["two", "three"])),
-            ("priorityClassName", json!("data")),
-        ] {
-            let before = sim.each("pods", "/metadata/uid");
-            sim.edit(|spec| spec["pod"][field] = value);
-            sim.converge().await?;
-            let pods = sim.each("pods", "/metadata/uid");
-            assert!(pods.iter().all(|pod| !before.contains(pod)), "{field}");
-            assert_eq!(tolerated(&sim, "demo-1"), ["two", "three"]);
-        }
-        Ok(())
-    });
-}
-
-fn tolerations(keys: &[&str]) -> Value {
-    let of = |key| json!({"key": key, "operator": "Exists"});
-    keys.iter().map(of).collect()
-}
-
-/// The keys that a pod tolerates, without those that Kubernetes adds by itself.
-fn tolerated(sim: &Sim, pod: &str) -> Vec<String> {
-    let pod = sim.object("pods", pod);
-    let all = pod["spec"]["tolerations"].as_array().into_iter().flatten();
-    let keys = all.filter_map(|it| it["key"].as_str().map(str::to_owned));
-    keys.filter(|key| !key.contains("kubernetes.io")).collect()
 }
 
 #[test]
@@ -213,52 +156,4 @@ fn observers_that_come_and_go_use_up_neither_ids_nor_volumes() {
         assert_eq!(claims, ["data-demo-1", "data-demo-2"]);
         Ok(())
     });
-}
-
-/// The manifest alone decides who is a member.
-#[test]
-fn a_server_that_was_added_by_hand_is_removed_with_an_event() {
-    play(async || {
-        let mut sim = running(spec(3, 0)).await;
-        add_observer_by_hand(&sim, 99);
-        sim.converge().await?;
-        assert_eq!(sim.world.lock().members(Role::Observer), []);
-        sim.assert_event("99");
-        Ok(())
-    });
-}
-
-#[test]
-fn an_external_observer_stays_through_changes_as_long_as_the_manifest_names_it() {
-    play(async || {
-        let mut sim = running(spec(3, 0)).await;
-        sim.edit(|spec| spec["observers"]["external"] = json!([4]));
-        add_observer_by_hand(&sim, 4);
-        sim.edit(|spec| spec["restartedAt"] = json!("now"));
-        observers(&mut sim.world.lock(), 1);
-        let has_own = |sim: &Sim| !sim.object("pods", "demo-5").is_null() && sim.is_ready();
-        sim.until("the new observer has another id", has_own)
-            .await?;
-        sim.steps(60).await?;
-        let ids = |sim: &Sim| sim.world.lock().members(Role::Observer);
-        assert_eq!(ids(&sim), [4, 5].map(ServerId));
-        assert!(sim.is_ready());
-        sim.edit(|spec| spec["observers"]["external"] = json!([]));
-        sim.converge().await?;
-        assert_eq!(ids(&sim), [ServerId(5)]);
-        Ok(())
-    });
-}
-
-fn add_observer_by_hand(sim: &Sim, id: u32) {
-    let secret: Secret = serde_json::from_value(sim.object("secrets", "demo-super")).unwrap();
-    let password = String::from_utf8(secret.data.unwrap()["password"].0.clone()).unwrap();
-    let mut world = sim.world.lock();
-    let change = Change {
-        joining: vec![format!("server.{id}=elsewhere:2888:3888:observer;2181")],
-        leaving: Vec::new(),
-        from_version: world.ensemble.committed.as_ref().unwrap().version,
-    };
-    let at = [names::host("demo", "ns", "cluster.local", 1)];
-    world.reconfigure(&at, &password, &change).unwrap();
 }

@@ -90,8 +90,30 @@ fn a_wrong_spec_costs_a_running_ensemble_one_member_and_the_right_one_gives_it_b
     served.through("an unsupported setting", HAND_OVER, || {
         refuse_setting(&stage, &ensemble)
     })?;
+    add_toleration(&stage, &ensemble)?;
     served.end()?;
     stage.passed()
+}
+
+/// Checks that the API server lets the operator put a toleration in front of those that a running pod has.
+fn add_toleration(stage: &Stage, ensemble: &Ensemble<'_>) -> Result<()> {
+    let before = pods::look(stage.namespace(), "demo")?;
+    let toleration = json!({"key": "dedicated", "operator": "Exists"});
+    ensemble.patch(&json!({"pod": {"tolerations": [toleration]}}))?;
+    ensemble.wait_at_rest(AT_REST)?;
+    let has_it = |pod: &Value| (pod["spec"]["tolerations"][0] == toleration).then_some(());
+    for member in ensemble.see()?.members() {
+        let pod = ensemble.pod(member.id);
+        stage
+            .namespace()
+            .wait("the toleration", ["pod", &pod], STATUS_TIMEOUT, has_it)?;
+    }
+    let touched = pods::reborn(&before, &pods::look(stage.namespace(), "demo")?);
+    ensure!(
+        touched.is_empty(),
+        "members {touched:?} were restarted for a toleration"
+    );
+    Ok(())
 }
 
 /// Checks that an unsupported setting restarts no member, because the operator knows all settings that the servers refuse.

@@ -56,6 +56,11 @@ fn the_manifest_to_start_from_serves_within_five_seconds() -> Result<()> {
         took < FIRST_SERVICE || kind == Kind::Apache,
         "it took {took:?} until all members served"
     );
+    let log = operator.log();
+    ensure!(
+        !log.contains("restart member"),
+        "a new member was restarted:\n{log}"
+    );
     operator.passed()
 }
 

@@ -450,7 +450,11 @@ impl Backend for LocalBackend {
                 metrics_port: _,
                 template_hash,
             } = &member.record;
-            let zoo_cfg = self.dir.member(*id).read_zoo_cfg();
+            // A server drops `peerType` from its file when it joins, as Apache's does. That is no reason to restart it.
+            let serves = answer
+                .as_ref()
+                .is_some_and(|it| it.state != State::NotServing);
+            let zoo_cfg = self.dir.member(*id).read_zoo_cfg().filter(|_| serves);
             let member = Member {
                 retired: *retired,
                 instance: member.process.instance(*started),

@@ -476,7 +476,8 @@ impl Backend for LocalBackend {
             .as_ref()
             .map(|it| it.spec.observers.external_ids());
         let reported = leader.and_then(|report| report.membership);
-        observed.set_committed(reported, &external.unwrap_or_default());
+        let address_of = |id| Some(self.members.get(&id)?.record.address.clone());
+        observed.set_committed(reported, &external.unwrap_or_default(), address_of);
         Ok(observed)
     }
 

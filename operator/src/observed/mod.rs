@@ -5,7 +5,7 @@ pub mod query;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use crate::membership::{Address, Membership, Role, ServerId};
+use crate::membership::{Address, Membership, Role, Server, ServerId};
 
 /// The observations of one pass over an ensemble.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -218,15 +218,23 @@ pub const LAG_MAX: u64 = 5_000;
 
 impl Observed {
     /// Takes the membership that the leader reports, without the `external` observers. No quorum needs them, and changes of the
-    /// membership name only the servers that they concern. A server at a member's address is that member, whatever the manifest says.
-    pub fn set_committed(&mut self, reported: Option<Membership>, external: &BTreeSet<ServerId>) {
+    /// membership name only the servers that they concern. A server at the address of a member is that member, whatever the
+    /// manifest says. A future voter needs its id, too.
+    pub fn set_committed(
+        &mut self,
+        reported: Option<Membership>,
+        external: &BTreeSet<ServerId>,
+        address_of: impl Fn(ServerId) -> Option<Address>,
+    ) {
+        let voters: Vec<ServerId> = self.with_role(Role::Voter).collect();
+        let is_external = |id: ServerId, Server { role, address }: &Server| {
+            let is_there = |own: Address| own.host == address.host && own.is_same_place(address);
+            let is_ours = voters.contains(&id) || address_of(id).is_some_and(is_there);
+            *role == Role::Observer && external.contains(&id) && !is_ours
+        };
         self.committed = reported;
         if let Some(committed) = &mut self.committed {
-            committed.servers.retain(|id, server| {
-                let member = self.members.get(id);
-                let is_ours = member.is_some_and(|it| it.address.is_same_place(&server.address));
-                is_ours || server.role == Role::Voter || !external.contains(id)
-            });
+            committed.servers.retain(|id, it| !is_external(*id, it));
         }
     }
 

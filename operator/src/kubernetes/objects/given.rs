@@ -22,7 +22,7 @@ pub(crate) struct Given {
     pub(crate) labels: Texts,
     pub(crate) annotations: Texts,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    tolerations: Vec<Toleration>,
+    pub(crate) tolerations: Vec<Toleration>,
 }
 
 impl Given {

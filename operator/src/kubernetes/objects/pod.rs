@@ -47,7 +47,6 @@ pub fn pod(
     let annotations = metadata.annotations.get_or_insert_default();
     annotations.insert(names::TEMPLATE_HASH.into(), wanted.hash.clone());
     annotations.insert(names::MANIFEST_HASH.into(), wanted.manifest_hash.clone());
-    annotations.insert(names::GIVEN.into(), given.text());
     metadata.name = Some(names::member(&cluster.name, id));
     metadata.namespace = Some(cluster.namespace.clone());
     metadata.owner_references = ensemble.controller_owner_ref(&()).map(|owner| vec![owner]);
@@ -59,6 +58,11 @@ pub fn pod(
     let hash = hash_of(&pod);
     let annotations = pod.metadata.annotations.get_or_insert_default();
     annotations.insert(names::POD_HASH.into(), hash);
+    // These come after the hash: a pod that gets a toleration later is as good as one that was made with it.
+    annotations.insert(names::GIVEN.into(), given.text());
+    if !given.tolerations.is_empty() {
+        pod.spec.get_or_insert_default().tolerations = Some(given.tolerations);
+    }
     pod
 }
 
@@ -90,7 +94,6 @@ fn pod_spec(
         security_context: Some(pod_security(settings, own.security_context.as_ref())),
         subdomain: Some(names::headless_service(&cluster.name)),
         termination_grace_period_seconds: Some(GRACE_PERIOD_S),
-        tolerations: own.tolerations.clone(),
         topology_spread_constraints: Some(spread(cluster, role)),
         volumes: Some(volumes(cluster, id, role)),
         ..PodSpec::default()

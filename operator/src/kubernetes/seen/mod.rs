@@ -170,7 +170,7 @@ pub fn observed(
     let leader = observed.leader().and_then(|id| reports.get(&id));
     let leader = leader.filter(|report| report.answer.state == State::Leader);
     let reported = leader.and_then(|report| report.membership.clone());
-    observed.set_committed(reported, &cluster.external);
+    observed.set_committed(reported, &cluster.external, address_of);
     drop_outdated_membership(&mut observed);
     observed.initial = observed
         .initial

@@ -54,7 +54,8 @@ fn an_external_observer_may_have_the_id_of_retained_data() {
         observers(&mut sim.world.lock(), 0);
         sim.converge().await?;
         sim.edit(|spec| spec["observers"]["external"] = json!([4]));
-        add_observer_by_hand(&sim, 4);
+        // A second cluster may have the same names in another domain.
+        add_observer_at(&sim, 4, &names::host("demo", "ns", "other.example", 4));
         observers(&mut sim.world.lock(), 1);
         sim.steps(60).await?;
         assert_eq!(
@@ -80,12 +81,29 @@ fn a_member_gets_its_id_back_from_an_external_observer() {
     });
 }
 
+#[test]
+fn a_future_voter_gets_its_id_back_from_an_external_observer() {
+    play(async || {
+        let mut sim = running(spec(1, 0)).await;
+        sim.edit(|spec| spec["voters"]["replicas"] = json!(3));
+        let has_pod = |sim: &Sim| !sim.object("pods", "demo-2").is_null();
+        sim.until("member 2 has a pod", has_pod).await?;
+        sim.edit(|spec| spec["observers"]["external"] = json!([2]));
+        add_observer_by_hand(&sim, 2);
+        sim.converge().await
+    });
+}
+
 fn add_observer_by_hand(sim: &Sim, id: u32) {
+    add_observer_at(sim, id, "elsewhere");
+}
+
+fn add_observer_at(sim: &Sim, id: u32, host: &str) {
     let secret: Secret = serde_json::from_value(sim.object("secrets", "demo-super")).unwrap();
     let password = String::from_utf8(secret.data.unwrap()["password"].0.clone()).unwrap();
     let mut world = sim.world.lock();
     let change = Change {
-        joining: vec![format!("server.{id}=elsewhere:2888:3888:observer;2181")],
+        joining: vec![format!("server.{id}={host}:2888:3888:observer;2181")],
         leaving: Vec::new(),
         from_version: world.ensemble.committed.as_ref().unwrap().version,
     };

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::{play, running};
-use crate::scenarios::spec;
+use crate::scenarios::{kill, spec};
 use crate::sim::Sim;
 
 #[test]
@@ -44,6 +44,21 @@ fn taking_a_toleration_away_or_changing_the_priority_restarts_the_members() {
             assert!(pods.iter().all(|pod| !before.contains(pod)), "{field}");
             assert_eq!(tolerated(&sim, "demo-1"), ["two", "three"]);
         }
+        Ok(())
+    });
+}
+
+#[test]
+fn a_pod_with_an_added_toleration_is_not_replaced_when_its_server_crashes() {
+    play(async || {
+        let mut sim = running(spec(3, 0)).await;
+        let pods = sim.each("pods", "/metadata/uid");
+        sim.edit(|spec| spec["pod"]["tolerations"] = tolerations(&["one"]));
+        sim.converge().await?;
+        (1..=3).for_each(|id| kill(&mut sim.world.lock(), id));
+        sim.steps(20).await?;
+        sim.converge().await?;
+        assert_eq!(sim.each("pods", "/metadata/uid"), pods);
         Ok(())
     });
 }

@@ -31,6 +31,12 @@ pub fn plan_between(from: Option<&Path>, to: &Path) -> Result<String, Vec<String
     if let Some(from) = from {
         let from = read_manifest(from)?;
         plan::carry_out(&from, &wanted::desired::desired(&from), &mut world);
+        for member in world.members.values_mut() {
+            let [before, now] = [&from, &to].map(|it| it.role(member.role).tolerations());
+            if wanted::cluster::tolerates_less(before, now) {
+                member.template_hash = None;
+            }
+        }
     }
     let steps = plan::carry_out(&to, &wanted::desired::desired(&to), &mut world);
     Ok(match steps.as_slice() {

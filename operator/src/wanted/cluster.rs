@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use k8s_openapi::api::core::v1::{PodTemplateSpec, ResourceRequirements};
+use k8s_openapi::api::core::v1::{PodTemplateSpec, ResourceRequirements, Toleration};
 use serde::{Deserialize, Serialize};
 
 use crate::crd::pod::PodSettings;
@@ -68,6 +68,21 @@ pub struct RoleSpec {
     pub pod: PodSettings,
     /// Pod templates merged over the generated pod, from `pod.overrides`, validated.
     pub overrides: Vec<PodTemplateSpec>,
+}
+
+impl RoleSpec {
+    /// The tolerations in `pod`, unless a list in the overrides replaces them.
+    pub fn tolerations(&self) -> &[Toleration] {
+        let mut overrides = self.overrides.iter().flat_map(|it| &it.spec);
+        let is_replaced = overrides.any(|it| it.tolerations.is_some());
+        let own = self.pod.tolerations.as_deref();
+        own.filter(|_| !is_replaced).unwrap_or_default()
+    }
+}
+
+/// True if a toleration was taken away. Only a new pod gets rid of it.
+pub fn tolerates_less(before: &[Toleration], now: &[Toleration]) -> bool {
+    before.iter().any(|it| !now.contains(it))
 }
 
 impl Cluster {

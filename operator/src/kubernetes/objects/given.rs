@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use crate::kubernetes::merge_patch::difference;
 use crate::kubernetes::objects::names;
 use crate::membership::Role;
-use crate::wanted::cluster::Cluster;
+use crate::wanted::cluster::{Cluster, tolerates_less};
 
 type Texts = BTreeMap<String, String>;
 
@@ -33,14 +33,10 @@ impl Given {
         // member on it.
         let evictable = annotations.entry(SAFE_TO_EVICT.into());
         evictable.or_insert_with(|| "true".into());
-        // A list in the overrides replaces this one.
-        let mut overrides = cluster.role(role).overrides.iter();
-        let is_replaced = overrides.any(|it| it.spec.iter().any(|it| it.tolerations.is_some()));
-        let tolerations = pod.tolerations.clone().filter(|_| !is_replaced);
         Self {
             labels: pod.labels.clone(),
             annotations,
-            tolerations: tolerations.unwrap_or_default(),
+            tolerations: cluster.role(role).tolerations().to_vec(),
         }
     }
 
@@ -50,10 +46,9 @@ impl Given {
         noted.unwrap_or_default()
     }
 
-    /// True if a pod was given a toleration that the manifest no longer has. Only a new pod gets rid of it.
+    /// True if a pod was given a toleration that the manifest no longer has.
     pub(crate) fn needs_new_pod(&self, pod: &Pod) -> bool {
-        let noted = Self::noted_on(pod).tolerations;
-        noted.iter().any(|it| !self.tolerations.contains(it))
+        tolerates_less(&Self::noted_on(pod).tolerations, &self.tolerations)
     }
 
     /// As recorded on a pod.
@@ -65,10 +60,13 @@ impl Given {
     /// nothing is missing.
     pub(crate) fn patch(&self, pod: &Pod, own: &Texts) -> Option<Value> {
         let noted = Self::noted_on(pod);
-        let mut given = self.clone();
-        if self.needs_new_pod(pod) {
-            // The new ones may be a mistake, and this pod could not get rid of them either.
-            given.tolerations.clone_from(&noted.tolerations);
+        let mut given = Self {
+            tolerations: noted.tolerations.clone(),
+            ..self.clone()
+        };
+        // A pod that must be replaced gets no new ones. They may be a mistake, and it could not get rid of them either.
+        if !self.needs_new_pod(pod) {
+            add_missing(&mut given.tolerations, &self.tolerations);
         }
         let texts = |it: &Self| json!({"labels": it.labels, "annotations": it.annotations});
         let mut metadata = difference(&texts(&noted), texts(self));
@@ -85,20 +83,21 @@ impl Given {
         metadata["annotations"][names::GIVEN] = given.text().into();
         let mut patch = json!({ "metadata": metadata });
         if tolerates_more {
-            // The first one that matches a taint counts, and Kubernetes has added some of its own.
-            let has = pod
-                .spec
-                .iter()
-                .flat_map(|it| it.tolerations.iter().flatten());
-            let others = has.filter(|it| !self.tolerations.contains(it));
-            patch["spec"]["tolerations"] = self
-                .tolerations
-                .iter()
-                .chain(others)
-                .map(|it| json!(it))
-                .collect();
+            // The first one that matches a taint counts. So new ones come after those given before, which a pod may need to stay
+            // on its node, but before the defaults of Kubernetes.
+            let has = pod.spec.as_ref().and_then(|it| it.tolerations.as_deref());
+            add_missing(&mut given.tolerations, has.unwrap_or_default());
+            patch["spec"]["tolerations"] = json!(given.tolerations);
         }
         Some(patch)
+    }
+}
+
+fn add_missing(list: &mut Vec<Toleration>, more: &[Toleration]) {
+    for toleration in more {
+        if !list.contains(toleration) {
+            list.push(toleration.clone());
+        }
     }
 }
 

@@ -1,5 +1,7 @@
 //! Changes of `spec.pod`: which reach running pods, and which need new ones.
 
+use operator::crd::{API_VERSION, KIND};
+use operator::plan_between;
 use serde_json::{Value, json};
 
 use super::{play, running};
@@ -20,7 +22,7 @@ fn new_labels_annotations_and_tolerations_restart_nobody() {
         assert_eq!(sim.each("pods", "/metadata/annotations/c"), ["d"; 3]);
         assert_eq!(sim.each("pods", "/metadata/uid"), pods);
         for pod in ["demo-1", "demo-2", "demo-3"] {
-            assert_eq!(tolerated(&sim, pod), ["two", "one"]);
+            assert_eq!(tolerated(&sim, pod), ["one", "two"]);
         }
         Ok(())
     });
@@ -61,6 +63,26 @@ fn a_pod_with_an_added_toleration_is_not_replaced_when_its_server_crashes() {
         assert_eq!(sim.each("pods", "/metadata/uid"), pods);
         Ok(())
     });
+}
+
+#[test]
+fn the_preview_shows_restarts_only_for_a_toleration_that_is_taken_away() {
+    let dir = tempfile::tempdir().unwrap();
+    let [few, more] = [&["one"][..], &["one", "two"]].map(|keys| {
+        let manifest = json!({
+            "apiVersion": API_VERSION, "kind": KIND, "metadata": {"name": "demo"}, "spec": {"pod": {"tolerations": tolerations(keys)}},
+        });
+        let file = dir.path().join(keys.concat());
+        std::fs::write(&file, manifest.to_string()).unwrap();
+        file
+    });
+    let restarts = |from, to| {
+        plan_between(Some(from), to)
+            .unwrap()
+            .matches("restart")
+            .count()
+    };
+    assert_eq!([restarts(&few, &more), restarts(&more, &few)], [0, 3]);
 }
 
 /// The first toleration that matches a taint counts, and Kubernetes gives each pod one of 300 s for this taint.

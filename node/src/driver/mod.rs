@@ -272,11 +272,11 @@ impl Driver {
                 if packets.iter().any(|packet| packet.is_of_client()) {
                     self.input(Input::SignOfLife(link)).await?;
                 }
-                for packet in packets {
+                for (n, packet) in packets.into_iter().enumerate() {
                     // These are only queued or stored. That takes hardly longer than to read the clock.
                     let is_quick = matches!(packet, Packet::Request(_) | Packet::Proposal(_));
                     self.packet(link, packet).await?;
-                    if !is_quick {
+                    if !is_quick || n % 64 == 63 {
                         self.end_turn_if_long(begun).await?;
                     }
                 }

@@ -169,6 +169,17 @@ spec:
                     description: Settings of `zoo.cfg` for observers only. They override `spec.config`.
                     maxProperties: 200
                     type: object
+                  external:
+                    description: |-
+                      Server ids of observers that run elsewhere and that you add with `reconfig`. The operator leaves them in the membership, and
+                      gives these ids to no new member. It removes any other server that it does not know.
+                    items:
+                      format: int32
+                      maximum: 254.0
+                      minimum: 1.0
+                      type: integer
+                    maxItems: 64
+                    type: array
                   pod:
                     description: Settings of the observers' pods. They override `spec.pod`.
                     properties:

@@ -4,10 +4,10 @@ metadata:
   annotations:
     cluster-autoscaler.kubernetes.io/safe-to-evict: 'true'
     note: b
-    zookeeper.ensemble.dev/given: '{"labels":{"team":"c"},"annotations":{"cluster-autoscaler.kubernetes.io/safe-to-evict":"true","note":"b"}}'
-    zookeeper.ensemble.dev/manifest-hash: c92575fddf
-    zookeeper.ensemble.dev/pod-hash: fbaa9910d9
-    zookeeper.ensemble.dev/template-hash: eaf920aefe
+    zookeeper.ensemble.dev/given: '{"labels":{"team":"c"},"annotations":{"cluster-autoscaler.kubernetes.io/safe-to-evict":"true","note":"b"},"tolerations":[{"key":"only","operator":"Exists"}]}'
+    zookeeper.ensemble.dev/manifest-hash: 9f17e9b24c
+    zookeeper.ensemble.dev/pod-hash: cb66d782b6
+    zookeeper.ensemble.dev/template-hash: f9058c4954
   labels:
     app.kubernetes.io/instance: demo
     app.kubernetes.io/managed-by: zookeeper-operator

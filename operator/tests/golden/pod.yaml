@@ -5,7 +5,7 @@ metadata:
     cluster-autoscaler.kubernetes.io/safe-to-evict: 'true'
     zookeeper.ensemble.dev/given: '{"labels":{},"annotations":{"cluster-autoscaler.kubernetes.io/safe-to-evict":"true"}}'
     zookeeper.ensemble.dev/manifest-hash: 0a5fd7be89
-    zookeeper.ensemble.dev/pod-hash: adcdeec25c
+    zookeeper.ensemble.dev/pod-hash: 2e8d2da0f4
     zookeeper.ensemble.dev/template-hash: b8b8a65087
   labels:
     app.kubernetes.io/instance: demo

@@ -36,7 +36,11 @@ fn evictions_are_refused_when_they_would_cost_the_quorum() -> Result<()> {
         }
         ensemble.wait_at_rest(AT_REST)?;
         wait_budget(&ensemble)?;
-        evict(&ensemble, leader)
+        evict(&ensemble, leader)?;
+        // The status still says "at rest" until the operator has seen the eviction.
+        ensemble.wait("the status to name another leader", AT_REST, |seen| {
+            seen.leader().filter(|id| *id != leader).map(drop)
+        })
     })?;
     served.end()?;
     let seen = ensemble.see()?;

@@ -13,7 +13,7 @@ use crate::replica::slab::Slab;
 
 /// An ACL's slot in the cache.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct AclId(u32);
+pub(crate) struct AclId(pub(super) u32);
 
 impl AclId {
     /// The open ACL of the built-in nodes. It has the number −1 in snapshots, and is never freed.

@@ -26,26 +26,75 @@ impl NodeId {
     }
 }
 
-const NO_EXTRA: u32 = u32::MAX;
-
+/// It has the size of a cache line.
 #[derive(Debug)]
 struct Znode {
     parent: NodeId,
     next: NodeId,
     prev: NodeId,
-    extra: u32,
-    acl: AclId,
+    /// The ACL; or, with [`HAS_EXTRA`], the number of the [`Extra`], which then has the ACL.
+    acl_or_extra: u32,
     version: i32,
+    ctime: ShortTime,
+    mtime: ShortTime,
     czxid: i64,
     mzxid: i64,
-    ctime: i64,
-    mtime: i64,
     payload: Payload,
+}
+
+const _: () = assert!(size_of::<Znode>() <= 64);
+
+const HAS_EXTRA: u32 = 1 << 31;
+
+impl Znode {
+    fn new(parent: NodeId, acl: AclId, payload: Payload) -> Self {
+        Self {
+            parent,
+            next: NodeId::NONE,
+            prev: NodeId::NONE,
+            acl_or_extra: untagged(acl.0),
+            version: 0,
+            ctime: ShortTime::default(),
+            mtime: ShortTime::default(),
+            czxid: 0,
+            mzxid: 0,
+            payload,
+        }
+    }
+
+    fn extra(&self) -> Option<u32> {
+        self.acl_or_extra.checked_sub(HAS_EXTRA)
+    }
+}
+
+fn untagged(number: u32) -> u32 {
+    assert!(number < HAS_EXTRA, "there are more slots than can be numbered");
+    number
+}
+
+/// The low 48 bits of a time. The others are 0 from 1970 until after the year 10000.
+#[derive(Clone, Copy, Debug, Default)]
+struct ShortTime([u16; 3]);
+
+impl ShortTime {
+    /// The low and the high bits.
+    fn split(time: i64) -> (Self, i16) {
+        let low = [0, 16, 32].map(|shift| (time >> shift) as u16);
+        (Self(low), (time >> 48) as i16)
+    }
+
+    fn with(self, high: i16) -> i64 {
+        let [a, b, c] = self.0.map(i64::from);
+        i64::from(high) << 48 | c << 32 | b << 16 | a
+    }
 }
 
 /// Fields that only parents, owned nodes and nodes with a changed ACL need.
 #[derive(Clone, Copy, Debug)]
 struct Extra {
+    acl: AclId,
+    ctime_high: i16,
+    mtime_high: i16,
     first_child: NodeId,
     num_children: u32,
     /// The nodes below it, and their bytes of data. Counting millions when a client asks would block the server.
@@ -159,8 +208,12 @@ impl Znodes {
 
     fn extra(&self, id: NodeId) -> Extra {
         let node = self.node(id);
-        if node.extra == NO_EXTRA {
-            return Extra {
+        match node.extra() {
+            Some(extra) => self.extras[extra],
+            None => Extra {
+                acl: AclId(node.acl_or_extra),
+                ctime_high: 0,
+                mtime_high: 0,
                 first_child: NodeId::NONE,
                 num_children: 0,
                 nodes_below: 0,
@@ -169,17 +222,16 @@ impl Znodes {
                 aversion: 0,
                 owner: 0,
                 pzxid: node.czxid,
-            };
+            },
         }
-        self.extras[node.extra]
     }
 
     fn extra_mut(&mut self, id: NodeId) -> &mut Extra {
-        if self.node(id).extra == NO_EXTRA {
-            let implied = self.extra(id);
-            self.node_mut(id).extra = self.extras.insert(implied);
-        }
-        let extra = self.node(id).extra;
+        let extra = self.node(id).extra().unwrap_or_else(|| {
+            let extra = self.extras.insert(self.extra(id));
+            self.node_mut(id).acl_or_extra = untagged(extra) | HAS_EXTRA;
+            extra
+        });
         &mut self.extras[extra]
     }
 
@@ -191,19 +243,8 @@ impl Znodes {
         acl: AclId,
         stat: &StatPersisted,
     ) -> NodeId {
-        let id = NodeId(self.slots.insert(Znode {
-            parent,
-            next: NodeId::NONE,
-            prev: NodeId::NONE,
-            extra: NO_EXTRA,
-            acl,
-            version: 0,
-            czxid: 0,
-            mzxid: 0,
-            ctime: 0,
-            mtime: 0,
-            payload: Payload::new(name, data),
-        }));
+        let node = Znode::new(parent, acl, Payload::new(name, data));
+        let id = NodeId(self.slots.insert(node));
         self.set_stat(id, stat);
         id
     }
@@ -258,7 +299,7 @@ impl Znodes {
     pub(super) fn remove(&mut self, id: NodeId) {
         self.count_above(id, -1, -self.data_len(id));
         let node = self.node(id);
-        let (parent, next, prev, extra) = (node.parent, node.next, node.prev, node.extra);
+        let (parent, next, prev, extra) = (node.parent, node.next, node.prev, node.extra());
         let hash = self.seed.of_name(parent.0, node.payload.name());
         self.index
             .remove(hash, id)
@@ -271,23 +312,11 @@ impl Znodes {
             self.node_mut(next).prev = prev;
         }
         self.extra_mut(parent).num_children -= 1;
-        if extra != NO_EXTRA {
+        if let Some(extra) = extra {
             let implied = self.extras[extra];
             self.extras.remove(extra, implied);
         }
-        let vacant = Znode {
-            parent: NodeId::VACANT,
-            next: NodeId::NONE,
-            prev: NodeId::NONE,
-            extra: NO_EXTRA,
-            acl: AclId::OPEN,
-            version: 0,
-            czxid: 0,
-            mzxid: 0,
-            ctime: 0,
-            mtime: 0,
-            payload: Payload(Box::default()),
-        };
+        let vacant = Znode::new(NodeId::VACANT, AclId::OPEN, Payload(Box::default()));
         self.slots.remove(id.0, vacant);
     }
 
@@ -339,17 +368,25 @@ impl Znodes {
     }
 
     pub(super) fn set_modified(&mut self, id: NodeId, version: i32, zxid: Zxid, time: i64) {
-        let node = self.node_mut(id);
-        (node.version, node.mzxid, node.mtime) = (version, zxid.0, time);
+        let (node, (low, high)) = (self.node_mut(id), ShortTime::split(time));
+        (node.version, node.mzxid, node.mtime) = (version, zxid.0, low);
+        if high != 0 || node.extra().is_some() {
+            self.extra_mut(id).mtime_high = high;
+        }
     }
 
     pub(super) fn acl(&self, id: NodeId) -> AclId {
-        self.node(id).acl
+        self.extra(id).acl
     }
 
     /// Returns the previous ACL.
     pub(super) fn set_acl(&mut self, id: NodeId, acl: AclId) -> AclId {
-        std::mem::replace(&mut self.node_mut(id).acl, acl)
+        let old = self.acl(id);
+        match self.node(id).extra() {
+            Some(extra) => self.extras[extra].acl = acl,
+            None => self.node_mut(id).acl_or_extra = untagged(acl.0),
+        }
+        old
     }
 
     pub(super) fn set_aversion(&mut self, id: NodeId, aversion: i32) {
@@ -392,12 +429,7 @@ impl Znodes {
     }
 
     pub(super) fn owner(&self, id: NodeId) -> i64 {
-        let extra = self.node(id).extra;
-        if extra == NO_EXTRA {
-            0
-        } else {
-            self.extras[extra].owner
-        }
+        self.extra(id).owner
     }
 
     pub(super) fn stat(&self, id: NodeId) -> StatPersisted {
@@ -405,8 +437,8 @@ impl Znodes {
         StatPersisted {
             czxid: Zxid(node.czxid),
             mzxid: Zxid(node.mzxid),
-            ctime: node.ctime,
-            mtime: node.mtime,
+            ctime: node.ctime.with(extra.ctime_high),
+            mtime: node.mtime.with(extra.mtime_high),
             version: node.version,
             cversion: extra.cversion,
             aversion: extra.aversion,
@@ -422,8 +454,8 @@ impl Znodes {
         Stat {
             czxid: Zxid(node.czxid),
             mzxid: Zxid(node.mzxid),
-            ctime: node.ctime,
-            mtime: node.mtime,
+            ctime: node.ctime.with(extra.ctime_high),
+            mtime: node.mtime.with(extra.mtime_high),
             version: node.version,
             cversion: extra.cversion.wrapping_mul(2).wrapping_sub(num_children),
             aversion: extra.aversion,
@@ -438,17 +470,20 @@ impl Znodes {
         let node = self.node_mut(id);
         node.czxid = stat.czxid.0;
         node.mzxid = stat.mzxid.0;
-        node.ctime = stat.ctime;
-        node.mtime = stat.mtime;
+        let (ctime_high, mtime_high);
+        (node.ctime, ctime_high) = ShortTime::split(stat.ctime);
+        (node.mtime, mtime_high) = ShortTime::split(stat.mtime);
         node.version = stat.version;
         let is_plain = stat.cversion == 0
             && stat.aversion == 0
             && stat.ephemeral_owner == 0
-            && stat.pzxid == stat.czxid;
-        if is_plain && node.extra == NO_EXTRA {
+            && stat.pzxid == stat.czxid
+            && (ctime_high, mtime_high) == (0, 0);
+        if is_plain && node.extra().is_none() {
             return;
         }
         let extra = self.extra_mut(id);
+        (extra.ctime_high, extra.mtime_high) = (ctime_high, mtime_high);
         extra.cversion = stat.cversion;
         extra.aversion = stat.aversion;
         extra.owner = stat.ephemeral_owner;
@@ -477,5 +512,27 @@ impl Znodes {
             id = self.node(id).parent;
         }
         debug_assert_eq!(start, end, "the path was measured");
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn any_time_and_the_acl_survive_the_packing() {
+        let mut nodes = Znodes::new(Seed(1, 2));
+        for time in [0, 1_800_000_000_000, 1 << 48, -1, i64::MIN, i64::MAX] {
+            let stat = StatPersisted {
+                ctime: time,
+                ..StatPersisted::default()
+            };
+            let id = nodes.insert(NodeId::ROOT, &time.to_be_bytes(), None, AclId(7), &stat);
+            for mtime in [5, !time, 5] {
+                nodes.set_modified(id, 0, Zxid::ZERO, mtime);
+                assert_eq!(nodes.stat(id), StatPersisted { mtime, ..stat });
+                assert_eq!(nodes.acl(id), AclId(7));
+            }
+        }
     }
 }

@@ -42,6 +42,13 @@ impl Outbox {
         self.older_len + self.bytes.len()
     }
 
+    /// Frees the buffer if it is empty and has at most this capacity.
+    pub fn drop_buffer(&mut self, most: usize) {
+        if self.bytes.is_empty() && self.bytes.capacity() <= most {
+            self.bytes = BytesMut::new();
+        }
+    }
+
     fn take_oldest(&mut self) -> Option<BytesMut> {
         let piece = self.older.pop_front()?;
         self.older_len -= piece.len();

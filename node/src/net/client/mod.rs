@@ -85,35 +85,39 @@ pub async fn listen(
         let _ = stream.set_nodelay(true);
         shared.metrics.connected();
         let connection = Arc::new(Connection::new(numbers.next(), peer));
-        let (shared, report, ended) = (shared.clone(), report.clone(), ended.clone());
+        let mut task = Task {
+            connection,
+            shared: shared.clone(),
+            report: report.clone(),
+            place,
+            stream,
+            input: BytesMut::new(),
+            input_capacity: 0,
+            read_bytes: FIRST_READ_BYTES,
+            state: State::New,
+            has_left: false,
+            is_queued: false,
+            was_slow: false,
+            write_bytes: None,
+            unread: 0,
+            unreadable: None,
+            parts_done: 0,
+            plain_reads: 0,
+        };
+        let ended = ended.clone();
         tokio::spawn(async move {
-            let mut task = Task {
-                connection: connection.clone(),
-                shared,
-                report,
-                place,
-                stream,
-                input: BytesMut::new(),
-                input_capacity: 0,
-                read_bytes: FIRST_READ_BYTES,
-                state: State::New,
-                has_left: false,
-                is_queued: false,
-                was_slow: false,
-                write_bytes: None,
-                unread: 0,
-                unreadable: None,
-                parts_done: 0,
-                plain_reads: 0,
-            };
-            task.run().await;
+            let mut turn = Turn::new(TURN);
+            // Boxed, because the work takes twice the memory of all the rest, and most connections are idle.
+            while Box::pin(task.work(&mut turn)).await == Worked::Idle {
+                task.idle(&mut turn).await;
+            }
             // It may no longer count towards the memory of clients, and the rest can take seconds.
             task.input = BytesMut::new();
             task.set_queued(false);
-            connection.discard();
-            task.shared.watches.lock().end(connection.id);
+            task.connection.discard();
+            task.shared.watches.lock().end(task.connection.id);
             ended.notify_one();
-            task.see_off().await;
+            Box::pin(task.see_off()).await;
         });
     }
 }
@@ -216,6 +220,15 @@ enum Woken {
     TimedOut,
 }
 
+/// The reason why a task has stopped working.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Worked {
+    /// Everything is answered and sent, and no time limit runs.
+    Idle,
+    /// The connection has ended.
+    Ended,
+}
+
 /// The work that is left after answers were sent.
 enum Delivery {
     /// Nothing: the connection has ended.
@@ -248,14 +261,13 @@ impl Drop for Task {
 }
 
 impl Task {
-    async fn run(&mut self) {
+    async fn work(&mut self, turn: &mut Turn) -> Worked {
         let mut unsent = Unsent::default();
         // For the handshake, and later for sending the last answers.
         let mut timeout = pin!(tokio::time::sleep(self.handshake_timeout()));
         let mut listen_again = pin!(tokio::time::sleep(Duration::ZERO));
         let mut parting = false;
         let shared = self.shared.clone();
-        let mut turn = Turn::new(TURN);
         loop {
             let renewed = shared.freshness.renewed();
             let pause = match unsent.is_empty() {
@@ -265,7 +277,7 @@ impl Task {
             self.set_queued(self.is_queued && pause == Pause::Room);
             self.shrink_input();
             let (closing, is_owed) = match self.deliver(&mut unsent, pause) {
-                Delivery::Over => return,
+                Delivery::Over => return Worked::Ended,
                 Delivery::More => continue,
                 Delivery::Rest { closing, is_owed } => (closing, is_owed),
             };
@@ -284,6 +296,10 @@ impl Task {
             let looks_again = waits && (was_early || !listen_again.is_elapsed());
             turn.end_if_long().await;
             let is_timed = self.state == State::New || parting || may_be_gone || self.must_leave();
+            let has_all = pause == Pause::Input && unsent.is_empty() && !is_owed;
+            if has_all && !is_timed {
+                return Worked::Idle;
+            }
             let woken = turn.wait(pin!(async {
                 tokio::select! {
                     () = self.connection.changed.notified() => Woken::ToGoOn,
@@ -303,18 +319,35 @@ impl Task {
                     }
                     self.has_left |= !is_open || !self.receive();
                     self.count_large_input(&unsent);
-                    let has_all = pause == Pause::Input && unsent.is_empty() && !is_owed;
                     // A client that leaves during the handshake also gives up the requests behind it.
                     if self.has_left && (has_all || self.state == State::Connecting) {
-                        return;
+                        return Worked::Ended;
                     }
                 }
-                Woken::TimedOut => {
-                    if parting || may_be_gone || !self.settles() {
-                        return;
-                    }
-                }
+                Woken::TimedOut if !parting && !may_be_gone && self.settles() => {}
+                Woken::TimedOut => return Worked::Ended,
             }
+        }
+    }
+
+    /// Waits for a request or an event. Small buffers are cheap to get again, and are all that a client with only pings has.
+    async fn idle(&mut self, turn: &mut Turn) {
+        if self.input.is_empty() && self.input_capacity <= FIRST_READ_BYTES {
+            self.input = BytesMut::new();
+        }
+        self.connection.outbox.lock().drop_buffer(FIRST_READ_BYTES);
+        let ready = {
+            let mut changed = pin!(self.connection.changed.notified());
+            // The socket comes first. Otherwise a client that gets events all the time would not be heard.
+            let woken = poll_fn(|cx| match self.stream.poll_read_ready(cx) {
+                Poll::Ready(ready) => Poll::Ready(Some(ready.is_ok())),
+                Poll::Pending => changed.as_mut().poll(cx).map(|()| None),
+            });
+            turn.wait(pin!(woken)).await
+        };
+        if let Some(is_open) = ready {
+            self.has_left |= !is_open || !self.receive();
+            self.count_large_input(&Unsent::default());
         }
     }
 

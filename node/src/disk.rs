@@ -2,9 +2,11 @@
 //! decided in [`node_core::server`].
 
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
+use bytes::BytesMut;
 use node_core::peer::effect::LogCommand;
+use node_core::peer::logged_diff::LoggedDiff;
 use node_core::proto::quorum::Proposal;
 use node_core::replica::tree::TreeOptions;
 use node_core::server::DiskReport;
@@ -12,6 +14,7 @@ use node_core::zxid::{Epoch, Zxid};
 
 use crate::config::{Config, ConfigError, Quorum, Role};
 use crate::inbox::{Message, Report};
+use crate::link::PendingDiff;
 use crate::shared::{ActiveSnapshot, Shared};
 use crate::storage::dirs::DataDirs;
 use crate::storage::epoch::{self, EpochFiles};
@@ -20,7 +23,7 @@ use crate::storage::marks::Marks;
 use crate::storage::snapshot::{SnapshotTrailer, SnapshotWriter};
 use crate::storage::store::{self, StoreOptions};
 use crate::storage::txn_log::TxnLog;
-use crate::storage::{StorageError, log_place, retention};
+use crate::storage::{StorageError, log_place, recovery, retention};
 use node_core::limits;
 
 /// Result of writing a snapshot.
@@ -345,6 +348,30 @@ impl Disk {
                 Purpose::Periodic => periodic(result),
             });
         });
+    }
+
+    /// Begins to read a DIFF from the log. The result is its packets, unless a snapshot is cheaper or reading takes too long.
+    pub fn read_diff(&self, diff: LoggedDiff) -> Option<PendingDiff> {
+        let config = &self.shared.config;
+        let snapshot_bytes = self.shared.replica.read().tree().snapshot_bytes();
+        let share = snapshot_bytes.saturating_mul(config.storage.diff_per_mille.into()) / 1000;
+        let max_bytes = limits::LOGGED_DIFF_BYTES.min(share as usize);
+        let init_ms = u64::from(config.sessions.tick_time_ms)
+            * u64::from(config.quorum.as_ref()?.init_limit);
+        let until = Instant::now() + limits::LOGGED_DIFF_TIME.min(Duration::from_millis(init_ms / 2));
+        let dirs = self.dirs.clone();
+        let read = tokio::task::spawn_blocking(move || {
+            let log = recovery::records(dirs.log_dir(), diff.first());
+            let log = log.take_while(|_| Instant::now() < until);
+            let mut bytes = BytesMut::new();
+            diff.packets(log, max_bytes)?
+                .for_each(|packet| packet.encode(&mut bytes));
+            Some(bytes)
+        });
+        Some(Box::pin(async move {
+            let read = tokio::time::timeout_at(until.into(), read).await;
+            read.ok()?.ok()?
+        }))
     }
 
     /// Loads the replica from disk again.

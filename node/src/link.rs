@@ -5,6 +5,7 @@
 
 use std::collections::VecDeque;
 use std::io;
+use std::pin::Pin;
 use std::sync::Arc;
 
 use bytes::BytesMut;
@@ -22,9 +23,22 @@ use crate::shared::ActiveSnapshot;
 /// String that follows the tree in a SNAP stream.
 pub(super) const SIGNATURE: &str = "BenWasHere";
 
+/// What a learner gets that is far behind: a DIFF from the log if that can be had, and otherwise a snapshot.
+pub struct CatchUp {
+    /// The zxid for the SNAP packet.
+    pub zxid: Zxid,
+    /// The tree.
+    pub snapshot: ActiveSnapshot,
+    /// The DIFF, if there may be one.
+    pub diff: Option<PendingDiff>,
+}
+
+/// The encoded packets of a DIFF that is being read; `None` if the log cannot provide them.
+pub type PendingDiff = Pin<Box<dyn Future<Output = Option<BytesMut>> + Send>>;
+
 enum Segment {
     Bytes(BytesMut),
-    Snapshot(ActiveSnapshot),
+    CatchUp(CatchUp),
 }
 
 /// Queue of a link. Bytes are counted from the beginning of the connection, without those of snapshots.
@@ -101,15 +115,10 @@ impl Link {
         !queue.is_too_far_behind()
     }
 
-    /// Queues a snapshot with its SNAP packet and signature.
-    pub fn push_snapshot(&self, zxid: Zxid, snapshot: ActiveSnapshot) {
-        self.push(&Packet::Snap(zxid));
-        let mut queue = self.queue.lock();
-        queue.segments.push_back(Segment::Snapshot(snapshot));
-        let mut signature = BytesMut::new();
-        SIGNATURE.to_owned().write(&mut signature);
-        queue.end += signature.len() as u64;
-        queue.segments.push_back(Segment::Bytes(signature));
+    /// Queues a snapshot, or the DIFF in its place.
+    pub fn push_catch_up(&self, catch_up: CatchUp) {
+        let segment = Segment::CatchUp(catch_up);
+        self.queue.lock().segments.push_back(segment);
     }
 
     /// Lets the writer send the queue.
@@ -122,7 +131,7 @@ impl Link {
     pub fn close(&self) {
         let mut queue = self.queue.lock();
         queue.closing = true;
-        let is_snapshot = |segment: &Segment| matches!(segment, Segment::Snapshot(_));
+        let is_snapshot = |segment: &Segment| matches!(segment, Segment::CatchUp(_));
         let kept = queue.segments.iter().position(is_snapshot);
         let useless = kept.map(|kept| queue.segments.split_off(kept));
         drop(queue);
@@ -172,8 +181,8 @@ async fn send_all(
                     link.queue.lock().spare = bytes;
                 }
             }
-            Some(Segment::Snapshot(snapshot)) => {
-                send_snapshot(stream, link, snapshot, progress).await?
+            Some(Segment::CatchUp(catch_up)) => {
+                send_catch_up(stream, link, catch_up, progress).await?
             }
             None if closing => return stream.shutdown().await,
             None => link.changed.notified().await,
@@ -181,27 +190,39 @@ async fn send_all(
     }
 }
 
-async fn send_snapshot(
+async fn send_catch_up(
     stream: &mut OwnedWriteHalf,
     link: &Link,
-    snapshot: ActiveSnapshot,
+    catch_up: CatchUp,
     progress: &mut impl FnMut(),
 ) -> io::Result<()> {
-    let mut piece = Vec::new();
-    loop {
-        let done = snapshot
-            .chunk(&mut piece)
-            .ok_or_else(|| io::Error::other("the tree was replaced while it was sent"))?;
-        stream.write_all(&piece).await?;
-        progress();
-        piece.clear();
-        if done {
-            return Ok(());
-        }
+    let mut send = async |piece: &[u8]| {
         if link.is_closing() {
-            return Err(io::Error::other("closed before all of a snapshot was sent"));
+            return Err(io::Error::other("closed before the learner had caught up"));
         }
+        stream.write_all(piece).await.inspect(|()| progress())
+    };
+    if let Some(diff) = catch_up.diff
+        && let Some(packets) = diff.await
+    {
+        drop(catch_up.snapshot);
+        for piece in packets.chunks(limits::SOCKET_READ_BYTES) {
+            send(piece).await?;
+        }
+        return Ok(());
     }
+    let mut frame = BytesMut::new();
+    Packet::Snap(catch_up.zxid).encode(&mut frame);
+    send(&frame.split()).await?;
+    let (mut piece, mut done) = (Vec::new(), false);
+    while !done {
+        piece.clear();
+        let chunk = catch_up.snapshot.chunk(&mut piece);
+        done = chunk.ok_or_else(|| io::Error::other("the tree was replaced while it was sent"))?;
+        send(&piece).await?;
+    }
+    SIGNATURE.to_owned().write(&mut frame);
+    send(&frame).await
 }
 
 #[cfg(test)]

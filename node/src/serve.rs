@@ -366,6 +366,7 @@ fn member(config: &Config, peer: PeerConfig, found: Recovered, recalled: Zxid) -
     let applied = found.last_zxid;
     let mut peer = Peer::new(peer, found, Time(0));
     peer.recall_config_version(recalled);
+    peer.keep_recent(config.storage.commit_log_count as usize);
     Member::new(settings, peer, ids, applied)
 }
 

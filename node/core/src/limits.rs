@@ -300,6 +300,12 @@ pub const QUORUM_LINKS: usize = 1_024;
 /// synchronized, by a snapshot if necessary.
 pub const LEARNER_QUEUE_BYTES: usize = 256 * 1024 * 1024;
 
+/// The most bytes that a leader reads from its log for one learner. Both hold all of them in memory for a moment.
+pub const LOGGED_DIFF_BYTES: usize = 64 * 1024 * 1024;
+
+/// How long that may take. The learner hears nothing meanwhile, and gives up after twice this time.
+pub const LOGGED_DIFF_TIME: Duration = Duration::from_millis(600);
+
 /// The largest buffer that a connection to another server keeps after it was sent.
 pub const LINK_KEPT_BYTES: usize = 256 * 1024;
 

@@ -172,6 +172,8 @@ pub struct Storage {
     pub snap_size_limit_bytes: Option<u64>,
     /// Number of committed transactions that are kept in memory.
     pub commit_log_count: u32,
+    /// The most log that a learner gets instead of a snapshot, in thousandths of the snapshot's size.
+    pub diff_per_mille: u32,
     /// True if a log without a snapshot is trusted.
     pub trust_empty_snapshot: bool,
     /// True if an empty directory means a new server; `None` to find out from the other servers.

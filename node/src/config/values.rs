@@ -244,6 +244,11 @@ impl Values {
         self.count(name)
     }
 
+    /// A number that may have a fraction.
+    pub(super) fn decimal(&self, name: &'static str) -> f64 {
+        self.checked(name, keys::decimal).unwrap_or_default()
+    }
+
     /// A size in KiB, in bytes; `None` for 0 or less.
     pub(super) fn kib(&self, name: &'static str) -> Option<u64> {
         let kib = self

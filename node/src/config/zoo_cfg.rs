@@ -134,6 +134,8 @@ fn storage(values: &mut Values) -> Storage {
         snap_count: values.count("snapCount"),
         snap_size_limit_bytes: values.kib("snapSizeLimitInKb"),
         commit_log_count: values.count("commitLogCount"),
+        // A negative factor becomes 0.
+        diff_per_mille: (values.decimal("snapshotSizeFactor") * 1000.0) as u32,
         trust_empty: values
             .line("db.autocreate")
             .is_some()

@@ -11,6 +11,7 @@ use super::persist;
 use super::{Driver, no_disk};
 use crate::config::dynamic;
 use crate::disk::Disk;
+use crate::link::CatchUp;
 use crate::net::election::ElectionCommand;
 use crate::net::quorum;
 use crate::shared::Shared;
@@ -25,9 +26,18 @@ impl Driver {
             Effect::Dial { leader, link } => self.dial(leader, link),
             Effect::CloseLink(link) => self.links.close(link),
             Effect::Send { link, packet } => self.links.send(link, &packet),
-            Effect::SendSnapshot { link, zxid } => {
-                let snapshot = self.shared.begin_snapshot();
-                self.links.send_snapshot(link, zxid, snapshot);
+            Effect::SendSnapshot {
+                link,
+                zxid,
+                or_diff,
+            } => {
+                let disk = self.disk.as_ref();
+                let catch_up = CatchUp {
+                    zxid,
+                    snapshot: self.shared.begin_snapshot(),
+                    diff: or_diff.and_then(|diff| disk?.read_diff(*diff)),
+                };
+                self.links.send_catch_up(link, catch_up);
             }
             Effect::InstallSnapshot { link, zxid, rest } => {
                 let snapshot = self.links.take_snapshot(link)?;

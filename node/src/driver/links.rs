@@ -7,11 +7,9 @@ use anyhow::Context;
 use node_core::peer::effect::{Input, LinkId};
 use node_core::proto::quorum::Packet;
 use node_core::replica::tree::Restored;
-use node_core::zxid::Zxid;
 
 use crate::inbox::{Message, Report};
-use crate::link::Link;
-use crate::shared::ActiveSnapshot;
+use crate::link::{CatchUp, Link};
 
 /// The open connections; see the module.
 pub(super) struct Links {
@@ -68,9 +66,9 @@ impl Links {
         self.report.send(Message::Peer(Input::LinkDown(id)));
     }
 
-    pub(super) fn send_snapshot(&mut self, id: LinkId, zxid: Zxid, snapshot: ActiveSnapshot) {
+    pub(super) fn send_catch_up(&mut self, id: LinkId, catch_up: CatchUp) {
         if let Some(link) = self.open.get(&id) {
-            link.push_snapshot(zxid, snapshot);
+            link.push_catch_up(catch_up);
             self.wake_later(id);
         }
     }

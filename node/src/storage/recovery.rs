@@ -75,6 +75,16 @@ pub(crate) fn logged(log_dir: &Dir, zxid: Zxid) -> Result<Option<Proposal>, Stor
     Ok(found.map(|LogRecord { txn: data, .. }| Proposal { zxid, data }))
 }
 
+/// The transactions from `from` on, for a learner. They end at the first that cannot be read: the log may be purged
+/// meanwhile, and the learner can have a snapshot instead.
+pub fn records(log_dir: &Dir, from: Zxid) -> impl Iterator<Item = Proposal> + use<> {
+    let unreadable = |error| tracing::warn!(%error, "cannot read the log for a learner, which gets a snapshot instead");
+    let log = LogReader::open(log_dir, from).map_err(unreadable);
+    let records = log.into_iter().flatten();
+    let records = records.map_while(move |record| record.map_err(unreadable).ok());
+    records.map(|LogRecord { zxid, txn: data, .. }| Proposal { zxid, data })
+}
+
 /// Fails if the log, which ends with `last`, has grown in an earlier epoch than the current one. An epoch is saved after
 /// its whole history, so the marks knew where that ends. An older copy of a file has brought back what was truncated.
 pub(super) fn check_history(dirs: &DataDirs, known: Known, last: Zxid) -> Result<(), StorageError> {

@@ -407,7 +407,7 @@ impl Ensemble {
                     }
                 }
                 Output::Effect(Effect::Send { link, packet }) => self.send((id, link), packet),
-                Output::Effect(Effect::SendSnapshot { link, zxid }) => {
+                Output::Effect(Effect::SendSnapshot { link, zxid, .. }) => {
                     let replica = &mut self
                         .members
                         .get_mut(&id)

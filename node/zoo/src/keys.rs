@@ -3,7 +3,7 @@
 //! The server reads its settings with this table, and the operator checks manifests with it. So a setting that the
 //! server would refuse never reaches a pod.
 
-use Allowed::{Interval, Number, OneOf, Origins, Text, TrueFalse, YesNo};
+use Allowed::{Decimal, Interval, Number, OneOf, Origins, Text, TrueFalse, YesNo};
 use Support::{Meaningless, NotYet, Refused, Used};
 use std::time::Duration;
 
@@ -31,6 +31,8 @@ pub struct Key {
 pub enum Allowed {
     /// A whole number within these bounds.
     Number(i64, i64),
+    /// A number that may have a fraction.
+    Decimal,
     /// `true` or `false`, in any case.
     TrueFalse,
     /// `yes` or `no`.
@@ -65,9 +67,8 @@ impl Allowed {
         let (yes, no) = match self {
             Self::TrueFalse => ("true", "false"),
             Self::YesNo => ("yes", "no"),
-            Self::Number(..) | Self::OneOf(_) | Self::Interval | Self::Origins | Self::Text => {
-                return None;
-            }
+            Self::Number(..) | Self::Decimal | Self::Interval => return None,
+            Self::OneOf(_) | Self::Origins | Self::Text => return None,
         };
         let is = |word: &str| text.eq_ignore_ascii_case(word);
         is(yes).then_some(true).or(is(no).then_some(false))
@@ -78,6 +79,7 @@ impl Allowed {
     pub fn admits(&self, text: &str) -> bool {
         match self {
             Self::Number(min, max) => number(text).is_some_and(|n| (*min..=*max).contains(&n)),
+            Self::Decimal => decimal(text).is_some(),
             Self::TrueFalse | Self::YesNo => self.truth(text).is_some(),
             Self::OneOf(words) => words.iter().any(|word| word.eq_ignore_ascii_case(text)),
             Self::Interval => interval(text).is_some(),
@@ -97,6 +99,7 @@ impl Allowed {
         match self {
             Self::Number(min, i64::MAX) => format!("a whole number{of}, at least {min}"),
             Self::Number(min, max) => format!("a whole number{of} from {min} to {max}"),
+            Self::Decimal => "a number such as 0.5".to_owned(),
             Self::TrueFalse => "true or false".to_owned(),
             Self::YesNo => "yes or no".to_owned(),
             Self::OneOf(words) => format!("one of: {}", words.join(", ")),
@@ -172,6 +175,12 @@ pub fn number(text: &str) -> Option<i64> {
             .filter(|_| !hex.starts_with(['+', '-'])),
         None => text.parse().ok(),
     }
+}
+
+/// Parses a number that may have a fraction.
+#[must_use]
+pub fn decimal(text: &str) -> Option<f64> {
+    text.parse().ok().filter(|n: &f64| n.is_finite())
 }
 
 /// Parses a time such as `90m`. Without a unit, it is in hours.
@@ -289,7 +298,7 @@ keys! {
     "snapSizeLimitInKb", "4194304", "KiB", Number(-1, LONG / 1024), Used, "The most log between two snapshots; 0 or less means no limit.";
     "txnLogSizeLimitInKb", "-1", "KiB", Number(-1, LONG / 1024), Used, "The size at which a new log file begins; 0 or less means no limit.";
     "commitLogCount", "500", "transactions", Number(1, INT), Used, "How many committed transactions are kept in memory to synchronise learners.";
-    "snapshotSizeFactor", "0.33", "", Text, NotYet, "The most log that a learner gets instead of a snapshot, as a fraction of the snapshot's size.";
+    "snapshotSizeFactor", "0.33", "", Decimal, Used, "The most log that a learner gets instead of a snapshot, as a fraction of the snapshot's size; 0 or less means none. It never gets more than 64 MiB.";
     "forceSync", "yes", "", YesNo, Used, "If yes, a transaction is on disk before it is acknowledged. \"no\" can lose acknowledged writes.";
     "fsync.warningthresholdms", "1000", "milliseconds", Number(0, INT), Used, "How long a flush of the log may take before there is a warning.";
     "flushDelay", "0", "milliseconds", Number(0, INT), Meaningless("waiting transactions are flushed together, without a delay"), "How long a flush waits for more transactions.";

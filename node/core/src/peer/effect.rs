@@ -10,6 +10,7 @@
 
 use std::sync::Arc;
 
+use super::logged_diff::LoggedDiff;
 use crate::proto::data::SessionTimeout;
 use crate::proto::election::{Notification, PeerState};
 use crate::proto::quorum::{ForwardedRequest, Packet, Proposal};
@@ -177,6 +178,8 @@ pub enum Effect {
         link: LinkId,
         /// The last transaction in the tree, or the start of a later epoch in which nothing is committed yet.
         zxid: Zxid,
+        /// What may be sent instead, if that is cheaper.
+        or_diff: Option<Box<LoggedDiff>>,
     },
     /// Replace the tree with the snapshot received on this connection, and what the leader has committed since.
     InstallSnapshot {

@@ -16,6 +16,7 @@ mod early;
 pub mod effect;
 pub mod election;
 mod local;
+pub mod logged_diff;
 mod seen;
 mod timing;
 mod zab;
@@ -90,6 +91,11 @@ impl Peer {
     /// Notes the version of the configuration that was committed before the restart. No older one is taken from a vote.
     pub fn recall_config_version(&mut self, version: Zxid) {
         self.local.configs.recall(version);
+    }
+
+    /// Keeps this many committed transactions in memory (`commitLogCount`) instead of 500.
+    pub fn keep_recent(&mut self, count: usize) {
+        self.local.history.keep(count);
     }
 
     /// Advances the peer by one input. Never blocks and never fails.

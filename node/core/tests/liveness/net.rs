@@ -522,7 +522,7 @@ impl Net {
                 applied.extend(rest.iter().map(|proposal| proposal.zxid));
             }
             Output::Log(LogCommand::Replace(zxid)) => inputs.push_back(Input::SnapshotSaved(zxid)),
-            Output::Effect(Effect::SendSnapshot { link, zxid }) => {
+            Output::Effect(Effect::SendSnapshot { link, zxid, .. }) => {
                 self.send_snapshot((id, link), zxid)
             }
             _ => {}

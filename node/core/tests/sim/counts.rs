@@ -24,6 +24,8 @@ pub(crate) struct Counts {
     pub(crate) kept: u64,
     /// Requests that were sent again to another leader.
     pub(crate) resent: u64,
+    /// DIFFs that leaders have read from their logs.
+    pub(crate) logged_diffs: u64,
     /// Reconfigurations that were reported to clients as accepted.
     pub(crate) reconfigs: u64,
     /// The longest recovery after the end of all faults, in ms, and its seed.
@@ -52,6 +54,7 @@ impl Counts {
         self.expired += run.expired;
         self.kept += run.kept;
         self.resent += run.resent;
+        self.logged_diffs += run.logged_diffs;
         self.reconfigs += run.reconfigs;
         self.recovery = self.recovery.max(run.recovery);
         self.unwritten = self.unwritten.max(run.unwritten);
@@ -82,6 +85,7 @@ impl fmt::Display for Counts {
             self.resent,
             self.reconfigs
         )?;
+        writeln!(f, "  {} DIFFs from the log", self.logged_diffs)?;
         let (ms, seed) = self.unwritten;
         writeln!(
             f,

@@ -9,7 +9,7 @@ use node::storage::StorageError;
 use node::storage::dirs::DataDirs;
 use node::storage::epoch::{self, EpochFiles};
 use node::storage::files::FileSystem;
-use node::storage::retention;
+use node::storage::{recovery, retention};
 use node::storage::simulated::{Keep, SECTOR, SimDisk};
 use node::storage::snapshot::{SnapshotTrailer, SnapshotWriter};
 use node::storage::store::{self, StoreOptions};
@@ -153,6 +153,12 @@ fn log_options() -> LogOptions {
 }
 
 impl Disk {
+    /// The log's transactions from this one on.
+    pub(crate) fn records(&self, from: Zxid) -> impl Iterator<Item = Proposal> + use<> {
+        let open = self.open.as_ref().expect("a leader has a disk");
+        recovery::records(open.dirs.log_dir(), from)
+    }
+
     /// Opens the disk like a starting server. Returns the tree and the input for the peer, with the last `recent`
     /// transactions. `trusts` is true if an unused disk needs no proof that it is new, `others` if there are other
     /// voters.

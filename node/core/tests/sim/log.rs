@@ -2,6 +2,7 @@
 
 use node::storage::StorageError;
 use node_core::peer::effect::{Input, LinkId};
+use node_core::peer::logged_diff::LoggedDiff;
 use node_core::proto::quorum::Packet;
 use node_core::replica::tree::SnapshotId;
 use node_core::server::DiskReport;
@@ -14,6 +15,9 @@ use crate::world::{End, World};
 
 /// The time after which a disk counts as stuck. Shorter than in a real server, so that it happens often.
 const STUCK_MS: u64 = 1_000;
+
+/// The most log that a learner gets instead of a snapshot.
+const DIFF_BYTES: usize = 8 << 10;
 
 /// The purpose of a snapshot.
 pub(crate) enum Purpose {
@@ -64,6 +68,20 @@ impl World {
         }
         let (node, life, at) = (id, node.life, self.now);
         self.schedule(at, Event::Chunk { node, life });
+    }
+
+    /// Sends a learner a DIFF from the log if that is short, and otherwise a snapshot.
+    pub(crate) fn catch_up(&mut self, end: End, or_diff: Option<Box<LoggedDiff>>) {
+        let (id, _, link) = end;
+        let packets = or_diff.and_then(|diff| {
+            let log = self.nodes[&id].disk.records(diff.first());
+            diff.packets(log, DIFF_BYTES)
+        });
+        let Some(packets) = packets else {
+            return self.begin_snapshot(id, Purpose::Learner(link, Vec::new()));
+        };
+        self.counts.logged_diffs += 1;
+        packets.for_each(|packet| self.send_packet(end, packet));
     }
 
     pub(crate) fn begin_snapshot(&mut self, id: ServerId, purpose: Purpose) {

@@ -400,11 +400,15 @@ impl World {
                 }
                 self.send_packet((id, life, link), packet);
             }
-            Effect::SendSnapshot { link, zxid } => {
+            Effect::SendSnapshot {
+                link,
+                zxid,
+                or_diff,
+            } => {
                 let last = self.nodes[&id].tree.replica.last_zxid();
                 let is_start = zxid == self.peer(id).current_epoch().start() && zxid > last;
                 assert!(last == zxid || is_start, "{id} sends {last} as {zxid}");
-                self.begin_snapshot(id, Purpose::Learner(link, Vec::new()));
+                self.catch_up((id, life, link), or_diff);
             }
             other => self.execute_locally(id, other),
         }

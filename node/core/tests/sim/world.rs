@@ -61,6 +61,8 @@ pub(crate) struct World {
     pub(crate) setup: Setup,
     /// The ensemble's secret for session passwords, if it has one.
     secret: Option<Secret>,
+    /// True if servers keep hardly any transactions in memory, so that leaders often read their logs.
+    keeps_little: bool,
     pub(crate) config: QuorumConfig,
     /// Future events by time, in the order in which they were scheduled.
     events: BTreeMap<u64, VecDeque<Event>>,
@@ -139,6 +141,7 @@ impl World {
             checkers: Checkers::new(),
             setup,
             secret: seed.is_multiple_of(2).then(|| Secret::new("ours")),
+            keeps_little: seed % 5 == 2,
             config,
             events: BTreeMap::new(),
             spare: Vec::new(),
@@ -237,7 +240,10 @@ impl World {
         let time = (self.now * 1000 + node.life % 1000) as i64;
         let ids = SessionIds::new(id, time, self.secret);
         let settings = settings(self.setup.reconfig_enabled);
-        let peer = Peer::new(config, recovered, now);
+        let mut peer = Peer::new(config, recovered, now);
+        if self.keeps_little {
+            peer.keep_recent(3);
+        }
         let snapshots = SnapshotSettings {
             transactions: self.setup.snapshot_every,
             bytes: None,

@@ -8,11 +8,12 @@
 
 use std::collections::VecDeque;
 
+use crate::peer::logged_diff::LoggedDiff;
 use crate::proto::quorum::Proposal;
 use crate::proto::txn::TxnHeader;
 use crate::zxid::Zxid;
 
-/// Committed transactions kept for bringing learners up to date ("commitLogCount").
+/// Committed transactions kept for bringing learners up to date, unless `commitLogCount` is set.
 const KEEP_COUNT: usize = 500;
 /// The most bytes of them.
 const KEEP_BYTES: usize = 64 << 20;
@@ -36,6 +37,10 @@ pub(crate) struct History {
     base_txn: Option<Proposal>,
     entries: VecDeque<Proposal>,
     bytes: usize,
+    keep_count: usize,
+    /// This process has logged everything after this zxid. Older parts of the log may have gaps that nobody can see, for
+    /// example if a snapshot was ahead of the log when the power failed, and the next record has a new epoch.
+    logged_since: Zxid,
     last: Zxid,
     applied: Zxid,
     flushed: Zxid,
@@ -53,11 +58,17 @@ impl History {
             base_txn: None,
             entries: recent.into(),
             bytes,
+            keep_count: KEEP_COUNT,
+            logged_since: last,
             last,
             applied: last,
             flushed: last,
             rewrite,
         }
+    }
+
+    pub(crate) fn keep(&mut self, count: usize) {
+        self.keep_count = count;
     }
 
     pub(crate) fn base(&self) -> Zxid {
@@ -150,6 +161,17 @@ impl History {
         self.entries[at].header().ok()
     }
 
+    /// Everything between `after` and the tree, if the part that is not in memory should be in the log.
+    pub(crate) fn logged_diff(&self, after: TxnHeader) -> Option<LoggedDiff> {
+        let is_logged = (self.logged_since..self.base).contains(&after.zxid);
+        let recent = self.entries.range(..self.count_up_to(self.applied));
+        (is_logged && self.is_durable_to(self.base)).then(|| LoggedDiff {
+            after,
+            logged: self.base,
+            recent: recent.cloned().collect(),
+        })
+    }
+
     /// The oldest transaction that is not in the tree yet.
     pub(crate) fn next_unapplied(&self) -> Option<Zxid> {
         self.after(self.applied).next().map(|p| p.zxid)
@@ -164,7 +186,7 @@ impl History {
     }
 
     fn trim(&mut self) {
-        while self.entries.len() > KEEP_COUNT || self.bytes > KEEP_BYTES {
+        while self.entries.len() > self.keep_count || self.bytes > KEEP_BYTES {
             let Some(first) = self.entries.pop_front_if(|p| p.zxid < self.applied) else {
                 return;
             };
@@ -182,6 +204,7 @@ impl History {
         if zxid < self.base {
             (self.base, self.base_txn) = (zxid, None);
         }
+        self.logged_since = self.logged_since.min(zxid);
         self.applied = self.applied.min(zxid);
         self.flushed = self.flushed.min(zxid);
         self.rewrite = Rewrite::Truncating;
@@ -208,7 +231,7 @@ impl History {
 
     /// Starts to keep on disk what was only in memory: the tree as a snapshot, and the rest as a log.
     pub(crate) fn move_to_disk(&mut self) {
-        self.flushed = self.applied;
+        (self.flushed, self.logged_since) = (self.applied, self.applied);
         self.rewrite = Rewrite::SavingSnapshot(self.applied);
     }
 
@@ -233,6 +256,7 @@ impl History {
         self.entries.clear();
         self.bytes = 0;
         self.base_txn = None;
+        self.logged_since = zxid;
         (self.base, self.last, self.applied, self.flushed) = (zxid, zxid, zxid, zxid);
     }
 

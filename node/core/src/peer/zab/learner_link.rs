@@ -6,6 +6,7 @@ use super::lease;
 use crate::peer::local::Local;
 use crate::peer::timing::{Silence, Timing};
 use crate::proto::quorum::{LearnerInfo, Packet};
+use crate::proto::txn::TxnHeader;
 use crate::zxid::{Epoch, ServerId, Time, Zxid};
 
 /// The state of one learner, named for what must happen next.
@@ -35,7 +36,9 @@ pub(crate) struct LearnerLink {
     pub(crate) state: LearnerState,
     /// When it counts as gone unless it is heard first.
     pub(crate) silent_at: Time,
-    /// True if it gets a snapshot. It cannot answer pings until it has loaded that.
+    /// The last transaction that it had when it connected, if it has told that.
+    pub(crate) last_txn: Option<TxnHeader>,
+    /// True if it gets a snapshot, or a long DIFF instead. It cannot answer pings until it has loaded that.
     pub(crate) gets_snapshot: bool,
     /// The last proposal that it acknowledged before NEWLEADER.
     pub(crate) early_ack: Option<Zxid>,
@@ -68,6 +71,7 @@ impl LearnerLink {
             late_syncs: info.late_syncs,
             state,
             silent_at,
+            last_txn: None,
             gets_snapshot: false,
             early_ack: None,
             silence: Silence::new(now),

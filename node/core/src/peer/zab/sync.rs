@@ -131,7 +131,14 @@ pub(crate) fn send_history(
                 true => applied.max(start),
                 false => applied,
             };
-            cx.effects.push(Effect::SendSnapshot { link, zxid });
+            // Without the learner's last transaction, nothing would show that it has another history.
+            let last_txn = learner.last_txn.filter(|txn| txn.zxid == last_zxid);
+            let or_diff = last_txn.and_then(|txn| history.logged_diff(txn));
+            cx.effects.push(Effect::SendSnapshot {
+                link,
+                zxid,
+                or_diff: or_diff.map(Box::new),
+            });
             applied
         }
     };

@@ -229,6 +229,12 @@ impl DataTree {
         self.data_size
     }
 
+    /// The approximate size of a snapshot. It has 76 bytes for each node besides its path and data.
+    #[must_use]
+    pub fn snapshot_bytes(&self) -> u64 {
+        self.data_size.unsigned_abs() + 76 * self.nodes.len() as u64
+    }
+
     /// The digest of the tree, if it is enabled.
     #[must_use]
     pub fn digest(&self) -> Option<i64> {

@@ -437,6 +437,7 @@ impl Leader {
         }
         let promised = counting && current_epoch.is_some() && last_zxid != NO_HISTORY;
         let last_zxid = shared_end(last_zxid, current_epoch, last_txn, &cx.local.history);
+        learner.last_txn = last_txn;
         learner.state = LearnerState::AwaitingEpochQuorum {
             last_zxid,
             promised,

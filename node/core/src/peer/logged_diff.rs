@@ -1,0 +1,103 @@
+//! A DIFF whose beginning is no longer in memory, but still in the leader's log (docs/protocol.md §4.5).
+//!
+//! The peer cannot read its log. It orders a snapshot, and offers this in its place. Both end with the same transaction, so
+//! the packets that follow fit either.
+
+use crate::proto::quorum::{Packet, Proposal};
+use crate::proto::txn::TxnHeader;
+use crate::zxid::Zxid;
+
+/// The transactions that a learner lacks; see the module.
+#[derive(Clone, Debug)]
+pub struct LoggedDiff {
+    /// The learner's last transaction.
+    pub(crate) after: TxnHeader,
+    /// The last transaction that must be read from the log.
+    pub(crate) logged: Zxid,
+    /// The committed transactions after that one.
+    pub(crate) recent: Vec<Proposal>,
+}
+
+impl LoggedDiff {
+    /// Where to begin reading the log.
+    #[must_use]
+    pub fn first(&self) -> Zxid {
+        self.after.zxid
+    }
+
+    /// The packets to send instead of the snapshot. `log` yields the records from [`first`](Self::first) on, and may end at
+    /// any time. `None` if it lacks one, if they are more than `max_bytes`, or if the learner has another history.
+    pub fn packets(
+        self,
+        mut log: impl Iterator<Item = Proposal>,
+        max_bytes: usize,
+    ) -> Option<impl Iterator<Item = Packet>> {
+        if log.next()?.header().ok()? != self.after {
+            return None;
+        }
+        let (mut last, mut bytes, mut all) = (self.after.zxid, 0, Vec::new());
+        while last != self.logged {
+            let next = log.next()?;
+            bytes += next.data.len();
+            if !next.zxid.follows(last) || next.zxid > self.logged || bytes > max_bytes {
+                return None;
+            }
+            last = next.zxid;
+            all.push(next);
+        }
+        all.extend(self.recent);
+        let diff = Packet::Diff(all.last()?.zxid);
+        let commit = |proposal: Proposal| {
+            let zxid = proposal.zxid;
+            [Packet::Proposal(proposal), Packet::Commit(zxid)]
+        };
+        Some([diff].into_iter().chain(all.into_iter().flat_map(commit)))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::proto::txn::{Txn, TxnEntry};
+    use crate::zxid::{Epoch, SessionId};
+
+    fn entry(counter: u32, time: i64) -> TxnEntry {
+        let zxid = Zxid::new(Epoch(1), counter);
+        TxnEntry::new(SessionId(7), 1, zxid, time, Txn::Error { code: 0 })
+    }
+
+    fn proposal(counter: u32) -> Proposal {
+        let entry = entry(counter, 100);
+        let (zxid, data) = (entry.header.zxid, entry.encode());
+        Proposal { zxid, data }
+    }
+
+    /// The commits for a learner at 2, if 5 is in memory.
+    fn commits(log: &[u32], learners_time: i64, max_bytes: usize) -> Option<Vec<u32>> {
+        let diff = LoggedDiff {
+            after: entry(2, learners_time).header,
+            logged: Zxid::new(Epoch(1), 4),
+            recent: vec![proposal(5)],
+        };
+        let packets = diff.packets(log.iter().copied().map(proposal), max_bytes)?;
+        let commits = packets.filter_map(|packet| match packet {
+            Packet::Commit(zxid) => Some(zxid.counter()),
+            _ => None,
+        });
+        Some(commits.collect())
+    }
+
+    #[test]
+    fn only_a_complete_and_small_part_of_the_same_history_is_sent() {
+        assert_eq!(commits(&[2, 3, 4, 5, 6], 100, 999), Some(vec![3, 4, 5]));
+        for (why, log, time, max_bytes) in [
+            ("another history", &[2, 3, 4][..], 99, 999),
+            ("purged", &[3, 4], 100, 999),
+            ("a gap", &[2, 4], 100, 999),
+            ("unreadable, or too slow", &[2, 3], 100, 999),
+            ("too large", &[2, 3, 4], 100, 40),
+        ] {
+            assert_eq!(commits(log, time, max_bytes), None, "{why}");
+        }
+    }
+}

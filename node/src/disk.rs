@@ -14,7 +14,6 @@ use node_core::zxid::{Epoch, Zxid};
 
 use crate::config::{Config, ConfigError, Quorum, Role};
 use crate::inbox::{Message, Report};
-use crate::link::PendingDiff;
 use crate::shared::{ActiveSnapshot, Shared};
 use crate::storage::dirs::DataDirs;
 use crate::storage::epoch::{self, EpochFiles};
@@ -341,7 +340,10 @@ impl Disk {
             let result = write_until_done(snapshot, &dirs, &shared, purpose, report_full);
             let ms = u64::try_from(begun.elapsed().as_millis()).unwrap_or(u64::MAX);
             if result.is_ok() {
+                shared.metrics.counted.snapshot_time.time(begun.elapsed());
                 tracing::info!(%zxid, ms, "snapshot written");
+            } else {
+                shared.metrics.counted.snapshot_errors.add(1);
             }
             report.send(match purpose {
                 Purpose::Replacement => replacement(result),
@@ -351,14 +353,18 @@ impl Disk {
     }
 
     /// Begins to read a DIFF from the log. The result is its packets, unless a snapshot is cheaper or reading takes too long.
-    pub fn read_diff(&self, diff: LoggedDiff) -> Option<PendingDiff> {
+    pub fn read_diff(
+        &self,
+        diff: LoggedDiff,
+    ) -> Option<impl Future<Output = Option<BytesMut>> + use<>> {
         let config = &self.shared.config;
         let snapshot_bytes = self.shared.replica.read().tree().snapshot_bytes();
         let share = snapshot_bytes.saturating_mul(config.storage.diff_per_mille.into()) / 1000;
         let max_bytes = limits::LOGGED_DIFF_BYTES.min(share as usize);
-        let init_ms = u64::from(config.sessions.tick_time_ms)
-            * u64::from(config.quorum.as_ref()?.init_limit);
-        let until = Instant::now() + limits::LOGGED_DIFF_TIME.min(Duration::from_millis(init_ms / 2));
+        let init_ms =
+            u64::from(config.sessions.tick_time_ms) * u64::from(config.quorum.as_ref()?.init_limit);
+        let until =
+            Instant::now() + limits::LOGGED_DIFF_TIME.min(Duration::from_millis(init_ms / 2));
         let dirs = self.dirs.clone();
         let read = tokio::task::spawn_blocking(move || {
             let log = recovery::records(dirs.log_dir(), diff.first());
@@ -368,10 +374,10 @@ impl Disk {
                 .for_each(|packet| packet.encode(&mut bytes));
             Some(bytes)
         });
-        Some(Box::pin(async move {
+        Some(async move {
             let read = tokio::time::timeout_at(until.into(), read).await;
             read.ok()?.ok()?
-        }))
+        })
     }
 
     /// Loads the replica from disk again.

@@ -46,6 +46,8 @@ pub enum Message {
     CheckDisk,
     /// An error that ends the process.
     Failed(anyhow::Error),
+    /// An administrator wants a snapshot.
+    Snapshot,
     /// Old files are to be removed.
     Purge,
     /// The process is to stop.

@@ -1,5 +1,6 @@
 //! The ZooKeeper server process: sockets, disk and timers around `node_core`.
 
+mod ports;
 pub mod serve;
 pub mod threads;
 
@@ -16,7 +17,8 @@ pub mod net;
 pub mod disk;
 pub mod storage;
 
-pub mod four_letter;
+pub mod admin;
+pub mod measure;
 pub mod metrics;
 pub mod probe;
 pub mod status;

@@ -29,12 +29,9 @@ pub struct CatchUp {
     pub zxid: Zxid,
     /// The tree.
     pub snapshot: ActiveSnapshot,
-    /// The DIFF, if there may be one.
-    pub diff: Option<PendingDiff>,
+    /// The encoded packets of the DIFF; `None` if the log cannot provide them.
+    pub diff: Pin<Box<dyn Future<Output = Option<BytesMut>> + Send>>,
 }
-
-/// The encoded packets of a DIFF that is being read; `None` if the log cannot provide them.
-pub type PendingDiff = Pin<Box<dyn Future<Output = Option<BytesMut>> + Send>>;
 
 enum Segment {
     Bytes(BytesMut),
@@ -202,9 +199,7 @@ async fn send_catch_up(
         }
         stream.write_all(piece).await.inspect(|()| progress())
     };
-    if let Some(diff) = catch_up.diff
-        && let Some(packets) = diff.await
-    {
+    if let Some(packets) = catch_up.diff.await {
         drop(catch_up.snapshot);
         for piece in packets.chunks(limits::SOCKET_READ_BYTES) {
             send(piece).await?;

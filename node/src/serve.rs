@@ -7,7 +7,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-use anyhow::Context;
 use node_core::hash::Seed;
 use node_core::member::prep::PrepSettings;
 use node_core::member::session::{Secret, SessionIds};
@@ -22,33 +21,34 @@ use node_core::server::{Server, SnapshotSettings};
 use node_core::zxid::{Epoch, ServerId, Time, Zxid};
 use parking_lot::{Mutex, RwLock};
 use rustix::process::{Resource, getrlimit, setrlimit};
-use tokio::net::TcpListener;
 use tokio::runtime::Handle;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use zoo::server_list::Member as ServerEntry;
 
+use crate::admin::facts;
 use crate::clients::admission::Admission;
 use crate::clients::memory::Memory;
 use crate::config::home::{self, Home};
-use crate::config::{Config, HostPort, Role, dynamic};
+use crate::config::{Config, Role, dynamic};
 use crate::disk::{self, Disk, Files};
 use crate::driver::{Driver, END_TIMEOUT};
 use crate::inbox::{Message, Report};
 use crate::metrics::Metrics;
-use crate::net::election::{self, ElectionCommand, ElectionSettings};
-use crate::net::gate::Gate;
-use crate::net::{self, EVERYWHERE, client, metrics_port, quorum};
+use crate::ports::{Ensemble, open_client_ports, open_quorum_ports};
 use crate::shared::{Freshness, Shared};
 use crate::signals::{Signals, stop_when};
 use crate::status::Status;
 use crate::storage::StorageError;
 use crate::storage::files::{FileSystem, RealFiles};
+use crate::storage::recovery::Effort;
 use crate::storage::store;
 use node_core::limits;
 
 /// The id of a standalone server.
 const STANDALONE_ID: ServerId = ServerId(1);
+
+const MEASURE_FILES_EVERY: Duration = Duration::from_secs(5);
 
 /// Arguments of a server's start.
 #[derive(Clone, Debug)]
@@ -158,11 +158,7 @@ fn load(call: &Call, files: &Arc<dyn FileSystem>, started: Instant) -> anyhow::R
     peer_config.observer_keeps_disk |= keeps_disk;
     let mut start = match keeps_disk {
         true => Start::read(files, &config, tree_options)?,
-        false => Start {
-            replica: Replica::new(tree_options),
-            peer: nothing_recovered(),
-            files: None,
-        },
+        false => Start::empty(tree_options),
     };
     find_addresses(&mut start.peer, &ensemble.config, proposed.as_ref());
     let recalled = dynamic::recall_committed(zoo_cfg, &mut peer_config, &start.peer)?;
@@ -187,18 +183,20 @@ fn load(call: &Call, files: &Arc<dyn FileSystem>, started: Instant) -> anyhow::R
         write_queue: Default::default(),
         outstanding: Default::default(),
         status: Mutex::new(Status {
+            my_id: ensemble.my_id,
             standalone: config.quorum.is_none(),
             config: server.member().peer().config().to_string(),
             quorum_size: server.member().peer().config().voters().count(),
             ..Status::default()
         }),
-        metrics: Metrics::new()?,
+        metrics: metrics(started, start.effort),
         admission: Admission::new(&config.sessions),
         memory: Memory::new(config.sessions.client_memory),
         tree_options,
         config,
         files: files.clone(),
     });
+    facts::measure_files(&shared);
     Ok(Loaded {
         home,
         shared,
@@ -209,9 +207,14 @@ fn load(call: &Call, files: &Arc<dyn FileSystem>, started: Instant) -> anyhow::R
     })
 }
 
-struct Ensemble {
-    my_id: ServerId,
-    config: QuorumConfig,
+fn metrics(started: Instant, effort: Effort) -> Metrics {
+    let metrics = Metrics::new(started);
+    let counted = &metrics.counted;
+    counted.start_time.time(started.elapsed());
+    counted.start_snapshot_time.time(effort.snapshot);
+    counted.start_log_time.time(effort.log);
+    counted.start_transactions.amount(effort.transactions);
+    metrics
 }
 
 /// The ensemble as the configuration describes it. A standalone server is an ensemble of one.
@@ -282,9 +285,19 @@ struct Start {
     replica: Replica,
     peer: Recovered,
     files: Option<Files>,
+    effort: Effort,
 }
 
 impl Start {
+    fn empty(tree_options: TreeOptions) -> Self {
+        Self {
+            replica: Replica::new(tree_options),
+            peer: nothing_recovered(),
+            files: None,
+            effort: Effort::default(),
+        }
+    }
+
     fn read(
         files: &Arc<dyn FileSystem>,
         config: &Config,
@@ -301,6 +314,7 @@ impl Start {
         };
         Ok(Self {
             replica: opened.replica,
+            effort: opened.effort,
             peer,
             files: Some(Files {
                 dirs: opened.dirs,
@@ -401,124 +415,8 @@ impl Loaded {
         };
         open_client_ports(&shared, &report, &mut acceptors, workers).await?;
         watch_the_clock(&shared, &report);
-        let driver = Driver::new(server, shared, disk, election, report, started);
+        let driver = Driver::new(server, shared, disk, election, report, started)?;
         Ok((driver, acceptors, messages, home))
-    }
-}
-
-async fn open_quorum_ports(
-    shared: &Arc<Shared>,
-    ensemble: &Ensemble,
-    report: &Report,
-    acceptors: &mut JoinSet<()>,
-) -> anyhow::Result<mpsc::UnboundedSender<ElectionCommand>> {
-    let quorum = shared.config.quorum.as_ref().context("an ensemble")?;
-    let own = ensemble.config.member(ensemble.my_id);
-    let addresses = own.map(|own| own.addresses.clone()).unwrap_or_default();
-    let links = Arc::new(quorum::LinkNumbers::default());
-    let mut elections = Vec::new();
-    let tick_ms = u64::from(shared.config.sessions.tick_time_ms);
-    let sync_limit = Duration::from_millis(tick_ms * u64::from(quorum.sync_limit));
-    let retries = match quorum.election_port_bind_retry {
-        0 => u32::MAX,
-        retries => retries,
-    };
-    shared.status.lock().configs = vec![Arc::new(ensemble.config.clone())];
-    let gate = Gate::new(shared.clone(), quorum.allow_from.clone(), sync_limit);
-    for address in &addresses {
-        let host = if quorum.listen_on_all_ips {
-            EVERYWHERE
-        } else {
-            address.host.as_str()
-        };
-        let listener = bind(host, address.quorum_port, "quorum", retries).await?;
-        acceptors.spawn(quorum::listen(
-            gate.clone(),
-            listener,
-            shared.clone(),
-            report.clone(),
-            links.clone(),
-            sync_limit,
-        ));
-        elections.push(bind(host, address.election_port, "election", retries).await?);
-    }
-    let own_address = match &elections[..] {
-        [_] if quorum.listen_on_all_ips => addresses[0].host.parse().ok(),
-        [only] => Some(only.local_addr()?.ip()),
-        _ => None,
-    };
-    shared.status.lock().own_address = own_address;
-    let settings = ElectionSettings {
-        own_address,
-        my_id: ensemble.my_id,
-        connect_timeout: Duration::from_millis(quorum.connect_timeout_ms.into()),
-    };
-    let (commands, received) = mpsc::unbounded_channel();
-    tokio::spawn(election::run(
-        settings,
-        gate,
-        elections,
-        ensemble.config.clone(),
-        received,
-        report.clone(),
-    ));
-    Ok(commands)
-}
-
-async fn open_client_ports(
-    shared: &Arc<Shared>,
-    report: &Report,
-    acceptors: &mut JoinSet<()>,
-    workers: &Handle,
-) -> anyhow::Result<()> {
-    // A port belongs to the threads that open it.
-    let open = async |address: &HostPort, what: &'static str| {
-        let HostPort { host, port } = address.clone();
-        let open = workers.spawn(async move { bind(&host, port, what, 0).await });
-        open.await?
-    };
-    if let Some(address) = &shared.config.client {
-        let listener = open(address, "client").await?;
-        tracing::info!(address = %listener.local_addr()?, "client port open");
-        let (shared, report) = (shared.clone(), report.clone());
-        let numbers = Arc::new(client::Numbers::default());
-        acceptors.spawn_on(client::listen(listener, shared, report, numbers), workers);
-    }
-    if let Some(address) = &shared.config.metrics {
-        let listener = open(address, "metrics").await?;
-        let shared = shared.clone();
-        let serve = async move {
-            if let Err(error) = metrics_port::serve(listener, shared).await {
-                tracing::error!(%error, "the metrics port has failed: there are no metrics until this server is restarted");
-            }
-        };
-        acceptors.spawn_on(serve, workers);
-    }
-    Ok(())
-}
-
-/// Opens a port. Retries up to `retries` times, once a second, because a predecessor may still hold the port.
-async fn bind(host: &str, port: u16, what: &str, retries: u32) -> anyhow::Result<TcpListener> {
-    let mut tried = 0;
-    loop {
-        match net::open(host, port).await {
-            Ok(listener) => return Ok(listener),
-            Err(error) if tried < retries => {
-                tracing::warn!(host, port, %error, "cannot open the {what} port yet; retrying every second");
-                tried += 1;
-                tokio::time::sleep(Duration::from_secs(1)).await;
-            }
-            Err(error) => {
-                let cure = match what {
-                    "quorum" | "election" if host != EVERYWHERE => {
-                        " (if that is not an address of this machine, set quorumListenOnAllIPs=true)"
-                    }
-                    _ => "",
-                };
-                return Err(error)
-                    .with_context(|| format!("cannot open the {what} port {host}:{port}{cure}"));
-            }
-        }
     }
 }
 
@@ -542,7 +440,7 @@ fn tree_options(config: &Config) -> TreeOptions {
     }
 }
 
-/// Closes connections that have been silent for too long, and has old files removed.
+/// Closes connections that have been silent for too long, measures the files, and has old ones removed.
 fn watch_the_clock(shared: &Arc<Shared>, report: &Report) {
     let idle = shared.clone();
     tokio::spawn(async move {
@@ -561,6 +459,15 @@ fn watch_the_clock(shared: &Arc<Shared>, report: &Report) {
                     connection.close();
                 }
             }
+        }
+    });
+    let measured = shared.clone();
+    tokio::spawn(async move {
+        loop {
+            tokio::time::sleep(MEASURE_FILES_EVERY).await;
+            let shared = measured.clone();
+            // It fails only if the process ends.
+            let _ = tokio::task::spawn_blocking(move || facts::measure_files(&shared)).await;
         }
     });
     if let Some(interval) = shared.config.storage.purge_interval {

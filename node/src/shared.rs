@@ -95,6 +95,16 @@ impl Shared {
         }
     }
 
+    /// Resets the counters of all connections (`crst`).
+    pub(crate) fn reset_connections(&self) {
+        let all: Vec<_> = self.connections.lock().values().cloned().collect();
+        for connection in all {
+            connection.received.store(0, Ordering::Relaxed);
+            connection.sent.store(0, Ordering::Relaxed);
+            connection.outbox.lock().answered = Default::default();
+        }
+    }
+
     /// True if clients are served.
     pub fn is_serving(&self) -> bool {
         self.serving.load(Ordering::Acquire)

@@ -2,17 +2,27 @@
 
 use std::net::IpAddr;
 use std::sync::Arc;
+use std::time::Instant;
 
 use node_core::proto::election::PeerState;
 use node_core::quorum::config::QuorumConfig;
 use node_core::zxid::{Epoch, ServerId, Zxid};
 use zoo::answers::{DISK, EPOCH, Mode, UNCONFIRMED};
 
-use crate::storage::log_writer::DiskState;
+use crate::storage::log_writer::{DiskState, LogStats};
+
+/// Text after "Zookeeper version:". Clients parse the first three numbers.
+pub const VERSION: &str = concat!(
+    "3.9.5-zookeeper-node-",
+    env!("CARGO_PKG_VERSION"),
+    ", built on 2026-12-25 00:00 UTC"
+);
 
 /// Status of the server; see the module.
 #[derive(Clone, Debug)]
 pub struct Status {
+    /// Its id.
+    pub my_id: ServerId,
     /// Its state: looking, leading, following or observing.
     pub state: PeerState,
     /// True if it is standalone by configuration.
@@ -23,6 +33,8 @@ pub struct Status {
     pub cannot_vote: bool,
     /// The epoch of its history.
     pub epoch: Epoch,
+    /// The last epoch that it has promised to follow.
+    pub accepted_epoch: Epoch,
     /// Its leader, which can be the server itself.
     pub leader: Option<ServerId>,
     /// Last transaction in its log.
@@ -31,14 +43,12 @@ pub struct Status {
     pub disk: DiskState,
     /// Number of requests that wait for their commit.
     pub outstanding: usize,
-    /// On the leader: number of followers in sync.
-    pub synced_followers: usize,
-    /// On the leader: number of followers in sync that have no vote.
-    pub synced_non_voting: usize,
-    /// On the leader: number of observers in sync.
-    pub synced_observers: usize,
-    /// On the leader: sizes of the last, the smallest and the largest proposal.
-    pub proposal_sizes: Option<(usize, usize, usize)>,
+    /// On the leader: the learners in sync.
+    pub learners: Vec<Learner>,
+    /// On the leader: number of syncs that wait for their answer.
+    pub pending_syncs: usize,
+    /// Statistics of the log, if it keeps one.
+    pub log: Option<Arc<LogStats>>,
     /// Text of the configuration in force.
     pub config: String,
     /// Number of voters in it.
@@ -49,22 +59,38 @@ pub struct Status {
     pub own_address: Option<IpAddr>,
 }
 
+/// A learner, as its leader sees it.
+#[derive(Clone, Copy, Debug)]
+pub struct Learner {
+    /// Its id.
+    pub id: ServerId,
+    /// True if it is connected as an observer.
+    pub is_observer: bool,
+    /// True if the configuration gives it a vote.
+    pub is_voter: bool,
+    /// It has received everything that was committed before this time.
+    pub in_step_at: Instant,
+    /// The committed transactions that it has not acknowledged, if it is a follower.
+    pub unacknowledged: Option<i64>,
+}
+
 impl Default for Status {
     fn default() -> Self {
         Self {
+            my_id: ServerId(0),
             state: PeerState::Looking,
             standalone: false,
             serving: false,
             cannot_vote: false,
             epoch: Epoch(0),
+            accepted_epoch: Epoch(0),
             leader: None,
             last_logged: Zxid::ZERO,
             disk: DiskState::Works,
             outstanding: 0,
-            synced_followers: 0,
-            synced_non_voting: 0,
-            synced_observers: 0,
-            proposal_sizes: None,
+            learners: Vec::new(),
+            pending_syncs: 0,
+            log: None,
             config: String::new(),
             quorum_size: 0,
             configs: Vec::new(),
@@ -74,6 +100,25 @@ impl Default for Status {
 }
 
 impl Status {
+    /// True if it leads an ensemble, and serves.
+    #[must_use]
+    pub fn leads(&self) -> bool {
+        self.state == PeerState::Leading && self.serving && !self.standalone
+    }
+
+    /// The phase of the protocol, in Apache's words. Discovery counts as a part of synchronization.
+    pub(crate) fn phase(&self) -> &'static str {
+        match self.state {
+            PeerState::Looking => "election",
+            _ if self.serving => "broadcast",
+            _ => "synchronization",
+        }
+    }
+
+    pub(crate) fn slow_flushes(&self) -> u64 {
+        self.log.as_ref().map_or(0, |log| log.slow_flushes.get())
+    }
+
     /// The zxid that `srvr` and `stat` show, if `applied` is the last transaction that was applied. As with Apache, a
     /// leader shows its epoch before anything is written in it. That distinguishes a new leader from an old one that
     /// has not noticed yet.

@@ -1,9 +1,29 @@
-//! Checks `docs/configuration.md` against the server's own table of keys. `UPDATE_EXPECT=1` rewrites it.
+//! Checks `docs/configuration.md` and the end of `docs/monitoring.md` against the server's own tables. `UPDATE_EXPECT=1` rewrites them.
 
 use std::fmt::Write as _;
 
 use expect_test::expect_file;
+use node::config::CounterNames;
+use node::metrics::table::TABLE;
 use zoo::keys::{FAMILIES, KEYS, Key, Support};
+
+#[test]
+fn the_table_of_metrics_is_fresh() {
+    const HEADING: &str = "| metric of a server | type | meaning |\n|---|---|---|\n";
+    let file = expect_file!["../../docs/monitoring.md"];
+    let old = file.data();
+    let (before, _) = old.split_once(HEADING).expect("the table is there");
+    let mut text = format!("{before}{HEADING}");
+    for metric in TABLE {
+        let name = &metric.names(CounterNames::Bare)[0];
+        row(
+            &mut text,
+            &format!("`{name}` | {}", metric.type_name()),
+            metric.help,
+        );
+    }
+    file.assert_eq(&text);
+}
 
 #[test]
 fn the_table_of_keys_is_fresh() {

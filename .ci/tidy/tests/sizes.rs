@@ -19,10 +19,8 @@ const TABLES: &[(&str, &str)] = &[
 /// Functions that may exceed the limit because they are tables, each with its own limit.
 const LONG_FUNCTIONS: &[(&str, &str, usize)] = &[
     // One arm for each operation or packet of the protocol, and nothing else.
-    ("node/core/src/proto/quorum.rs", "from_wire", 84),
-    ("node/core/src/proto/quorum.rs", "to_wire", 79),
-    // One entry for each metric, with room for new ones.
-    ("node/src/metrics.rs", "new", 120),
+    ("node/core/src/proto/quorum.rs", "from_wire", 85),
+    ("node/core/src/proto/quorum.rs", "to_wire", 80),
 ];
 
 #[test]

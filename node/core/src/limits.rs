@@ -124,8 +124,23 @@ pub const RESERVED_CONNECTIONS: u32 = 32;
 /// How long such a connection may last, in ms, unless it is the superuser's.
 pub const RESERVED_MS: u64 = 2_000;
 
-/// Connections to the metrics port.
+/// Connections to the metrics port, and to the AdminServer.
 pub const METRICS_CONNECTIONS: usize = 32;
+
+/// The most values of a metric's label `key`. Clients choose them by the names of their nodes.
+pub const METRIC_KEYS: usize = 100;
+
+/// The most nodes below `/zookeeper/quota` that are looked at for the metrics.
+pub const METRIC_QUOTA_NODES: usize = 1_000;
+
+/// The most watches that `wchc` and `wchp` list. Writes wait meanwhile.
+pub const LISTED_WATCHES: usize = 50_000;
+
+/// The most memory that these watches may take up.
+pub const LISTED_WATCH_BYTES: usize = 16 * 1024 * 1024;
+
+/// The most bytes of the audit log that may wait to be written. Further lines are dropped and counted.
+pub const AUDIT_BYTES: usize = 16 * 1024 * 1024;
 
 /// The most bytes of a session handshake. The client is not authenticated yet, and a genuine handshake takes 45 bytes.
 pub const CONNECT_REQUEST_BYTES: usize = 10_240;

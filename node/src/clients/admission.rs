@@ -50,6 +50,21 @@ impl Admission {
         }
     }
 
+    /// The most connections in total.
+    pub(crate) fn limit(&self) -> u32 {
+        self.all
+    }
+
+    pub(crate) fn most_of_one_address(&self) -> u32 {
+        self.taken
+            .lock()
+            .by_address
+            .values()
+            .copied()
+            .max()
+            .unwrap_or(0)
+    }
+
     /// Takes a place for a connection from this address, if there is one.
     pub(crate) fn admit(&self, from: IpAddr) -> Option<Place> {
         let mut taken = self.taken.lock();

@@ -79,6 +79,10 @@ impl Memory {
         }
     }
 
+    pub(crate) fn limit(&self) -> usize {
+        self.limit
+    }
+
     /// Number of bytes that are held now.
     #[must_use]
     pub fn held(&self) -> usize {

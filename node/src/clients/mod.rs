@@ -1,6 +1,7 @@
 //! The state of the clients' connections.
 
 pub mod admission;
+pub(crate) mod answered;
 pub mod memory;
 pub mod outbox;
 pub mod unanswered;

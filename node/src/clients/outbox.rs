@@ -4,17 +4,18 @@ use std::collections::VecDeque;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI32, AtomicI64, AtomicU64, Ordering};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use bytes::{Bytes, BytesMut};
 use node_core::proto::data::{Id, SessionTimeout};
 use node_core::replica::watch::ConnectionId;
-use node_core::zxid::SessionId;
+use node_core::zxid::{SessionId, Zxid};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use node_core::limits;
 
+use crate::clients::answered::Answered;
 use crate::clients::memory::Held;
 use crate::clients::unanswered::{Unanswered, Write};
 
@@ -24,22 +25,29 @@ pub struct Outbox {
     /// The newest frames, each of them whole. Empty only if nothing waits.
     pub bytes: BytesMut,
     /// Older frames, in pieces. One buffer would be copied whenever it grows, and those of all watchers grow in the same step.
-    older: VecDeque<BytesMut>,
-    /// The bytes of all these pieces.
-    older_len: usize,
+    older: Option<Box<Pieces>>,
     /// Requests that the driver has not answered yet.
     pub unanswered: Unanswered,
+    /// The latest answers, for `cons`.
+    pub(crate) answered: Answered,
     /// True if the connection closes once everything has been sent.
     pub closing: bool,
     /// True if it closes because too much was waiting.
     pub has_overflowed: bool,
 }
 
+/// Boxed, because few connections ever have any.
+#[derive(Debug, Default)]
+struct Pieces {
+    all: VecDeque<BytesMut>,
+    bytes: usize,
+}
+
 impl Outbox {
     /// The bytes that wait.
     #[must_use]
     pub fn waiting(&self) -> usize {
-        self.older_len + self.bytes.len()
+        self.older.as_ref().map_or(0, |older| older.bytes) + self.bytes.len()
     }
 
     /// Frees the buffer if it is empty and has at most this capacity.
@@ -50,17 +58,18 @@ impl Outbox {
     }
 
     fn take_oldest(&mut self) -> Option<BytesMut> {
-        let piece = self.older.pop_front()?;
-        self.older_len -= piece.len();
-        if self.older.is_empty() {
-            self.older = VecDeque::new();
+        let older = self.older.as_mut()?;
+        let piece = older.all.pop_front()?;
+        older.bytes -= piece.len();
+        if older.all.is_empty() {
+            self.older = None;
         }
         Some(piece)
     }
 
     /// Throws all frames away. The connection is to close.
     fn discard(&mut self) {
-        (self.bytes, self.older, self.older_len) = Default::default();
+        (self.bytes, self.older) = Default::default();
         self.closing = true;
     }
 }
@@ -163,10 +172,6 @@ impl Connection {
     /// A connection that was just accepted.
     #[must_use]
     pub fn new(id: ConnectionId, peer: SocketAddr) -> Self {
-        let ip = Id {
-            scheme: "ip".into(),
-            id: ip_text(peer),
-        };
         Self {
             id,
             peer,
@@ -174,7 +179,7 @@ impl Connection {
             held: Held::default(),
             outbox: Mutex::default(),
             changed: Notify::new(),
-            ids: Mutex::new(Arc::new([ip])),
+            ids: Mutex::new(Arc::new([address_id(peer)])),
             session: AtomicI64::new(0),
             timeout_ms: AtomicI32::new(0),
             touched: AtomicBool::new(false),
@@ -212,24 +217,30 @@ impl Connection {
         self.append(&mut self.outbox.lock(), fill)
     }
 
-    /// Appends the answer to the oldest write, and those to the reads behind it. Returns the number of bytes that wait now,
-    /// and that write.
+    /// Appends the answer to the oldest write, which has this xid and zxid, and those to the reads behind it. Returns the number of
+    /// bytes that wait now, and that write with the time that it took.
     pub fn answer(
         &self,
+        (xid, zxid): (i32, Zxid),
         fill: impl FnOnce(&mut BytesMut),
-        read: impl Fn(&Bytes, &[Id], &mut BytesMut),
-    ) -> (usize, Option<Write>) {
+        mut read: impl FnMut(&Bytes, &[Id], &mut BytesMut),
+    ) -> (usize, Option<(Write, Duration)>) {
         let mut outbox = self.outbox.lock();
         let write = outbox.unanswered.take();
         let mut waiting = self.append(&mut outbox, fill);
-        let reads = write.as_ref().map_or(&[][..], |write| &write.reads);
-        if !reads.is_empty() {
+        let Some(write) = write else {
+            return (waiting, None);
+        };
+        if !write.reads.is_empty() {
             let ids = self.ids.lock().clone();
-            for frame in reads {
+            for frame in &write.reads {
                 waiting = self.append(&mut outbox, |out| read(frame, &ids, out));
             }
         }
-        (waiting, write)
+        let took = write.since.elapsed();
+        let at = write.since + took - self.established;
+        outbox.answered.note((write.op, xid, zxid), at, took);
+        (waiting, Some((write, took)))
     }
 
     /// Appends nothing if the connection is to be closed: a client that does not read loses its connection, and a later
@@ -239,8 +250,9 @@ impl Connection {
             return outbox.waiting();
         }
         if outbox.bytes.len() >= limits::OUTBOX_PIECE_BYTES {
-            outbox.older_len += outbox.bytes.len();
-            outbox.older.push_back(std::mem::take(&mut outbox.bytes));
+            let older = outbox.older.get_or_insert_default();
+            older.bytes += outbox.bytes.len();
+            older.all.push_back(std::mem::take(&mut outbox.bytes));
         }
         fill(&mut outbox.bytes);
         if outbox.waiting() > limits::OUTBOX_CLOSE_BYTES {
@@ -268,6 +280,12 @@ impl Connection {
         self.outbox.lock().closing = true;
         self.changed.notify_one();
     }
+}
+
+/// The identity that every connection has from its start.
+pub(crate) fn address_id(peer: SocketAddr) -> Id {
+    let (scheme, id) = ("ip".into(), ip_text(peer));
+    Id { scheme, id }
 }
 
 /// Formats an address as Java does: IPv6 without abbreviations.
@@ -352,6 +370,7 @@ mod tests {
         let connection = Connection::new(ConnectionId(1), "127.0.0.1:5".parse().unwrap());
         connection.push(|out| out.resize(limits::OUTBOX_CLOSE_BYTES + 1, 7));
         connection.answer(
+            (1, Zxid::ZERO),
             |out| out.extend_from_slice(b"an answer that shows what was lost"),
             |_, _, _| {},
         );

@@ -9,6 +9,7 @@ use std::time::Instant;
 
 use bytes::Bytes;
 use node_core::limits;
+use node_core::proto::client::OpCode;
 
 /// The approximate memory for a write's places in the queues. On the wire it can be as small as 12 bytes.
 const QUEUED_BYTES: usize = limits::DECODED_PART_BYTES;
@@ -16,6 +17,8 @@ const QUEUED_BYTES: usize = limits::DECODED_PART_BYTES;
 /// A write that the driver has not answered yet.
 #[derive(Debug)]
 pub struct Write {
+    /// Its operation.
+    pub op: OpCode,
     /// The time of its arrival.
     pub since: Instant,
     /// Its size on the way to the leader, and what decoding and `auth` add there. It counts until the answer.
@@ -48,9 +51,10 @@ impl Unanswered {
     }
 
     /// Adds a write of this size.
-    pub fn write(&mut self, bytes: usize) {
+    pub fn write(&mut self, op: OpCode, bytes: usize) {
         self.bytes += bytes;
         self.writes.push_back(Write {
+            op,
             since: Instant::now(),
             bytes,
             reads: Vec::new(),
@@ -175,15 +179,15 @@ mod tests {
             !unanswered.has_room_for_read(MOST),
             "there is nothing to wait for"
         );
-        unanswered.write(10);
-        unanswered.write(limits::READ_BEHIND_WRITES_BYTES);
+        unanswered.write(OpCode::Sync, 10);
+        unanswered.write(OpCode::Sync, limits::READ_BEHIND_WRITES_BYTES);
         assert!(!unanswered.has_room_for_read(MOST));
         assert!(unanswered.take().is_some());
         for _ in 0..MOST {
             assert!(unanswered.has_room_for_read(MOST));
             unanswered.read(Bytes::new());
         }
-        unanswered.write(0);
+        unanswered.write(OpCode::Sync, 0);
         assert!(!unanswered.has_room_for_read(MOST));
         assert_eq!(unanswered.take().map(|write| write.reads.len()), Some(MOST));
         assert!(unanswered.has_room_for_read(MOST));

@@ -134,8 +134,49 @@ pub struct Config {
     pub containers: Containers,
     /// Address for the metrics; `None` if they are off.
     pub metrics: Option<HostPort>,
+    /// The names of Apache's counters.
+    pub counter_names: CounterNames,
+    /// The AdminServer; `None` if it is off.
+    pub admin: Option<Admin>,
+    /// The audit log; `None` if it is off.
+    pub audit: Option<Audit>,
+    /// The settings in `zoo.cfg` that this server knows, without the secret ones.
+    pub shown: String,
     /// Doubtful entries.
     pub warnings: Vec<Warning>,
+}
+
+/// The names under which Prometheus gets the counters that Apache has, too.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CounterNames {
+    /// As until 3.9.
+    Bare,
+    /// With `_total`, as from 3.10 on.
+    Total,
+    /// Each under both names.
+    Both,
+}
+
+/// Settings of the AdminServer.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Admin {
+    /// Its address.
+    pub address: HostPort,
+    /// The path below which its commands are, without a slash at the end.
+    pub path: String,
+    /// True if the command `snapshot` is answered.
+    pub allows_snapshots: bool,
+    /// The least time between two of these.
+    pub snapshot_interval: Duration,
+}
+
+/// Settings of the audit log.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Audit {
+    /// Its file; `None` for standard output.
+    pub file: Option<PathBuf>,
+    /// True for JSON instead of Apache's form.
+    pub is_json: bool,
 }
 
 /// Times and sizes of sessions and connections.

@@ -195,6 +195,19 @@ impl Values {
         });
     }
 
+    /// A line for each key that is set, except for those that may hold a secret.
+    pub(super) fn without_secrets(&self) -> String {
+        let is_secret = |name: &str| {
+            ["Secret", "assword", "superDigest"]
+                .iter()
+                .any(|part| name.contains(part))
+        };
+        let shown = self.known.iter().filter(|(name, _)| !is_secret(name));
+        shown
+            .map(|(name, entry)| format!("{name}={}\n", entry.value))
+            .collect()
+    }
+
     /// Line on which a key is set.
     pub(super) fn line(&self, name: &str) -> Option<usize> {
         self.known.get(name).map(|entry| entry.line)

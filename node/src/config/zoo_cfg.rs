@@ -9,8 +9,8 @@ use super::ensemble::{self, Ensemble, Mode};
 use super::properties::Entry;
 use super::values::{Values, read_file};
 use super::{
-    Access, Config, ConfigError, Containers, Features, FourLetterWords, HostPort, Quorum, Sessions,
-    Storage,
+    Access, Admin, Audit, Config, ConfigError, Containers, CounterNames, Features, FourLetterWords,
+    HostPort, Quorum, Sessions, Storage,
 };
 use crate::storage::txn_log::LogOptions;
 
@@ -59,6 +59,10 @@ pub(super) fn read(path: &Path) -> Result<Config, ConfigError> {
             max_never_used_ms: millis(values.number("znode.container.maxNeverUsedIntervalMs")),
         },
         metrics: metrics(&mut values),
+        counter_names: counter_names(&values),
+        admin: admin(&values),
+        audit: audit(&values),
+        shown: values.without_secrets(),
         warnings: Vec::new(),
     };
     let warnings = &mut values.warnings;
@@ -220,6 +224,45 @@ fn metrics(values: &mut Values) -> Option<HostPort> {
             None
         }
     }
+}
+
+fn counter_names(values: &Values) -> CounterNames {
+    match values.word("metricsProvider.counterNames") {
+        Some("3.9") => CounterNames::Bare,
+        Some("3.10") => CounterNames::Total,
+        _ => CounterNames::Both,
+    }
+}
+
+fn admin(values: &Values) -> Option<Admin> {
+    let path = format!(
+        "/{}",
+        values
+            .text("admin.commandURL")
+            .unwrap_or_default()
+            .trim_matches('/')
+    );
+    let admin = Admin {
+        address: HostPort {
+            host: values
+                .text("admin.serverAddress")
+                .unwrap_or_else(|| "0.0.0.0".into()),
+            port: u16::try_from(values.number("admin.serverPort")?).ok()?,
+        },
+        path: path.trim_end_matches('/').to_owned(),
+        allows_snapshots: values.flag("admin.snapshot.enabled"),
+        snapshot_interval: Duration::from_millis(millis(
+            values.number("admin.rateLimiterIntervalInMS"),
+        )),
+    };
+    values.flag("admin.enableServer").then_some(admin)
+}
+
+fn audit(values: &Values) -> Option<Audit> {
+    values.flag("audit.enable").then(|| Audit {
+        file: values.text("audit.file").map(PathBuf::from),
+        is_json: values.word("audit.format") == Some("json"),
+    })
 }
 
 /// True if a host stands for all addresses of this machine.

@@ -19,12 +19,16 @@ use node_core::zxid::{SessionId, Zxid};
 
 use crate::clients::memory::Part;
 use crate::clients::outbox::Connection;
+use crate::measure::Totals;
+use crate::metrics::tally::Reads;
 use crate::shared::Shared;
 
 /// This server's clients, as the work on the replica sees them.
 pub(crate) struct LocalClients {
     shared: Arc<Shared>,
     touched: Vec<Arc<Connection>>,
+    /// The sizes of their answers, which are counted when they are woken.
+    answer_sizes: Totals,
 }
 
 impl LocalClients {
@@ -32,6 +36,7 @@ impl LocalClients {
         Self {
             shared,
             touched: Vec::new(),
+            answer_sizes: Totals::default(),
         }
     }
 
@@ -40,6 +45,8 @@ impl LocalClients {
     }
 
     pub(crate) fn wake(&mut self) {
+        let sizes = std::mem::take(&mut self.answer_sizes);
+        self.shared.metrics.answer_sizes.merge(&sizes);
         for connection in self.touched.drain(..) {
             connection.changed.notify_one();
         }
@@ -92,7 +99,7 @@ impl LocalClients {
     }
 
     fn sent(&mut self, connection: Arc<Connection>, waiting: usize) {
-        self.shared.metrics.sent(1);
+        self.shared.metrics.counted.sent.add(1);
         self.shared.count_memory(&connection, Part::Outbox, waiting);
         self.touched.push(connection);
     }
@@ -120,7 +127,15 @@ impl Clients for LocalClients {
             }
         }
         drop(connections);
-        self.shared.metrics.sent(sent);
+        let counted = &self.shared.metrics.counted;
+        counted.sent.add(sent);
+        counted.event_bytes.add(sent * frame.len() as u64);
+        match event {
+            EventType::NodeCreated => counted.created_events.amount(sent),
+            EventType::NodeDeleted => counted.deleted_events.amount(sent),
+            EventType::NodeDataChanged => counted.changed_events.amount(sent),
+            _ => counted.children_events.amount(sent),
+        }
         for (connection, waiting) in grown {
             self.shared.count_memory(&connection, Part::Outbox, waiting);
             self.touched.push(connection);
@@ -141,18 +156,26 @@ impl Clients for LocalClients {
             replica.last_zxid(),
             result.as_ref().err().map_or(0, |code| code.0),
         );
+        let (metrics, mut reads) = (&self.shared.metrics, Reads::default());
         let (waiting, write) = connection.answer(
-            |out| write_reply(ReplyHeader { xid, zxid, err }, result.as_ref().ok(), out),
+            (xid, zxid),
+            |out| {
+                let start = out.len();
+                write_reply(ReplyHeader { xid, zxid, err }, result.as_ref().ok(), out);
+                self.answer_sizes.add(out.len() - start - 4);
+            },
             |frame, ids, out| {
+                let start = out.len();
                 let is_plain = read::read_plainly(replica, ids, frame, out);
                 debug_assert!(is_plain, "other reads do not wait here");
+                reads.add_plain(metrics, frame, &out[start..]);
             },
         );
-        if let Some(write) = write {
-            let (metrics, reads) = (&self.shared.metrics, write.reads.len() as u64);
-            metrics.write_answered(write.since.elapsed());
-            metrics.reads(reads);
-            metrics.sent(reads);
+        if let Some((write, took)) = write {
+            metrics.counted.write_latency.time(took);
+            if reads.count > 0 {
+                reads.hand_in(metrics, took);
+            }
             self.shared.outstanding.answered(&write);
         }
         self.sent(connection, waiting);

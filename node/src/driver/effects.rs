@@ -3,9 +3,10 @@
 use anyhow::anyhow;
 use node_core::member;
 use node_core::peer::effect::{Effect, LinkId, RoleInfo};
-use node_core::proto::election::PeerState;
+use node_core::peer::logged_diff::LoggedDiff;
+use node_core::proto::quorum::Packet;
 use node_core::quorum::config::QuorumConfig;
-use node_core::zxid::ServerId;
+use node_core::zxid::{ServerId, Zxid};
 
 use super::persist;
 use super::{Driver, no_disk};
@@ -25,19 +26,13 @@ impl Driver {
             }
             Effect::Dial { leader, link } => self.dial(leader, link),
             Effect::CloseLink(link) => self.links.close(link),
-            Effect::Send { link, packet } => self.links.send(link, &packet),
+            Effect::Send { link, packet } => self.send(link, &packet),
             Effect::SendSnapshot {
                 link,
                 zxid,
                 or_diff,
             } => {
-                let disk = self.disk.as_ref();
-                let catch_up = CatchUp {
-                    zxid,
-                    snapshot: self.shared.begin_snapshot(),
-                    diff: or_diff.and_then(|diff| disk?.read_diff(*diff)),
-                };
-                self.links.send_catch_up(link, catch_up);
+                self.catch_up(link, zxid, or_diff);
             }
             Effect::InstallSnapshot { link, zxid, rest } => {
                 let snapshot = self.links.take_snapshot(link)?;
@@ -63,11 +58,47 @@ impl Driver {
                 let forget = move || Ok(dynamic::remove_next(&path)?);
                 self.wait_for(forget).await?;
             }
+            Effect::LeaderLost(reason) => self.leader_lost(reason),
             Effect::RoleChanged(role) => self.role_changed(&role),
             Effect::NotVoting(why) => tracing::warn!("{why}"),
             Effect::Halt(line) => return Err(anyhow!("a rule of the protocol is broken: {line}")),
         }
         Ok(())
+    }
+
+    pub(super) fn send(&mut self, link: LinkId, packet: &Packet) {
+        if matches!(packet, Packet::Diff(_) | Packet::Trunc { .. }) {
+            self.shared.metrics.counted.diffs.add(1);
+        }
+        self.links.send(link, packet);
+    }
+
+    fn catch_up(&mut self, link: LinkId, zxid: Zxid, diff: Option<Box<LoggedDiff>>) {
+        let (shared, disk) = (self.shared.clone(), self.disk.as_ref());
+        let (snapshot, diff) = (
+            shared.begin_snapshot(),
+            diff.and_then(|it| disk?.read_diff(*it)),
+        );
+        let diff = Box::pin(async move {
+            let packets = match diff {
+                Some(diff) => diff.await,
+                None => None,
+            };
+            let counted = &shared.metrics.counted;
+            packets
+                .as_ref()
+                .map_or(&counted.snaps, |_| &counted.diffs)
+                .add(1);
+            packets
+        });
+        self.links.send_catch_up(
+            link,
+            CatchUp {
+                zxid,
+                snapshot,
+                diff,
+            },
+        );
     }
 
     /// Runs work on the disk that must be done before anything else happens.
@@ -140,7 +171,7 @@ impl Driver {
         status.quorum_size = config.voters().count();
         drop(status);
         tracing::info!(version = %config.version, "the ensemble has a new configuration");
-        self.elect(ElectionCommand::Members(config.clone()));
+        self.members_changed(config);
         Ok(())
     }
 
@@ -148,22 +179,25 @@ impl Driver {
         let (path, text) = (self.shared.config.path.clone(), config.to_string());
         let save = move || Ok(dynamic::save_next(&path, &text)?);
         self.wait_for(save).await?;
-        self.elect(ElectionCommand::Members(config.clone()));
+        self.members_changed(config);
         Ok(())
     }
 
-    fn role_changed(&mut self, role: &RoleInfo) {
+    fn members_changed(&self, config: &QuorumConfig) {
+        self.shared
+            .metrics
+            .leadership
+            .lock()
+            .reconfigured(std::time::Instant::now());
+        self.elect(ElectionCommand::Members(config.clone()));
+    }
+
+    fn role_changed(&self, role: &RoleInfo) {
         let leader = role
             .leader
             .map_or("none".to_owned(), |leader| leader.to_string());
         tracing::info!(state = ?role.state, epoch = %role.epoch, leader, why = role.why, "role");
-        if role.state == PeerState::Looking {
-            self.shared.metrics.looking();
-        } else {
-            let is_another = role.leader.is_some() && role.leader != self.last_leader;
-            self.shared.metrics.has_leader(is_another);
-            self.last_leader = role.leader;
-        }
+        self.count_role(role);
     }
 }
 

@@ -3,9 +3,11 @@
 //!
 //! A turn handles a batch of messages. Packets are sent at its end, and then the work on the replica is done.
 
+mod audit;
 mod clients;
 mod effects;
 mod fair_queue;
+mod gauges;
 mod links;
 mod persist;
 mod requests;
@@ -18,14 +20,13 @@ use anyhow::anyhow;
 use node_core::limits;
 use node_core::member::work::{self, Clients, Work};
 use node_core::member::{Clock, Event as MemberEvent, config_in};
-use node_core::peer::effect::{Effect, Input, LogCommand};
-use node_core::peer::standing::Standing;
+use node_core::peer::effect::{Effect, Input, LinkId, LogCommand};
 use node_core::proto::data::SessionTimeout;
 use node_core::proto::election::PeerState;
 use node_core::proto::quorum::Packet;
 use node_core::replica::Replica;
 use node_core::server::{Event, Output, Server, Step};
-use node_core::zxid::{ServerId, SessionId, Time};
+use node_core::zxid::{SessionId, Time};
 use tokio::sync::mpsc;
 
 use crate::clients::unanswered::Write;
@@ -35,7 +36,9 @@ use crate::net::election::ElectionCommand;
 use crate::shared::Shared;
 use crate::storage::log_writer::DiskState;
 use crate::threads;
+use audit::Audit;
 use clients::LocalClients;
+use gauges::{Applied, Gauges};
 use links::Links;
 use requests::Requests;
 
@@ -65,11 +68,11 @@ pub struct Driver {
     links: Links,
     clients: LocalClients,
     requests: Requests,
-    last_leader: Option<ServerId>,
+    gauges: Gauges,
+    /// `None` if there is no audit log.
+    audit: Option<Audit>,
     /// The latest time to stop, once the process was told to.
     stopping: Option<Instant>,
-    /// Sizes of the last, the smallest and the largest proposal.
-    proposal_sizes: Option<(usize, usize, usize)>,
     /// The steps of an event. Kept for its memory.
     output: Output,
     /// Lets the other tasks of this thread run while there is always another message.
@@ -81,8 +84,8 @@ pub struct Driver {
 }
 
 impl Driver {
-    /// Puts the parts together. `started` is the start of the clock that the server's times count from.
-    #[must_use]
+    /// Puts the parts together. `started` is the start of the clock that the server's times count from. Fails if the audit log
+    /// cannot be opened.
     pub fn new(
         server: Server,
         shared: Arc<Shared>,
@@ -90,8 +93,10 @@ impl Driver {
         election: Option<mpsc::UnboundedSender<ElectionCommand>>,
         report: Report,
         started: Instant,
-    ) -> Self {
-        Self {
+    ) -> anyhow::Result<Self> {
+        let audit = shared.config.audit.as_ref();
+        Ok(Self {
+            audit: audit.map(|audit| Audit::open(audit, &shared)).transpose()?,
             server,
             disk,
             election,
@@ -100,16 +105,15 @@ impl Driver {
             links: Links::new(report.clone()),
             clients: LocalClients::new(shared.clone()),
             requests: Requests::default(),
-            last_leader: None,
+            gauges: Gauges::default(),
             stopping: None,
-            proposal_sizes: None,
             output: Output::default(),
             on_thread: threads::Turn::new(limits::TURN),
             backlog: (0, Duration::ZERO),
             abandoned: Vec::new(),
             shared,
             report,
-        }
+        })
     }
 
     /// Sends messages to this driver.
@@ -123,6 +127,9 @@ impl Driver {
         mut self,
         mut messages: mpsc::UnboundedReceiver<Message>,
     ) -> anyhow::Result<()> {
+        self.audit
+            .iter()
+            .for_each(|it| it.server("serverStart", "success"));
         // The history can hold a later configuration than the files.
         let members = self.server.member().peer().last_seen_config();
         self.elect(ElectionCommand::Members((**members).clone()));
@@ -150,6 +157,9 @@ impl Driver {
         }
         self.shared.serving.store(false, Ordering::Release);
         self.clients.close_all();
+        self.audit
+            .iter()
+            .for_each(|it| it.server("serverStop", "invoked"));
         let disk = self.disk.take();
         // The disk may hang. Meanwhile the connections on this thread send the last packets and answers, and close.
         let disk = tokio::task::spawn_blocking(move || disk.map(Disk::stop));
@@ -162,9 +172,10 @@ impl Driver {
         Ok(())
     }
 
-    /// True if the last answers to clients, or the last commits of a leader, may still be on their way.
+    /// True if the last answers to clients, the last commits of a leader, or lines of the audit log may still be on their way.
     fn is_talking(&self) -> bool {
-        !self.shared.connections.lock().is_empty() || self.links.are_closing()
+        let is_auditing = self.audit.as_ref().is_some_and(Audit::is_writing);
+        !self.shared.connections.lock().is_empty() || self.links.are_closing() || is_auditing
     }
 
     /// Closes the connections of clients that have come too late, and forgets those to other servers that have ended.
@@ -268,20 +279,7 @@ impl Driver {
                 self.links.opened(id, link);
                 self.input(Input::LinkUp(id)).await
             }
-            Message::Packets(link, packets) => {
-                if packets.iter().any(|packet| packet.is_of_client()) {
-                    self.input(Input::SignOfLife(link)).await?;
-                }
-                for (n, packet) in packets.into_iter().enumerate() {
-                    // These are only queued or stored. That takes hardly longer than to read the clock.
-                    let is_quick = matches!(packet, Packet::Request(_) | Packet::Proposal(_));
-                    self.packet(link, packet).await?;
-                    if !is_quick || n % 64 == 63 {
-                        self.end_turn_if_long(begun).await?;
-                    }
-                }
-                Ok(())
-            }
+            Message::Packets(link, packets) => self.packets(link, packets, begun).await,
             Message::SnapshotReceived {
                 link,
                 zxid,
@@ -308,6 +306,10 @@ impl Driver {
             Message::Disk(report) => self.event(report).await,
             Message::CheckDisk => Ok(()),
             Message::Failed(error) => Err(error),
+            Message::Snapshot => {
+                self.server.request_snapshot();
+                Ok(())
+            }
             Message::Purge => {
                 if let Some(disk) = &self.disk {
                     disk.purge();
@@ -322,6 +324,27 @@ impl Driver {
                 Ok(())
             }
         }
+    }
+
+    async fn packets(
+        &mut self,
+        link: LinkId,
+        packets: Vec<Packet>,
+        begun: &mut Instant,
+    ) -> anyhow::Result<()> {
+        self.time_packets(link, &packets);
+        if packets.iter().any(|packet| packet.is_of_client()) {
+            self.input(Input::SignOfLife(link)).await?;
+        }
+        for (n, packet) in packets.into_iter().enumerate() {
+            // These are only queued or stored. That takes hardly longer than to read the clock.
+            let is_quick = matches!(packet, Packet::Request(_) | Packet::Proposal(_));
+            self.packet(link, packet).await?;
+            if !is_quick || n % 64 == 63 {
+                self.end_turn_if_long(begun).await?;
+            }
+        }
+        Ok(())
     }
 
     /// Stops counting the writes of closed connections that are committed or lost.
@@ -371,7 +394,7 @@ impl Driver {
         for step in output.steps.drain(..) {
             match step {
                 // Most steps are of this kind, and need no future.
-                Step::Effect(Effect::Send { link, packet }) => self.links.send(link, &packet),
+                Step::Effect(Effect::Send { link, packet }) => self.send(link, &packet),
                 step => self.step(step).await?,
             }
         }
@@ -385,7 +408,7 @@ impl Driver {
             Step::Effect(effect) => self.effect(effect).await?,
             Step::Log(command) => {
                 if let LogCommand::Append(proposal) = &command {
-                    self.note_size(proposal.data.len());
+                    self.gauges.logged.add(proposal.data.len());
                 }
                 self.disk()?.carry_out(command);
             }
@@ -404,24 +427,28 @@ impl Driver {
         self.disk.as_mut().ok_or_else(no_disk)
     }
 
-    fn note_size(&mut self, size: usize) {
-        let (_, min, max) = self.proposal_sizes.unwrap_or((size, size, size));
-        self.proposal_sizes = Some((size, min.min(size), max.max(size)));
-    }
-
     fn perform(&mut self, work: impl IntoIterator<Item = Work>) {
+        let (metrics, mut applied) = (&self.shared.metrics, Applied::default());
         {
             let mut replica = self.shared.replica.write();
             let mut watches = self.shared.watches.lock();
             for work in work {
-                // Like Apache's, a standalone server shows no configuration.
-                let is_shown = self.shared.config.quorum.is_some();
-                if is_shown || !matches!(work, Work::SetConfig { .. }) {
-                    work::perform(work, &mut replica, &mut watches, &mut self.clients);
+                match (&work, &mut self.audit) {
+                    // Like Apache's, a standalone server shows no configuration.
+                    (Work::SetConfig { .. }, _) if self.shared.config.quorum.is_none() => continue,
+                    (Work::Apply { entry, .. }, audit) => {
+                        applied.add(metrics, entry);
+                        audit.iter_mut().for_each(|it| it.applies(entry, &replica));
+                    }
+                    (Work::Serve, Some(audit)) => audit.forget_ended(&replica),
+                    _ => {}
                 }
+                work::perform(work, &mut replica, &mut watches, &mut self.clients);
+                gauges::note_digest(metrics, &replica);
             }
         }
         self.clients.wake();
+        self.count_applied(applied);
     }
 
     /// Performs at least one piece, and leaves what is not done in time for the next turn.
@@ -449,12 +476,13 @@ impl Driver {
     async fn end_turn(&mut self, mut begun: Instant) -> anyhow::Result<()> {
         self.watch_the_disk().await?;
         // Packets go first, so that other servers do not wait for pings while this one applies a lot.
+        self.count_logged();
         self.links.wake();
         self.disk.iter_mut().for_each(Disk::submit);
         // They are sent by tasks of this thread.
         let took = begun.elapsed();
         if self.on_thread.end_if_long().await {
-            self.shared.metrics.turn_took(took);
+            self.shared.metrics.counted.turn.time(took);
             begun = Instant::now();
         }
         self.clock = clock(self.started);
@@ -476,7 +504,7 @@ impl Driver {
         }
         self.release_abandoned();
         self.publish();
-        self.shared.metrics.turn_took(begun.elapsed());
+        self.shared.metrics.counted.turn.time(begun.elapsed());
         Ok(())
     }
 
@@ -511,35 +539,6 @@ impl Driver {
         }
         self.input(Input::DiskBlocked(state != DiskState::Works))
             .await
-    }
-
-    fn publish(&self) {
-        self.shared.outstanding.set_forwards(!self.leads());
-        let peer = self.server.member().peer();
-        let mut status = self.shared.status.lock();
-        status.serving = self.server.member().is_serving();
-        status.state = peer.state();
-        status.cannot_vote = peer.standing() != Standing::Whole;
-        status.epoch = peer.current_epoch();
-        status.leader = peer.leader();
-        status.configs.clear();
-        status
-            .configs
-            .extend([peer.config(), peer.last_seen_config()].map(Arc::clone));
-        status.last_logged = peer.last_logged();
-        status.outstanding = self.server.member().outstanding();
-        status.proposal_sizes = self.proposal_sizes;
-        self.shared.freshness.renew(peer.fresh_until());
-        status.synced_followers = 0;
-        status.synced_observers = 0;
-        status.synced_non_voting = 0;
-        for (id, is_observer) in peer.active_learners() {
-            match (is_observer, peer.config().is_voter(id)) {
-                (true, _) => status.synced_observers += 1,
-                (false, true) => status.synced_followers += 1,
-                (false, false) => status.synced_non_voting += 1,
-            }
-        }
     }
 }
 

@@ -88,6 +88,7 @@ impl Driver {
                 queue.push(request.session, weight, Waiting::Forwarded(link, packet));
             }
             Packet::Revalidate(wanted) => {
+                self.shared.metrics.counted.revalidations.add(1);
                 queue.push_handshake(wanted.session, Waiting::Forwarded(link, packet));
             }
             _ => return self.input(Input::Packet { link, packet }).await,
@@ -118,7 +119,10 @@ impl Driver {
         while let Some(waiting) = self.requests.queue.pop() {
             match waiting {
                 Waiting::Handshake(id) => self.connect(id).await?,
-                Waiting::Write(id, write) => self.event(Event::Write(id, write)).await?,
+                Waiting::Write(id, write) => {
+                    self.audit.iter_mut().for_each(|it| it.expect(&write));
+                    self.event(Event::Write(id, write)).await?
+                }
                 Waiting::Forwarded(link, packet) => {
                     self.input(Input::Packet { link, packet }).await?
                 }

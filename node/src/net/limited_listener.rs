@@ -1,4 +1,4 @@
-//! A listener with a limited number of connections. It closes a connection that sends nothing for a while.
+//! A listener with a limited number of connections. It closes a connection on which nothing moves for a while.
 
 use std::io;
 use std::net::SocketAddr;
@@ -14,7 +14,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, Sleep, sleep};
 
-/// How long a connection may send nothing.
+/// How long a connection may be idle. A client that waits for a large snapshot is idle, too.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// The listener; see the module.
@@ -83,7 +83,13 @@ impl AsyncWrite for LimitedStream {
         context: &mut Context<'_>,
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.stream).poll_write(context, bytes)
+        let written = Pin::new(&mut self.stream).poll_write(context, bytes);
+        if written.is_ready() {
+            self.timeout.as_mut().reset(Instant::now() + IDLE_TIMEOUT);
+            return written;
+        }
+        let timed_out = self.timeout.as_mut().poll(context);
+        timed_out.map(|()| Err(io::ErrorKind::TimedOut.into()))
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {

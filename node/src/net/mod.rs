@@ -1,5 +1,6 @@
 //! The ports for clients, learners and elections, and the code that they share.
 
+pub mod admin_port;
 pub mod client;
 pub mod election;
 pub mod gate;

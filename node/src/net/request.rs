@@ -21,6 +21,7 @@ use node_core::zxid::{SessionId, Zxid};
 
 use crate::clients::memory::Part;
 use crate::clients::outbox::{Connection, Outbox};
+use crate::metrics::tally::Reads;
 use crate::shared::Shared;
 
 /// Maximum number of requests that are answered under one lock of the replica.
@@ -79,7 +80,7 @@ impl OneRequest<'_> {
         let mut input = Reader::new(frame);
         let header: RequestHeader = input.read().map_err(drop)?;
         let body = input.rest();
-        self.outbox.unanswered.write(bytes);
+        self.outbox.unanswered.write(op, bytes);
         Ok(WriteRequest {
             session: self.session(),
             xid: header.xid,
@@ -91,20 +92,23 @@ impl OneRequest<'_> {
 
     fn reply(&mut self, header: ReplyHeader, body: Option<&Response>) {
         write_reply(header, body, &mut self.outbox.bytes);
-        self.count_sent();
-    }
-
-    fn count_sent(&self) {
         self.connection.sent.fetch_add(1, Ordering::Relaxed);
-        self.shared.metrics.sent(1);
+        self.shared.metrics.counted.sent.add(1);
     }
 
-    pub(super) fn read(&mut self, op: OpCode, frame: Bytes, replica: &Replica) -> Result<(), ()> {
-        self.shared.metrics.reads(1);
+    /// Answers a read. The caller counts it with the other `reads`.
+    pub(super) fn read(
+        &mut self,
+        op: OpCode,
+        frame: Bytes,
+        replica: &Replica,
+        reads: &mut Reads,
+    ) -> Result<(), ()> {
         let mut input = Reader::new(frame).limit_operations(self.operations_max());
         let RequestHeader { mut xid, .. } = input.read().map_err(drop)?;
         let mut zxid = replica.last_zxid();
-        let answer = match Request::read(op, &mut input).inspect_err(|error| self.report(error)) {
+        let request = Request::read(op, &mut input).inspect_err(|error| self.report(error));
+        let answer = match &request {
             _ if op == OpCode::Ping => {
                 xid = PING_XID;
                 Ok(None)
@@ -115,11 +119,23 @@ impl OneRequest<'_> {
                 zxid = Zxid(0);
                 Ok(Some(Response::Token(None)))
             }
-            Ok(request) => self.look_up(&request, replica).map(Some),
+            Ok(request) => self.look_up(request, replica).map(Some),
         };
         let err = answer.as_ref().err().map_or(0, |code| code.0);
         let body = answer.ok().flatten();
-        self.reply(ReplyHeader { xid, zxid, err }, body.as_ref());
+        let start = self.outbox.bytes.len();
+        write_reply(
+            ReplyHeader { xid, zxid, err },
+            body.as_ref(),
+            &mut self.outbox.bytes,
+        );
+        let path = request.as_ref().map_or("", path_of).as_bytes();
+        reads.add(
+            &self.shared.metrics,
+            (xid, op as i32),
+            path,
+            &self.outbox.bytes[start..],
+        );
         Ok(())
     }
 
@@ -175,6 +191,11 @@ impl OneRequest<'_> {
             Some(_) => ErrorCode::OK.0,
             None => ErrorCode::AUTH_FAILED.0,
         };
+        self.shared
+            .metrics
+            .counted
+            .auth_failed
+            .add(ids.is_none().into());
         let (xid, zxid) = (header.xid, Zxid(0));
         self.reply(ReplyHeader { xid, zxid, err }, None);
         *self.connection.ids.lock() = ids.ok_or(())?;
@@ -210,6 +231,17 @@ impl OneRequest<'_> {
             };
             self.reply(header, None);
         }
+    }
+}
+
+/// The path of the node whose data or children a read is about, or nothing.
+fn path_of(request: &Request) -> &str {
+    match request {
+        Request::Exists { path, .. }
+        | Request::GetData { path, .. }
+        | Request::GetChildren { path, .. }
+        | Request::GetChildren2 { path, .. } => path,
+        _ => "",
     }
 }
 

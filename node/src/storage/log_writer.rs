@@ -7,7 +7,7 @@
 
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
@@ -19,6 +19,7 @@ use parking_lot::Mutex;
 use super::StorageError;
 use super::files::Dir;
 use super::txn_log::{Flush, TxnLog};
+use crate::measure::{Counter, Distribution};
 use node_core::limits;
 
 /// How often to record how far the log was flushed, while there is more to write.
@@ -76,15 +77,24 @@ impl DiskState {
             Self::Stuck => "hangs",
         }
     }
+
+    /// The state as the label of a metric.
+    pub(crate) fn label(self) -> &'static str {
+        match self {
+            Self::Works => "works",
+            Self::Full => "full",
+            Self::Stuck => "stuck",
+        }
+    }
 }
 
 /// Statistics of the log's disk. Metrics can read them at any time.
 #[derive(Debug, Default)]
 pub struct LogStats {
-    flushes: AtomicU64,
-    sync_max_us: AtomicU64,
-    transactions: AtomicU64,
-    bytes: AtomicU64,
+    pub(crate) sync_times: Distribution,
+    /// The transactions in each flush.
+    pub(crate) batches: Distribution,
+    pub(crate) slow_flushes: Counter,
     queued_bytes: AtomicUsize,
     /// When the current operation began.
     busy: Mutex<Option<Instant>>,
@@ -97,22 +107,12 @@ pub struct LogStats {
 impl LogStats {
     /// Number of flushes.
     pub fn flushes(&self) -> u64 {
-        self.flushes.load(Ordering::Relaxed)
+        self.batches.since_reset().count
     }
 
     /// Number of flushed transactions.
     pub fn transactions(&self) -> u64 {
-        self.transactions.load(Ordering::Relaxed)
-    }
-
-    /// Number of written bytes.
-    pub fn bytes(&self) -> u64 {
-        self.bytes.load(Ordering::Relaxed)
-    }
-
-    /// Duration of the slowest flush, in microseconds.
-    pub fn sync_max_us(&self) -> u64 {
-        self.sync_max_us.load(Ordering::Relaxed)
+        self.batches.since_reset().sum() as u64
     }
 
     /// Bytes of transactions that are queued but not written yet.
@@ -153,15 +153,12 @@ impl LogStats {
     }
 
     fn count(&self, flush: &Flush, slow: Duration) {
-        let us = u64::try_from(flush.sync_time.as_micros()).unwrap_or(u64::MAX);
-        self.flushes.fetch_add(1, Ordering::Relaxed);
-        self.transactions
-            .fetch_add(flush.transactions, Ordering::Relaxed);
-        self.bytes.fetch_add(flush.bytes, Ordering::Relaxed);
-        self.sync_max_us.fetch_max(us, Ordering::Relaxed);
+        self.sync_times.time(flush.sync_time);
+        self.batches.amount(flush.transactions);
         if flush.sync_time > slow {
+            self.slow_flushes.add(1);
             tracing::warn!(
-                ms = us / 1000,
+                ms = flush.sync_time.as_millis(),
                 transactions = flush.transactions,
                 "the disk is slow: a flush of the transaction log took this long, and client writes wait for each flush"
             );

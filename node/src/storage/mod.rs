@@ -39,6 +39,7 @@ pub mod txn_log;
 
 mod apache;
 mod atomic;
+mod body;
 mod xerial;
 
 pub(crate) use atomic::{lock_dir, replace_file, sync_dir};

@@ -2,6 +2,8 @@
 //!
 //! The snapshot's parser becomes the tree into which the log is replayed. So [`load`] and [`replay`] are two steps.
 
+use std::time::{Duration, Instant};
+
 use bytes::Bytes;
 use node_core::proto::quorum::Proposal;
 use node_core::zxid::Zxid;
@@ -67,6 +69,28 @@ pub struct Replayed {
     pub count: u64,
 }
 
+/// What a recovery took.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Effort {
+    /// The time for the snapshot.
+    pub snapshot: Duration,
+    /// The time for the log.
+    pub log: Duration,
+    /// The number of replayed transactions.
+    pub transactions: u64,
+}
+
+impl Effort {
+    /// The effort of a recovery that ends now.
+    pub(super) fn of(began: Instant, snapshot: Duration, replayed: Replayed) -> Self {
+        Self {
+            snapshot,
+            log: began.elapsed().saturating_sub(snapshot),
+            transactions: replayed.count,
+        }
+    }
+}
+
 /// The transaction with this zxid, if the log holds it. If it does not, only the snapshot has what the log lacks up to
 /// there. Commits do not wait for this server's own log, so a snapshot can be ahead of it when the power fails.
 pub(crate) fn logged(log_dir: &Dir, zxid: Zxid) -> Result<Option<Proposal>, StorageError> {
@@ -82,7 +106,11 @@ pub fn records(log_dir: &Dir, from: Zxid) -> impl Iterator<Item = Proposal> + us
     let log = LogReader::open(log_dir, from).map_err(unreadable);
     let records = log.into_iter().flatten();
     let records = records.map_while(move |record| record.map_err(unreadable).ok());
-    records.map(|LogRecord { zxid, txn: data, .. }| Proposal { zxid, data })
+    records.map(
+        |LogRecord {
+             zxid, txn: data, ..
+         }| Proposal { zxid, data },
+    )
 }
 
 /// Fails if the log, which ends with `last`, has grown in an earlier epoch than the current one. An epoch is saved after

@@ -4,8 +4,9 @@
 //! server does not vote until a leader has sent it everything. If nobody else can have one, the server does not start.
 
 use std::collections::VecDeque;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Instant;
 
 use bytes::Bytes;
 use node_core::peer::standing::Standing;
@@ -15,16 +16,17 @@ use node_core::replica::Replica;
 use node_core::replica::tree::{ImageReader, TreeOptions};
 use node_core::zxid::Zxid;
 
+use crate::storage::body::{Body, restore};
 use crate::storage::dirs::{self, DataDirs};
 use crate::storage::epoch::{self, EpochFiles};
 use crate::storage::files::FileSystem;
 use crate::storage::marks::{self, Known, Marks};
 use crate::storage::not_voting::{self, NotVoting};
+use crate::storage::recovery::Effort;
 use crate::storage::recovery::{self, Start};
-use crate::storage::snapshot::{Fed, SnapshotBody, SnapshotTrailer, SnapshotWriter};
+use crate::storage::snapshot::{SnapshotTrailer, SnapshotWriter};
 use crate::storage::{
-    ConsumerError, StorageError, apache, initialize, log_ends, log_place, pair, snapshot,
-    standalone, txn_log,
+    StorageError, apache, initialize, log_ends, log_place, pair, snapshot, standalone, txn_log,
 };
 
 /// Options for opening the files.
@@ -67,6 +69,8 @@ pub struct Opened {
     pub recent: VecDeque<Proposal>,
     /// Says if that is everything the server ever had.
     pub standing: Standing,
+    /// What it took to read it.
+    pub effort: Effort,
 }
 
 /// Tree and sessions as read from the files.
@@ -76,6 +80,7 @@ pub struct Recovered {
     pub replica: Replica,
     /// The end of the log.
     pub recent: VecDeque<Proposal>,
+    effort: Effort,
     /// The snapshot after which the log was replayed, or zero.
     pub from: Zxid,
 }
@@ -124,17 +129,15 @@ pub fn open(files: &Arc<dyn FileSystem>, options: &StoreOptions) -> Result<Opene
                 not_voting::clear(&dirs)?;
             }
             Ok((recovered, epochs, marks)) => {
-                let Recovered {
-                    replica, recent, ..
-                } = recovered;
                 initialize::remove(&dirs, "this server has data")?;
                 return Ok(Opened {
                     dirs,
                     epochs,
                     marks,
-                    replica,
-                    recent,
+                    replica: recovered.replica,
+                    recent: recovered.recent,
                     standing: Standing::Whole,
+                    effort: recovered.effort,
                 });
             }
             Err(error) => give_up(&dirs, options, error)?,
@@ -288,6 +291,7 @@ fn begin(dirs: DataDirs, options: &StoreOptions) -> Result<Opened, StorageError>
         replica,
         recent: VecDeque::new(),
         standing,
+        effort: Effort::default(),
     })
 }
 
@@ -433,8 +437,9 @@ pub fn recover(
         return Err(StorageError::NoteLost { path });
     };
     let fresh = || Body(Some(ImageReader::new(options.tree)));
+    let began = Instant::now();
     let start = recovery::load(dirs, options.trust_empty_snapshot, fresh)?;
-    let from = start.zxid();
+    let (from, snapshot) = (start.zxid(), began.elapsed());
     if known.base > from {
         return Err(StorageError::SnapshotLost {
             dir: dirs.snap_dir().path().to_owned(),
@@ -486,37 +491,9 @@ pub fn recover(
     Ok(Recovered {
         replica,
         recent,
+        effort: Effort::of(began, snapshot, replayed),
         from,
     })
-}
-
-struct Body(Option<ImageReader>);
-
-impl SnapshotBody for Body {
-    fn feed(&mut self, bytes: &[u8]) -> Result<Fed, ConsumerError> {
-        let reader = self
-            .0
-            .as_mut()
-            .ok_or("the snapshot goes on after its end")?;
-        let progress = reader.feed(bytes)?;
-        Ok(if progress.done {
-            Fed::Done(progress.consumed)
-        } else {
-            Fed::More
-        })
-    }
-}
-
-fn restore(body: Body, path: &Path, zxid: Zxid) -> Result<Replica, StorageError> {
-    let invalid = |what: String| StorageError::SnapshotInvalid {
-        path: path.to_owned(),
-        what,
-    };
-    let reader = body.0.ok_or_else(|| invalid("it has no tree".into()))?;
-    let restored = reader
-        .finish()
-        .map_err(|error| invalid(error.to_string()))?;
-    Ok(Replica::restored(restored, zxid))
 }
 
 /// Writes a snapshot of a replica that nobody else changes.

@@ -89,7 +89,7 @@ pub(crate) struct Ensemble {
 
 /// Returns a port that nobody else in this process has got. The system hands out a port again as soon as it is free,
 /// even within one ensemble.
-fn free_port() -> u16 {
+pub(crate) fn free_port() -> u16 {
     static GIVEN: Mutex<BTreeSet<u16>> = Mutex::new(BTreeSet::new());
     loop {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
@@ -370,7 +370,7 @@ impl Drop for Ensemble {
 }
 
 /// Writes a text to a port, and reads the whole answer.
-fn ask(port: u16, words: &str) -> io::Result<String> {
+pub(crate) fn ask(port: u16, words: &str) -> io::Result<String> {
     let mut stream = TcpStream::connect(("127.0.0.1", port))?;
     stream.set_read_timeout(Some(TIMEOUT))?;
     stream.write_all(words.as_bytes())?;

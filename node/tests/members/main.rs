@@ -2,9 +2,13 @@
 
 #![expect(clippy::unwrap_used, reason = "tests may panic")]
 
+mod admin;
+mod apache_names;
+mod audit;
 mod behind_writes;
 mod blocked_disk;
 mod busy;
+mod catch_up;
 mod client_port;
 mod ensemble;
 mod fairness;
@@ -13,6 +17,7 @@ mod gate;
 mod input_buffers;
 mod large;
 mod last_pings;
+mod leader_changes;
 mod limits;
 mod membership;
 mod memory;

@@ -81,6 +81,8 @@ pub(crate) enum Part {
     Sessions,
     /// All clients come back at once and set their watches again
     Storm,
+    /// The cost of scraping our servers every second
+    Scrapes,
     /// Our server with more and more nodes, voters, observers and sessions
     Growth,
 }

@@ -25,7 +25,7 @@ pub(crate) fn compare(cx: &mut Rounds<'_>, loads: &[Load]) -> Result<()> {
                 Some(index) if load.mix != Mix::Create => kept.remove(index).1,
                 _ => start_warm(args, system)?,
             };
-            if system.is_java() && load.mix != Mix::Create && !warmed.contains(&system) {
+            if system.is_java() && (load.mix == Mix::Create || !warmed.contains(&system)) {
                 // Each load takes other paths through the code.
                 measure(args, &ensemble, load, &keys, args.java_warm_up / 4)?;
                 warmed.push(system);
@@ -121,7 +121,7 @@ pub(crate) fn measure(
     ])
 }
 
-fn cpu_us(ensemble: &Ensemble) -> Result<f64> {
+pub(crate) fn cpu_us(ensemble: &Ensemble) -> Result<f64> {
     ensemble
         .servers
         .iter()

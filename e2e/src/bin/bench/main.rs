@@ -10,6 +10,7 @@ mod growth;
 mod loads;
 mod memory;
 mod recovery;
+mod scrapes;
 
 mod etcd;
 mod plot;
@@ -19,7 +20,7 @@ use std::fs;
 use anyhow::{Result, ensure};
 use clap::Parser;
 
-use args::{Args, Part};
+use args::{Args, Part, System};
 use results::Results;
 use rounds::Rounds;
 
@@ -59,6 +60,9 @@ fn main() -> Result<()> {
             Part::Sessions => cx.fresh("new sessions, 60 at a time", loads::new_sessions),
             Part::Storm => cx.fresh(&format!("storm of {clients} clients"), |args, system| {
                 recovery::storm(args, system, clients)
+            }),
+            Part::Scrapes => cx.run("metrics of all servers", &[System::Ours], |_| {
+                scrapes::measure(&args)
             }),
             Part::Growth => growth::table(&mut cx, clients),
         }

@@ -264,6 +264,15 @@ impl Member {
         self.propose(cx, &request, Some(Owner::Learner(link)));
     }
 
+    /// On the leader: the number of syncs, and of similar questions, that wait for their answer.
+    #[must_use]
+    pub fn pending_syncs(&self) -> usize {
+        match &self.service {
+            Service::Leader(leading) => leading.apache_syncs.len() + leading.questions.len(),
+            _ => 0,
+        }
+    }
+
     /// Answers the syncs of Apache's learners whose zxid is committed.
     pub(super) fn answer_apache_syncs(&mut self, cx: &mut Context<'_>) {
         let committed = self.committed;

@@ -206,6 +206,8 @@ pub enum Effect {
     HistoryWhole,
     /// Log why this server does not vote.
     NotVoting(String),
+    /// This server has stopped serving, because it has lost its leader or no longer leads.
+    LeaderLost(Reason),
     /// The role or its phase changed.
     RoleChanged(RoleInfo),
     /// An invariant is broken: end the process with this message.
@@ -354,6 +356,21 @@ pub struct RoleInfo {
     pub leader: Option<ServerId>,
     /// The reason for the change, for the log.
     pub why: String,
+}
+
+/// The reason why a server has lost its leader, as far as it can tell.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Reason {
+    /// The leader has stepped down on purpose.
+    HandOver,
+    /// A connection has ended without notice. The process at its other end may have crashed.
+    Disconnected,
+    /// The leader, or on the leader a quorum, was not heard in time.
+    Silence,
+    /// This server's disk accepts no writes.
+    Disk,
+    /// Something else; the log has it.
+    Other,
 }
 
 /// How to leave a role. The text is the reason, for the log.

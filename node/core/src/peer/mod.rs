@@ -15,6 +15,7 @@ mod blocked_disk;
 mod early;
 pub mod effect;
 pub mod election;
+mod leaving;
 mod local;
 pub mod logged_diff;
 mod seen;
@@ -22,9 +23,7 @@ mod timing;
 mod zab;
 
 use crate::peer::early::EarlyLearners;
-use crate::peer::effect::{
-    Effect, Effects, Forward, Input, Leave, LinkId, Notice, Output, RoleInfo,
-};
+use crate::peer::effect::{Effect, Effects, Forward, Input, Leave, LinkId, Output};
 use crate::peer::election::{Elected, Election};
 pub use crate::peer::local::PeerConfig;
 pub use crate::peer::local::standing;
@@ -183,21 +182,9 @@ impl Roles {
         if matches!(self.current, Role::Halted) {
             return;
         }
-        match self.route(cx, input) {
-            Ok(()) => {}
-            Err(Leave::Look(why)) => {
-                self.leave(cx);
-                self.look(cx, why);
-            }
-            Err(Leave::Resign(why)) => {
-                self.leave(cx);
-                let until = cx.now.after(cx.local.timing.resign_ms);
-                self.start_election(cx, why, Some(until));
-            }
-            Err(Leave::Halt(why)) => {
-                self.current = Role::Halted;
-                cx.effects.push(Effect::Halt(why));
-            }
+        let reason = leaving::reason_for(&input);
+        if let Err(leave) = self.route(cx, input) {
+            self.end_role(cx, leave, reason);
         }
     }
 
@@ -511,75 +498,5 @@ impl Roles {
             }
             Role::Looking(_) | Role::Leading(_) | Role::Halted => Ok(()),
         }
-    }
-
-    /// Closes the connections of the current role and records how it went. An election must follow.
-    fn leave(&self, cx: &mut Context<'_>) {
-        // For a while, do not vote for the leader we are leaving. That includes this server if it led without gaining a
-        // quorum.
-        let leader = self
-            .leader(cx.local)
-            .filter(|leader| *leader != cx.local.my_id || !self.is_serving());
-        match &self.current {
-            Role::Leading(leader) => leader.close(cx.effects),
-            Role::Following(learner) | Role::Observing(learner) => learner.close(cx.effects),
-            Role::Looking(_) | Role::Settling | Role::Halted => {}
-        }
-        let mut avoid_ms = cx.local.timing.avoid_ms;
-        if self.is_serving() {
-            cx.local.setbacks = 0;
-            cx.local.slow_attempts = 0;
-        } else {
-            // The others do not try it at the same time. If each avoided it for less time than it tries, they might never
-            // agree on another.
-            if matches!(&self.current, Role::Following(l) | Role::Observing(l) if l.is_calling()) {
-                avoid_ms = avoid_ms.max(2 * cx.local.connect_ms());
-            }
-            cx.local.setbacks = cx.local.setbacks.saturating_add(1);
-            cx.local.slow_attempts = cx.local.slow_attempts.saturating_add(1);
-        }
-        if let Some(leader) = leader {
-            cx.local.avoided.insert(leader, cx.now.after(avoid_ms));
-        }
-        #[cfg(feature = "mutants")]
-        {
-            if mutant!(Zk4712) && !matches!(self.current, Role::Leading(_)) {
-                cx.local.history.forget_unflushed();
-            }
-        }
-    }
-
-    fn look(&mut self, cx: &mut Context<'_>, why: String) {
-        self.start_election(cx, why, None);
-    }
-
-    /// Looks for a leader. A server that has resigned is not a candidate before `abstain_until`.
-    fn start_election(&mut self, cx: &mut Context<'_>, why: String, abstain_until: Option<Time>) {
-        if self.is_serving() {
-            cx.effects.push(Notice::StopServing);
-        }
-        self.announce(cx, PeerState::Looking, None, why);
-        if cx.local.waits_for_log() {
-            self.current = Role::Settling;
-            return;
-        }
-        let (election, elected) = Election::start(cx, abstain_until);
-        self.current = Role::Looking(election);
-        self.start_role(cx, elected);
-    }
-
-    fn announce(
-        &self,
-        cx: &mut Context<'_>,
-        state: PeerState,
-        leader: Option<ServerId>,
-        why: String,
-    ) {
-        cx.effects.push(Effect::RoleChanged(RoleInfo {
-            state,
-            epoch: cx.local.current_epoch,
-            leader,
-            why,
-        }));
     }
 }

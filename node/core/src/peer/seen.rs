@@ -196,6 +196,15 @@ impl Peer {
         leader.into_iter().flat_map(Leader::active_learners)
     }
 
+    /// On the leader: when it sent the last ping that a learner has answered. That learner has received all earlier commits.
+    #[must_use]
+    pub fn in_step_at(&self, learner: ServerId) -> Option<Time> {
+        let Role::Leading(leader) = &self.roles.current else {
+            return None;
+        };
+        leader.asked_at_of(learner)
+    }
+
     /// On the leader: the server at the other end of a connection.
     #[must_use]
     pub fn learner_of(&self, link: LinkId) -> Option<ServerId> {

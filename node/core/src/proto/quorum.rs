@@ -211,6 +211,8 @@ pub enum Packet {
     },
     /// leader → learner: a quorum has the history, so start serving.
     UpToDate,
+    /// leader → learner, only among our servers: I step down on purpose (docs/protocol.md §4.13).
+    Farewell,
     /// leader → learner: your history is a prefix of mine; what is missing follows.
     Diff(Zxid),
     /// leader → learner: truncate your history; what is missing follows.
@@ -281,6 +283,7 @@ pub mod kind {
     pub const LEADER_INFO: i32 = 17;
     pub const ACK_EPOCH: i32 = 18;
     pub const INFORM_AND_ACTIVATE: i32 = 19;
+    pub const FAREWELL: i32 = 1000;
 }
 
 /// Sent in packets that have no zxid.
@@ -338,6 +341,7 @@ impl Packet {
                 Some(jute::encode(info)),
             ),
             Self::UpToDate => plain(kind::UP_TO_DATE, NO_ZXID, None),
+            Self::Farewell => plain(kind::FAREWELL, NO_ZXID, None),
             Self::Diff(zxid) => plain(kind::DIFF, *zxid, None),
             Self::Trunc { to, txn } => plain(kind::TRUNC, *to, txn.as_ref().map(jute::encode)),
             Self::Snap(zxid) => plain(kind::SNAP, *zxid, None),
@@ -439,6 +443,7 @@ impl Packet {
                 info: jute::decode(bytes)?,
             },
             kind::UP_TO_DATE => Self::UpToDate,
+            kind::FAREWELL => Self::Farewell,
             kind::DIFF => Self::Diff(zxid),
             kind::TRUNC => Self::Trunc {
                 to: zxid,

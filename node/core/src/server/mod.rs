@@ -222,6 +222,11 @@ impl Server {
         }
     }
 
+    /// Makes the next periodic snapshot due now.
+    pub fn request_snapshot(&mut self) {
+        self.snapshots.request();
+    }
+
     /// Puts work at the front of the queue, such as work from [`end_turn`](Self::end_turn) that was not done in time.
     pub fn put_back(&mut self, rest: impl DoubleEndedIterator<Item = Work>) {
         rest.rev().for_each(|work| self.work.push_front(work));

@@ -22,7 +22,7 @@ pub(super) struct Snapshots {
     bytes: u64,
     /// True while a snapshot is being written.
     is_running: bool,
-    /// When to retry a snapshot that could not be written.
+    /// When to take a snapshot that was requested, or that could not be written.
     retry_at: Option<Time>,
 }
 
@@ -51,6 +51,10 @@ impl Snapshots {
 
     pub(super) fn ended(&mut self) {
         self.is_running = false;
+    }
+
+    pub(super) fn request(&mut self) {
+        self.retry_at = Some(Time(0));
     }
 
     pub(super) fn failed(&mut self, now: Time) {

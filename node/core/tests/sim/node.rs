@@ -479,7 +479,7 @@ impl World {
                 let saved = node.disk.trust();
                 self.must_be_saved(id, saved);
             }
-            Effect::NotVoting(_) => {}
+            Effect::NotVoting(_) | Effect::LeaderLost(_) => {}
             Effect::SaveConfig(config) => {
                 self.checkers.is_configured(&config);
                 node.disk.config = Some((*config).clone());

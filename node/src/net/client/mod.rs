@@ -78,12 +78,12 @@ pub async fn listen(
             shared.metrics.reached(Limit::Connections, &peer);
         }
         let Some(place) = place else {
-            shared.metrics.connection_rejected();
+            shared.metrics.counted.rejected.add(1);
             continue;
         };
         // Otherwise small answers would wait for acknowledgements. A socket that refuses this is about to close.
         let _ = stream.set_nodelay(true);
-        shared.metrics.connected();
+        shared.metrics.connections.fetch_add(1, Ordering::Relaxed);
         let connection = Arc::new(Connection::new(numbers.next(), peer));
         let mut task = Task {
             connection,
@@ -102,7 +102,6 @@ pub async fn listen(
             unread: 0,
             unreadable: None,
             parts_done: 0,
-            plain_reads: 0,
         };
         let ended = ended.clone();
         tokio::spawn(async move {
@@ -184,8 +183,6 @@ struct Task {
     unreadable: Option<i32>,
     /// The parts of the next request that are done, if it is a large `setWatches`.
     parts_done: usize,
-    /// Reads without a watch that are answered, but not counted yet.
-    plain_reads: u64,
 }
 
 /// Reason why no more requests are processed for now.
@@ -249,10 +246,13 @@ impl Drop for Task {
     fn drop(&mut self) {
         self.set_queued(false);
         let (connection, shared) = (&self.connection, &self.shared);
-        shared.metrics.disconnected();
-        if connection.outbox.lock().has_overflowed {
+        shared.metrics.connections.fetch_sub(1, Ordering::Relaxed);
+        let has_overflowed = connection.outbox.lock().has_overflowed;
+        if has_overflowed {
             shared.metrics.reached(Limit::Unread, &connection.peer);
         }
+        let is_dropped = has_overflowed || connection.held.is_given_up();
+        shared.metrics.counted.dropped.add(is_dropped.into());
         shared.admission.leave(self.place);
         shared.last_touches.lock().extend(connection.take_touch());
         shared.connections.lock().remove(&connection.id);
@@ -424,6 +424,7 @@ impl Task {
     /// Tries to move a connection from above the limits to a place within them. Returns true if it succeeded.
     fn settles(&mut self) -> bool {
         if self.state == State::New {
+            self.shared.metrics.counted.sessionless.add(1);
             return false;
         }
         let place = self.shared.admission.settle(self.connection.peer.ip());
@@ -537,7 +538,7 @@ impl Task {
         let read = pin!(self.stream.read_buf(&mut self.input));
         match read.poll(&mut Context::from_waker(Waker::noop())) {
             Poll::Ready(Ok(n)) if n > 0 => {
-                self.shared.metrics.bytes_received(n);
+                self.shared.metrics.counted.received_bytes.add(n as u64);
                 self.connection.touch();
                 let is_full = self.input.len() == self.input.capacity();
                 if !is_full {

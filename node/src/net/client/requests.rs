@@ -11,12 +11,14 @@ use node_core::proto::client::{ConnectRequest, OpCode, ReplyHeader, write_reply}
 use node_core::proto::code::ErrorCode;
 use node_core::replica::Replica;
 use node_core::replica::read;
+use node_core::zxid::Zxid;
 use rustix::net::RecvFlags;
 
 use super::{LISTEN_PAUSE, Pause, State, Task, set_watches, sleep};
+use crate::admin::four_letter;
 use crate::clients::outbox::Outbox;
-use crate::four_letter;
 use crate::inbox::Message;
+use crate::metrics::tally::Reads;
 use crate::net::request::{OneRequest, TURN, while_in_time};
 use crate::threads;
 
@@ -27,6 +29,15 @@ enum Batch {
     /// The next request is costly, and must wait in the slow line.
     Costly,
     Paused(Pause),
+}
+
+/// The reads of a batch.
+#[derive(Default)]
+struct Answers {
+    all: Reads,
+    /// The number of those that were answered straight from the input.
+    plain: u64,
+    zxid: Zxid,
 }
 
 impl Task {
@@ -57,7 +68,10 @@ impl Task {
             return Pause::Input;
         };
         if let Some(command) = four_letter::Command::parse(word) {
-            let text = four_letter::answer(command, &self.shared);
+            let Some(argument) = self.input.get(4..4 + command.argument_bytes()) else {
+                return Pause::Input;
+            };
+            let text = four_letter::answer(command, argument, &self.shared);
             self.connection
                 .push(|out| out.extend_from_slice(text.as_bytes()));
             return self.end();
@@ -79,6 +93,9 @@ impl Task {
         let frame = self.input.split_to(len).freeze();
         match ConnectRequest::decode(frame) {
             Ok(request) => {
+                let counted = &self.shared.metrics.counted;
+                counted.handshakes.add(1);
+                counted.reconnects.add((request.session.0 != 0).into());
                 self.connection.received.fetch_add(1, Ordering::Relaxed);
                 self.shared
                     .connections
@@ -105,7 +122,7 @@ impl Task {
     /// Takes the frame that [`next_op`](Self::next_op) has found.
     fn frame(&mut self) -> Bytes {
         self.connection.received.fetch_add(1, Ordering::Relaxed);
-        self.shared.metrics.received(1);
+        self.shared.metrics.counted.received.add(1);
         let len = self.input.get_u32() as usize;
         // Even a tiny part of the input would keep its whole buffer until the commit.
         let frame = Bytes::copy_from_slice(&self.input[..len]);
@@ -113,16 +130,35 @@ impl Task {
         frame
     }
 
-    /// Adds the plain reads of a batch to the counters. To count each by itself would take a good part of its time.
-    fn count_plain_reads(&mut self) {
-        let reads = std::mem::take(&mut self.plain_reads);
-        if reads > 0 {
-            self.connection.received.fetch_add(reads, Ordering::Relaxed);
-            self.connection.sent.fetch_add(reads, Ordering::Relaxed);
-            self.shared.metrics.received(reads);
-            self.shared.metrics.reads(reads);
-            self.shared.metrics.sent(reads);
+    /// Processes a batch that begins at this time, and counts its reads.
+    fn counted_batch(
+        &mut self,
+        began: Instant,
+        writes: &mut Vec<WriteRequest>,
+        is_first: bool,
+    ) -> Result<Batch, ()> {
+        let mut reads = Answers::default();
+        let outcome = self.batch(writes, &mut reads, is_first);
+        let (took, metrics) = (began.elapsed(), &self.shared.metrics);
+        // The driver may have waited for the lock all this time.
+        if took >= TURN {
+            metrics.counted.turn.time(took);
         }
+        let Answers {
+            mut all,
+            plain,
+            zxid,
+        } = reads;
+        if let Some(op) = OpCode::from_number(all.last.1).filter(|_| all.count > 0) {
+            all.hand_in(metrics, took);
+            metrics.counted.received.add(plain);
+            self.connection.received.fetch_add(plain, Ordering::Relaxed);
+            self.connection.sent.fetch_add(all.count, Ordering::Relaxed);
+            let at = began + took - self.connection.established;
+            let answered = &mut self.connection.outbox.lock().answered;
+            answered.note((op, all.last.0, zxid), at, took);
+        }
+        outcome
     }
 
     /// Answers reads and collects writes until it must wait. Yields after each batch, so that others get a turn.
@@ -136,13 +172,7 @@ impl Task {
                 return Pause::Freshness;
             }
             let (mut writes, waited) = (Vec::new(), self.input.len());
-            let outcome = self.batch(&mut writes, slow_line.take().is_some());
-            self.count_plain_reads();
-            // The driver may have waited for the lock all this time.
-            let took = began.elapsed();
-            if took >= TURN {
-                self.shared.metrics.turn_took(took);
-            }
+            let outcome = self.counted_batch(began, &mut writes, slow_line.take().is_some());
             if self.input.len() < waited && !self.has_left {
                 // After very many requests, the client's pings are still unread behind them.
                 self.connection.touch();
@@ -188,7 +218,12 @@ impl Task {
 
     /// Processes up to [`BATCH`](crate::net::request::BATCH) requests under one lock. One of them may be costly if
     /// the task is first in the slow line, or if there is time for it and its last one was quick.
-    fn batch(&mut self, writes: &mut Vec<WriteRequest>, is_first: bool) -> Result<Batch, ()> {
+    fn batch(
+        &mut self,
+        writes: &mut Vec<WriteRequest>,
+        reads: &mut Answers,
+        is_first: bool,
+    ) -> Result<Batch, ()> {
         let (connection, shared) = (self.connection.clone(), self.shared.clone());
         let ids = connection.ids.lock().clone();
         let replica = shared.replica.read();
@@ -196,6 +231,7 @@ impl Task {
         let serving = shared.is_serving();
         let mut outbox = connection.outbox.lock();
         let began = Instant::now();
+        reads.zxid = replica.last_zxid();
         for n in while_in_time(began) {
             if let Some(pause) = pause_for(&outbox) {
                 return Ok(Batch::Paused(pause));
@@ -239,7 +275,7 @@ impl Task {
             let costly_since = is_costly.then(Instant::now);
             let is_taken = match op.filter(|_| is_write) {
                 Some(op) => self.take_write(request, op, writes),
-                None => self.carry_out(request, op, &replica).map(|()| true),
+                None => self.carry_out(request, op, &replica, reads).map(|()| true),
             };
             costly_since.inspect(|since| self.count_costly(since.elapsed()));
             if !is_taken? {
@@ -284,6 +320,7 @@ impl Task {
         mut request: OneRequest<'_>,
         op: Option<OpCode>,
         replica: &Replica,
+        reads: &mut Answers,
     ) -> Result<(), ()> {
         let op = match op {
             Some(OpCode::Auth) => return request.auth(self.frame()),
@@ -294,9 +331,12 @@ impl Task {
             }
         };
         let whole = &self.input[4..][..8 + self.body_len()];
+        let start = request.outbox.bytes.len();
         if read::read_plainly(replica, request.ids, whole, &mut request.outbox.bytes) {
+            let answer = &request.outbox.bytes[start..];
+            reads.all.add_plain(&request.shared.metrics, whole, answer);
+            reads.plain += 1;
             self.input.advance(4 + whole.len());
-            self.plain_reads += 1;
             return Ok(());
         }
         match set_watches::part(op, whole, self.parts_done) {
@@ -307,7 +347,7 @@ impl Task {
             last => {
                 self.parts_done = 0;
                 let whole = self.frame();
-                request.read(op, last.unwrap_or(whole), replica)
+                request.read(op, last.unwrap_or(whole), replica, &mut reads.all)
             }
         }
     }
@@ -318,7 +358,7 @@ impl Task {
         let (zxid, err) = (replica.last_zxid(), ErrorCode::MARSHALLING_ERROR.0);
         write_reply(ReplyHeader { xid, zxid, err }, None, &mut outbox.bytes);
         self.connection.sent.fetch_add(1, Ordering::Relaxed);
-        self.shared.metrics.sent(1);
+        self.shared.metrics.counted.sent.add(1);
     }
 
     /// Peeks at the operation of the next whole frame. `Some(None)` if its number is unknown.

@@ -127,6 +127,29 @@ impl DataTree {
         })
     }
 
+    /// All quotas, as far as they are among the first `most` nodes below `/zookeeper/quota`. Leaves out those with very long
+    /// paths or texts, which would be costly to look at.
+    #[must_use]
+    pub fn all_quotas(&self, most: usize) -> Vec<Quota> {
+        let Some(top) = self.quotas else {
+            return Vec::new();
+        };
+        let next = |id: &_| self.nodes.next_below(top, *id);
+        let below = std::iter::successors(next(&top), next).take(most);
+        let is_small =
+            |id| self.nodes.path_len(id) + self.nodes.data(id).map_or(0, <[u8]>::len) < 1024;
+        let limits = below.filter(|id| self.nodes.name(*id) == LIMITS.as_bytes() && is_small(*id));
+        let quota = |id| {
+            let mut path = Vec::new();
+            self.nodes.write_path(id, &mut path);
+            let path = String::from_utf8_lossy(&path);
+            let limited = limited_subtree(&path, LIMITS)?;
+            let stats = self.nodes.find(node_of(limited, STATS).as_bytes())?;
+            self.quota(is_small(stats).then_some(limited)?)
+        };
+        limits.filter_map(quota).collect()
+    }
+
     /// The deepest limited subtree that contains `path`; the tree's own root cannot be limited.
     fn deepest_limited<'a>(&self, path: &'a str) -> Option<&'a str> {
         let mut id = self.quotas?;

@@ -68,7 +68,10 @@ impl Znode {
 }
 
 fn untagged(number: u32) -> u32 {
-    assert!(number < HAS_EXTRA, "there are more slots than can be numbered");
+    assert!(
+        number < HAS_EXTRA,
+        "there are more slots than can be numbered"
+    );
     number
 }
 

@@ -13,7 +13,7 @@ use super::learner_link::{LearnerLink, LearnerState};
 use super::proposals::Proposals;
 use super::sync::shared_end;
 use crate::limits;
-use crate::peer::effect::{Answer, Effect, Effects, Leave, LinkId, Notice};
+use crate::peer::effect::{Answer, Effect, Effects, Leave, LinkId, Notice, Reason};
 use crate::peer::local::standing::NO_HISTORY;
 use crate::peer::local::{Context, Local};
 use crate::proto::quorum::{LeaderInfo, LearnerInfo, PROTOCOL_VERSION, Packet};
@@ -209,7 +209,12 @@ impl Leader {
     }
 
     /// Closes all connections at the end of the role.
-    pub(crate) fn close(&self, effects: &mut Effects) {
+    pub(crate) fn close(&self, reason: Reason, effects: &mut Effects) {
+        let ours = self.learners.iter().filter(|(_, l)| l.late_syncs);
+        for (&link, _) in ours.filter(|_| reason == Reason::HandOver) {
+            let packet = Packet::Farewell;
+            effects.push(Effect::Send { link, packet });
+        }
         effects.extend(
             self.unidentified
                 .keys()

@@ -7,7 +7,7 @@
 use super::{Leader, Phase};
 use crate::peer::effect::{Effect, LinkId};
 use crate::peer::local::{Context, Local};
-use crate::zxid::Time;
+use crate::zxid::{ServerId, Time};
 
 impl Leader {
     /// The number of the next round.
@@ -25,6 +25,12 @@ impl Leader {
     /// When the last ping that a learner has answered was sent.
     pub(crate) fn asked_at(&self, link: LinkId) -> Time {
         self.learners.get(&link).map_or(Time(0), |l| l.asked_at)
+    }
+
+    /// The same, by the learner's id.
+    pub(crate) fn asked_at_of(&self, id: ServerId) -> Option<Time> {
+        let links = self.learners.values().filter(|l| l.id == id);
+        links.map(|l| l.asked_at).max()
     }
 
     /// Asks for a new round soon. It starts when the current one is answered, so that many requests share one.

@@ -352,6 +352,7 @@ impl Learner {
                 Ok(())
             }
             Packet::Revalidated { session, valid } => self.revalidated(cx, session, valid),
+            Packet::Farewell => Err(Leave::Look(format!("leader {} hands over", self.leader))),
             Packet::Sync => {
                 cx.effects.push(Notice::SyncReply);
                 Ok(())

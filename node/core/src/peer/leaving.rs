@@ -1,0 +1,123 @@
+//! The end of a role, and the start of the election that follows.
+
+use super::{Role, Roles};
+use crate::peer::effect::{Effect, Input, Leave, Notice, Reason, RoleInfo};
+use crate::peer::election::Election;
+use crate::peer::local::Context;
+use crate::proto::election::PeerState;
+use crate::proto::quorum::Packet;
+use crate::zxid::{ServerId, Time};
+
+/// The reason if a role ends with this input, unless a leader resigns.
+pub(super) fn reason_for(input: &Input) -> Reason {
+    match input {
+        Input::Packet {
+            packet: Packet::Farewell,
+            ..
+        } => Reason::HandOver,
+        Input::LinkDown(_) => Reason::Disconnected,
+        Input::Tick => Reason::Silence,
+        Input::DiskBlocked(_) | Input::DiskOverrun => Reason::Disk,
+        _ => Reason::Other,
+    }
+}
+
+impl Roles {
+    pub(super) fn end_role(&mut self, cx: &mut Context<'_>, leave: Leave, reason: Reason) {
+        match leave {
+            Leave::Look(why) => {
+                self.leave(cx, reason);
+                self.look(cx, why);
+            }
+            Leave::Resign(why) => {
+                let reason = match cx.local.disk_blocked {
+                    true => Reason::Disk,
+                    false => Reason::HandOver,
+                };
+                self.leave(cx, reason);
+                let until = cx.now.after(cx.local.timing.resign_ms);
+                self.start_election(cx, why, Some(until));
+            }
+            Leave::Halt(why) => {
+                self.current = Role::Halted;
+                cx.effects.push(Effect::Halt(why));
+            }
+        }
+    }
+
+    /// Closes the connections of the current role and records how it went. An election must follow.
+    fn leave(&self, cx: &mut Context<'_>, reason: Reason) {
+        // For a while, do not vote for the leader we are leaving. That includes this server if it led without gaining a
+        // quorum.
+        let leader = self
+            .leader(cx.local)
+            .filter(|leader| *leader != cx.local.my_id || !self.is_serving());
+        match &self.current {
+            Role::Leading(leader) => leader.close(reason, cx.effects),
+            Role::Following(learner) | Role::Observing(learner) => learner.close(cx.effects),
+            Role::Looking(_) | Role::Settling | Role::Halted => {}
+        }
+        let mut avoid_ms = cx.local.timing.avoid_ms;
+        if self.is_serving() {
+            cx.effects.push(Effect::LeaderLost(reason));
+            cx.local.setbacks = 0;
+            cx.local.slow_attempts = 0;
+        } else {
+            // The others do not try it at the same time. If each avoided it for less time than it tries, they might never
+            // agree on another.
+            if matches!(&self.current, Role::Following(l) | Role::Observing(l) if l.is_calling()) {
+                avoid_ms = avoid_ms.max(2 * cx.local.connect_ms());
+            }
+            cx.local.setbacks = cx.local.setbacks.saturating_add(1);
+            cx.local.slow_attempts = cx.local.slow_attempts.saturating_add(1);
+        }
+        if let Some(leader) = leader {
+            cx.local.avoided.insert(leader, cx.now.after(avoid_ms));
+        }
+        #[cfg(feature = "mutants")]
+        {
+            if mutant!(Zk4712) && !matches!(self.current, Role::Leading(_)) {
+                cx.local.history.forget_unflushed();
+            }
+        }
+    }
+
+    pub(super) fn look(&mut self, cx: &mut Context<'_>, why: String) {
+        self.start_election(cx, why, None);
+    }
+
+    /// Looks for a leader. A server that has resigned is not a candidate before `abstain_until`.
+    pub(super) fn start_election(
+        &mut self,
+        cx: &mut Context<'_>,
+        why: String,
+        abstain_until: Option<Time>,
+    ) {
+        if self.is_serving() {
+            cx.effects.push(Notice::StopServing);
+        }
+        self.announce(cx, PeerState::Looking, None, why);
+        if cx.local.waits_for_log() {
+            self.current = Role::Settling;
+            return;
+        }
+        let (election, elected) = Election::start(cx, abstain_until);
+        self.current = Role::Looking(election);
+        self.start_role(cx, elected);
+    }
+
+    pub(super) fn announce(
+        &self,
+        cx: &mut Context<'_>,
+        state: PeerState,
+        leader: Option<ServerId>,
+        why: String,
+    ) {
+        cx.effects.push(Effect::RoleChanged(RoleInfo {
+            state,
+            epoch: cx.local.current_epoch,
+            leader,
+            why,
+        }));
+    }
+}

@@ -1,0 +1,280 @@
+//! Collects what four-letter words, commands and metrics tell.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::{Instant, SystemTime, UNIX_EPOCH};
+
+use node_core::limits;
+use node_core::proto::client::OpCode;
+use node_core::zxid::SessionId;
+use rustix::process::{Resource, getrlimit};
+
+use crate::clients::outbox::Connection;
+use crate::config::Config;
+use crate::metrics::table::{ClientSight, ProcessSight, Sight, TreeSight};
+use crate::metrics::{Files, text};
+use crate::shared::Shared;
+use crate::status::{Status, VERSION};
+use crate::storage::dirs::{self, DataFile, VERSION_DIR};
+use crate::storage::files::Dir;
+
+pub(crate) fn sight(shared: &Shared) -> Sight<'_> {
+    let (metrics, replica) = (&shared.metrics, shared.replica.read());
+    let tree = TreeSight {
+        zxid: replica.last_zxid().0,
+        nodes: replica.tree().node_count(),
+        ephemerals: replica.tree().ephemeral_count(),
+        data_size: replica.tree().approximate_data_size(),
+        sessions: replica.sessions().len(),
+        quotas: replica.tree().all_quotas(limits::METRIC_QUOTA_NODES),
+    };
+    drop(replica);
+    // One statement for each lock, so that none is held while the next is taken.
+    let watches = shared.watches.lock().watch_count();
+    let status = shared.status.lock().clone();
+    let leadership = metrics.leadership.lock().clone();
+    let files = *metrics.files.lock();
+    let sessions = &shared.config.sessions;
+    Sight {
+        now: Instant::now(),
+        metrics,
+        status,
+        leadership,
+        files,
+        tree,
+        clients: ClientSight {
+            watches,
+            memory: shared.memory.held(),
+            memory_max: shared.memory.limit(),
+            connections_max: shared.admission.limit(),
+            of_address: shared.admission.most_of_one_address(),
+            of_address_max: Some(sessions.max_client_connections).filter(|most| *most > 0),
+            request_max: sessions.frame_max_bytes,
+        },
+        process: process(),
+        files_max: getrlimit(Resource::Nofile).current,
+    }
+}
+
+fn process() -> Option<ProcessSight> {
+    let stat = std::fs::read_to_string("/proc/self/stat").ok()?;
+    // The program's name may hold anything. The fields after it begin with the third.
+    let fields: Vec<&str> = stat.rsplit_once(") ")?.1.split(' ').collect();
+    let field = |number: usize| fields.get(number - 3)?.parse::<u64>().ok();
+    Some(ProcessSight {
+        cpu_s: (field(14)? + field(15)?) as f64 / rustix::param::clock_ticks_per_second() as f64,
+        resident_bytes: field(24)? * rustix::param::page_size() as u64,
+    })
+}
+
+/// The directories for snapshots and for the log.
+pub(crate) fn data_dirs(shared: &Shared) -> [Dir; 2] {
+    let config = &shared.config;
+    [&config.data_dir, &config.data_log_dir]
+        .map(|dir| Dir::new(shared.files.clone(), dir.join(VERSION_DIR)))
+}
+
+/// Updates the facts about files. This blocks. Files that vanish meanwhile, or cannot be read, count as empty.
+pub(crate) fn measure_files(shared: &Shared) {
+    let size = |path: PathBuf| shared.files.open_read(&path).ok()?.length().ok();
+    let sum = |files: &[DataFile]| {
+        files
+            .iter()
+            .filter_map(|file| size(file.path.clone()))
+            .sum()
+    };
+    let both = data_dirs(shared);
+    let snapshots = dirs::snapshot_files(&both[0]).unwrap_or_default();
+    let written = |file: &DataFile| {
+        let modified = std::fs::metadata(&file.path).and_then(|metadata| metadata.modified());
+        (file.zxid, modified.map_or(0, ms_since_1970) / 1000)
+    };
+    let files = Files {
+        dir_bytes: both.each_ref().map(|dir| {
+            let names = dir.names().unwrap_or_default().into_iter();
+            names.filter_map(|name| size(dir.join(name))).sum()
+        }),
+        room: both.each_ref().map(|dir| {
+            let system = rustix::fs::statvfs(dir.path().parent()?).ok()?;
+            Some((
+                system.f_bavail * system.f_frsize,
+                system.f_blocks * system.f_frsize,
+            ))
+        }),
+        snapshot_bytes: sum(&snapshots),
+        log_bytes: sum(&dirs::log_files(&both[1]).unwrap_or_default()),
+        last_snapshot: snapshots.last().map(written),
+        open: std::fs::read_dir("/proc/self/fd").map(Iterator::count).ok(),
+    };
+    *shared.metrics.files.lock() = files;
+}
+
+fn ms_since_1970(time: SystemTime) -> u64 {
+    time.duration_since(UNIX_EPOCH)
+        .unwrap_or_default()
+        .as_millis() as u64
+}
+
+/// The keys of `mntr` that have a text, which come first, and those that have a number.
+pub(super) type Monitor = (Vec<(&'static str, String)>, Vec<(String, f64)>);
+
+pub(super) fn monitor(shared: &Shared) -> Monitor {
+    let sight = sight(shared);
+    let status = &sight.status;
+    let mut words = vec![
+        ("version", VERSION.into()),
+        ("server_state", status.mode().into()),
+    ];
+    if !status.standalone {
+        words.push(("peer_state", peer_state(status)));
+    }
+    (words, text::keys(&sight))
+}
+
+fn peer_state(status: &Status) -> String {
+    let state = format!("{:?}", status.state).to_lowercase();
+    match status.phase() {
+        "election" => state,
+        phase => format!("{state} - {phase}"),
+    }
+}
+
+/// The environment: clients read the version from it. Apache's lines about Java have no meaning here.
+pub(super) fn environment() -> [(&'static str, String); 6] {
+    let system = rustix::system::uname();
+    let text = |text: &std::ffi::CStr| text.to_string_lossy().into_owned();
+    let folder = std::env::current_dir().unwrap_or_default();
+    [
+        ("zookeeper.version", VERSION.into()),
+        ("host.name", text(system.nodename())),
+        ("os.name", text(system.sysname())),
+        ("os.arch", text(system.machine())),
+        ("os.version", text(system.release())),
+        ("user.dir", folder.display().to_string()),
+    ]
+}
+
+/// The absolute paths of the directories for snapshots and for the log.
+pub(super) fn dir_names(config: &Config) -> [String; 2] {
+    let absolute = |path: &Path| {
+        let path = path.join(VERSION_DIR);
+        std::path::absolute(&path)
+            .unwrap_or(path)
+            .display()
+            .to_string()
+    };
+    [absolute(&config.data_dir), absolute(&config.data_log_dir)]
+}
+
+pub(super) fn connections(shared: &Shared) -> Vec<Arc<Connection>> {
+    let mut connections: Vec<_> = shared.connections.lock().values().cloned().collect();
+    connections.sort_by_key(|connection| connection.id);
+    connections
+}
+
+/// The details of a connection with a session. Times are in milliseconds, and points in time since 1970.
+pub(super) struct Details {
+    pub(super) session: SessionId,
+    pub(super) operation: &'static str,
+    pub(super) established: u64,
+    pub(super) timeout: i32,
+    pub(super) xid: i32,
+    pub(super) zxid: i64,
+    pub(super) answered: u64,
+    /// The last, the least, the mean and the greatest.
+    pub(super) latency: [u64; 4],
+}
+
+pub(super) fn details(connection: &Connection) -> Option<Details> {
+    let session = Some(connection.session.load(Ordering::Relaxed)).filter(|id| *id != 0)?;
+    let last = connection.outbox.lock().answered;
+    let now = ms_since_1970(SystemTime::now());
+    let established = now.saturating_sub(connection.established.elapsed().as_millis() as u64);
+    Some(Details {
+        session: SessionId(session),
+        operation: last.op.map_or("NA", tag),
+        established,
+        timeout: connection.timeout_ms.load(Ordering::Relaxed),
+        xid: last.xid,
+        zxid: last.zxid.0,
+        answered: last.op.map_or(0, |_| established + last.at_ms),
+        latency: last.latencies(),
+    })
+}
+
+/// Apache's short name for an operation.
+fn tag(op: OpCode) -> &'static str {
+    match op {
+        OpCode::CreateSession => "SESS",
+        OpCode::CloseSession => "CLOS",
+        OpCode::Ping => "PING",
+        OpCode::Create | OpCode::Create2 | OpCode::CreateContainer | OpCode::CreateTtl => "CREA",
+        OpCode::Delete | OpCode::DeleteContainer => "DELE",
+        OpCode::SetData => "SETD",
+        OpCode::SetAcl => "SETA",
+        OpCode::GetAcl => "GETA",
+        OpCode::GetData => "GETD",
+        OpCode::GetChildren | OpCode::GetChildren2 => "GETC",
+        OpCode::GetAllChildrenNumber => "GETACN",
+        OpCode::GetEphemerals => "GETE",
+        OpCode::Exists => "EXIS",
+        OpCode::Multi => "MULT",
+        OpCode::MultiRead => "MLTR",
+        OpCode::Reconfig => "RECO",
+        OpCode::Sync => "SYNC",
+        OpCode::SetWatches => "SETW",
+        OpCode::SetWatches2 => "STW2",
+        OpCode::AddWatch => "ADDW",
+        OpCode::CheckWatches => "CHKW",
+        OpCode::RemoveWatches => "REMW",
+        OpCode::WhoAmI => "HOMI",
+        OpCode::Check => "CHEC",
+        OpCode::Sasl | OpCode::Auth | OpCode::Error => "NA",
+    }
+}
+
+/// The paths that each session watches for data, or a refusal if they are too many.
+pub(super) fn watches(shared: &Shared) -> Result<BTreeMap<SessionId, Vec<String>>, String> {
+    let sessions: BTreeMap<_, _> = connections(shared)
+        .iter()
+        .map(|it| (it.id, SessionId(it.session.load(Ordering::Relaxed))))
+        .collect();
+    let watches = shared.watches.lock();
+    let (count, most) = (watches.watch_count(), limits::LISTED_WATCHES);
+    let bytes: usize = sessions.keys().map(|id| watches.bytes(*id)).sum();
+    if count > most || bytes > limits::LISTED_WATCH_BYTES {
+        return Err(format!(
+            "There are {count} watches. That is more than {most}, or their paths are too long, so listing them would hold up the server"
+        ));
+    }
+    let mut by_session = BTreeMap::<_, Vec<String>>::new();
+    for (connection, paths) in watches.by_connection() {
+        if let Some(session) = sessions.get(&connection) {
+            let paths = paths.into_iter().map(str::to_owned);
+            by_session.entry(*session).or_default().extend(paths);
+        }
+    }
+    Ok(by_session)
+}
+
+pub(super) fn by_path(
+    watches: BTreeMap<SessionId, Vec<String>>,
+) -> BTreeMap<String, Vec<SessionId>> {
+    let mut by_path = BTreeMap::<_, Vec<_>>::new();
+    for (session, paths) in watches {
+        for path in paths {
+            by_path.entry(path).or_default().push(session);
+        }
+    }
+    by_path
+}
+
+/// The ephemeral nodes of each session that has some.
+pub(super) fn ephemerals(shared: &Shared) -> BTreeMap<SessionId, Vec<String>> {
+    let owners: Vec<SessionId> = shared.replica.read().tree().ephemeral_owners().collect();
+    // One lock for each session, so that writes go on.
+    let of = |owner| (owner, shared.replica.read().tree().ephemerals(owner));
+    owners.into_iter().map(of).collect()
+}

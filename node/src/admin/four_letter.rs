@@ -1,0 +1,302 @@
+//! Four-letter words on the client port (docs/protocol.md §8.1).
+
+use std::fmt::{Display, Write};
+use std::sync::atomic::Ordering;
+
+use node_core::proto::election::PeerState;
+use zoo::answers::{MEMBERSHIP, MODE, NOT_SERVING, PROPOSED_VERSION, SERVER_ID, ZXID};
+use zoo::server_list::PeerAddress;
+
+use super::facts;
+use crate::clients::outbox::Connection;
+use crate::shared::Shared;
+use crate::status::{Status, VERSION};
+
+macro_rules! commands {
+    ($($name:ident = $word:literal,)*) => {
+        /// A known four-letter word.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+        #[expect(missing_docs, reason = "the words are those of docs/protocol.md §8.1")]
+        pub enum Command { $($name,)* }
+
+        impl Command {
+            /// Parses the four bytes of a word.
+            #[must_use]
+            pub fn parse(word: [u8; 4]) -> Option<Self> {
+                $(if &word == $word { return Some(Self::$name); })*
+                None
+            }
+
+            fn word(self) -> &'static str {
+                match self { $(Self::$name => std::str::from_utf8($word).unwrap_or("?"),)* }
+            }
+        }
+    };
+}
+
+commands! {
+    Conf = b"conf", Cons = b"cons", Crst = b"crst", Dirs = b"dirs", Dump = b"dump", Envi = b"envi", Gtmk = b"gtmk",
+    Hash = b"hash", Isro = b"isro", Mntr = b"mntr", Ruok = b"ruok", Srst = b"srst", Srvr = b"srvr", Stat = b"stat",
+    Stmk = b"stmk", Wchc = b"wchc", Wchp = b"wchp", Wchs = b"wchs",
+}
+
+impl Command {
+    /// The number of bytes that follow the word.
+    pub(crate) fn argument_bytes(self) -> usize {
+        if self == Self::Stmk { 8 } else { 0 }
+    }
+}
+
+/// Answers a word.
+pub(crate) fn answer(command: Command, argument: &[u8], shared: &Shared) -> String {
+    let word = command.word();
+    if command != Command::Srvr && !shared.config.access.four_letter_words.allows(word) {
+        return format!("{word} is not executed because it is not in the whitelist.\n");
+    }
+    let (status, metrics) = (shared.status.lock().clone(), &shared.metrics);
+    match command {
+        Command::Ruok => "imok".into(),
+        Command::Envi => "Environment:\n".to_owned() + &lines(facts::environment(), "="),
+        Command::Gtmk | Command::Stmk => {
+            if let Ok(mask) = argument.try_into() {
+                metrics
+                    .trace_mask
+                    .store(i64::from_be_bytes(mask), Ordering::Relaxed);
+            }
+            metrics.trace_mask.load(Ordering::Relaxed).to_string()
+        }
+        Command::Isro => if shared.is_serving() { "rw" } else { "null" }.into(),
+        _ if !shared.is_serving() => {
+            format!(
+                "This ZooKeeper instance is {NOT_SERVING} requests\n{}",
+                status.disk_line()
+            )
+        }
+        Command::Conf => conf(shared, &status),
+        Command::Cons => connections(shared, details) + "\n",
+        Command::Crst => {
+            shared.reset_connections();
+            "Connection stats reset.\n".into()
+        }
+        Command::Dirs => {
+            let [data, log] = metrics.files.lock().dir_bytes;
+            lines([("datadir_size", data), ("logdir_size", log)], ": ")
+        }
+        Command::Dump => dump(shared),
+        Command::Hash => {
+            let digests = metrics.digests.lock().clone().into_iter();
+            lines(
+                digests.map(|(zxid, digest)| (format!("{:x}", zxid.0), digest)),
+                ": ",
+            )
+        }
+        Command::Mntr => mntr(shared),
+        Command::Srst => {
+            metrics.reset();
+            "Server stats reset.\n".into()
+        }
+        Command::Srvr => format!("Zookeeper version: {VERSION}\n{}", summary(shared, &status)),
+        Command::Stat => {
+            let (clients, summary) = (
+                connections(shared, |_| String::new()),
+                summary(shared, &status),
+            );
+            format!("Zookeeper version: {VERSION}\nClients:\n{clients}\n{summary}")
+        }
+        Command::Wchc => {
+            facts::watches(shared).map_or_else(|why| why, |all| groups(all, "")) + "\n"
+        }
+        Command::Wchp => {
+            facts::watches(shared).map_or_else(|why| why, |all| groups(facts::by_path(all), ""))
+                + "\n"
+        }
+        Command::Wchs => {
+            let counts = shared.watches.lock().counts();
+            let (connections, paths, total) = (counts.connections, counts.paths, counts.data);
+            format!("{connections} connections watching {paths} paths\nTotal watches:{total}\n")
+        }
+    }
+}
+
+fn lines(pairs: impl IntoIterator<Item = (impl Display, impl Display)>, between: &str) -> String {
+    let line = |(key, value)| format!("{key}{between}{value}\n");
+    pairs.into_iter().map(line).collect()
+}
+
+/// A line for each heading, and an indented one for each of its items.
+fn groups<T: Display>(
+    all: impl IntoIterator<Item = (impl Display, Vec<T>)>,
+    after: &str,
+) -> String {
+    let mut text = String::new();
+    for (heading, items) in all {
+        let _ = writeln!(text, "{heading}{after}");
+        for item in items {
+            let _ = writeln!(text, "\t{item}");
+        }
+    }
+    text
+}
+
+fn summary(shared: &Shared, status: &Status) -> String {
+    let (zxid, nodes) = {
+        let replica = shared.replica.read();
+        (
+            status.shown_zxid(replica.last_zxid()),
+            replica.tree().node_count(),
+        )
+    };
+    let (metrics, latency) = (&shared.metrics, shared.metrics.latency());
+    let [_, min, max] = latency.last_min_max(0);
+    let mut text = format!(
+        "Latency min/avg/max: {min}/{:?}/{max}\nReceived: {}\nSent: {}\nConnections: {}\nOutstanding: {}\n\
+         {ZXID} {zxid}\n{MODE} {}\nNode count: {nodes}\n",
+        latency.average(),
+        metrics.counted.received.get(),
+        metrics.counted.sent.get(),
+        metrics.connections(),
+        status.outstanding,
+        status.mode(),
+    );
+    if status.leads() {
+        let [last, min, max] = metrics.proposal_sizes.since_reset().last_min_max(-1);
+        text += &format!("Proposal sizes last/min/max: {last}/{min}/{max}\n");
+    }
+    text + &status.own_lines()
+}
+
+/// A line for each connection: its counters, then its `details`.
+fn connections(shared: &Shared, details: fn(&Connection) -> String) -> String {
+    let mut text = String::new();
+    for connection in facts::connections(shared) {
+        let queued = connection.outbox.lock().unanswered.len();
+        let (received, sent) = (
+            connection.received.load(Ordering::Relaxed),
+            connection.sent.load(Ordering::Relaxed),
+        );
+        text += &format!(
+            " /{}[1](queued={queued},recved={received},sent={sent}",
+            connection.peer
+        );
+        text += &details(&connection);
+        text += ")\n";
+    }
+    text
+}
+
+fn details(connection: &Connection) -> String {
+    let Some(it) = facts::details(connection) else {
+        return String::new();
+    };
+    let [last, min, avg, max] = it.latency;
+    let xid = (it.xid >= 0).then(|| format!(",lcxid={:#x}", it.xid));
+    format!(
+        ",sid={},lop={},est={},to={}{},lzxid={:#x},lresp={},llat={last},minlat={min},avglat={avg},maxlat={max}",
+        it.session,
+        it.operation,
+        it.established,
+        it.timeout,
+        xid.unwrap_or_default(),
+        it.zxid,
+        it.answered,
+    )
+}
+
+fn conf(shared: &Shared, status: &Status) -> String {
+    let config = &shared.config;
+    let sessions = &config.sessions;
+    let [data_dir, log_dir] = facts::dir_names(config);
+    let [data_bytes, log_bytes] = shared.metrics.files.lock().dir_bytes;
+    let mut text = String::new();
+    let mut line = |key: &str, value: String| {
+        let _ = writeln!(text, "{key}={value}");
+    };
+    line(
+        "clientPort",
+        config
+            .client
+            .as_ref()
+            .map_or("-1".into(), |client| client.port.to_string()),
+    );
+    line("secureClientPort", "-1".into());
+    line("dataDir", data_dir);
+    line("dataDirSize", data_bytes.to_string());
+    line("dataLogDir", log_dir);
+    line("dataLogSize", log_bytes.to_string());
+    line("tickTime", sessions.tick_time_ms.to_string());
+    line(
+        "maxClientCnxns",
+        sessions.max_client_connections.to_string(),
+    );
+    line(
+        "minSessionTimeout",
+        sessions.min_session_timeout_ms.to_string(),
+    );
+    line(
+        "maxSessionTimeout",
+        sessions.max_session_timeout_ms.to_string(),
+    );
+    line("clientPortListenBacklog", "-1".into());
+    let Some(quorum) = &config.quorum else {
+        line(SERVER_ID, "1".into());
+        return text;
+    };
+    line(SERVER_ID, quorum.my_id.to_string());
+    line("initLimit", quorum.init_limit.to_string());
+    line("syncLimit", quorum.sync_limit.to_string());
+    line("electionAlg", "3".into());
+    if let Some(own) = quorum.membership.server(quorum.my_id) {
+        let ports = |port: fn(&PeerAddress) -> u16| {
+            own.addresses
+                .iter()
+                .map(|address| port(address).to_string())
+                .collect::<Vec<_>>()
+                .join("|")
+        };
+        line("electionPort", ports(|address| address.election_port));
+        line("quorumPort", ports(|address| address.quorum_port));
+    }
+    let observes = status.state == PeerState::Observing;
+    line("peerType", u8::from(observes).to_string());
+    if let [committed, last_seen] = status.configs.as_slice()
+        && last_seen.version != committed.version
+    {
+        line(PROPOSED_VERSION, format!("{:x}", last_seen.version.0));
+    }
+    text + MEMBERSHIP + " \n" + &status.config
+}
+
+/// Lists the sessions with their timeouts. Every member does, as Apache's learners do.
+fn dump(shared: &Shared) -> String {
+    let sessions = shared.replica.read().sessions().clone();
+    let (ephemerals, connections) = (facts::ephemerals(shared), shared.connections.lock().len());
+    format!(
+        "SessionTracker dump:\nGlobal Sessions({}):\n{}ephemeral nodes dump:\nSessions with Ephemerals ({}):\n{}\
+         Connections dump:\nConnections Sets (1)/({connections}):\n",
+        sessions.len(),
+        lines(
+            sessions.iter().map(|(id, ms)| (id, format!("{ms}ms"))),
+            "\t"
+        ),
+        ephemerals.len(),
+        groups(ephemerals, ":"),
+    )
+}
+
+fn mntr(shared: &Shared) -> String {
+    let (words, numbers) = facts::monitor(shared);
+    let words = words.into_iter().map(|(key, word)| (key.to_owned(), word));
+    // Means are Java's doubles, which always have a point.
+    let numbers = numbers
+        .into_iter()
+        .map(|(key, number)| match key.starts_with("avg_") {
+            true => (key, format!("{number:?}")),
+            false => (key, number.to_string()),
+        });
+    lines(
+        words
+            .chain(numbers)
+            .map(|(key, value)| (format!("zk_{key}"), value)),
+        "\t",
+    )
+}

@@ -1,0 +1,281 @@
+//! The AdminServer: commands over HTTP (docs/protocol.md §8.3).
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use axum::Router;
+use axum::body::Body;
+use axum::extract::connect_info::{ConnectInfo, Connected};
+use axum::extract::{Request, State};
+use axum::http::{HeaderMap, Method, StatusCode, Uri, header};
+use axum::response::{Html, IntoResponse, Response};
+use axum::serve::IncomingStream;
+use node_core::limits;
+use node_core::proto::data::perms;
+use node_core::replica::acl;
+use parking_lot::Mutex;
+use serde_json::{Value, json};
+use tokio::net::TcpListener;
+use tokio::sync::Semaphore;
+use tokio::task::spawn_blocking;
+
+use super::limited_listener::LimitedListener;
+use crate::admin::commands::{self, COMMANDS, framed};
+use crate::admin::facts;
+use crate::clients::outbox::address_id;
+use crate::config::Admin;
+use crate::inbox::{Message, Report};
+use crate::shared::Shared;
+use crate::storage::dirs::{self, DataFile};
+use crate::storage::files::DiskFile;
+
+/// The longest wait for a snapshot.
+const SNAPSHOT_WAIT: Duration = Duration::from_secs(1800);
+
+const NO_RESTORE: &str = "This server cannot be restored while it runs, because the other servers would keep their history. \
+                          Stop all servers, and put the snapshot into their empty data directories; see docs/operations.md";
+
+struct Port {
+    shared: Arc<Shared>,
+    report: Report,
+    settings: Admin,
+    last_snapshot: Mutex<Option<Instant>>,
+    /// Commands run one at a time, because some take much time and memory.
+    turn: Arc<Semaphore>,
+}
+
+#[derive(Clone, Copy)]
+struct Caller(SocketAddr);
+
+impl Connected<IncomingStream<'_, LimitedListener>> for Caller {
+    fn connect_info(stream: IncomingStream<'_, LimitedListener>) -> Self {
+        Self(*stream.remote_addr())
+    }
+}
+
+type Refusal = (StatusCode, String);
+
+/// Serves the commands.
+pub async fn serve(
+    listener: TcpListener,
+    settings: Admin,
+    shared: Arc<Shared>,
+    report: Report,
+) -> std::io::Result<()> {
+    let port = Arc::new(Port {
+        shared,
+        report,
+        settings,
+        last_snapshot: Mutex::new(None),
+        turn: Arc::new(Semaphore::new(1)),
+    });
+    let router = Router::new().fallback(answer).with_state(port);
+    let service = router.into_make_service_with_connect_info::<Caller>();
+    axum::serve(LimitedListener::new(listener), service).await
+}
+
+async fn answer(
+    State(port): State<Arc<Port>>,
+    ConnectInfo(caller): ConnectInfo<Caller>,
+    request: Request,
+) -> Response {
+    let (request, _) = request.into_parts();
+    let rest = request.uri.path().strip_prefix(&port.settings.path);
+    let name = match rest.map(|rest| rest.strip_prefix('/').ok_or(rest)) {
+        Some(Ok("") | Err("")) => return port.index(),
+        Some(Ok(name)) => name.to_owned(),
+        Some(Err(_)) | None => return StatusCode::NOT_FOUND.into_response(),
+    };
+    let (command, answer) = match &*name {
+        "restore" | "rest" => {
+            let refusal = (StatusCode::NOT_IMPLEMENTED, NO_RESTORE.to_owned());
+            (
+                "restore",
+                port.authorize(caller, &request.headers).and(Err(refusal)),
+            )
+        }
+        _ if request.method != Method::GET => {
+            (&*name, refuse(StatusCode::METHOD_NOT_ALLOWED, "Use GET"))
+        }
+        "snapshot" | "snap" => (
+            "snapshot",
+            port.snapshot(caller, &request.headers, &request.uri).await,
+        ),
+        _ => (&*name, port.command(name.clone(), request.uri).await),
+    };
+    answer.unwrap_or_else(|(status, error)| {
+        (status, reply(&framed(command, Err(error)))).into_response()
+    })
+}
+
+fn reply(fields: &Value) -> Response {
+    (
+        [(header::CONTENT_TYPE, "application/json")],
+        format!("{fields:#}\n"),
+    )
+        .into_response()
+}
+
+fn refuse<T>(status: StatusCode, error: &str) -> Result<T, Refusal> {
+    Err((status, error.to_owned()))
+}
+
+fn failure(error: impl std::fmt::Display) -> Refusal {
+    (StatusCode::INTERNAL_SERVER_ERROR, error.to_string())
+}
+
+fn parameter<'a>(uri: &'a Uri, name: &str) -> Option<&'a str> {
+    let mut pairs = uri.query()?.split('&');
+    pairs.find_map(|pair| pair.strip_prefix(name)?.strip_prefix('='))
+}
+
+impl Port {
+    fn index(&self) -> Response {
+        let names = COMMANDS.iter().map(|command| command.names[0]);
+        let mut names: Vec<&str> = names.chain(["restore", "snapshot"]).collect();
+        names.sort_unstable();
+        let link = |name| {
+            format!(
+                "<a href=\"{}/{name}\">{name}</a>\n<br/>\n",
+                self.settings.path
+            )
+        };
+        Html(names.into_iter().map(link).collect::<String>()).into_response()
+    }
+
+    async fn command(&self, name: String, uri: Uri) -> Result<Response, Refusal> {
+        let turn = self.turn.clone().acquire_owned().await.map_err(failure)?;
+        let shared = self.shared.clone();
+        let run = move || {
+            let _turn = turn;
+            reply(&commands::answer(
+                &shared,
+                &name,
+                parameter(&uri, "traceMask"),
+            ))
+        };
+        spawn_blocking(run).await.map_err(failure)
+    }
+
+    /// Fails unless the ACL of the root gives the caller all permissions.
+    fn authorize(&self, caller: Caller, headers: &HeaderMap) -> Result<(), Refusal> {
+        if !self.shared.is_serving() {
+            return refuse(StatusCode::SERVICE_UNAVAILABLE, &commands::not_serving());
+        }
+        let Some(text) = headers.get(header::AUTHORIZATION).map(|it| it.as_bytes()) else {
+            return refuse(
+                StatusCode::UNAUTHORIZED,
+                "Auth info is missing for the command",
+            );
+        };
+        let mut words = text.splitn(2, |byte| *byte == b' ');
+        let scheme = String::from_utf8_lossy(words.next().unwrap_or_default());
+        let digest = self.shared.config.access.super_digest.as_deref();
+        let ids = match acl::authenticate(&scheme, words.next().unwrap_or_default(), digest) {
+            Ok(_) if scheme == "ip" => vec![address_id(caller.0)],
+            Ok(ids) => ids,
+            Err(_) => return refuse(StatusCode::UNAUTHORIZED, "Not authenticated"),
+        };
+        let replica = self.shared.replica.read();
+        let all = [
+            perms::READ,
+            perms::WRITE,
+            perms::CREATE,
+            perms::DELETE,
+            perms::ADMIN,
+        ];
+        let root = replica.tree().get("/");
+        match root.is_some_and(|root| all.iter().all(|one| root.permits(*one, &ids))) {
+            true => Ok(()),
+            false => refuse(StatusCode::FORBIDDEN, "Not authorized"),
+        }
+    }
+
+    async fn snapshot(
+        &self,
+        caller: Caller,
+        headers: &HeaderMap,
+        uri: &Uri,
+    ) -> Result<Response, Refusal> {
+        self.authorize(caller, headers)?;
+        if !self.settings.allows_snapshots || self.shared.status.lock().log.is_none() {
+            let error = "Snapshots are turned off by admin.snapshot.enabled, or this observer keeps no data";
+            return refuse(StatusCode::SERVICE_UNAVAILABLE, error);
+        }
+        if !self.is_time_for_snapshot() {
+            self.shared.metrics.counted.snapshots_refused.add(1);
+            let error =
+                "The last snapshot was requested less than admin.rateLimiterIntervalInMS ago";
+            return refuse(StatusCode::TOO_MANY_REQUESTS, error);
+        }
+        let DataFile { zxid, path } = self.current_snapshot().await?;
+        let files = self.shared.files.clone();
+        let open = move || {
+            files
+                .open_read(&path)
+                .and_then(|file| Ok((file.length()?, file)))
+        };
+        let (size, file) = spawn_blocking(open)
+            .await
+            .map_err(failure)?
+            .map_err(failure)?;
+        let facts = [
+            ("last_zxid", zxid.to_string()),
+            ("snapshot_size", size.to_string()),
+        ];
+        if parameter(uri, "streaming").is_some_and(|it| !it.eq_ignore_ascii_case("true")) {
+            return Ok((facts, reply(&framed("snapshot", Ok(json!({}))))).into_response());
+        }
+        // With the length, a download that breaks off cannot pass for a whole one.
+        let content = [
+            (header::CONTENT_TYPE, "application/octet-stream".to_owned()),
+            (header::CONTENT_LENGTH, size.to_string()),
+        ];
+        Ok((facts, content, stream(file.into())).into_response())
+    }
+
+    fn is_time_for_snapshot(&self) -> bool {
+        let mut last = self.last_snapshot.lock();
+        let is_time = last.is_none_or(|at| at.elapsed() >= self.settings.snapshot_interval);
+        if is_time {
+            *last = Some(Instant::now());
+        }
+        is_time
+    }
+
+    /// A snapshot with all that is applied now. If there is none, asks for one and waits.
+    async fn current_snapshot(&self) -> Result<DataFile, Refusal> {
+        let errors = &self.shared.metrics.counted.snapshot_errors;
+        let (wanted, failed) = (self.shared.replica.read().last_zxid(), errors.get());
+        let (began, mut is_requested) = (Instant::now(), false);
+        while errors.get() == failed && began.elapsed() < SNAPSHOT_WAIT {
+            let [dir, _] = facts::data_dirs(&self.shared);
+            let files = spawn_blocking(move || dirs::snapshot_files(&dir)).await;
+            let newest = files.map_err(failure)?.map_err(failure)?.pop();
+            if let Some(file) = newest.filter(|file| file.zxid >= wanted) {
+                return Ok(file);
+            }
+            if !std::mem::replace(&mut is_requested, true) {
+                self.report.send(Message::Snapshot);
+            }
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
+        Err(failure(
+            "The snapshot was not written; the server's log says why",
+        ))
+    }
+}
+
+fn stream(file: Arc<dyn DiskFile>) -> Body {
+    Body::from_stream(futures_util::stream::try_unfold(0, move |offset| {
+        let file = file.clone();
+        let read = move || {
+            let mut piece = vec![0; limits::SNAPSHOT_CHUNK_BYTES];
+            let len = file.read_at(&mut piece, offset)?;
+            piece.truncate(len);
+            std::io::Result::Ok((len > 0).then(|| (piece, offset + len as u64)))
+        };
+        async move { spawn_blocking(read).await? }
+    }))
+}

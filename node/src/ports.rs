@@ -1,0 +1,151 @@
+//! Opens the ports of a server, and starts the tasks that listen on them.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::Context;
+use node_core::quorum::config::QuorumConfig;
+use node_core::zxid::ServerId;
+use tokio::net::TcpListener;
+use tokio::runtime::Handle;
+use tokio::sync::mpsc;
+use tokio::task::JoinSet;
+
+use crate::config::HostPort;
+use crate::inbox::Report;
+use crate::net::election::{self, ElectionCommand, ElectionSettings};
+use crate::net::gate::Gate;
+use crate::net::{self, EVERYWHERE, admin_port, client, metrics_port, quorum};
+use crate::shared::Shared;
+
+/// The members that a server starts with, and its own id.
+pub(crate) struct Ensemble {
+    pub(crate) my_id: ServerId,
+    pub(crate) config: QuorumConfig,
+}
+
+pub(crate) async fn open_quorum_ports(
+    shared: &Arc<Shared>,
+    ensemble: &Ensemble,
+    report: &Report,
+    acceptors: &mut JoinSet<()>,
+) -> anyhow::Result<mpsc::UnboundedSender<ElectionCommand>> {
+    let quorum = shared.config.quorum.as_ref().context("an ensemble")?;
+    let own = ensemble.config.member(ensemble.my_id);
+    let addresses = own.map(|own| own.addresses.clone()).unwrap_or_default();
+    let links = Arc::new(quorum::LinkNumbers::default());
+    let mut elections = Vec::new();
+    let tick_ms = u64::from(shared.config.sessions.tick_time_ms);
+    let sync_limit = Duration::from_millis(tick_ms * u64::from(quorum.sync_limit));
+    let retries = match quorum.election_port_bind_retry {
+        0 => u32::MAX,
+        retries => retries,
+    };
+    shared.status.lock().configs = vec![Arc::new(ensemble.config.clone())];
+    let gate = Gate::new(shared.clone(), quorum.allow_from.clone(), sync_limit);
+    for address in &addresses {
+        let host = if quorum.listen_on_all_ips {
+            EVERYWHERE
+        } else {
+            address.host.as_str()
+        };
+        let listener = bind(host, address.quorum_port, "quorum", retries).await?;
+        acceptors.spawn(quorum::listen(
+            gate.clone(),
+            listener,
+            shared.clone(),
+            report.clone(),
+            links.clone(),
+            sync_limit,
+        ));
+        elections.push(bind(host, address.election_port, "election", retries).await?);
+    }
+    let own_address = match &elections[..] {
+        [_] if quorum.listen_on_all_ips => addresses[0].host.parse().ok(),
+        [only] => Some(only.local_addr()?.ip()),
+        _ => None,
+    };
+    shared.status.lock().own_address = own_address;
+    let settings = ElectionSettings {
+        own_address,
+        my_id: ensemble.my_id,
+        connect_timeout: Duration::from_millis(quorum.connect_timeout_ms.into()),
+    };
+    let (commands, received) = mpsc::unbounded_channel();
+    tokio::spawn(election::run(
+        settings,
+        gate,
+        elections,
+        ensemble.config.clone(),
+        received,
+        report.clone(),
+    ));
+    Ok(commands)
+}
+
+pub(crate) async fn open_client_ports(
+    shared: &Arc<Shared>,
+    report: &Report,
+    acceptors: &mut JoinSet<()>,
+    workers: &Handle,
+) -> anyhow::Result<()> {
+    // A port belongs to the threads that open it.
+    let open = async |address: &HostPort, what: &'static str| {
+        let HostPort { host, port } = address.clone();
+        let open = workers.spawn(async move { bind(&host, port, what, 0).await });
+        open.await?
+    };
+    if let Some(address) = &shared.config.client {
+        let listener = open(address, "client").await?;
+        tracing::info!(address = %listener.local_addr()?, "client port open");
+        let (shared, report) = (shared.clone(), report.clone());
+        let numbers = Arc::new(client::Numbers::default());
+        acceptors.spawn_on(client::listen(listener, shared, report, numbers), workers);
+    }
+    if let Some(address) = &shared.config.metrics {
+        let listener = open(address, "metrics").await?;
+        let shared = shared.clone();
+        let serve = async move {
+            if let Err(error) = metrics_port::serve(listener, shared).await {
+                tracing::error!(%error, "the metrics port has failed: there are no metrics until this server is restarted");
+            }
+        };
+        acceptors.spawn_on(serve, workers);
+    }
+    if let Some(admin) = &shared.config.admin {
+        let listener = open(&admin.address, "AdminServer's").await?;
+        let serve = admin_port::serve(listener, admin.clone(), shared.clone(), report.clone());
+        let serve = async move {
+            if let Err(error) = serve.await {
+                tracing::error!(%error, "the AdminServer has failed: it answers nothing until this server is restarted");
+            }
+        };
+        acceptors.spawn_on(serve, workers);
+    }
+    Ok(())
+}
+
+/// Opens a port. Retries up to `retries` times, once a second, because a predecessor may still hold the port.
+async fn bind(host: &str, port: u16, what: &str, retries: u32) -> anyhow::Result<TcpListener> {
+    let mut tried = 0;
+    loop {
+        match net::open(host, port).await {
+            Ok(listener) => return Ok(listener),
+            Err(error) if tried < retries => {
+                tracing::warn!(host, port, %error, "cannot open the {what} port yet; retrying every second");
+                tried += 1;
+                tokio::time::sleep(Duration::from_secs(1)).await;
+            }
+            Err(error) => {
+                let cure = match what {
+                    "quorum" | "election" if host != EVERYWHERE => {
+                        " (if that is not an address of this machine, set quorumListenOnAllIPs=true)"
+                    }
+                    _ => "",
+                };
+                return Err(error)
+                    .with_context(|| format!("cannot open the {what} port {host}:{port}{cure}"));
+            }
+        }
+    }
+}

@@ -1,0 +1,39 @@
+//! Makes a replica of a snapshot's body.
+
+use std::path::Path;
+
+use node_core::replica::Replica;
+use node_core::replica::tree::ImageReader;
+use node_core::zxid::Zxid;
+
+use super::snapshot::{Fed, SnapshotBody};
+use super::{ConsumerError, StorageError};
+
+pub(super) struct Body(pub(super) Option<ImageReader>);
+
+impl SnapshotBody for Body {
+    fn feed(&mut self, bytes: &[u8]) -> Result<Fed, ConsumerError> {
+        let reader = self
+            .0
+            .as_mut()
+            .ok_or("the snapshot goes on after its end")?;
+        let progress = reader.feed(bytes)?;
+        Ok(if progress.done {
+            Fed::Done(progress.consumed)
+        } else {
+            Fed::More
+        })
+    }
+}
+
+pub(super) fn restore(body: Body, path: &Path, zxid: Zxid) -> Result<Replica, StorageError> {
+    let invalid = |what: String| StorageError::SnapshotInvalid {
+        path: path.to_owned(),
+        what,
+    };
+    let reader = body.0.ok_or_else(|| invalid("it has no tree".into()))?;
+    let restored = reader
+        .finish()
+        .map_err(|error| invalid(error.to_string()))?;
+    Ok(Replica::restored(restored, zxid))
+}

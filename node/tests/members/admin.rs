@@ -1,0 +1,151 @@
+//! The AdminServer.
+
+use std::io::{Read, Write};
+use std::net::TcpStream;
+
+use node::storage::files::Dir;
+use node::storage::snapshot::{self, Fed, SnapshotBody};
+use node_core::proto::client::Request;
+use node_core::proto::data::{Acl, Id, perms};
+use node_core::replica::acl::digest_id;
+use node_core::replica::tree::{ImageReader, TreeOptions};
+use serde_json::Value;
+
+use crate::ensemble::{Ensemble, free_port};
+
+/// Starts servers with an AdminServer each, and returns their ports.
+pub(crate) fn start(size: usize, settings: &str) -> (Ensemble, Vec<u16>) {
+    let mut ensemble = Ensemble::prepared(size);
+    let ports: Vec<u16> = (0..size).map(|_| free_port()).collect();
+    for (id, port) in (1..).zip(&ports) {
+        let admin = format!(
+            "admin.enableServer=true\nadmin.serverAddress=127.0.0.1\nadmin.serverPort={port}\n"
+        );
+        ensemble.configure(id, &(admin + settings));
+        ensemble.run(id);
+    }
+    (1..=size).for_each(|id| ensemble.wait_until_serving(id));
+    (ensemble, ports)
+}
+
+/// The head and the body of the answer to a request such as `GET /commands`.
+pub(crate) fn http(port: u16, request: &str, headers: &str) -> (String, Vec<u8>) {
+    let (mut stream, mut all) = (TcpStream::connect(("127.0.0.1", port)).unwrap(), Vec::new());
+    write!(stream, "{request} HTTP/1.0\r\n{headers}\r\n").unwrap();
+    stream.read_to_end(&mut all).unwrap();
+    let body = all.split_off(all.windows(4).position(|it| it == b"\r\n\r\n").unwrap() + 4);
+    (String::from_utf8(all).unwrap(), body)
+}
+
+pub(crate) fn command(port: u16, name: &str) -> Value {
+    serde_json::from_slice(&http(port, &format!("GET /commands/{name}"), "").1).unwrap()
+}
+
+struct Body(ImageReader);
+
+impl SnapshotBody for Body {
+    fn feed(&mut self, bytes: &[u8]) -> Result<Fed, node::storage::ConsumerError> {
+        let progress = self.0.feed(bytes)?;
+        Ok(if progress.done {
+            Fed::Done(progress.consumed)
+        } else {
+            Fed::More
+        })
+    }
+}
+
+#[test]
+fn a_snapshot_needs_all_permissions_on_the_root_and_has_all_that_was_written() {
+    let (mut ensemble, ports) = start(1, "");
+    ensemble.stop(1);
+    ensemble.edit(1, |text| text.replace("skipACL=yes\n", ""));
+    ensemble.run(1);
+    ensemble.wait_until_serving(1);
+    let mut client = ensemble.client(1);
+    (0..20).for_each(|n| assert_eq!(client.create(&format!("/{n}")).unwrap(), 0));
+    let entry = |perms, credential| Acl {
+        perms,
+        id: Id {
+            scheme: "digest".into(),
+            id: digest_id(credential),
+        },
+    };
+    let acl = vec![
+        entry(perms::ALL, "root:secret"),
+        entry(perms::READ, "bob:secret"),
+    ]
+    .into();
+    client
+        .send(&Request::SetAcl {
+            path: "/".into(),
+            acl,
+            version: -1,
+        })
+        .unwrap();
+    assert_eq!(client.answer().unwrap(), 0);
+    let ask = |request, who: &str| http(ports[0], request, &format!("Authorization: {who}\r\n"));
+    let (head, body) = ask("GET /commands/snapshot", "digest root:secret");
+    assert!(head.contains("last_zxid: 0x16\r"), "{head}");
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("snapshot.16");
+    std::fs::write(&path, body).unwrap();
+    let mut body = Body(ImageReader::new(TreeOptions::default()));
+    snapshot::read(&Dir::real(dir.path()), &path, &mut body).unwrap();
+    assert!(body.0.finish().unwrap().tree.get("/19").is_some());
+    for (request, who, status) in [
+        ("GET /commands/snapshot", "digest root:secret", "429"),
+        ("GET /commands/snapshot", "digest root:wrong", "403"),
+        ("GET /commands/snap", "digest bob:secret", "403"),
+        ("GET /commands/snapshot", "ip", "403"),
+        ("GET /commands/snapshot", "super", "401"),
+        ("POST /commands/restore", "digest root:secret", "501"),
+        ("TRACE /commands/ruok", "ip", "405"),
+        ("GET /commandsruok", "ip", "404"),
+    ] {
+        assert_eq!(&ask(request, who).0[9..12], status, "{request} by {who}");
+    }
+    assert_eq!(
+        command(ports[0], "snapshot")["error"],
+        "Auth info is missing for the command"
+    );
+}
+
+#[test]
+fn commands_tell_of_connections_and_watches_but_of_no_secret() {
+    let (ensemble, ports) = start(1, "sessionSecret=do-not-tell-this-to-anybody\n");
+    let (mut client, ask) = (ensemble.client(1), |name| command(ports[0], name));
+    assert_eq!(client.create("/a").unwrap(), 0);
+    client
+        .send(&Request::GetData {
+            path: "/a".into(),
+            watch: true,
+        })
+        .unwrap();
+    assert_eq!(client.answer().unwrap(), 0);
+    crate::ensemble::wait("the read is counted", || {
+        ask("cons")["connections"][0]["last_operation"] == "GETD"
+    });
+    let session = client.session.id;
+    assert_eq!(ask("wchp")["path_to_session_ids"]["/a"][0], session.0);
+    assert_eq!(ensemble.ask(1, "wchc"), format!("{session}\n\t/a\n\n"));
+    assert!(ensemble.ask(1, "cons").contains(",lcxid=0x2,lzxid=0x2,"));
+    let monitor = ask("mntr");
+    assert_eq!(
+        (
+            &monitor["sum_a_write_per_namespace"],
+            &monitor["cnt_a_read_per_namespace"]
+        ),
+        (&10_002.into(), &1.into())
+    );
+    assert_eq!(ask("stmk?traceMask=7")["tracemask"], 7);
+    assert_eq!(ensemble.ask(1, "gtmk"), "7");
+    assert_eq!(ensemble.ask(1, "stmk\0\0\0\0\0\0\0\x09"), "9");
+    ask("srst");
+    assert_eq!(ask("srvr")["server_stats"]["packets_sent"], 0);
+    let shown = ask("icfg").to_string();
+    assert!(
+        shown.contains("tickTime=500") && !shown.contains("anybody"),
+        "{shown}"
+    );
+    assert_eq!(ask("nonsense")["error"], "Unknown command: nonsense");
+}

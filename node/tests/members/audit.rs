@@ -1,0 +1,84 @@
+//! The audit log.
+
+use expect_test::expect;
+use node_core::proto::client::{CreateRequest, OpCode, Request};
+use node_core::proto::data::AclList;
+
+use crate::ensemble::{Ensemble, wait};
+
+/// The audit log of a server whose client does a bit of everything.
+fn log(format: &str) -> String {
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("audit.log");
+    let settings = format!(
+        "audit.enable=true\naudit.format={format}\naudit.file={}\n",
+        path.display()
+    );
+    let mut ensemble = Ensemble::start_with(1, &settings);
+    let mut client = ensemble.client(1);
+    assert_eq!(client.authenticate("bob:secret".into()).unwrap(), 0);
+    let create = |path: &str, flags| {
+        let (op, acl) = (OpCode::Create, AclList::open());
+        Request::Create(CreateRequest {
+            op,
+            path: path.into(),
+            data: None,
+            acl,
+            flags,
+            ttl: -1,
+        })
+    };
+    let delete = |path: &str| Request::Delete {
+        path: path.into(),
+        version: -1,
+    };
+    for request in [
+        create("/e", 3),
+        Request::SetAcl {
+            path: "/".into(),
+            acl: AclList::open(),
+            version: -1,
+        },
+        delete("/a\tresult=success\n"),
+        Request::Multi(vec![create("/m", 0), delete("/m")]),
+        Request::Multi(vec![create("/m", 0), delete("/n")]),
+        Request::CloseSession,
+    ] {
+        client.send(&request).unwrap();
+        client.answer().unwrap();
+    }
+    ensemble.stop(1);
+    let read = || std::fs::read_to_string(&path).unwrap();
+    wait("the last line", || read().contains("serverStop"));
+    read().replace(&client.session.id.to_string(), "S")
+}
+
+#[test]
+fn each_change_has_a_line_in_apaches_form() {
+    let log = log("text");
+    let is_of_client = |line: &&str| line.contains("ip=");
+    let lines = log
+        .lines()
+        .filter(is_of_client)
+        .map(|line| line.split_once(' ').unwrap().1);
+    expect![[r#"
+        INFO audit.Slf4jAuditLogger: session=S | user=bob,127.0.0.1 | ip=127.0.0.1 | operation=create | znode=/e0000000000 | znode_type=ephemeral_sequential | result=success
+        INFO audit.Slf4jAuditLogger: session=S | user=bob,127.0.0.1 | ip=127.0.0.1 | operation=setAcl | znode=/ | acl=world:anyone:cdrwa | result=success
+        ERROR audit.Slf4jAuditLogger: session=S | user=bob,127.0.0.1 | ip=127.0.0.1 | operation=delete | znode=/a�result=success� | result=failure
+        INFO audit.Slf4jAuditLogger: session=S | user=bob,127.0.0.1 | ip=127.0.0.1 | operation=create | znode=/m | znode_type=persistent | result=success
+        INFO audit.Slf4jAuditLogger: session=S | user=bob,127.0.0.1 | ip=127.0.0.1 | operation=delete | znode=/m | result=success
+        ERROR audit.Slf4jAuditLogger: session=S | user=bob,127.0.0.1 | ip=127.0.0.1 | operation=multiOperation | result=failure"#]].assert_eq(&lines.collect::<Vec<_>>().join("\n").replace('\t', " | "));
+    assert!(log.contains("ephemeralZNodeDeletionOnSessionCloseOrExpire\tznode=/e0000000000\t"));
+}
+
+#[test]
+fn or_as_json() {
+    let parse = |line| serde_json::from_str::<serde_json::Value>(line).unwrap();
+    let log = log("json");
+    let lines: Vec<_> = log.lines().map(parse).collect();
+    assert_eq!(
+        (lines.len(), &lines[0]["operation"]),
+        (9, &"serverStart".into())
+    );
+    assert_eq!(lines[3]["znode"], "/a\tresult=success\n");
+}

@@ -1,0 +1,43 @@
+//! What a learner gets that was away.
+
+use node_core::proto::client::Request;
+
+use crate::ensemble::{Client, Ensemble};
+use crate::leader_changes::metric;
+
+fn set_often(client: &mut Client, times: usize) {
+    let set = Request::SetData {
+        path: "/0".into(),
+        data: None,
+        version: -1,
+    };
+    client.send_often(&set, times).unwrap();
+    (0..times).for_each(|_| assert_eq!(client.answer().unwrap(), 0));
+}
+
+#[test]
+fn a_learner_gets_the_log_unless_a_snapshot_is_cheaper() {
+    let mut ensemble = Ensemble::start_with(3, "commitLogCount=5\n");
+    let leader = ensemble.leader().unwrap();
+    let (away, mut client) = (leader % 3 + 1, ensemble.client(leader));
+    (0..5).for_each(|n| assert_eq!(client.create(&format!("/{n}")).unwrap(), 0));
+    let sent = |ensemble: &Ensemble| {
+        ["diff_count", "snap_count"].map(|name| metric(ensemble, leader, name))
+    };
+    // The tree has about 40 kB, and each write 46 bytes.
+    for (writes, diffs, snapshots) in [(100, 1.0, 0.0), (600, 0.0, 1.0)] {
+        assert!(ensemble.client(away).exists("/4").unwrap());
+        ensemble.stop(away);
+        set_often(&mut client, writes);
+        let before = sent(&ensemble);
+        ensemble.run(away);
+        ensemble.wait_until_serving(away);
+        assert_eq!(
+            sent(&ensemble),
+            [before[0] + diffs, before[1] + snapshots],
+            "{writes}"
+        );
+        let zxid = |id| metric(&ensemble, id, "zookeeper_node_zxid");
+        crate::ensemble::wait("it has all", || zxid(away) == zxid(leader));
+    }
+}

@@ -1,0 +1,72 @@
+//! The members' own account of leader changes.
+
+use crate::ensemble::{Ensemble, wait};
+
+/// The value of a series, which must be there.
+pub(crate) fn metric(ensemble: &Ensemble, id: usize, series: &str) -> f64 {
+    let text = ensemble.metrics(id);
+    let value = text
+        .lines()
+        .find_map(|line| line.strip_prefix(series)?.strip_prefix(' '));
+    value
+        .unwrap_or_else(|| panic!("no {series} in {text}"))
+        .parse()
+        .unwrap()
+}
+
+/// The reasons that a member has counted.
+fn changes(ensemble: &Ensemble, id: usize) -> Vec<String> {
+    let text = ensemble.metrics(id);
+    let lines = text
+        .lines()
+        .filter_map(|line| line.strip_prefix("zookeeper_node_leader_changes_total"));
+    lines
+        .filter(|line| !line.ends_with(" 0"))
+        .map(str::to_owned)
+        .collect()
+}
+
+#[test]
+fn a_leader_that_stops_is_a_planned_change_and_a_first_election_is_none() {
+    let mut ensemble = Ensemble::start(3);
+    let old = ensemble.leader().unwrap();
+    let others = [old % 3 + 1, (old + 1) % 3 + 1];
+    let before = others.map(|id| changes(&ensemble, id));
+    // The first configuration was saved a moment ago, which would explain a change, too.
+    wait("a second", || {
+        metric(&ensemble, old, "leader_uptime") > 1500.0
+    });
+    ensemble.stop(old);
+    for (id, before) in others.into_iter().zip(before) {
+        wait("a change", || changes(&ensemble, id) != before);
+        let mut new = changes(&ensemble, id);
+        new.retain(|line| !before.contains(line));
+        assert_eq!(new, [r#"{reason="handover",planned="true"} 1"#]);
+        assert_eq!(
+            metric(&ensemble, id, "zookeeper_node_previous_leader_id"),
+            old as f64
+        );
+        assert!(metric(&ensemble, id, "zookeeper_node_last_write_gap_seconds") > 0.0);
+    }
+    ensemble.run(old);
+    ensemble.wait_until_serving(old);
+    assert_eq!(changes(&ensemble, old), [""; 0]);
+    assert_eq!(metric(&ensemble, old, "election_time_count"), 1.0);
+}
+
+#[test]
+fn a_leader_whose_disk_fills_up_is_an_unplanned_change() {
+    let ensemble = Ensemble::start(3);
+    let old = ensemble.leader().unwrap();
+    let other = old % 3 + 1;
+    wait("a second", || {
+        metric(&ensemble, old, "leader_uptime") > 1500.0
+    });
+    let mut client = ensemble.client(other);
+    ensemble.disk(old).fill(100);
+    client.ask_for("/large").unwrap();
+    wait("a change", || {
+        let is_unplanned = |line: &String| line.contains(r#"planned="false""#);
+        changes(&ensemble, other).iter().any(is_unplanned)
+    });
+}

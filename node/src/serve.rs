@@ -181,6 +181,7 @@ fn load(call: &Call, files: &Arc<dyn FileSystem>, started: Instant) -> anyhow::R
         serving: AtomicBool::new(false),
         freshness: Freshness::new(started),
         write_queue: Default::default(),
+        long_reports: Arc::default(),
         outstanding: Default::default(),
         status: Mutex::new(Status {
             my_id: ensemble.my_id,

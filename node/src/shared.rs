@@ -62,6 +62,8 @@ pub struct Shared {
     pub status: Mutex<Status>,
     /// Counters.
     pub metrics: Metrics,
+    /// Held while a long report for an administrator is made.
+    pub long_reports: Arc<tokio::sync::Mutex<()>>,
     /// Options for building a tree.
     pub tree_options: TreeOptions,
 }

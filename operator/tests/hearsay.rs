@@ -6,7 +6,7 @@
 mod demo;
 
 use expect_test::{Expect, expect};
-use node::four_letter::VERSION;
+use node::status::VERSION;
 use node::status::Status;
 use node::storage::log_writer::DiskState;
 use operator::membership::{Role, ServerId};

@@ -136,8 +136,11 @@ pub const METRIC_QUOTA_NODES: usize = 1_000;
 /// The most watches that `wchc` and `wchp` list. Writes wait meanwhile.
 pub const LISTED_WATCHES: usize = 50_000;
 
-/// The most memory that these watches may take up.
-pub const LISTED_WATCH_BYTES: usize = 16 * 1024 * 1024;
+/// The most bytes that these watches may count for, or the ephemeral nodes in a `dump`.
+pub const LISTED_BYTES: usize = 16 * 1024 * 1024;
+
+/// The most bytes of large answers that the AdminServer keeps for callers who have not read them yet.
+pub const ADMIN_UNREAD_BYTES: usize = 64 * 1024 * 1024;
 
 /// The most bytes of the audit log that may wait to be written. Further lines are dropped and counted.
 pub const AUDIT_BYTES: usize = 16 * 1024 * 1024;

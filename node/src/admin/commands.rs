@@ -47,7 +47,7 @@ commands! {
     "connection_stat_reset" "crst", true, |call| { call.shared.reset_connections(); Ok(json!({})) };
     "connections" "cons", true, |call| Ok(call.connections(true));
     "dirs", true, |call| Ok(call.dirs());
-    "dump", true, |call| Ok(call.dump());
+    "dump", true, |call| call.dump();
     "environment" "env" "envi", false, |_| Ok(object(facts::environment()));
     "get_trace_mask" "gtmk", false, |call| Ok(call.mask());
     "hash", true, |call| Ok(call.digests());
@@ -180,10 +180,11 @@ impl Call<'_> {
     }
 
     /// As on Apache's learners, the times of expiry are not listed.
-    fn dump(&self) -> Value {
-        let ephemerals = facts::ephemerals(self.shared).into_iter();
+    fn dump(&self) -> Answer {
+        let ephemerals = facts::ephemerals(self.shared)?.into_iter();
         let ephemerals = object(ephemerals.map(|(session, paths)| (session.0, paths)));
-        json!({"expiry_time_to_session_ids": {}, "session_id_to_ephemeral_paths": ephemerals})
+        let expiry = ("expiry_time_to_session_ids", json!({}));
+        Ok(object([expiry, ("session_id_to_ephemeral_paths", ephemerals)]))
     }
 
     fn mask(&self) -> Value {

@@ -244,7 +244,7 @@ pub(super) fn watches(shared: &Shared) -> Result<BTreeMap<SessionId, Vec<String>
     let watches = shared.watches.lock();
     let (count, most) = (watches.watch_count(), limits::LISTED_WATCHES);
     let bytes: usize = sessions.keys().map(|id| watches.bytes(*id)).sum();
-    if count > most || bytes > limits::LISTED_WATCH_BYTES {
+    if count > most || bytes > limits::LISTED_BYTES {
         return Err(format!(
             "There are {count} watches. That is more than {most}, or their paths are too long, so listing them would hold up the server"
         ));
@@ -271,10 +271,29 @@ pub(super) fn by_path(
     by_path
 }
 
-/// The ephemeral nodes of each session that has some.
-pub(super) fn ephemerals(shared: &Shared) -> BTreeMap<SessionId, Vec<String>> {
+/// The ephemeral nodes of each session that has some, or a refusal if they are too many.
+pub(super) fn ephemerals(shared: &Shared) -> Result<BTreeMap<SessionId, Vec<String>>, String> {
     let owners: Vec<SessionId> = shared.replica.read().tree().ephemeral_owners().collect();
+    let mut bytes = 0;
     // One lock for each session, so that writes go on.
-    let of = |owner| (owner, shared.replica.read().tree().ephemerals(owner));
-    owners.into_iter().map(of).collect()
+    let of = |owner| {
+        let replica = shared.replica.read();
+        bytes += replica.tree().ephemeral_bytes(owner);
+        (bytes <= limits::LISTED_BYTES).then(|| (owner, replica.tree().ephemerals(owner)))
+    };
+    let all: Option<_> = owners.into_iter().map(of).collect();
+    all.ok_or_else(|| "There are too many ephemeral nodes to list, or their paths are too long".into())
+}
+
+/// Makes a report that may take long. Such reports take turns, on another thread. `None` if the process ends.
+pub(crate) async fn in_turn<T: Send + 'static>(
+    shared: &Arc<Shared>,
+    report: impl FnOnce(&Shared) -> T + Send + 'static,
+) -> Option<T> {
+    let (turn, shared) = (shared.long_reports.clone().lock_owned().await, shared.clone());
+    let run = move || {
+        let _turn = turn;
+        report(&shared)
+    };
+    tokio::task::spawn_blocking(run).await.ok()
 }

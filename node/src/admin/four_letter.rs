@@ -1,6 +1,7 @@
 //! Four-letter words on the client port (docs/protocol.md §8.1).
 
 use std::fmt::{Display, Write};
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use node_core::proto::election::PeerState;
@@ -48,11 +49,20 @@ impl Command {
 }
 
 /// Answers a word.
-pub(crate) fn answer(command: Command, argument: &[u8], shared: &Shared) -> String {
+pub(crate) async fn answer(command: Command, argument: Vec<u8>, shared: &Arc<Shared>) -> String {
+    use Command::{Cons, Crst, Dump, Stat, Wchc, Wchp, Wchs};
     let word = command.word();
     if command != Command::Srvr && !shared.config.access.four_letter_words.allows(word) {
         return format!("{word} is not executed because it is not in the whitelist.\n");
     }
+    let make = move |shared: &Shared| text(command, &argument, shared);
+    match command {
+        Cons | Crst | Dump | Stat | Wchc | Wchp | Wchs => facts::in_turn(shared, make).await.unwrap_or_default(),
+        _ => make(shared),
+    }
+}
+
+fn text(command: Command, argument: &[u8], shared: &Shared) -> String {
     let (status, metrics) = (shared.status.lock().clone(), &shared.metrics);
     match command {
         Command::Ruok => "imok".into(),
@@ -268,8 +278,12 @@ fn conf(shared: &Shared, status: &Status) -> String {
 
 /// Lists the sessions with their timeouts. Every member does, as Apache's learners do.
 fn dump(shared: &Shared) -> String {
+    let ephemerals = match facts::ephemerals(shared) {
+        Ok(ephemerals) => ephemerals,
+        Err(why) => return why + "\n",
+    };
     let sessions = shared.replica.read().sessions().clone();
-    let (ephemerals, connections) = (facts::ephemerals(shared), shared.connections.lock().len());
+    let connections = shared.connections.lock().len();
     format!(
         "SessionTracker dump:\nGlobal Sessions({}):\n{}ephemeral nodes dump:\nSessions with Ephemerals ({}):\n{}\
          Connections dump:\nConnections Sets (1)/({connections}):\n",

@@ -86,6 +86,11 @@ impl LocalClients {
         }
     }
 
+    /// The session of a connection; 0 if that has ended.
+    pub(crate) fn session(&self, id: ConnectionId) -> SessionId {
+        SessionId(self.open(id).map_or(0, |it| it.session.load(Ordering::Relaxed)))
+    }
+
     fn open(&self, id: ConnectionId) -> Option<Arc<Connection>> {
         self.shared.connections.lock().get(&id).cloned()
     }

@@ -25,6 +25,7 @@ use node_core::proto::data::SessionTimeout;
 use node_core::proto::election::PeerState;
 use node_core::proto::quorum::Packet;
 use node_core::replica::Replica;
+use node_core::replica::watch::ConnectionId;
 use node_core::server::{Event, Output, Server, Step};
 use node_core::zxid::{SessionId, Time};
 use tokio::sync::mpsc;
@@ -80,7 +81,7 @@ pub struct Driver {
     /// The backlog being timed for [`limits::BACKLOG`]: the work items left, and the time spent so far.
     backlog: (usize, Duration),
     /// The unanswered writes of closed connections. They still take up memory, here or on the leader.
-    abandoned: Vec<(SessionId, Vec<Write>)>,
+    abandoned: Vec<(SessionId, ConnectionId, Vec<Write>)>,
 }
 
 impl Driver {
@@ -127,9 +128,7 @@ impl Driver {
         mut self,
         mut messages: mpsc::UnboundedReceiver<Message>,
     ) -> anyhow::Result<()> {
-        self.audit
-            .iter()
-            .for_each(|it| it.server("serverStart", "success"));
+        self.audit.iter().for_each(Audit::started);
         // The history can hold a later configuration than the files.
         let members = self.server.member().peer().last_seen_config();
         self.elect(ElectionCommand::Members((**members).clone()));
@@ -157,9 +156,7 @@ impl Driver {
         }
         self.shared.serving.store(false, Ordering::Release);
         self.clients.close_all();
-        self.audit
-            .iter()
-            .for_each(|it| it.server("serverStop", "invoked"));
+        self.audit.iter_mut().for_each(Audit::stopped);
         let disk = self.disk.take();
         // The disk may hang. Meanwhile the connections on this thread send the last packets and answers, and close.
         let disk = tokio::task::spawn_blocking(move || disk.map(Disk::stop));
@@ -350,11 +347,12 @@ impl Driver {
     /// Stops counting the writes of closed connections that are committed or lost.
     fn release_abandoned(&mut self) {
         let member = self.server.member();
-        let done = self
-            .abandoned
-            .extract_if(.., |(session, _)| !member.has_abandoned(*session));
-        for write in done.flat_map(|(_, writes)| writes) {
-            self.shared.outstanding.answered(&write);
+        // The audit log must see their transactions first.
+        let has_work = self.audit.is_some() && !self.server.work().is_empty();
+        let is_done = |(session, ..): &mut (SessionId, _, _)| !has_work && !member.has_abandoned(*session);
+        for (session, connection, writes) in self.abandoned.extract_if(.., is_done) {
+            writes.iter().for_each(|write| self.shared.outstanding.answered(write));
+            self.audit.iter_mut().for_each(|it| it.lost(session, connection));
         }
     }
 
@@ -436,11 +434,13 @@ impl Driver {
                 match (&work, &mut self.audit) {
                     // Like Apache's, a standalone server shows no configuration.
                     (Work::SetConfig { .. }, _) if self.shared.config.quorum.is_none() => continue,
-                    (Work::Apply { entry, .. }, audit) => {
+                    (Work::Apply { entry, waiting, .. }, audit) => {
                         applied.add(metrics, entry);
-                        audit.iter_mut().for_each(|it| it.applies(entry, &replica));
+                        audit.iter_mut().for_each(|it| it.applies(entry, *waiting, &replica));
                     }
-                    (Work::Serve, Some(audit)) => audit.forget_ended(&replica),
+                    (Work::Reply { connection, xid, .. }, Some(audit)) => {
+                        audit.refused(self.clients.session(*connection), *connection, *xid);
+                    }
                     _ => {}
                 }
                 work::perform(work, &mut replica, &mut watches, &mut self.clients);

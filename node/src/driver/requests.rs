@@ -120,7 +120,7 @@ impl Driver {
             match waiting {
                 Waiting::Handshake(id) => self.connect(id).await?,
                 Waiting::Write(id, write) => {
-                    self.audit.iter_mut().for_each(|it| it.expect(&write));
+                    self.audit.iter_mut().for_each(|it| it.expect(id, &write));
                     self.event(Event::Write(id, write)).await?
                 }
                 Waiting::Forwarded(link, packet) => {
@@ -128,7 +128,7 @@ impl Driver {
                 }
                 Waiting::Closed(session, connection) => {
                     let writes = connection.abandon().collect();
-                    self.abandoned.push((session, writes));
+                    self.abandoned.push((session, connection.id, writes));
                     self.event(Event::Closed(connection.id)).await?;
                 }
             }

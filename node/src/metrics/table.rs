@@ -118,7 +118,7 @@ table! {
         snaps: Count, Counter, "snap_count", "Learners that this server brought up to date with a snapshot.";
         snapshot_errors: Count, Counter, "snapshot_error_count", "Snapshots that could not be written.";
         snapshots_refused: Count, Counter, "snapshot_rate_limited_count", "Requests for a snapshot that came too soon after the last.";
-        audit_lost: Count, Counter, "zookeeper_node_audit_lost", "Lines of the audit log that could not be written.";
+        audit_lost: Count, Counter, "zookeeper_node_audit_lost", "Writes and other events that the audit log has missed.";
         read_latency: Distribution, Quantiles, "readlatency", "Milliseconds for a read and the others of its batch, or the write before it.";
         write_latency: Distribution, Quantiles, "updatelatency", "Milliseconds from the arrival of a write to its answer.";
         quorum_latency: Distribution, Quantiles, "quorum_ack_latency", "On the leader: milliseconds from a proposal to its commit. One sample for a batch.";

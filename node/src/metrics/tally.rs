@@ -35,7 +35,7 @@ impl Namespaces {
     fn add(&mut self, into: &PerKey, path: &[u8], bytes: usize) {
         let path = path.get(1..).unwrap_or_default();
         let rest = path.strip_prefix(&self.name[..self.name_len]);
-        if !rest.is_some_and(|rest| rest.first().is_none_or(|next| *next == b'/')) {
+        if rest.is_none_or(|rest| rest.first().is_some_and(|next| *next != b'/')) {
             self.hand_in(into);
             let name = path.iter().take_while(|byte| **byte != b'/');
             self.name_len = name.take(NAME_BYTES).count();

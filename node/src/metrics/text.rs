@@ -112,10 +112,12 @@ pub(crate) fn keys(sight: &Sight<'_>) -> Vec<(String, f64)> {
     let mut keys = Vec::new();
     for metric in TABLE.iter().filter(|it| it.kind != Kind::Histogram) {
         for Series { labels, value } in (metric.read)(sight) {
-            let is_odd = |c: char| !c.is_ascii_alphanumeric() && c != '-';
-            let label = labels.first().map(|(_, value)| value.replace(is_odd, "_"));
+            let is_odd = |c: char| !c.is_ascii_alphanumeric() && !"_.-".contains(c);
+            let label = labels.first().map(|(_, value)| value);
             let key = match (metric.name.strip_prefix(OWN), label) {
                 (Some("build_info"), _) => continue,
+                // Some collectors give up at a line that they cannot parse.
+                (_, Some(label)) if label.contains(is_odd) => continue,
                 (Some(name), Some(label)) => format!("{name}_{label}"),
                 (None, Some(label)) => format!("{label}_{}", metric.name),
                 (name, None) => name.unwrap_or(metric.name).to_owned(),

@@ -8,16 +8,17 @@ use axum::Router;
 use axum::body::Body;
 use axum::extract::connect_info::{ConnectInfo, Connected};
 use axum::extract::{Request, State};
-use axum::http::{HeaderMap, Method, StatusCode, Uri, header};
+use axum::http::{HeaderMap, HeaderName, Method, StatusCode, Uri, header};
 use axum::response::{Html, IntoResponse, Response};
 use axum::serve::IncomingStream;
+use bytes::Bytes;
 use node_core::limits;
 use node_core::proto::data::perms;
 use node_core::replica::acl;
 use parking_lot::Mutex;
 use serde_json::{Value, json};
 use tokio::net::TcpListener;
-use tokio::sync::Semaphore;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::task::spawn_blocking;
 
 use super::limited_listener::LimitedListener;
@@ -33,6 +34,10 @@ use crate::storage::files::DiskFile;
 /// The longest wait for a snapshot.
 const SNAPSHOT_WAIT: Duration = Duration::from_secs(1800);
 
+const SMALL_BYTES: usize = 256 * 1024;
+
+const JSON: [(HeaderName, &str); 1] = [(header::CONTENT_TYPE, "application/json")];
+
 const NO_RESTORE: &str = "This server cannot be restored while it runs, because the other servers would keep their history. \
                           Stop all servers, and put the snapshot into their empty data directories; see docs/operations.md";
 
@@ -41,8 +46,20 @@ struct Port {
     report: Report,
     settings: Admin,
     last_snapshot: Mutex<Option<Instant>>,
-    /// Commands run one at a time, because some take much time and memory.
-    turn: Arc<Semaphore>,
+    /// A permit for each byte of large answers that may be unread.
+    room: Arc<Semaphore>,
+}
+
+/// An answer that takes up room until it is sent.
+struct Unread {
+    text: String,
+    _room: OwnedSemaphorePermit,
+}
+
+impl AsRef<[u8]> for Unread {
+    fn as_ref(&self) -> &[u8] {
+        self.text.as_bytes()
+    }
 }
 
 #[derive(Clone, Copy)]
@@ -68,7 +85,7 @@ pub async fn serve(
         report,
         settings,
         last_snapshot: Mutex::new(None),
-        turn: Arc::new(Semaphore::new(1)),
+        room: Arc::new(Semaphore::new(limits::ADMIN_UNREAD_BYTES)),
     });
     let router = Router::new().fallback(answer).with_state(port);
     let service = router.into_make_service_with_connect_info::<Caller>();
@@ -110,11 +127,7 @@ async fn answer(
 }
 
 fn reply(fields: &Value) -> Response {
-    (
-        [(header::CONTENT_TYPE, "application/json")],
-        format!("{fields:#}\n"),
-    )
-        .into_response()
+    (JSON, format!("{fields:#}\n")).into_response()
 }
 
 fn refuse<T>(status: StatusCode, error: &str) -> Result<T, Refusal> {
@@ -145,17 +158,18 @@ impl Port {
     }
 
     async fn command(&self, name: String, uri: Uri) -> Result<Response, Refusal> {
-        let turn = self.turn.clone().acquire_owned().await.map_err(failure)?;
-        let shared = self.shared.clone();
-        let run = move || {
-            let _turn = turn;
-            reply(&commands::answer(
-                &shared,
-                &name,
-                parameter(&uri, "traceMask"),
-            ))
+        let run = move |shared: &Shared| {
+            let fields = commands::answer(shared, &name, parameter(&uri, "traceMask"));
+            format!("{fields:#}\n")
         };
-        spawn_blocking(run).await.map_err(failure)
+        let text = facts::in_turn(&self.shared, run).await;
+        let text = text.ok_or_else(|| failure("The server is stopping"))?;
+        // The usual answers need no room, so that nobody can keep monitoring out.
+        let bytes = u32::try_from(text.len().saturating_sub(SMALL_BYTES)).unwrap_or(u32::MAX);
+        let Ok(_room) = self.room.clone().try_acquire_many_owned(bytes) else {
+            return refuse(StatusCode::SERVICE_UNAVAILABLE, "Too many large answers are unread; try again later");
+        };
+        Ok((JSON, Bytes::from_owner(Unread { text, _room })).into_response())
     }
 
     /// Fails unless the ACL of the root gives the caller all permissions.

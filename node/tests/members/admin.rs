@@ -5,8 +5,8 @@ use std::net::TcpStream;
 
 use node::storage::files::Dir;
 use node::storage::snapshot::{self, Fed, SnapshotBody};
-use node_core::proto::client::Request;
-use node_core::proto::data::{Acl, Id, perms};
+use node_core::proto::client::{CreateRequest, OpCode, Request};
+use node_core::proto::data::{Acl, AclList, Id, perms};
 use node_core::replica::acl::digest_id;
 use node_core::replica::tree::{ImageReader, TreeOptions};
 use serde_json::Value;
@@ -148,4 +148,19 @@ fn commands_tell_of_connections_and_watches_but_of_no_secret() {
         "{shown}"
     );
     assert_eq!(ask("nonsense")["error"], "Unknown command: nonsense");
+}
+
+#[test]
+fn a_dump_of_very_long_paths_is_refused() {
+    let (ensemble, ports) = start(1, "ephemeralLimitInKb=0\n");
+    let (mut client, parent) = (ensemble.client(1), format!("/{}", "p".repeat(900_000)));
+    assert_eq!(client.create(&parent).unwrap(), 0);
+    let (op, path, acl) = (OpCode::Create, format!("{parent}/e"), AclList::open());
+    let create = Request::Create(CreateRequest { op, path, data: None, acl, flags: 3, ttl: -1 });
+    for _ in 0..20 {
+        client.send(&create).unwrap();
+        assert_eq!(client.answer().unwrap(), 0);
+    }
+    assert!(command(ports[0], "dump")["error"].is_string());
+    assert!(ensemble.ask(1, "dump").starts_with("There are too many"));
 }

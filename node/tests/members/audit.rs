@@ -82,3 +82,27 @@ fn or_as_json() {
     );
     assert_eq!(lines[3]["znode"], "/a\tresult=success\n");
 }
+
+#[test]
+fn a_write_that_is_lost_with_the_quorum_is_not_taken_for_a_later_one_with_its_xid() {
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("audit.log");
+    let settings = format!("audit.enable=true\naudit.file={}\n", path.display());
+    let mut ensemble = Ensemble::start_with(2, &settings);
+    let leader = ensemble.leader().unwrap();
+    let (follower, mut client) = (3 - leader, ensemble.client(leader));
+    ensemble.disk(follower).fill(0);
+    client.ask_for("/first").unwrap();
+    wait("it waits", || ensemble.ask(leader, "mntr").contains("zk_outstanding_requests\t1\n"));
+    let session = client.session.clone();
+    drop(client);
+    ensemble.stop(follower);
+    let read = || std::fs::read_to_string(&path).unwrap();
+    wait("its line", || read().contains("znode=/first\tznode_type=persistent\tresult=unknown"));
+    ensemble.disk(follower).set_faults(|faults| *faults = Default::default());
+    ensemble.run(follower);
+    (1..=2).for_each(|id| ensemble.wait_until_serving(id));
+    let mut client = ensemble.client_of(leader, session).unwrap();
+    assert_eq!(client.create("/second").unwrap(), 0);
+    wait("its line", || read().contains("znode=/second\tznode_type=persistent\tresult=success"));
+}

@@ -15,7 +15,7 @@ use node_core::zxid::Zxid;
 use rustix::net::RecvFlags;
 
 use super::{LISTEN_PAUSE, Pause, State, Task, set_watches, sleep};
-use crate::admin::four_letter;
+use crate::admin::four_letter::{self, Command};
 use crate::clients::outbox::Outbox;
 use crate::inbox::Message;
 use crate::metrics::tally::Reads;
@@ -44,7 +44,10 @@ impl Task {
     /// Processes the requests that have arrived.
     pub(super) async fn process(&mut self) -> Pause {
         match self.state {
-            State::New => self.handshake(),
+            State::New => match self.input.first_chunk().and_then(|word| Command::parse(*word)) {
+                Some(command) => Box::pin(self.answer_word(command)).await,
+                None => self.handshake(),
+            },
             State::Connecting if self.connection.session.load(Ordering::Acquire) == 0 => {
                 Pause::Outbox
             }
@@ -63,19 +66,19 @@ impl Task {
         Pause::Outbox
     }
 
+    async fn answer_word(&mut self, command: Command) -> Pause {
+        let Some(argument) = self.input.get(4..4 + command.argument_bytes()) else {
+            return Pause::Input;
+        };
+        let text = four_letter::answer(command, argument.to_vec(), &self.shared).await;
+        self.connection.push(|out| out.extend_from_slice(text.as_bytes()));
+        self.end()
+    }
+
     fn handshake(&mut self) -> Pause {
         let Some(word) = self.input.first_chunk::<4>().copied() else {
             return Pause::Input;
         };
-        if let Some(command) = four_letter::Command::parse(word) {
-            let Some(argument) = self.input.get(4..4 + command.argument_bytes()) else {
-                return Pause::Input;
-            };
-            let text = four_letter::answer(command, argument, &self.shared);
-            self.connection
-                .push(|out| out.extend_from_slice(text.as_bytes()));
-            return self.end();
-        }
         let len = u32::from_be_bytes(word) as usize;
         if len > limits::CONNECT_REQUEST_BYTES {
             self.shared

@@ -356,8 +356,12 @@ impl WatchTable {
                 .iter()
                 .any(|watcher| watcher.modes & DATA_TABLE != 0)
         };
+        let mut is_watching = vec![false; self.connections.len()];
+        for watcher in self.watched.iter().flat_map(|watched| &watched.watchers) {
+            is_watching[watcher.connection as usize] |= watcher.modes & DATA_TABLE != 0;
+        }
         WatchCounts {
-            connections: self.by_connection().len(),
+            connections: is_watching.into_iter().filter(|it| *it).count(),
             paths: self.watched.iter().filter(in_data).count(),
             data: self.data,
             child: self.child,

@@ -1,0 +1,157 @@
+//! The audit log: who has changed what (docs/protocol.md §10.6).
+//!
+//! A write is logged by its client's server when that applies the transaction, even if the client has left by then. If the server
+//! cannot learn what became of it, the result is `unknown`. A thread of its own makes and writes the lines, so neither a long `multi`
+//! nor a slow reader holds up anything.
+
+mod lines;
+
+use std::collections::{BTreeMap, VecDeque};
+use std::fs::File;
+use std::io::{self, Write};
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, mpsc};
+
+use anyhow::Context;
+use node_core::limits;
+use node_core::member::prep::{WriteRequest, ids_len};
+use node_core::member::work::Waiter;
+use node_core::proto::client::OpCode;
+use node_core::proto::txn::{Txn, TxnEntry};
+use node_core::replica::Replica;
+use node_core::replica::watch::ConnectionId;
+use node_core::zxid::SessionId;
+
+use crate::config;
+use crate::shared::Shared;
+use lines::Record;
+
+/// The audit log; see the module.
+pub(super) struct Audit {
+    /// The writes of this server's clients that are not applied yet, in order.
+    waiting: BTreeMap<SessionId, VecDeque<(ConnectionId, WriteRequest)>>,
+    /// Each record goes with the bytes that it counts for.
+    records: mpsc::Sender<(Record, usize)>,
+    queued_bytes: Arc<AtomicUsize>,
+    shared: Arc<Shared>,
+}
+
+impl Audit {
+    pub(super) fn open(settings: &config::Audit, shared: &Arc<Shared>) -> anyhow::Result<Self> {
+        let mut out: Box<dyn Write + Send> = match &settings.file {
+            None => Box::new(io::stdout()),
+            Some(path) => {
+                let file = File::options().append(true).create(true).open(path);
+                Box::new(file.with_context(|| format!("cannot open {}; correct audit.file", path.display()))?)
+            }
+        };
+        let (records, received) = mpsc::channel::<(Record, usize)>();
+        let queued_bytes = Arc::new(AtomicUsize::new(0));
+        let (queued, counter, is_json) = (queued_bytes.clone(), shared.clone(), settings.is_json);
+        let user = std::env::var("USER").unwrap_or_else(|_| rustix::process::getuid().as_raw().to_string());
+        let write_all = move || {
+            for (record, bytes) in received {
+                let written = out.write_all(record.text(&user, is_json).as_bytes());
+                counter.metrics.counted.audit_lost.add(written.is_err().into());
+                queued.fetch_sub(bytes, Ordering::Relaxed);
+            }
+        };
+        std::thread::Builder::new().name("audit".into()).spawn(write_all)?;
+        Ok(Self {
+            waiting: BTreeMap::new(),
+            records,
+            queued_bytes,
+            shared: shared.clone(),
+        })
+    }
+
+    /// True if lines wait to be written.
+    pub(super) fn is_writing(&self) -> bool {
+        self.queued_bytes.load(Ordering::Relaxed) > 0
+    }
+
+    pub(super) fn started(&self) {
+        self.log(Record::Server("serverStart", "success"), 0);
+    }
+
+    pub(super) fn stopped(&mut self) {
+        for (_, write) in std::mem::take(&mut self.waiting).into_values().flatten() {
+            self.log_write(write, None);
+        }
+        self.log(Record::Server("serverStop", "invoked"), 0);
+    }
+
+    /// Notes a write that the server is about to get.
+    pub(super) fn expect(&mut self, connection: ConnectionId, write: &WriteRequest) {
+        if !matches!(write.op, OpCode::Sync | OpCode::CloseSession) {
+            let waiting = self.waiting.entry(write.session).or_default();
+            waiting.push_back((connection, write.clone()));
+        }
+    }
+
+    /// Notes that a write was answered without a transaction, which means that it was refused.
+    pub(super) fn refused(&mut self, session: SessionId, connection: ConnectionId, xid: i32) {
+        let is_it = |of, write: &WriteRequest| of == connection && write.xid == xid;
+        if let Some(write) = self.take(session, is_it) {
+            self.log_write(write, Some(Txn::Error { code: 0 }));
+        }
+    }
+
+    /// Notes that nothing more is heard of the writes of a connection that has ended.
+    pub(super) fn lost(&mut self, session: SessionId, connection: ConnectionId) {
+        while let Some(write) = self.take(session, |of, _| of == connection) {
+            self.log_write(write, None);
+        }
+    }
+
+    /// Logs a transaction that is about to be applied.
+    pub(super) fn applies(&mut self, entry: &TxnEntry, waiter: Option<Waiter>, replica: &Replica) {
+        let (session, tree) = (entry.header.session, replica.tree());
+        // A client may begin with the same xid again on its next connection.
+        let is_it = |of, write: &WriteRequest| {
+            write.xid == entry.header.cxid && waiter.is_none_or(|waiter| waiter.connection == of)
+        };
+        match &entry.txn {
+            Txn::CreateSession { .. } => {}
+            Txn::CloseSession { .. } => match tree.ephemeral_bytes(session) {
+                0 => {}
+                bytes => self.log(Record::Ended(session, tree.ephemerals(session)), bytes),
+            },
+            txn => {
+                if let Some(write) = self.take(session, is_it) {
+                    self.log_write(write, Some(txn.clone()));
+                }
+            }
+        }
+    }
+
+    /// Takes the oldest such write.
+    fn take(&mut self, session: SessionId, is_it: impl Fn(ConnectionId, &WriteRequest) -> bool) -> Option<WriteRequest> {
+        let waiting = self.waiting.get_mut(&session)?;
+        let at = waiting.iter().position(|(of, write)| is_it(*of, write))?;
+        let (_, write) = waiting.remove(at)?;
+        if waiting.is_empty() {
+            self.waiting.remove(&session);
+        }
+        Some(write)
+    }
+
+    fn log_write(&self, write: WriteRequest, txn: Option<Txn>) {
+        let parts = match &txn {
+            Some(Txn::Multi(all)) => all.len(),
+            _ => 0,
+        };
+        let bytes = 2 * write.body.len() + ids_len(&write.ids) + parts * size_of::<Txn>();
+        self.log(Record::Write(write, txn), bytes);
+    }
+
+    fn log(&self, record: Record, bytes: usize) {
+        if self.queued_bytes.load(Ordering::Relaxed) > limits::AUDIT_BYTES {
+            return self.shared.metrics.counted.audit_lost.add(1);
+        }
+        let bytes = bytes + size_of::<Record>();
+        self.queued_bytes.fetch_add(bytes, Ordering::Relaxed);
+        // The thread ends only after this sender.
+        let _ = self.records.send((record, bytes));
+    }
+}

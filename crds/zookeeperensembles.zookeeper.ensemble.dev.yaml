@@ -2440,23 +2440,140 @@ spec:
                 default:
                   planned: 0
                   unplanned: 0
-                description: How often the leader has changed since the ensemble was created.
+                description: How often the leader has changed since the ensemble was created, and why.
                 properties:
+                  causes:
+                    additionalProperties:
+                      format: int64
+                      type: integer
+                    description: |-
+                      Number of changes by cause. Planned: `restart`, `scaling`, `drain`. Unplanned: `crash`, `partition`, `pressure`,
+                      `unknown`.
+                    type: object
                   expectedAfterEpoch:
                     description: The epoch in which the operator disturbed the leader. The leader change that ends this epoch counts as planned.
                     format: int64
                     nullable: true
                     type: integer
+                  expectedCause:
+                    description: The cause of that planned change; `restart` if it is not set.
+                    nullable: true
+                    type: string
+                  history:
+                    description: The last ten changes, oldest first.
+                    items:
+                      description: A leader change as the operator saw it.
+                      properties:
+                        cause:
+                          description: '`restart`, `scaling`, `drain`, `crash`, `partition`, `pressure` or `unknown`.'
+                          type: string
+                        count:
+                          description: Number of changes that this entry stands for. More than 1 only if no operator was watching.
+                          format: int64
+                          type: integer
+                        epoch:
+                          description: The new leader's epoch.
+                          format: int64
+                          type: integer
+                        leaderlessMs:
+                          description: |-
+                            Milliseconds from the first pass that saw no leader to the first that saw the new one. Not set if no pass fell
+                            between the two leaders.
+                          format: int64
+                          nullable: true
+                          type: integer
+                        newLeader:
+                          description: Server id of the new leader; not set if no operator saw it lead.
+                          format: int32
+                          nullable: true
+                          type: integer
+                        oldEpoch:
+                          description: The old leader's epoch.
+                          format: int64
+                          type: integer
+                        oldLeader:
+                          description: Server id of the old leader; not set if no operator saw it lead.
+                          format: int32
+                          nullable: true
+                          type: integer
+                        time:
+                          description: When the operator first saw the new leader.
+                          format: date-time
+                          type: string
+                      required:
+                      - cause
+                      - count
+                      - epoch
+                      - oldEpoch
+                      - time
+                      type: object
+                    type: array
                   lastLeader:
                     description: The last leader. Unlike `leader`, it is kept while there is no leader.
                     format: int32
                     nullable: true
                     type: integer
+                  leaderlessSince:
+                    description: When the operator first missed the last leader. Not set while there is a leader.
+                    format: date-time
+                    nullable: true
+                    type: string
                   planned:
                     default: 0
-                    description: Number of changes that the operator caused.
+                    description: Number of changes that the operator or a drain caused.
                     format: int64
                     type: integer
+                  suspectedCause:
+                    description: The cause of the next change if it is not planned, judging by what has happened to the last leader.
+                    nullable: true
+                    type: string
+                  undecided:
+                    description: A change that is not counted yet, because the old leader's fate is not known. That takes a few seconds at most.
+                    nullable: true
+                    properties:
+                      cause:
+                        description: '`restart`, `scaling`, `drain`, `crash`, `partition`, `pressure` or `unknown`.'
+                        type: string
+                      count:
+                        description: Number of changes that this entry stands for. More than 1 only if no operator was watching.
+                        format: int64
+                        type: integer
+                      epoch:
+                        description: The new leader's epoch.
+                        format: int64
+                        type: integer
+                      leaderlessMs:
+                        description: |-
+                          Milliseconds from the first pass that saw no leader to the first that saw the new one. Not set if no pass fell
+                          between the two leaders.
+                        format: int64
+                        nullable: true
+                        type: integer
+                      newLeader:
+                        description: Server id of the new leader; not set if no operator saw it lead.
+                        format: int32
+                        nullable: true
+                        type: integer
+                      oldEpoch:
+                        description: The old leader's epoch.
+                        format: int64
+                        type: integer
+                      oldLeader:
+                        description: Server id of the old leader; not set if no operator saw it lead.
+                        format: int32
+                        nullable: true
+                        type: integer
+                      time:
+                        description: When the operator first saw the new leader.
+                        format: date-time
+                        type: string
+                    required:
+                    - cause
+                    - count
+                    - epoch
+                    - oldEpoch
+                    - time
+                    type: object
                   unplanned:
                     default: 0
                     description: Number of all other changes.

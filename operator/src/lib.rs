@@ -15,6 +15,8 @@ pub mod status;
 pub mod backend;
 pub mod reconcile;
 
+pub mod monitor;
+
 pub mod kubernetes;
 pub mod local;
 pub mod reconfigure;

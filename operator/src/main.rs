@@ -43,6 +43,9 @@ enum Command {
         /// The server's program [default: zookeeper-node beside this program].
         #[arg(long, value_name = "PATH")]
         node_binary: Option<PathBuf>,
+        /// Address for the page and /metrics [default: a free port of 127.0.0.1, which stays the same from run to run].
+        #[arg(long, value_name = "ADDRESS")]
+        http: Option<SocketAddr>,
     },
     /// Manage the ensembles of a Kubernetes cluster.
     ///
@@ -115,7 +118,7 @@ struct RunCall {
     /// Domain of the cluster's host names [default: from this pod's /etc/resolv.conf, otherwise cluster.local].
     #[arg(long, value_name = "DOMAIN", env = "CLUSTER_DOMAIN")]
     cluster_domain: Option<String>,
-    /// Address for /metrics, /healthz and /readyz.
+    /// Address for the page, /metrics, /healthz and /readyz.
     #[arg(
         long,
         value_name = "ADDRESS",
@@ -180,11 +183,13 @@ fn main() -> ExitCode {
             dir,
             base_port,
             node_binary,
+            http,
         } => run_local(local::Options {
             file,
             dir,
             base_port,
             node_binary,
+            http,
         }),
         Command::Run(call) => run_kubernetes(*call),
         Command::Crd => print(&operator::crd::crd_yaml()),

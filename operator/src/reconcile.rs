@@ -2,14 +2,17 @@
 
 use crate::backend::{Backend, BackendError};
 use crate::crd::ZooKeeperEnsembleStatus;
+use crate::observed::Observed;
 use crate::plan::{Plan, plan};
-use crate::status::{self, Now};
+use crate::status::{self, Now, Vigil};
 use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::desired;
 
 /// The result of a pass.
 #[derive(Debug)]
 pub struct Outcome {
+    /// The ensemble before the step.
+    pub observed: Observed,
     /// The plan; its `next` step was carried out.
     pub plan: Plan,
     /// The status that was published before the step.
@@ -24,18 +27,26 @@ pub async fn pass<B: Backend>(
     backend: &mut B,
     previous: &ZooKeeperEnsembleStatus,
     trouble: Option<&str>,
+    vigil: &mut Vigil,
     now: Now,
     say: &mut dyn FnMut(&Plan),
 ) -> Result<Outcome, BackendError> {
-    let observed = backend.observe().await?;
+    let mut observed = backend.observe().await?;
+    observed.unwatched = vigil.is_broken(now);
     let desired = desired(cluster);
     let plan = plan(cluster, &desired, &observed);
     let status = status::compute(cluster, &desired, &observed, &plan, previous, trouble, now);
     backend.publish(&status).await?;
+    vigil.note(&status, now);
     say(&plan);
     let done = match &plan.next {
         Some(step) => Some(backend.execute(cluster, &desired, &observed, step).await),
         None => None,
     };
-    Ok(Outcome { plan, status, done })
+    Ok(Outcome {
+        observed,
+        plan,
+        status,
+        done,
+    })
 }

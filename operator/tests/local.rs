@@ -4,6 +4,8 @@
 #![allow(clippy::unwrap_used, reason = "tests may panic")]
 
 use std::fs;
+use std::io::{BufRead, BufReader, Write};
+use std::net::TcpStream;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
@@ -63,6 +65,21 @@ impl Place {
 
     fn output(&self) -> String {
         fs::read_to_string(self.path("output")).unwrap()
+    }
+
+    /// The address of the page and the metrics.
+    fn http(&self) -> String {
+        let output = self.output();
+        let (_, rest) = output.split_once("page at http://").unwrap();
+        rest.split('/').next().unwrap().to_owned()
+    }
+
+    /// Sends a request, and returns the lines of the answer as they come.
+    fn request(&self, request: &str) -> impl Iterator<Item = String> + use<> {
+        let mut stream = TcpStream::connect(self.http()).unwrap();
+        let text = format!("{request} HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n");
+        stream.write_all(text.as_bytes()).unwrap();
+        BufReader::new(stream).lines().map(Result::unwrap)
     }
 
     fn run(&self, arguments: &[&str]) -> Output {
@@ -128,6 +145,53 @@ fn a_signal_stops_all_members_and_the_next_start_keeps_their_ports() {
     signal(&operator, Signal::INT);
     assert!(operator.wait().unwrap().success());
     all_gone(&pids);
+}
+
+#[test]
+fn the_next_start_has_the_same_counts_of_leader_changes() {
+    let place = Place::new();
+    let (mut operator, _) = place.start();
+    signal(&operator, Signal::TERM);
+    operator.wait().unwrap();
+    let file = place.path("demo.zke/status.yaml");
+    let status = fs::read_to_string(&file).unwrap();
+    let counted = "unplanned: 2\n    causes: {crash: 2}";
+    fs::write(&file, status.replace("unplanned: 0", counted)).unwrap();
+    for id in 1..=4 {
+        fs::remove_file(place.path(&format!("demo.zke/member-{id}/pid"))).unwrap();
+    }
+    let (mut operator, _) = place.start();
+    let crashes = r#"leader_changes_total{cause="crash",ensemble="demo",namespace="local",planned="false"} 2"#;
+    for series in [crashes, "zookeeper_operator_lease_held 1"] {
+        wait_for(series, || {
+            place
+                .request("GET /metrics")
+                .find(|it| it.ends_with(series))
+        });
+    }
+    signal(&operator, Signal::TERM);
+    operator.wait().unwrap();
+}
+
+#[test]
+fn the_page_only_reads_and_has_a_limited_number_of_viewers() {
+    let place = Place::new();
+    let (mut operator, _) = place.start();
+    let answers = |request: &str, code: &str| place.request(request).next().unwrap().contains(code);
+    assert!(answers("POST /", "405"));
+    let policy = "content-security-policy: default-src 'none'; script-src 'nonce-";
+    assert!(place.request("GET /").any(|it| it.starts_with(policy)));
+    let mut viewers: Vec<_> = (0..32).map(|_| place.request("GET /events")).collect();
+    for lines in &mut viewers {
+        assert!(lines.any(|it| it.contains(r#""ensemble":"demo""#)));
+    }
+    assert!(answers("GET /events", "503"));
+    viewers.pop();
+    wait_for("a free place", || {
+        answers("GET /events", "200").then_some(())
+    });
+    signal(&operator, Signal::TERM);
+    operator.wait().unwrap();
 }
 
 #[test]

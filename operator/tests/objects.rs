@@ -266,6 +266,7 @@ fn a_future_voter_counts_when_it_has_caught_up() {
         config_version: Some(0),
         proposes: false,
         disk_blocked: false,
+        load: None,
     };
     for (id, member) in &mut observed.members {
         member.instance = Instance::Running;
@@ -477,6 +478,7 @@ fn no_voter_is_drained_while_another_is_ready_with_a_blocked_disk() {
             config_version: Some(0),
             proposes: false,
             disk_blocked: id == 2,
+            load: None,
         });
     }
     let mut least = |ready: bool| {
@@ -538,6 +540,7 @@ fn the_budget_counts_a_voter_whose_promotion_is_in_flight() {
         config_version: Some(0),
         proposes: true,
         disk_blocked: false,
+        load: None,
     });
     let objects = shared(&scene.ensemble, &scene.cluster, &scene.settings, &observed);
     let budget = objects.iter().find(|it| it.name() == names::voters("demo"));

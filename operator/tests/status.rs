@@ -1,4 +1,4 @@
-//! The status: conditions with reasons, leader changes, and when a status is worth writing.
+//! The status: conditions with reasons, and when a status is worth writing.
 
 #![allow(clippy::unwrap_used, reason = "tests may panic")]
 
@@ -197,75 +197,6 @@ fn the_first_members_are_on_record_before_they_are_made() {
 
 fn super_sized() -> Cluster {
     cluster("voters: {replicas: 5}, observers: {replicas: 1}")
-}
-
-#[test]
-fn leader_changes_are_planned_when_a_step_or_an_eviction_caused_them() {
-    let cluster = cluster("");
-    let world = at_rest(&cluster);
-    let leader = world.leader().unwrap();
-    let next_epoch = |world: &Observed| {
-        let mut world = world.clone();
-        for member in world.members.values_mut() {
-            member.answer.as_mut().unwrap().zxid += 1 << 32;
-        }
-        world
-    };
-    let before = status_of(&cluster, &world, &new(), None, start());
-    let changed = status_of(&cluster, &next_epoch(&world), &before, None, after(1));
-    assert_eq!(
-        (
-            changed.leader_changes.planned,
-            changed.leader_changes.unplanned
-        ),
-        (0, 1)
-    );
-    let mut evicted = world.clone();
-    evicted.members.get_mut(&leader).unwrap().evicted = true;
-    let seen = status_of(&cluster, &evicted, &before, None, after(1));
-    let changed = status_of(&cluster, &next_epoch(&world), &seen, None, after(2));
-    assert_eq!(
-        (
-            changed.leader_changes.planned,
-            changed.leader_changes.unplanned
-        ),
-        (1, 0)
-    );
-    // Its silence is visible before its eviction.
-    let mut silent = world.clone();
-    silent.members.get_mut(&leader).unwrap().answer = None;
-    let mut seen = status_of(&cluster, &silent, &before, None, after(1));
-    assert_eq!(seen.leader, None);
-    silent.members.get_mut(&leader).unwrap().evicted = true;
-    seen = status_of(&cluster, &silent, &seen, None, after(2));
-    let changed = status_of(&cluster, &next_epoch(&world), &seen, None, after(3));
-    assert_eq!(
-        (
-            changed.leader_changes.planned,
-            changed.leader_changes.unplanned
-        ),
-        (1, 0)
-    );
-    // An eviction that was called off does not excuse a later loss of the leader.
-    let seen = status_of(&cluster, &evicted, &before, None, after(1));
-    let spared = status_of(&cluster, &world, &seen, None, after(2));
-    let changed = status_of(&cluster, &next_epoch(&world), &spared, None, after(3));
-    assert_eq!(
-        (
-            changed.leader_changes.planned,
-            changed.leader_changes.unplanned
-        ),
-        (0, 1)
-    );
-    // Both become visible at the same time.
-    let changed = status_of(&cluster, &next_epoch(&evicted), &before, None, after(2));
-    assert_eq!(
-        (
-            changed.leader_changes.planned,
-            changed.leader_changes.unplanned
-        ),
-        (1, 0)
-    );
 }
 
 #[test]

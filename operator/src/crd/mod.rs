@@ -7,6 +7,7 @@
 //! [`crate::wanted::validate::parse`].
 
 pub mod access;
+pub mod leader_changes;
 pub mod maintenance;
 pub mod pod;
 mod rules;

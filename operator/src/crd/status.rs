@@ -4,6 +4,8 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::leader_changes::LeaderChanges;
+
 /// The last observed state of the ensemble, and the operator's next steps.
 #[derive(JsonSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
@@ -33,7 +35,7 @@ pub struct ZooKeeperEnsembleStatus {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub epoch: Option<i64>,
 
-    /// How often the leader has changed since the ensemble was created.
+    /// How often the leader has changed since the ensemble was created, and why.
     pub leader_changes: LeaderChanges,
 
     /// The members that the ensemble was first started with. Recorded before any of them is created.
@@ -175,23 +177,6 @@ pub struct PendingUpdate {
     pub restarts: i32,
     /// Hash of the new configuration.
     pub template_hash: String,
-}
-
-/// Leader changes, by whether the operator caused them.
-#[derive(JsonSchema, Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase", default)]
-pub struct LeaderChanges {
-    /// Number of changes that the operator caused.
-    pub planned: i64,
-    /// Number of all other changes.
-    pub unplanned: i64,
-    /// The last leader. Unlike `leader`, it is kept while there is no leader.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schemars(with = "Option<i32>")]
-    pub last_leader: Option<u32>,
-    /// The epoch in which the operator disturbed the leader. The leader change that ends this epoch counts as planned.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub expected_after_epoch: Option<i64>,
 }
 
 /// A change in progress.

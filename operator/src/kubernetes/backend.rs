@@ -12,6 +12,7 @@ use kube::{Api, Resource, ResourceExt};
 use serde_json::{Value, json};
 
 use crate::backend::{Backend, BackendError, Class};
+use crate::crd::leader_changes::Cause;
 use crate::crd::status::KeeperStatus;
 use crate::crd::{ZooKeeperEnsemble, ZooKeeperEnsembleStatus};
 use crate::membership::ServerId;
@@ -141,19 +142,22 @@ impl<M: Members> KubernetesBackend<'_, M> {
         }
     }
 
-    /// Publishes events for what has changed from one status to the next.
-    async fn tell_changes(
+    /// Publishes events for the leader changes that were counted from one status to the next.
+    async fn tell_leader_changes(
         &self,
         before: &ZooKeeperEnsembleStatus,
         status: &ZooKeeperEnsembleStatus,
     ) {
-        let (was, is) = (before.leader_changes, status.leader_changes);
+        let (was, is) = (&before.leader_changes, &status.leader_changes);
         let leader = status
             .leader
             .map_or("no member".into(), |id| format!("member {id}"));
-        let note = |how: &str| {
+        let note = |how: &str, planned: bool| {
+            let mut causes = is.history.iter().map(|change| change.cause);
+            let cause = causes.rfind(|cause| cause.is_planned() == planned);
+            let cause = cause.map_or("unknown", Cause::name);
             let epoch = status.epoch.unwrap_or_default();
-            format!("{leader} leads in epoch {epoch}; the change was {how}")
+            format!("{leader} leads in epoch {epoch}; the change was {how} (cause: {cause})")
         };
         let changes = [
             (is.planned > was.planned, false, "planned"),
@@ -164,11 +168,20 @@ impl<M: Members> KubernetesBackend<'_, M> {
                 warns,
                 reason: if warns { "LeaderLost" } else { "LeaderMoved" },
                 action: "Elect",
-                note: note(how),
+                note: note(how, !warns),
                 member: status.leader.map(ServerId),
             };
             self.ctx.events.tell(&self.ensemble, notice).await;
         }
+    }
+
+    /// Publishes events for what has changed from one status to the next.
+    async fn tell_changes(
+        &self,
+        before: &ZooKeeperEnsembleStatus,
+        status: &ZooKeeperEnsembleStatus,
+    ) {
+        self.tell_leader_changes(before, status).await;
         if let (None, Some(uid)) = (&before.claims_of, &status.claims_of) {
             let notice = Notice {
                 warns: false,

@@ -10,7 +10,7 @@ use kube::{Client, ResourceExt};
 use crate::crd::ZooKeeperEnsemble;
 use crate::membership::ServerId;
 use crate::observed::{Instance, Member, TroubleKind, VolumeRequest};
-use crate::status::Now;
+use crate::status::{Now, Vigil};
 
 use super::Settings;
 use super::owned::{Applied, Owned};
@@ -69,6 +69,8 @@ pub struct Memory {
     pub(super) uid: Option<String>,
     /// The object as it was after our last write of the status.
     pub(super) written: Written,
+    /// Tells if leader changes may have been missed.
+    pub(super) vigil: Vigil,
     /// The shared objects that were applied.
     pub(super) applied: BTreeMap<(String, String), Applied>,
     /// When another operator was last asked whether it still manages the ensemble.
@@ -151,6 +153,11 @@ impl Written {
     pub(super) fn note(&mut self, before: &ZooKeeperEnsemble, after: Arc<ZooKeeperEnsemble>) {
         self.replaced.extend(before.resource_version());
         self.object = Some(after);
+    }
+
+    /// Our last write, unless the cache has caught up with it.
+    pub(super) fn object(&self) -> Option<&ZooKeeperEnsemble> {
+        self.object.as_deref()
     }
 
     /// The newer of what the cache shows and what we have written.

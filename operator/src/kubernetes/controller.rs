@@ -1,6 +1,7 @@
 //! Schedules the passes: several ensembles at a time, but only one pass at a time for each.
 
 use std::panic::AssertUnwindSafe;
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures::FutureExt;
@@ -15,14 +16,17 @@ use tracing::Instrument as _;
 
 use crate::backend::BackendError;
 use crate::crd::{API_VERSION, KIND};
+use crate::monitor::Monitor;
+use crate::monitor::board::Name;
+use crate::monitor::metrics::Metrics;
 
 use super::caches::{Caches, Poke};
 use super::context::{Context, Memory, View};
 use super::members::Members;
-use super::metrics::Metrics;
 use super::pass::{Outcome, pass, pause};
 use super::queue::{Key, Queue};
 use super::seen::Seen;
+use super::show::show;
 use super::web::Health;
 use crate::kubernetes::api::events::Notice;
 
@@ -30,7 +34,7 @@ use crate::kubernetes::api::events::Notice;
 pub(super) struct Controller<'a, M> {
     pub(super) ctx: &'a Context<M>,
     pub(super) caches: &'a Caches,
-    pub(super) metrics: &'a Metrics,
+    pub(super) monitor: &'a Monitor,
     pub(super) health: &'a Health,
     /// Maximum number of concurrent passes.
     pub(super) concurrency: usize,
@@ -112,18 +116,23 @@ impl<'a, M: Members> Controller<'a, M> {
 
     /// Begins a pass; `None` if the ensemble no longer exists.
     fn begin(&self, key: Key, memory: Memory) -> Option<LocalBoxFuture<'a, Done>> {
+        let name = Name::new(&key.namespace, &key.name);
         let Some(guarded) = self.caches.ensemble(&key) else {
-            self.metrics.forget(&key);
+            self.monitor.board.forget(&name);
             self.ctx.turns.give_back(&key);
             return None;
         };
         let ensemble = match &guarded.0 {
-            Ok(ensemble) => std::sync::Arc::new(ensemble.clone()),
+            Ok(ensemble) => Arc::new(ensemble.clone()),
             Err(invalid) => {
                 let done = tell_unreadable(self.ctx, key, memory, invalid.clone());
                 return Some(done.boxed_local());
             }
         };
+        if memory.uid != ensemble.metadata.uid {
+            // It is a new ensemble of the same name.
+            self.monitor.board.forget(&name);
+        }
         let view = View {
             seen: Seen {
                 pods: self.caches.pods(&key),
@@ -140,20 +149,22 @@ impl<'a, M: Members> Controller<'a, M> {
             ensemble = key.name,
             step = tracing::field::Empty
         );
-        let (ctx, metrics) = (self.ctx, self.metrics);
+        let (ctx, monitor) = (self.ctx, self.monitor);
         let turn = async move {
             let mut memory = memory;
             let begun = Instant::now();
             let now = Timestamp::now();
-            let work = AssertUnwindSafe(pass(ctx, ensemble, view, &mut memory, now)).catch_unwind();
+            let work = pass(ctx, Arc::clone(&ensemble), view, &mut memory, now);
+            let work = AssertUnwindSafe(work).catch_unwind();
             let outcome = work.await.unwrap_or_else(|_| {
                 // A panic in one ensemble's pass must not affect the others.
                 Err(BackendError::Refused(
                     "the operator has a bug; see its log for the panic".into(),
                 ))
             });
-            metrics.pass_took(begun.elapsed());
-            note(metrics, &outcome, now);
+            monitor.metrics.pass_took(begun.elapsed());
+            count_errors(&monitor.metrics, &outcome);
+            show(ctx, &monitor.board, &ensemble, &memory, &outcome, now);
             let pause = pause(&outcome, &memory);
             Done { key, memory, pause }
         };
@@ -197,20 +208,14 @@ pub(super) async fn tell_unreadable<M>(
     Done { key, memory, pause }
 }
 
-/// Counts what a pass did.
-fn note(metrics: &Metrics, outcome: &Result<Outcome, BackendError>, now: Timestamp) {
+/// Counts the errors of a pass.
+fn count_errors(metrics: &Metrics, outcome: &Result<Outcome, BackendError>) {
     let failed = |error: &BackendError| metrics.pass_failed(error.class().name());
     match outcome {
         Err(error) => failed(error),
         Ok(outcome) => {
-            if let (Some(step), Some(done)) = (&outcome.plan.next, &outcome.done) {
-                metrics.step(step.kind(), done.is_ok());
-            }
             let step = outcome.done.as_ref().and_then(|done| done.as_ref().err());
             step.into_iter().chain(&outcome.shared).for_each(failed);
-            if let Some(cluster) = &outcome.cluster {
-                metrics.show(cluster, &outcome.status, outcome.voters, now);
-            }
         }
     }
 }

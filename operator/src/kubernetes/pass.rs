@@ -6,9 +6,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::backend::{Backend as _, BackendError, Class};
+use crate::backend::{BackendError, Class};
 use crate::crd::{ZooKeeperEnsemble, ZooKeeperEnsembleStatus};
-use crate::plan::safety;
+use crate::monitor::board::Figures;
 use crate::plan::{self, Plan, Step};
 use crate::reconcile;
 use crate::status::{Now, blocked};
@@ -22,7 +22,6 @@ use super::backend::{
 };
 use super::context::{Context, Memory, View};
 use super::members::Members;
-use super::metrics::Voters;
 use super::owned::Owned;
 use super::queue::Key;
 use crate::kubernetes::api::events::Notice;
@@ -41,8 +40,8 @@ pub struct Outcome {
     pub done: Option<Result<(), BackendError>>,
     /// The error in updating the objects that all members share, if any.
     pub shared: Option<BackendError>,
-    /// Voter counts for the metrics.
-    pub voters: Voters,
+    /// Numbers for the metrics and the page.
+    pub figures: Figures,
 }
 
 impl Outcome {
@@ -237,19 +236,26 @@ async fn finish<M: Members>(
             tracing::info!("{words}");
         }
     };
-    let outcome = reconcile::pass(
+    let mut vigil = backend.memory.vigil;
+    let mut outcome = reconcile::pass(
         cluster,
         &mut backend,
         &previous,
         trouble.as_deref(),
+        &mut vigil,
         now,
         say,
     )
     .await?;
+    backend.memory.vigil = vigil;
+    if let (Some(_), Some(stored)) = (backend.problems, &backend.ensemble.status) {
+        // Only the stored conditions say that the manifest is invalid.
+        outcome.status.conditions.clone_from(&stored.conditions);
+    }
     if outcome.plan.next.is_none() {
         backend.memory.published_step = None;
     }
-    let observed = backend.observe().await?;
+    let observed = outcome.observed;
     let shared = match cluster.paused {
         true => Ok(()),
         false => {
@@ -260,17 +266,13 @@ async fn finish<M: Members>(
     // Claims are updated even during a pause, like the status: if the ensemble is deleted meanwhile, its data must be
     // kept or deleted as the manifest says.
     let records = backend.keep_claims(&observed).await;
-    let committed = observed.committed.as_ref();
     Ok(Outcome {
         cluster: Some(cluster.clone()),
         plan: outcome.plan,
         status: outcome.status,
         done: outcome.done,
         shared: shared.and(records).err(),
-        voters: Voters {
-            committed: committed.map_or(0, |committed| committed.voters().count()),
-            healthy: safety::healthy_voters(&observed),
-        },
+        figures: Figures::of(&observed),
     })
 }
 

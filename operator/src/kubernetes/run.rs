@@ -13,6 +13,8 @@ use tokio::sync::oneshot;
 
 use crate::backend::Class;
 use crate::crd::ZooKeeperEnsemble;
+use crate::monitor::Monitor;
+use crate::monitor::metrics::Metrics;
 
 use super::Settings;
 use super::api::{ApiError, call};
@@ -20,7 +22,6 @@ use super::caches::Caches;
 use super::context::{Context, Crash};
 use super::controller::Controller;
 use super::members::Network;
-use super::metrics::Metrics;
 use super::turns::Turns;
 use super::web::{self, Health};
 use crate::kubernetes::api::events::Events;
@@ -34,7 +35,7 @@ pub struct Options {
     pub namespaces: Vec<String>,
     /// Settings that are the same for all ensembles.
     pub settings: Settings,
-    /// Where to serve `/metrics`, `/healthz` and `/readyz`.
+    /// Where to serve the page, `/metrics`, `/healthz` and `/readyz`.
     pub http_address: SocketAddr,
     /// Name of the lease.
     pub lease_name: String,
@@ -81,7 +82,7 @@ pub enum RunError {
 /// Runs until a signal says to stop.
 pub async fn run(options: Options) -> Result<(), RunError> {
     let mut stop = Stop::listen()?;
-    let metrics = Metrics::default();
+    let monitor = Monitor::default();
     let health = Health::default();
     let listener = web::bind(options.http_address)
         .await
@@ -89,9 +90,9 @@ pub async fn run(options: Options) -> Result<(), RunError> {
             what: format!("listening on {} (--http-address)", options.http_address),
             error,
         })?;
-    let pages = web::serve(listener, metrics.clone(), health.clone());
+    let pages = web::serve(listener, monitor.clone(), health.clone());
     let config = config().await?;
-    let client = client(config.clone(), &metrics)?;
+    let client = client(config.clone(), &monitor.metrics)?;
     let lease = LeaseName {
         name: options.lease_name.clone(),
         namespace: options
@@ -106,7 +107,7 @@ pub async fn run(options: Options) -> Result<(), RunError> {
         ..options.settings.clone()
     };
     // The lease has its own client and task, so that nothing else can delay a renewal.
-    let (keeper, fence) = Keeper::new(self::client(config, &metrics)?, lease);
+    let (keeper, fence) = Keeper::new(self::client(config, &monitor.metrics)?, lease);
     let (release, released) = oneshot::channel();
     let mut keeping = tokio::spawn(keeper.keep_until(async {
         // An error means that this process is ending anyway.
@@ -121,7 +122,7 @@ pub async fn run(options: Options) -> Result<(), RunError> {
         turns: Turns::new(options.updates_at_once),
         crash: options.crash.clone(),
     };
-    let work = work(&options, &ctx, &metrics, &health, &mut stop);
+    let work = work(&options, &ctx, &monitor, &health, &mut stop);
     let outcome = tokio::select! {
         outcome = work => outcome,
         lost = &mut keeping => match lost {
@@ -133,7 +134,7 @@ pub async fn run(options: Options) -> Result<(), RunError> {
             Err(error) => RunError::Io { what: "serving HTTP".into(), error },
         }),
     };
-    metrics.set_lease_held(false);
+    monitor.metrics.set_lease_held(false);
     if outcome.is_ok() && release.send(()).is_ok() {
         // Errors have been logged, and the lease expires by itself.
         let _ = keeping.await;
@@ -145,7 +146,7 @@ pub async fn run(options: Options) -> Result<(), RunError> {
 async fn work(
     options: &Options,
     ctx: &Context<Network>,
-    metrics: &Metrics,
+    monitor: &Monitor,
     health: &Health,
     stop: &mut Stop,
 ) -> Result<(), RunError> {
@@ -159,13 +160,13 @@ async fn work(
         ready = first_read(&caches, health, READ_WITHIN) => ready?,
         () = stop.signalled() => return Ok(()),
     }
-    metrics.set_lease_held(true);
+    monitor.metrics.set_lease_held(true);
     tracing::info!(ensembles = caches.keys().len(), "managing these ensembles");
     let broken = caches.take_tasks();
     let controller = Controller {
         ctx,
         caches: &caches,
-        metrics,
+        monitor,
         health,
         concurrency: options.concurrency,
     };

@@ -251,6 +251,7 @@ mod tests {
                 config_version: Some(0),
                 proposes: false,
                 disk_blocked: false,
+                load: None,
             },
             membership: Some(Membership {
                 version: 0,

@@ -1,4 +1,4 @@
-//! Serves the operator's HTTP endpoints: `/metrics`, `/healthz`, `/readyz`.
+//! Serves the operator's HTTP endpoints: the page, `/metrics`, `/healthz`, `/readyz`.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -7,14 +7,14 @@ use std::time::Duration;
 
 use axum::Router;
 use axum::extract::State;
-use axum::http::{StatusCode, header};
+use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use tokio::net::TcpListener;
 use tokio::time::Instant;
 
-use super::metrics::Metrics;
 use crate::kubernetes::api::watches::Watches;
+use crate::monitor::{Monitor, web};
 
 /// The health of this process.
 #[derive(Clone, Debug)]
@@ -76,24 +76,26 @@ pub async fn bind(address: SocketAddr) -> std::io::Result<TcpListener> {
 }
 
 /// Serves the endpoints until the process ends.
-pub async fn serve(listener: TcpListener, metrics: Metrics, health: Health) -> std::io::Result<()> {
+pub async fn serve(listener: TcpListener, monitor: Monitor, health: Health) -> std::io::Result<()> {
     let pages = Router::new()
         .route("/metrics", get(metrics_page))
         .route("/healthz", get(healthz))
         .route("/readyz", get(readyz))
-        .with_state((metrics, health));
+        .with_state((monitor.clone(), health))
+        .merge(web::page_routes(monitor));
     axum::serve(listener, pages).await
 }
 
-async fn metrics_page(State((metrics, health)): State<(Metrics, Health)>) -> Response {
-    metrics.show_watches(health.watches());
-    match metrics.text() {
-        Ok(text) => ([(header::CONTENT_TYPE, prometheus::TEXT_FORMAT)], text).into_response(),
-        Err(error) => (StatusCode::INTERNAL_SERVER_ERROR, format!("{error}\n")).into_response(),
+async fn metrics_page(State((monitor, health)): State<(Monitor, Health)>) -> Response {
+    for (watch, trouble) in health.watches().all() {
+        let namespace = watch.namespace.as_deref().unwrap_or_default();
+        let metrics = &monitor.metrics;
+        metrics.set_watch_up(namespace, &watch.resource, trouble.is_none());
     }
+    web::metrics_page(&monitor)
 }
 
-async fn healthz(State((_, health)): State<(Metrics, Health)>) -> Response {
+async fn healthz(State((_, health)): State<(Monitor, Health)>) -> Response {
     let still = health.still();
     if still < STILL_MAX {
         return "ok\n".into_response();
@@ -102,7 +104,7 @@ async fn healthz(State((_, health)): State<(Metrics, Health)>) -> Response {
     (StatusCode::SERVICE_UNAVAILABLE, words).into_response()
 }
 
-async fn readyz(State((_, health)): State<(Metrics, Health)>) -> Response {
+async fn readyz(State((_, health)): State<(Monitor, Health)>) -> Response {
     if health.is_ready() {
         // One namespace that cannot be watched does not make the pod unready, because drains and upgrades would wait
         // for it.

@@ -113,6 +113,7 @@ impl LocalBackend {
         backend.note_other_ports();
         // The end of the last run stopped all members, so the next change of leader counts as planned.
         backend.status.leader_changes.expected_after_epoch = backend.status.epoch;
+        backend.status.leader_changes.expected_cause = None;
         Ok(backend)
     }
 
@@ -131,6 +132,25 @@ impl LocalBackend {
     /// Takes the messages about events outside the plan.
     pub(super) fn notes(&mut self) -> Vec<String> {
         std::mem::take(&mut self.notes)
+    }
+
+    /// The ports that no member has or will get.
+    pub(super) fn ports(&self) -> Ports {
+        let taken = self.members.values().map(|member| &member.record);
+        let taken = taken.flat_map(|record| {
+            let Address {
+                quorum_port,
+                election_port,
+                client_port,
+                ..
+            } = record.address;
+            [quorum_port, election_port, client_port, record.metrics_port]
+        });
+        let reserved = self
+            .base_port
+            .into_iter()
+            .flat_map(|base| base..=base.saturating_add(254));
+        Ports::new(self.dir.path(), taken.chain(reserved))
     }
 
     /// Stops every member and returns those that had to be killed.
@@ -223,21 +243,7 @@ impl LocalBackend {
         if self.members.contains_key(&id) {
             return Ok(());
         }
-        let taken = self.members.values().map(|member| &member.record);
-        let taken = taken.flat_map(|record| {
-            let Address {
-                quorum_port,
-                election_port,
-                client_port,
-                ..
-            } = record.address;
-            [quorum_port, election_port, client_port, record.metrics_port]
-        });
-        let reserved = self
-            .base_port
-            .into_iter()
-            .flat_map(|base| base..=base.saturating_add(254));
-        let mut ports = Ports::new(self.dir.path(), taken.chain(reserved));
+        let mut ports = self.ports();
         let mut free = || {
             ports
                 .free()

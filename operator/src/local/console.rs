@@ -13,6 +13,8 @@ use crate::wanted::cluster::Cluster;
 #[derive(Debug)]
 pub(super) struct Console {
     name: String,
+    /// The address of the page.
+    page: String,
     terminal: bool,
     /// The table as shown on the terminal.
     table: String,
@@ -22,9 +24,10 @@ pub(super) struct Console {
 }
 
 impl Console {
-    pub(super) fn new(name: &str) -> Self {
+    pub(super) fn new(name: &str, page: &str) -> Self {
         Self {
             name: name.to_owned(),
+            page: page.to_owned(),
             terminal: stdout().is_terminal(),
             table: String::new(),
             said: String::new(),
@@ -139,6 +142,7 @@ impl Console {
         if let Some(connect) = &status.connect_string {
             row(format!("connect: {connect}"));
         }
+        row(format!("page:    {}", self.page));
         table
     }
 

@@ -11,15 +11,20 @@ mod launch;
 mod manifest;
 mod ports;
 mod process;
+mod web;
 
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use crate::backend::BackendError;
+use crate::monitor::Monitor;
+use crate::monitor::board::{Figures, Name};
 use crate::plan::Plan;
 use crate::reconcile::{Outcome, pass};
+use crate::status::{Now, Vigil};
 use crate::wanted::cluster::Cluster;
 
 use self::backend::LocalBackend;
@@ -39,6 +44,8 @@ pub struct Options {
     pub base_port: Option<u16>,
     /// The server's program. By default the one beside this program.
     pub node_binary: Option<PathBuf>,
+    /// Where to serve the page and `/metrics`. By default a free port of 127.0.0.1.
+    pub http: Option<SocketAddr>,
 }
 
 /// Why `zookeeper-operator local` could not start.
@@ -61,20 +68,29 @@ pub async fn run(options: Options) -> Result<(), StartError> {
         .unwrap_or_else(|| PathBuf::from(format!("{}.zke", manifest.name())));
     let mut backend = LocalBackend::open(&dir, manifest.name(), options.base_port, node)?;
     manifest.continue_from(backend.previous());
-    let mut console = Console::new(manifest.name());
+    let mut passes = Passes {
+        monitor: Monitor::default(),
+        name: Name::new(NAMESPACE, manifest.name()),
+        vigil: Vigil::since(Now::now()),
+        trouble: None,
+    };
+    passes.monitor.metrics.set_lease_held(true);
+    let address = web::serve(options.http, backend.ports(), &passes.monitor).await?;
+    let page = format!("http://{address}/");
+    let mut console = Console::new(manifest.name(), &page);
     console.line(&format!(
         "{} in {}; Ctrl-C stops it and keeps the data",
         manifest.name(),
         dir.display()
     ));
+    console.line(&format!("page at {page}, metrics at {page}metrics"));
     for note in backend.notes() {
         console.line(&note);
     }
     let mut signals = Signals::new()?;
-    let mut trouble = None;
     loop {
         follow(&mut manifest, &mut console);
-        let turn = turn(&manifest, &mut backend, &mut console, &mut trouble);
+        let turn = turn(&mut passes, &manifest, &mut backend, &mut console);
         let pause = tokio::select! {
             pause = turn => pause,
             () = signals.recv() => break,
@@ -112,42 +128,70 @@ fn follow(manifest: &mut Manifest, console: &mut Console) {
     }
 }
 
+/// The state that passes share.
+struct Passes {
+    monitor: Monitor,
+    name: Name,
+    vigil: Vigil,
+    /// The error of the last pass.
+    trouble: Option<String>,
+}
+
 /// Runs one pass and returns how long to pause after it.
 async fn turn(
+    passes: &mut Passes,
     manifest: &Manifest,
     backend: &mut LocalBackend,
     console: &mut Console,
-    trouble: &mut Option<String>,
 ) -> Duration {
+    let Passes {
+        monitor: Monitor { metrics, board },
+        name,
+        vigil,
+        trouble,
+    } = passes;
     let cluster: &Cluster = manifest.cluster();
     backend.set_ensemble(manifest.ensemble());
     let previous = backend.previous().clone();
-    let now = k8s_openapi::jiff::Timestamp::now();
+    let (begun, now) = (Instant::now(), Now::now());
     let say = &mut |plan: &Plan| console.plan(plan);
-    let outcome = pass(cluster, backend, &previous, trouble.as_deref(), now, say).await;
+    let error = trouble.as_deref();
+    let outcome = pass(cluster, backend, &previous, error, vigil, now, say).await;
+    metrics.pass_took(begun.elapsed());
     for note in backend.notes() {
         console.line(&note);
     }
-    match outcome {
+    let Outcome {
+        observed,
+        plan,
+        status,
+        done,
+    } = match outcome {
+        Ok(outcome) => outcome,
         Err(error) => {
+            metrics.pass_failed(error.class().name());
+            board.show_stored(name, Some(cluster), backend.previous(), Some(&error));
             tell(console, trouble, format!("cannot continue: {error}"));
+            return PAUSE_ERROR;
+        }
+    };
+    console.show(cluster, &status);
+    board.show(name, cluster, &status, Figures::of(&observed), now);
+    if let (Some(step), Some(done)) = (&plan.next, &done) {
+        board.step(name, step, done, now);
+    }
+    match (done, plan.waiting) {
+        (Some(Err(error)), _) => {
+            metrics.pass_failed(error.class().name());
+            tell(console, trouble, format!("that failed; retrying: {error}"));
             PAUSE_ERROR
         }
-        Ok(Outcome { plan, status, done }) => {
-            console.show(cluster, &status);
-            match (done, plan.waiting) {
-                (Some(Err(error)), _) => {
-                    tell(console, trouble, format!("that failed; retrying: {error}"));
-                    PAUSE_ERROR
-                }
-                (Some(Ok(())), _) => {
-                    *trouble = None;
-                    Duration::ZERO
-                }
-                (None, Some(_)) => PAUSE_WAITING,
-                (None, None) => PAUSE_AT_REST,
-            }
+        (Some(Ok(())), _) => {
+            *trouble = None;
+            Duration::ZERO
         }
+        (None, Some(_)) => PAUSE_WAITING,
+        (None, None) => PAUSE_AT_REST,
     }
 }
 
@@ -200,6 +244,8 @@ impl Signals {
     }
 }
 
+/// The label `namespace` of the metrics.
+const NAMESPACE: &str = "local";
 const PAUSE_WAITING: Duration = Duration::from_millis(100);
 const PAUSE_AT_REST: Duration = Duration::from_millis(300);
 const PAUSE_ERROR: Duration = Duration::from_secs(1);

@@ -28,6 +28,8 @@ pub struct Observed {
     /// True if the superuser password has been rejected for minutes, without a restart in that time. Members that know it
     /// but are not healthy are then no longer waited for.
     pub password_overdue: bool,
+    /// True if leaders may have come and gone since the last status, because no operator was watching.
+    pub unwatched: bool,
 }
 
 /// An ensemble's turn to be updated to the operator's new release.
@@ -95,8 +97,8 @@ pub struct Member {
     /// True if its volume was restored from a backup. The latest acknowledged writes may be missing, so an observer must
     /// not start before there is a leader to learn them from. For voters see [`Observed::is_copy_of_voter`].
     pub restored: bool,
-    /// True if its pod is being evicted, for example by a drain.
-    pub evicted: bool,
+    /// Why the cluster ends its pod, if it does.
+    pub disruption: Option<Disruption>,
     /// True if its volume is smaller than the manifest asks for.
     pub undersized: bool,
 }
@@ -124,6 +126,17 @@ pub struct PodFacts {
     pub is_joining: bool,
     /// True if it was deleted so recently that it may still shut down normally. Later it may be stuck, for example on its volume.
     pub is_just_deleted: bool,
+}
+
+/// Why the cluster ends a pod.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Disruption {
+    /// Somebody has asked for it through the Eviction API, as a drain does.
+    Eviction,
+    /// Its node needs the room or shuts down, or a more important pod takes its place.
+    Pressure,
+    /// Its node is out of reach or gone.
+    NodeLost,
 }
 
 /// Why a member does not run.
@@ -195,6 +208,17 @@ pub struct Answer {
     pub proposes: bool,
     /// True if its disk is full or hangs. It then acknowledges nothing, so no quorum can rely on it.
     pub disk_blocked: bool,
+    /// Its load, if it reported that. No plan depends on it.
+    pub load: Option<Load>,
+}
+
+/// The load of a member.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Load {
+    /// Open connections on its client port.
+    pub connections: u64,
+    /// Nodes in its tree.
+    pub znodes: u64,
 }
 
 /// The state that a member reports.
@@ -425,7 +449,7 @@ impl Member {
             trouble: None,
             condemned: None,
             restored: false,
-            evicted: false,
+            disruption: None,
             undersized: false,
         }
     }

@@ -11,7 +11,7 @@ use tokio::time::timeout;
 use zoo::answers::{Conf, Mode, Srvr};
 
 use crate::membership::{Address, Membership, Server, ServerId};
-use crate::observed::{Answer, State};
+use crate::observed::{Answer, Load, State};
 
 /// A member's answers.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -66,6 +66,7 @@ pub async fn ask(address: &str) -> Option<Report> {
             config_version,
             proposes,
             disk_blocked: Srvr(&srvr).is_disk_blocked(),
+            load: load_in(&srvr),
         },
         membership,
     })
@@ -114,6 +115,17 @@ fn parse_srvr(answer: &str) -> Option<(State, u64)> {
         Mode::Standalone => return None,
     };
     Some((state, srvr.zxid()?))
+}
+
+fn load_in(srvr: &str) -> Option<Load> {
+    let number = |label: &str| {
+        let rest = srvr.lines().find_map(|line| line.strip_prefix(label))?;
+        rest.trim().parse().ok()
+    };
+    Some(Load {
+        connections: number("Connections:")?,
+        znodes: number("Node count:")?,
+    })
 }
 
 fn id_in(answer: &str) -> Option<ServerId> {

@@ -158,6 +158,7 @@ fn settle(world: &mut Observed) {
             config_version: Some(committed.version),
             proposes: false,
             disk_blocked: false,
+            load: None,
         };
         member.answer = state.map(answer);
         member.pod.ready = member.pod.ready.map(|_| state.is_some());

@@ -35,6 +35,24 @@ pub fn are(ids: &[ServerId]) -> String {
 }
 
 impl Step {
+    /// All results of [`Self::kind`].
+    pub const KINDS: [&str; 14] = [
+        "Bootstrap",
+        "StartMembers",
+        "CreateMember",
+        "ReturnMember",
+        "JoinAsObserver",
+        "PromoteToVoter",
+        "RenameMembers",
+        "RemoveFromEnsemble",
+        "StopMembers",
+        "RetireMember",
+        "RestartMember",
+        "ReplaceMember",
+        "GrowVolume",
+        "RenderConfig",
+    ];
+
     /// The step's name, for status, events and metrics.
     pub fn kind(&self) -> &'static str {
         match self {

@@ -1,13 +1,14 @@
 //! Computes the status from what was observed and planned. Pure: the time is an argument.
 
 mod conditions;
+mod leader_changes;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use k8s_openapi::jiff::Timestamp;
 
 use crate::crd::ZooKeeperEnsembleStatus;
 use crate::crd::status::{
-    LeaderChanges, MemberStatus, MembershipStatus, OperationStatus, PendingUpdate, PlanStatus,
+    MemberStatus, MembershipStatus, OperationStatus, PendingUpdate, PlanStatus,
 };
 use crate::membership::{Membership, Role, ServerId};
 use crate::observed::{Instance, Member, Observed, State, Turn, epoch};
@@ -17,6 +18,7 @@ use crate::wanted::desired::Desired;
 
 pub(crate) use conditions::WAITS_FOR_TURN;
 pub use conditions::blocked;
+pub use leader_changes::Vigil;
 
 /// A point in time, as the status stores it.
 pub type Now = Timestamp;
@@ -51,7 +53,7 @@ pub fn compute(
             .collect(),
         leader: leader.map(|id| id.0),
         epoch: now_epoch.or(previous.epoch),
-        leader_changes: leader_changes(observed, plan, previous, now_epoch),
+        leader_changes: leader_changes::leader_changes(observed, plan, previous, now),
         initial: initial(observed, plan, previous),
         membership: observed
             .committed
@@ -202,47 +204,6 @@ fn operation(
                 .map(|committed| format!("{:x}", committed.version)),
         }),
     }
-}
-
-/// Counts a new epoch as a change of leader. It was planned if the previous leader was disturbed by one of our steps or
-/// if its pod was being evicted.
-fn leader_changes(
-    observed: &Observed,
-    plan: &Plan,
-    previous: &ZooKeeperEnsembleStatus,
-    now_epoch: Option<i64>,
-) -> LeaderChanges {
-    let mut changes = previous.leader_changes;
-    let evicted = |id: ServerId| {
-        observed
-            .members
-            .get(&id)
-            .is_some_and(|member| member.evicted)
-    };
-    // The leader may be gone before the caches show its eviction, since members answer faster than the caches update.
-    if changes.last_leader.is_some_and(|id| evicted(ServerId(id))) {
-        changes.expected_after_epoch = previous.epoch;
-    }
-    if let (Some(before), Some(now)) = (previous.epoch, now_epoch)
-        && now > before
-    {
-        if changes.expected_after_epoch == Some(before) {
-            changes.planned += 1;
-        } else {
-            changes.unplanned += 1;
-        }
-        changes.expected_after_epoch = None;
-    }
-    let leader = observed.leader();
-    changes.last_leader = leader.map(|id| id.0).or(changes.last_leader);
-    let disturbed = |step: &Step| leader.is_some_and(|leader| step.disturbs(leader));
-    if plan.next.as_ref().is_some_and(disturbed) || leader.is_some_and(evicted) {
-        changes.expected_after_epoch = now_epoch;
-    } else if leader.is_some() && plan.at_rest() {
-        // The leader survived whatever disturbed it, so a later change has another cause.
-        changes.expected_after_epoch = None;
-    }
-    changes
 }
 
 /// True if a status is worth writing. The members' progress changes all the time; if nothing else has changed, it is

@@ -347,6 +347,7 @@ impl World {
             config_version: Some(server.view.version),
             proposes: false,
             disk_blocked: full,
+            load: None,
         };
         Some(Report {
             id: Some(ServerId(server.id)),

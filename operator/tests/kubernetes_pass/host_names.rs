@@ -44,6 +44,7 @@ impl Members for Alone {
             config_version: Some(1 << 32),
             proposes: false,
             disk_blocked: false,
+            load: None,
         };
         Some(Report {
             id: Some(ServerId(1)),

@@ -42,6 +42,7 @@ impl Members for Denying {
                 config_version: Some(1 << 32),
                 proposes: false,
                 disk_blocked: false,
+                load: None,
             },
             membership: Some(Membership::parse(&lines).unwrap()),
         })

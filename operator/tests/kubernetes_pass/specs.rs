@@ -2,7 +2,8 @@
 
 use k8s_openapi::jiff::Timestamp;
 use operator::kubernetes::context::Memory;
-use operator::kubernetes::metrics::Metrics;
+use operator::kubernetes::show::show;
+use operator::monitor::Monitor;
 use serde_json::{Value, json};
 
 use super::api::ENSEMBLE;
@@ -63,12 +64,24 @@ async fn a_wrong_spec_leaves_the_last_valid_one_in_force_also_for_another_operat
     let ready = ready.unwrap();
     assert_eq!(ready.reason, "InvalidSpec");
     assert!(ready.message.contains("tickTime"), "{}", ready.message);
-    let metrics = Metrics::default();
-    let (cluster, now) = (outcome.cluster.unwrap(), Timestamp::UNIX_EPOCH);
-    metrics.show(&cluster, &outcome.status, outcome.voters, now);
-    let text = String::from_utf8(metrics.text().unwrap()).unwrap();
+    let monitor = Monitor::default();
+    let shown = |monitor: &Monitor, outcome| {
+        let (memory, now) = (Memory::default(), Timestamp::UNIX_EPOCH);
+        show(
+            &ctx,
+            &monitor.board,
+            &api.ensemble(),
+            &memory,
+            &outcome,
+            now,
+        );
+        monitor.text(now).unwrap()
+    };
+    let text = shown(&monitor, Ok(outcome));
     let series = r#"ensemble_voters{ensemble="demo",namespace="ns",state="wanted"} 1"#;
     assert!(text.contains(series), "{text}");
+    let stalled = r#"{condition="Stalled",ensemble="demo",namespace="ns",reason="InvalidSpec",status="true"} 1"#;
+    assert!(text.contains(stalled), "{text}");
     // A later release may reject what was valid. That must not affect running ensembles.
     edit(&|object| {
         let kept = &mut object["status"]["acceptedSpec"];
@@ -85,6 +98,10 @@ async fn a_wrong_spec_leaves_the_last_valid_one_in_force_also_for_another_operat
         words.contains("status.acceptedSpec cannot be read"),
         "{words}"
     );
+    // A new process, whose passes all fail, exports the stored status.
+    let text = shown(&Monitor::default(), Err(error));
+    assert!(text.contains(stalled), "{text}");
+    assert_eq!(text.matches("leader_changes_total{").count(), 7, "{text}");
 }
 
 #[tokio::test]

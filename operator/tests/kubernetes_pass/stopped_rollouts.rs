@@ -29,6 +29,7 @@ impl Members for Looking {
                 config_version: None,
                 proposes: false,
                 disk_blocked: false,
+                load: None,
             },
             membership: None,
         })

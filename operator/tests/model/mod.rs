@@ -132,6 +132,7 @@ impl World {
                 config_version: Some(node.config_version),
                 proposes: false,
                 disk_blocked: false,
+                load: None,
             };
             let member = Member {
                 retired: node.retired,

@@ -65,14 +65,22 @@ fn pods_that_are_gone_over_or_going() {
         json!({"metadata": {"deletionTimestamp": "2026-01-01T00:09:00Z"}}),
     );
     scene.claim(5, json!({}));
-    let evicted = json!([{"type": "DisruptionTarget", "status": "True"}]);
+    let evicted =
+        json!([{"type": "DisruptionTarget", "status": "True", "reason": "EvictionByEvictionAPI"}]);
     scene.pod(5, json!({"status": {"conditions": evicted}}));
+    for (id, reason) in [(6, "TerminationByKubelet"), (7, "PreemptionByScheduler")] {
+        scene.claim(id, json!({}));
+        let pressed = json!([{"type": "DisruptionTarget", "status": "True", "reason": reason}]);
+        scene.pod(id, json!({"status": {"conditions": pressed}}));
+    }
     scene.check(expect![[r#"
         1 voter Stopped founder
         2 voter Stopped founder
         3 voter New founder
         4 observer Stopping founder
         5 observer Running founder evicted
+        6 observer Running founder pressed
+        7 observer Running founder pressed
     "#]]);
     assert!(!ask_at(&scene.seen).contains_key(&ServerId(2)));
 }
@@ -344,7 +352,10 @@ fn a_pod_that_went_from_a_cordoned_node_was_drained() {
     };
     let drained = |scene: &Scene| -> Vec<u32> {
         let observed = scene.look().unwrap();
-        let evicted = observed.members.iter().filter(|(_, member)| member.evicted);
+        let evicted = observed
+            .members
+            .iter()
+            .filter(|(_, member)| member.disruption.is_some());
         evicted.map(|(id, _)| id.0).collect()
     };
     assert_eq!(

@@ -12,7 +12,7 @@ use operator::kubernetes::Settings;
 use operator::kubernetes::seen::{Contradiction, Seen, observed};
 use operator::membership::{Membership, ServerId};
 use operator::observed::query::Report;
-use operator::observed::{Answer, Member, Observed, State};
+use operator::observed::{Answer, Disruption, Member, Observed, State};
 use operator::plan::plan;
 use operator::wanted::cluster::Cluster;
 use operator::wanted::desired::desired;
@@ -167,6 +167,7 @@ impl Scene {
                 config_version: Some(1 << 32),
                 proposes: false,
                 disk_blocked: false,
+                load: None,
             },
             membership: Some(Membership::parse(&lines).unwrap()),
         };
@@ -289,7 +290,8 @@ fn words(observed: &Observed) -> String {
             ("founder", member.founder),
             ("retired", member.retired),
             ("replaced", member.replaced),
-            ("evicted", member.evicted),
+            ("evicted", member.disruption == Some(Disruption::Eviction)),
+            ("pressed", member.disruption == Some(Disruption::Pressure)),
             ("undersized", member.undersized),
         ] {
             if holds {

@@ -3,6 +3,8 @@
 use k8s_openapi::api::core::v1::{Node, NodeCondition, Pod, PodCondition};
 use kube::ResourceExt;
 
+use crate::observed::Disruption;
+
 /// True if a pod has finished. It never runs again, whatever its restart policy says. Nodes leave such pods behind
 /// after a graceful shutdown.
 pub(crate) fn has_ended(pod: &Pod) -> bool {
@@ -34,9 +36,20 @@ pub(crate) fn unscheduled(pod: &Pod) -> Option<&PodCondition> {
     of_pod(pod, "PodScheduled").filter(|condition| condition.status == "False")
 }
 
-/// True if a pod is being evicted.
-pub(crate) fn is_evicted(pod: &Pod) -> bool {
-    of_pod(pod, "DisruptionTarget").is_some_and(|condition| condition.status == "True")
+/// Why the cluster ends a pod, if it does.
+pub(crate) fn disruption(pod: &Pod) -> Option<Disruption> {
+    let target = of_pod(pod, "DisruptionTarget").filter(|it| it.status == "True");
+    let Some(target) = target else {
+        // The kubelet sets no condition if the pod has exceeded its own limit for storage.
+        let reason = pod.status.as_ref()?.reason.as_deref();
+        return (reason == Some("Evicted")).then_some(Disruption::Pressure);
+    };
+    match target.reason.as_deref()? {
+        "EvictionByEvictionAPI" => Some(Disruption::Eviction),
+        "TerminationByKubelet" | "PreemptionByScheduler" => Some(Disruption::Pressure),
+        "DeletionByTaintManager" | "DeletionByPodGC" => Some(Disruption::NodeLost),
+        _ => None,
+    }
 }
 
 /// True if a node accepts no new pods, for example during a drain.

@@ -52,7 +52,7 @@ pub(crate) fn member(
             .map(|pod| facts(pod, node, desired.template(role), seen, now))
             .unwrap_or_default(),
         trouble: trouble_of(parts, node),
-        evicted: parts.pod.is_some_and(condition::is_evicted),
+        disruption: parts.pod.and_then(condition::disruption),
         undersized: undersized(cluster, role, parts),
         ..Member::new(role, is(names::FOUNDER), address)
     }

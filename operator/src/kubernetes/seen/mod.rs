@@ -27,7 +27,7 @@ use crate::kubernetes::objects::names;
 use crate::kubernetes::objects::pod;
 use crate::membership::{Membership, Role, Server, ServerId};
 use crate::observed::query::Report;
-use crate::observed::{Instance, Member, Observed, State};
+use crate::observed::{Disruption, Instance, Member, Observed, State};
 use crate::plan::safety::healthy_voters;
 use crate::status::Now;
 use crate::wanted::cluster::Cluster;
@@ -164,7 +164,9 @@ pub fn observed(
         if !member.retired {
             health::condemn(cluster, &mut member, parts, seen, now);
         }
-        member.evicted |= status.is_some_and(|status| was_drained(status, *id, &member, seen));
+        if status.is_some_and(|status| was_drained(status, *id, &member, seen)) {
+            member.disruption = Some(Disruption::Eviction);
+        }
         observed.members.insert(*id, member);
     }
     let leader = observed.leader().and_then(|id| reports.get(&id));

@@ -1,7 +1,9 @@
 //! Another release of the operator: a newer definition, a new image for the members, two releases at once.
 
-use operator::kubernetes::metrics::Metrics;
 use operator::membership::ServerId;
+use operator::monitor::Monitor;
+use operator::monitor::board::Name;
+use operator::status::Now;
 use serde_json::{Value, json};
 
 use super::{NODES, applied, play, running};
@@ -131,7 +133,7 @@ fn two_releases_with_different_images_restart_nobody_and_name_each_other() {
 /// Two ensembles under one operator. A world holds one ensemble, so there are two, which share turns and metrics.
 struct Fleet {
     sims: [Sim; 2],
-    metrics: Metrics,
+    monitor: Monitor,
 }
 
 impl Fleet {
@@ -148,8 +150,8 @@ impl Fleet {
             sim.world.lock().settings.node_image = image.into();
             sim.restart(Watch::Fresh);
         }
-        let metrics = Metrics::default();
-        Ok(Self { sims, metrics })
+        let monitor = Monitor::default();
+        Ok(Self { sims, monitor })
     }
 
     /// Runs one pass over each ensemble, and hands the turns to the other one after each.
@@ -159,7 +161,11 @@ impl Fleet {
             sim.step().await?;
             let (last, now) = (sim.last.as_ref().unwrap(), sim.world.lock().store.now);
             let cluster = last.cluster.as_ref().unwrap();
-            self.metrics.show(cluster, &last.status, last.voters, now);
+            let (board, name) = (
+                &self.monitor.board,
+                Name::new(&cluster.namespace, &cluster.name),
+            );
+            board.show(&name, cluster, &last.status, last.figures, now);
             let [first, second] = self.sims.each_mut().map(|sim| &mut sim.operator.context);
             std::mem::swap(&mut first.turns, &mut second.turns);
         }
@@ -168,7 +174,7 @@ impl Fleet {
 
     /// The labels of those series of the update metric that are 1.
     fn updates(&self) -> Vec<String> {
-        let text = String::from_utf8(self.metrics.text().unwrap()).unwrap();
+        let text = self.monitor.text(Now::UNIX_EPOCH).unwrap();
         let series = text.lines().filter_map(|line| line.strip_suffix(" 1"));
         let labels = series.filter_map(|it| it.strip_prefix("zookeeper_operator_ensemble_update"));
         labels.map(str::to_owned).collect()

@@ -55,7 +55,7 @@ fn a_crash_after_a_cancelled_restart_of_the_leader_counts_as_unplanned() {
             changes["planned"] == 0 && changes["unplanned"] == 1,
             "{changes}"
         );
-        sim.assert_event("the change was unplanned");
+        sim.assert_event("the change was unplanned (cause: crash)");
         Ok(())
     });
 }

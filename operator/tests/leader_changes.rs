@@ -1,0 +1,294 @@
+//! Leader changes: how many are counted, with which cause, and what the metrics say about them.
+
+#![allow(clippy::unwrap_used, reason = "tests may panic")]
+
+mod demo;
+
+use expect_test::expect;
+use k8s_openapi::jiff::SignedDuration;
+use operator::crd::ZooKeeperEnsembleStatus;
+use operator::crd::leader_changes::{Cause, LeaderChanges};
+use operator::membership::ServerId;
+use operator::monitor::Monitor;
+use operator::monitor::board::{Figures, Name};
+use operator::observed::{Disruption, Instance, Member, Observed, State};
+use operator::plan::{Plan, Step, plan};
+use operator::status::{Now, Vigil, compute};
+use operator::wanted::cluster::Cluster;
+use operator::wanted::desired::desired;
+
+use demo::{at_rest, cluster};
+
+/// Three voters, of which member 1 leads epoch 1, and an operator that has seen that.
+struct Story {
+    cluster: Cluster,
+    world: Observed,
+    status: ZooKeeperEnsembleStatus,
+    vigil: Vigil,
+    now: Now,
+}
+
+impl Story {
+    fn new() -> Self {
+        let cluster = cluster("");
+        let mut story = Self {
+            world: at_rest(&cluster),
+            cluster,
+            status: ZooKeeperEnsembleStatus::default(),
+            vigil: Vigil::default(),
+            now: "2026-01-01T00:00:00Z".parse().unwrap(),
+        };
+        for id in 1..=3 {
+            let pod = &mut story.member(id).pod;
+            (pod.name, pod.uid) = (Some(format!("demo-{id}")), Some(format!("uid-{id}")));
+        }
+        story.elect(1, 1).pass(0);
+        story
+    }
+
+    fn member(&mut self, id: u32) -> &mut Member {
+        self.world.members.get_mut(&ServerId(id)).unwrap()
+    }
+
+    /// Changes member 1.
+    fn first(&mut self, change: impl FnOnce(&mut Member)) -> &mut Self {
+        change(self.member(1));
+        self
+    }
+
+    /// All members that answer follow a new leader.
+    fn elect(&mut self, leader: u32, epoch: u64) -> &mut Self {
+        for (id, member) in &mut self.world.members {
+            let Some(answer) = &mut member.answer else {
+                continue;
+            };
+            (answer.zxid, answer.epoch) = (epoch << 32, Some(epoch));
+            answer.state = match id.0 == leader {
+                true => State::Leader,
+                false => State::Follower,
+            };
+        }
+        self
+    }
+
+    /// A pass, some seconds after the last one.
+    fn pass(&mut self, after_s: i64) -> &mut Self {
+        let plan = plan(&self.cluster, &desired(&self.cluster), &self.world);
+        self.pass_with(after_s, &plan)
+    }
+
+    /// A pass that takes this step.
+    fn step(&mut self, step: Step) -> &mut Self {
+        let plan = Plan {
+            next: Some(step),
+            ..Plan::default()
+        };
+        self.pass_with(1, &plan)
+    }
+
+    fn pass_with(&mut self, after_s: i64, plan: &Plan) -> &mut Self {
+        self.now += SignedDuration::from_secs(after_s);
+        self.world.unwatched = self.vigil.is_broken(self.now);
+        let (cluster, desired) = (&self.cluster, desired(&self.cluster));
+        let status = compute(
+            cluster,
+            &desired,
+            &self.world,
+            plan,
+            &self.status,
+            None,
+            self.now,
+        );
+        self.vigil.note(&status, self.now);
+        self.status = serde_json::from_value(serde_json::to_value(status).unwrap()).unwrap();
+        self
+    }
+
+    fn new_operator(&mut self) -> &mut Self {
+        self.vigil = Vigil::default();
+        self
+    }
+
+    /// The counts that are not 0.
+    fn counts(&self) -> String {
+        let changes = &self.status.leader_changes;
+        let counted = Cause::ALL.into_iter().filter(|it| changes.count(*it) > 0);
+        let counts = counted.map(|it| format!("{} {}", it.name(), changes.count(it)));
+        counts.collect::<Vec<_>>().join(", ")
+    }
+
+    fn shown(&self) -> Monitor {
+        let (monitor, figures) = (Monitor::default(), Figures::of(&self.world));
+        let board = &monitor.board;
+        board.show(&name(), &self.cluster, &self.status, figures, self.now);
+        monitor
+    }
+}
+
+fn name() -> Name {
+    Name::new("ns", "demo")
+}
+
+fn silent(member: &mut Member) {
+    member.answer = None;
+}
+
+fn dead(member: &mut Member) {
+    (member.answer, member.instance) = (None, Instance::Failed);
+}
+
+fn evicted(member: &mut Member) {
+    member.disruption = Some(Disruption::Eviction);
+}
+
+const RESTART: Step = Step::Restart { id: ServerId(1) };
+
+#[test]
+fn our_own_steps_are_planned_even_if_they_evict_the_pod() {
+    let mut story = Story::new();
+    story.step(RESTART).first(evicted).pass(1);
+    assert_eq!(story.elect(2, 2).pass(1).counts(), "restart 1");
+    let (ids, version) = (vec![ServerId(2)], 0);
+    story.step(Step::Remove { ids, version });
+    assert_eq!(story.elect(3, 3).pass(1).counts(), "restart 1, scaling 1");
+    let changes = &story.status.leader_changes;
+    assert_eq!((changes.planned, changes.unplanned), (2, 0));
+}
+
+#[test]
+fn an_eviction_is_a_drain_whenever_it_becomes_visible() {
+    let mut before = Story::new();
+    before.first(evicted).pass(1).elect(2, 2).pass(1);
+    let mut between = Story::new();
+    between.first(silent).pass(1).first(evicted).pass(1);
+    between.elect(2, 2).pass(1);
+    let mut together = Story::new();
+    together.first(evicted).elect(2, 2).pass(1);
+    let mut after = Story::new();
+    after.first(silent).elect(2, 2).pass(1);
+    after.first(evicted).pass(1);
+    for story in [before, between, together, after] {
+        assert_eq!(story.counts(), "drain 1");
+    }
+}
+
+#[test]
+fn an_eviction_that_was_called_off_excuses_nothing() {
+    let mut story = Story::new();
+    story.first(evicted).pass(1);
+    story.first(|it| it.disruption = None).pass(1);
+    assert_eq!(story.elect(2, 2).pass(1).counts(), "unknown 1");
+}
+
+#[test]
+fn pressure_is_unplanned_and_remembered_after_the_pod_is_gone() {
+    let mut story = Story::new();
+    story.first(|it| it.disruption = Some(Disruption::Pressure));
+    story.pass(1).first(silent);
+    story.first(|it| (it.disruption, it.pod.uid) = (None, None));
+    assert_eq!(story.elect(2, 2).pass(1).counts(), "pressure 1");
+    assert_eq!(story.status.leader_changes.unplanned, 1);
+}
+
+#[test]
+fn a_silent_leader_has_crashed_if_the_kubelet_says_so_soon() {
+    let mut story = Story::new();
+    assert_eq!(story.first(silent).elect(2, 2).pass(1).counts(), "");
+    let text = story.shown().text(story.now).unwrap();
+    assert!(text.contains(r#"epoch{ensemble="demo",namespace="ns"} 1"#));
+    story.first(|it| it.pod.restarts += 1);
+    assert_eq!(story.pass(2).counts(), "crash 1");
+    assert_eq!(story.pass(9).counts(), "crash 1");
+}
+
+#[test]
+fn a_leader_that_stays_silent_or_returns_unharmed_was_cut_off() {
+    let mut story = Story::new();
+    story.first(silent).elect(2, 2).pass(1);
+    assert_eq!(story.pass(5).counts(), "partition 1");
+    let mut story = Story::new();
+    story.first(silent).pass(1).elect(2, 2).pass(1);
+    story.member(1).answer = story.member(3).answer.clone();
+    assert_eq!(story.pass(1).counts(), "partition 1");
+}
+
+#[test]
+fn a_change_that_uses_up_two_epochs_counts_once() {
+    let mut story = Story::new();
+    assert_eq!(story.first(dead).elect(2, 3).pass(5).counts(), "crash 1");
+    let mut story = Story::new();
+    story.step(RESTART).elect(2, 3).pass(1);
+    assert_eq!(story.counts(), "restart 1");
+    // The operator has seen the leader of the short epoch.
+    let mut story = Story::new();
+    story.step(RESTART).elect(2, 2).pass(1).elect(3, 3).pass(1);
+    assert_eq!(story.counts(), "restart 1");
+    // Another operator has taken over in the middle.
+    let mut story = Story::new();
+    story.step(RESTART).new_operator().elect(2, 3).pass(20);
+    assert_eq!(story.counts(), "restart 1");
+}
+
+#[test]
+fn a_crash_right_after_a_change_is_another_change() {
+    let mut story = Story::new();
+    story.step(RESTART).elect(2, 2).pass(1);
+    dead(story.member(2));
+    assert_eq!(story.elect(3, 3).pass(1).counts(), "restart 1, crash 1");
+}
+
+#[test]
+fn changes_that_nobody_watched_are_counted_by_epoch() {
+    let mut story = Story::new();
+    story.new_operator().first(dead).pass(5);
+    assert_eq!(story.elect(2, 5).pass(1).counts(), "crash 1, unknown 3");
+    let mut story = Story::new();
+    story.step(RESTART).elect(2, 4).pass(600);
+    assert_eq!(story.counts(), "restart 1, unknown 2");
+}
+
+#[test]
+fn the_history_keeps_the_last_ten() {
+    let mut story = Story::new();
+    for epoch in 2..=15 {
+        story.elect(2, epoch).pass(5);
+    }
+    let history = &story.status.leader_changes.history;
+    assert_eq!((history.len(), history[9].epoch), (10, 15));
+    assert_eq!(story.counts(), "unknown 14");
+}
+
+#[test]
+fn a_status_of_another_release_keeps_its_totals() {
+    let mut story = Story::new();
+    let old = "{planned: 4, unplanned: 2, lastLeader: 1, suspectedCause: meteor}";
+    story.status.leader_changes = serde_yaml::from_str::<LeaderChanges>(old).unwrap();
+    story.pass(1).first(dead).elect(2, 2).pass(1);
+    assert_eq!(story.counts(), "restart 4, crash 1, unknown 2");
+}
+
+#[test]
+fn the_metrics_name_the_last_change_and_never_fall() {
+    let mut story = Story::new();
+    let outdated = story.status.clone();
+    story.first(dead).pass(1).elect(2, 2).pass(2);
+    let last = &story.status.leader_changes.history[0];
+    assert_eq!(last.leaderless_ms, Some(2_000));
+    let monitor = story.shown();
+    monitor.board.show_stored(&name(), None, &outdated, None);
+    let text = monitor.text(story.now).unwrap();
+    let lines = text.lines().filter(|it| !it.starts_with('#'));
+    let lines: Vec<&str> = lines.filter(|it| it.contains("leader_change")).collect();
+    expect![[r#"
+        zookeeper_operator_last_leader_change_info{cause="crash",ensemble="demo",namespace="ns",new_leader="2",old_leader="1",planned="false"} 1
+        zookeeper_operator_last_leader_change_timestamp_seconds{ensemble="demo",namespace="ns"} 1767225603
+        zookeeper_operator_leader_changes_total{cause="crash",ensemble="demo",namespace="ns",planned="false"} 1
+        zookeeper_operator_leader_changes_total{cause="drain",ensemble="demo",namespace="ns",planned="true"} 0
+        zookeeper_operator_leader_changes_total{cause="partition",ensemble="demo",namespace="ns",planned="false"} 0
+        zookeeper_operator_leader_changes_total{cause="pressure",ensemble="demo",namespace="ns",planned="false"} 0
+        zookeeper_operator_leader_changes_total{cause="restart",ensemble="demo",namespace="ns",planned="true"} 0
+        zookeeper_operator_leader_changes_total{cause="scaling",ensemble="demo",namespace="ns",planned="true"} 0
+        zookeeper_operator_leader_changes_total{cause="unknown",ensemble="demo",namespace="ns",planned="false"} 0"#]].assert_eq(&lines.join("\n"));
+    monitor.board.forget(&name());
+    assert!(!monitor.text(story.now).unwrap().contains("demo"));
+}

@@ -113,8 +113,8 @@ networkPolicy:
 
 monitoring:
   podMonitor:
-    ## Create a PodMonitor for the operator's metrics.
-    enabled: false
+    ## Create a PodMonitor for the operator's metrics. `auto` does so if the cluster knows PodMonitors.
+    enabled: auto
     ## Labels for the PodMonitor, by which Prometheus selects it.
     labels: {}
     ## Scrape interval. Defaults to that of Prometheus.
@@ -124,8 +124,8 @@ monitoring:
     ## Relabelings of its metrics.
     metricRelabelings: []
   ensemblePodMonitor:
-    ## Create a PodMonitor for the metrics of all servers in the watched namespaces.
-    enabled: false
+    ## Create a PodMonitor for the metrics of all servers in the watched namespaces. `auto` does so if the cluster knows PodMonitors.
+    enabled: auto
     ## Labels for the PodMonitor, by which Prometheus selects it.
     labels: {}
     ## Scrape interval. Defaults to that of Prometheus.

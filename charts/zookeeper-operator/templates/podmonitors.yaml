@@ -6,7 +6,7 @@
   {{- with .monitor.interval }}
   interval: {{ . }}
   {{- end }}
-  {{- with .monitor.relabelings }}
+  {{- with concat .relabelings .monitor.relabelings }}
   relabelings:
     {{- toYaml . | nindent 4 }}
   {{- end }}
@@ -15,8 +15,9 @@
     {{- toYaml . | nindent 4 }}
   {{- end }}
 {{- end -}}
+{{- $known := .Capabilities.APIVersions.Has "monitoring.coreos.com/v1/PodMonitor" }}
 {{- with .Values.monitoring.podMonitor }}
-{{- if .enabled }}
+{{- if and .enabled (or $known (ne (toString .enabled) "auto")) }}
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
@@ -27,11 +28,11 @@ spec:
     matchLabels:
       {{- include "operator.selector" $ | nindent 6 }}
   podMetricsEndpoints:
-    {{- include "operator.endpoint" (dict "port" "http" "monitor" .) | nindent 4 }}
+    {{- include "operator.endpoint" (dict "port" "http" "monitor" . "relabelings" list) | nindent 4 }}
 {{- end }}
 {{- end }}
 {{- with .Values.monitoring.ensemblePodMonitor }}
-{{- if .enabled }}
+{{- if and .enabled (or $known (ne (toString .enabled) "auto")) }}
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
@@ -50,10 +51,11 @@ spec:
       app.kubernetes.io/name: zookeeper
       app.kubernetes.io/managed-by: zookeeper-operator
   podTargetLabels:
-    - zookeeper.ensemble.dev/ensemble
     - zookeeper.ensemble.dev/role
-    - zookeeper.ensemble.dev/id
   podMetricsEndpoints:
-    {{- include "operator.endpoint" (dict "port" "http-metrics" "monitor" .) | nindent 4 }}
+    {{- /* With "namespace", which every target has, these labels join the members' series with the operator's. */}}
+    {{- $ensemble := dict "action" "replace" "sourceLabels" (list "__meta_kubernetes_pod_label_zookeeper_ensemble_dev_ensemble") "targetLabel" "ensemble" }}
+    {{- $member := dict "action" "replace" "sourceLabels" (list "__meta_kubernetes_pod_label_zookeeper_ensemble_dev_id") "targetLabel" "member" }}
+    {{- include "operator.endpoint" (dict "port" "http-metrics" "monitor" . "relabelings" (list $ensemble $member)) | nindent 4 }}
 {{- end }}
 {{- end }}

@@ -155,6 +155,33 @@ fn on_openshift_the_cluster_chooses_the_users() -> Result<()> {
 }
 
 #[test]
+fn pod_monitors_come_by_default_where_the_cluster_knows_them() -> Result<()> {
+    let known = ["monitoring.coreos.com/v1/PodMonitor"];
+    let set = |to: bool| {
+        format!(
+            "monitoring: {{podMonitor: {{enabled: {to}}}, ensemblePodMonitor: {{enabled: {to}}}}}"
+        )
+    };
+    let count = |objects: Vec<Value>| of_kind(&objects, "PodMonitor").len();
+    ensure!(count(render("")?) == 0);
+    ensure!(count(render(&set(true))?) == 2);
+    ensure!(count(render_for(&known, &set(false))?) == 0);
+    let own =
+        "monitoring: {ensemblePodMonitor: {relabelings: [{targetLabel: team, replacement: a}]}}";
+    let objects = render_for(&known, own)?;
+    let targets = |monitor: &Value| -> Vec<Value> {
+        let relabelings = monitor["spec"]["podMetricsEndpoints"][0]["relabelings"].as_array();
+        let relabelings = relabelings.into_iter().flatten();
+        relabelings.map(|it| it["targetLabel"].clone()).collect()
+    };
+    let monitors = of_kind(&objects, "PodMonitor");
+    let labels: Vec<Value> = monitors.iter().copied().flat_map(targets).collect();
+    ensure!(monitors.len() == 2, "{monitors:?}");
+    ensure!(labels == ["ensemble", "member", "team"], "{labels:?}");
+    Ok(())
+}
+
+#[test]
 fn labels_of_the_user_stand_once_and_leave_the_selector_alone() -> Result<()> {
     let values = "commonLabels: {app.kubernetes.io/part-of: shop, app.kubernetes.io/name: x}\npodLabels: {app.kubernetes.io/part-of: till}";
     let text = helm(

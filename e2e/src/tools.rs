@@ -1,5 +1,7 @@
-//! Provides the programs that the tests run: Apache ZooKeeper (from Maven), kazoo (from pip), and our own binaries
-//! (from cargo). Missing programs are downloaded once into a cache folder. If that fails, the test fails; it is never
+//! Provides the programs that the tests run: Apache ZooKeeper (from Maven), kazoo and Playwright (from pip), Chromium, and
+//! our own binaries (from cargo).
+//!
+//! Missing programs are downloaded once into a cache folder. If that fails, the test fails; it is never
 //! skipped.
 
 use std::fs::{self, File};
@@ -14,6 +16,7 @@ use crate::report::say;
 /// The Apache release that our server is compared with.
 pub const APACHE_VERSION: &str = "3.9.5";
 const KAZOO: &str = "kazoo==2.11.*";
+const BROWSER: [&str; 2] = ["playwright==1.66.*", "axe-playwright-python==0.1.8"];
 const DEPENDENCY_PLUGIN: &str =
     "org.apache.maven.plugins:maven-dependency-plugin:3.6.1:copy-dependencies";
 
@@ -57,25 +60,36 @@ pub fn apache_class_path() -> Result<&'static str> {
 /// A Python interpreter with kazoo, in its own virtual environment.
 pub fn python() -> Result<&'static Path> {
     static PYTHON: OnceLock<PathBuf> = OnceLock::new();
-    once(&PYTHON, || {
-        let dir = cache_dir()?.join("python");
-        provision(&dir, || {
-            need("python3", "python3")?;
-            let venv = || {
-                run(Command::new("python3")
-                    .args(["-m", "venv", "--clear"])
-                    .arg(&dir))
-            };
-            if venv().is_err() {
-                install("python3-venv")?;
-                venv()?;
-            }
-            say(format!("downloading {KAZOO} with pip"));
-            run(Command::new(dir.join("bin/pip")).args(["install", "--quiet", KAZOO]))
-        })?;
-        Ok(dir.join("bin/python"))
-    })
-    .map(PathBuf::as_path)
+    once(&PYTHON, || environment("python", &[KAZOO])).map(PathBuf::as_path)
+}
+
+/// A Python interpreter with Playwright and axe-core. They drive the `chromium` on the path, which is installed if it
+/// is missing.
+pub fn browser_python() -> Result<PathBuf> {
+    need("chromium", "chromium")?;
+    environment("browser", &BROWSER)
+}
+
+/// The interpreter of a virtual environment with these packages.
+fn environment(name: &str, packages: &[&str]) -> Result<PathBuf> {
+    let dir = cache_dir()?.join(name);
+    provision(&dir, || {
+        need("python3", "python3")?;
+        let venv = || {
+            run(Command::new("python3")
+                .args(["-m", "venv", "--clear"])
+                .arg(&dir))
+        };
+        if venv().is_err() {
+            install("python3-venv")?;
+            venv()?;
+        }
+        say(format!("downloading {} with pip", packages.join(" and ")));
+        run(Command::new(dir.join("bin/pip"))
+            .args(["install", "--quiet"])
+            .args(packages))
+    })?;
+    Ok(dir.join("bin/python"))
 }
 
 /// Our server's binary: the file in `ZOOKEEPER_NODE`, or else a release build made with cargo.

@@ -5,6 +5,7 @@ mod kazoo;
 mod kill;
 mod mixed;
 mod operator;
+mod page;
 mod slow_readers;
 mod stories;
 

@@ -6,8 +6,8 @@
 mod demo;
 
 use expect_test::{Expect, expect};
-use node::status::VERSION;
 use node::status::Status;
+use node::status::VERSION;
 use node::storage::log_writer::DiskState;
 use operator::membership::{Role, ServerId};
 use operator::observed::query::ask;

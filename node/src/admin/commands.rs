@@ -184,7 +184,10 @@ impl Call<'_> {
         let ephemerals = facts::ephemerals(self.shared)?.into_iter();
         let ephemerals = object(ephemerals.map(|(session, paths)| (session.0, paths)));
         let expiry = ("expiry_time_to_session_ids", json!({}));
-        Ok(object([expiry, ("session_id_to_ephemeral_paths", ephemerals)]))
+        Ok(object([
+            expiry,
+            ("session_id_to_ephemeral_paths", ephemerals),
+        ]))
     }
 
     fn mask(&self) -> Value {

@@ -282,7 +282,9 @@ pub(super) fn ephemerals(shared: &Shared) -> Result<BTreeMap<SessionId, Vec<Stri
         (bytes <= limits::LISTED_BYTES).then(|| (owner, replica.tree().ephemerals(owner)))
     };
     let all: Option<_> = owners.into_iter().map(of).collect();
-    all.ok_or_else(|| "There are too many ephemeral nodes to list, or their paths are too long".into())
+    all.ok_or_else(|| {
+        "There are too many ephemeral nodes to list, or their paths are too long".into()
+    })
 }
 
 /// Makes a report that may take long. Such reports take turns, on another thread. `None` if the process ends.
@@ -290,7 +292,10 @@ pub(crate) async fn in_turn<T: Send + 'static>(
     shared: &Arc<Shared>,
     report: impl FnOnce(&Shared) -> T + Send + 'static,
 ) -> Option<T> {
-    let (turn, shared) = (shared.long_reports.clone().lock_owned().await, shared.clone());
+    let (turn, shared) = (
+        shared.long_reports.clone().lock_owned().await,
+        shared.clone(),
+    );
     let run = move || {
         let _turn = turn;
         report(&shared)

@@ -57,7 +57,9 @@ pub(crate) async fn answer(command: Command, argument: Vec<u8>, shared: &Arc<Sha
     }
     let make = move |shared: &Shared| text(command, &argument, shared);
     match command {
-        Cons | Crst | Dump | Stat | Wchc | Wchp | Wchs => facts::in_turn(shared, make).await.unwrap_or_default(),
+        Cons | Crst | Dump | Stat | Wchc | Wchp | Wchs => {
+            facts::in_turn(shared, make).await.unwrap_or_default()
+        }
         _ => make(shared),
     }
 }

@@ -88,7 +88,10 @@ impl LocalClients {
 
     /// The session of a connection; 0 if that has ended.
     pub(crate) fn session(&self, id: ConnectionId) -> SessionId {
-        SessionId(self.open(id).map_or(0, |it| it.session.load(Ordering::Relaxed)))
+        SessionId(
+            self.open(id)
+                .map_or(0, |it| it.session.load(Ordering::Relaxed)),
+        )
     }
 
     fn open(&self, id: ConnectionId) -> Option<Arc<Connection>> {

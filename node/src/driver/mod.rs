@@ -349,10 +349,15 @@ impl Driver {
         let member = self.server.member();
         // The audit log must see their transactions first.
         let has_work = self.audit.is_some() && !self.server.work().is_empty();
-        let is_done = |(session, ..): &mut (SessionId, _, _)| !has_work && !member.has_abandoned(*session);
+        let is_done =
+            |(session, ..): &mut (SessionId, _, _)| !has_work && !member.has_abandoned(*session);
         for (session, connection, writes) in self.abandoned.extract_if(.., is_done) {
-            writes.iter().for_each(|write| self.shared.outstanding.answered(write));
-            self.audit.iter_mut().for_each(|it| it.lost(session, connection));
+            writes
+                .iter()
+                .for_each(|write| self.shared.outstanding.answered(write));
+            self.audit
+                .iter_mut()
+                .for_each(|it| it.lost(session, connection));
         }
     }
 
@@ -436,9 +441,16 @@ impl Driver {
                     (Work::SetConfig { .. }, _) if self.shared.config.quorum.is_none() => continue,
                     (Work::Apply { entry, waiting, .. }, audit) => {
                         applied.add(metrics, entry);
-                        audit.iter_mut().for_each(|it| it.applies(entry, *waiting, &replica));
+                        audit
+                            .iter_mut()
+                            .for_each(|it| it.applies(entry, *waiting, &replica));
                     }
-                    (Work::Reply { connection, xid, .. }, Some(audit)) => {
+                    (
+                        Work::Reply {
+                            connection, xid, ..
+                        },
+                        Some(audit),
+                    ) => {
                         audit.refused(self.clients.session(*connection), *connection, *xid);
                     }
                     _ => {}

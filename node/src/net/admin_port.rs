@@ -167,7 +167,10 @@ impl Port {
         // The usual answers need no room, so that nobody can keep monitoring out.
         let bytes = u32::try_from(text.len().saturating_sub(SMALL_BYTES)).unwrap_or(u32::MAX);
         let Ok(_room) = self.room.clone().try_acquire_many_owned(bytes) else {
-            return refuse(StatusCode::SERVICE_UNAVAILABLE, "Too many large answers are unread; try again later");
+            return refuse(
+                StatusCode::SERVICE_UNAVAILABLE,
+                "Too many large answers are unread; try again later",
+            );
         };
         Ok((JSON, Bytes::from_owner(Unread { text, _room })).into_response())
     }

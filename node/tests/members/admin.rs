@@ -156,7 +156,14 @@ fn a_dump_of_very_long_paths_is_refused() {
     let (mut client, parent) = (ensemble.client(1), format!("/{}", "p".repeat(900_000)));
     assert_eq!(client.create(&parent).unwrap(), 0);
     let (op, path, acl) = (OpCode::Create, format!("{parent}/e"), AclList::open());
-    let create = Request::Create(CreateRequest { op, path, data: None, acl, flags: 3, ttl: -1 });
+    let create = Request::Create(CreateRequest {
+        op,
+        path,
+        data: None,
+        acl,
+        flags: 3,
+        ttl: -1,
+    });
     for _ in 0..20 {
         client.send(&create).unwrap();
         assert_eq!(client.answer().unwrap(), 0);

@@ -93,16 +93,26 @@ fn a_write_that_is_lost_with_the_quorum_is_not_taken_for_a_later_one_with_its_xi
     let (follower, mut client) = (3 - leader, ensemble.client(leader));
     ensemble.disk(follower).fill(0);
     client.ask_for("/first").unwrap();
-    wait("it waits", || ensemble.ask(leader, "mntr").contains("zk_outstanding_requests\t1\n"));
+    wait("it waits", || {
+        ensemble
+            .ask(leader, "mntr")
+            .contains("zk_outstanding_requests\t1\n")
+    });
     let session = client.session.clone();
     drop(client);
     ensemble.stop(follower);
     let read = || std::fs::read_to_string(&path).unwrap();
-    wait("its line", || read().contains("znode=/first\tznode_type=persistent\tresult=unknown"));
-    ensemble.disk(follower).set_faults(|faults| *faults = Default::default());
+    wait("its line", || {
+        read().contains("znode=/first\tznode_type=persistent\tresult=unknown")
+    });
+    ensemble
+        .disk(follower)
+        .set_faults(|faults| *faults = Default::default());
     ensemble.run(follower);
     (1..=2).for_each(|id| ensemble.wait_until_serving(id));
     let mut client = ensemble.client_of(leader, session).unwrap();
     assert_eq!(client.create("/second").unwrap(), 0);
-    wait("its line", || read().contains("znode=/second\tznode_type=persistent\tresult=success"));
+    wait("its line", || {
+        read().contains("znode=/second\tznode_type=persistent\tresult=success")
+    });
 }

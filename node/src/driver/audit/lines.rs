@@ -34,13 +34,26 @@ impl Record {
     pub(super) fn text(&self, user: &str, is_json: bool) -> String {
         let lines = match self {
             Self::Server(operation, result) => {
-                vec![line([("user", user), ("operation", operation), ("result", result)])]
+                vec![line([
+                    ("user", user),
+                    ("operation", operation),
+                    ("result", result),
+                ])]
             }
             Self::Write(write, txn) => of_write(write, txn.as_ref()),
             Self::Ended(session, paths) => {
-                let (session, operation) = (session.to_string(), "ephemeralZNodeDeletionOnSessionCloseOrExpire");
-                let who = line([("session", &session), ("user", user), ("operation", operation)]);
-                let deleted = |path: &String| [&who[..], &line([("znode", path), ("result", "success")])].concat();
+                let (session, operation) = (
+                    session.to_string(),
+                    "ephemeralZNodeDeletionOnSessionCloseOrExpire",
+                );
+                let who = line([
+                    ("session", &session),
+                    ("user", user),
+                    ("operation", operation),
+                ]);
+                let deleted = |path: &String| {
+                    [&who[..], &line([("znode", path), ("result", "success")])].concat()
+                };
                 paths.iter().map(deleted).collect()
             }
         };
@@ -94,7 +107,11 @@ fn of_write(write: &WriteRequest, txn: Option<&Txn>) -> Vec<Line> {
         }
         (Some(txn), request) => ("success", Vec::from_iter(done(txn, request.as_ref()))),
     };
-    let ip = write.ids.iter().find(|id| id.scheme == "ip").map_or("", |id| &id.id);
+    let ip = write
+        .ids
+        .iter()
+        .find(|id| id.scheme == "ip")
+        .map_or("", |id| &id.id);
     let (session, users) = (write.session.to_string(), users(&write.ids));
     let short: String = users.chars().take(USER_CHARACTERS).collect();
     let whole = |(at, change)| {
@@ -125,7 +142,9 @@ fn wanted(request: &Request) -> Option<Line> {
 
 fn done(txn: &Txn, request: Option<&Request>) -> Option<Line> {
     match (txn, request) {
-        (Txn::Create(txn), Some(Request::Create(create))) => change("create", &txn.path, node_type(create)),
+        (Txn::Create(txn), Some(Request::Create(create))) => {
+            change("create", &txn.path, node_type(create))
+        }
         (Txn::Create(txn), _) => change("create", &txn.path, None),
         (Txn::Delete { path }, _) => change("delete", path, None),
         (Txn::SetData { path, .. }, _) => change("setData", path, None),

@@ -42,21 +42,30 @@ impl Audit {
             None => Box::new(io::stdout()),
             Some(path) => {
                 let file = File::options().append(true).create(true).open(path);
-                Box::new(file.with_context(|| format!("cannot open {}; correct audit.file", path.display()))?)
+                Box::new(file.with_context(|| {
+                    format!("cannot open {}; correct audit.file", path.display())
+                })?)
             }
         };
         let (records, received) = mpsc::channel::<(Record, usize)>();
         let queued_bytes = Arc::new(AtomicUsize::new(0));
         let (queued, counter, is_json) = (queued_bytes.clone(), shared.clone(), settings.is_json);
-        let user = std::env::var("USER").unwrap_or_else(|_| rustix::process::getuid().as_raw().to_string());
+        let user = std::env::var("USER")
+            .unwrap_or_else(|_| rustix::process::getuid().as_raw().to_string());
         let write_all = move || {
             for (record, bytes) in received {
                 let written = out.write_all(record.text(&user, is_json).as_bytes());
-                counter.metrics.counted.audit_lost.add(written.is_err().into());
+                counter
+                    .metrics
+                    .counted
+                    .audit_lost
+                    .add(written.is_err().into());
                 queued.fetch_sub(bytes, Ordering::Relaxed);
             }
         };
-        std::thread::Builder::new().name("audit".into()).spawn(write_all)?;
+        std::thread::Builder::new()
+            .name("audit".into())
+            .spawn(write_all)?;
         Ok(Self {
             waiting: BTreeMap::new(),
             records,
@@ -126,7 +135,11 @@ impl Audit {
     }
 
     /// Takes the oldest such write.
-    fn take(&mut self, session: SessionId, is_it: impl Fn(ConnectionId, &WriteRequest) -> bool) -> Option<WriteRequest> {
+    fn take(
+        &mut self,
+        session: SessionId,
+        is_it: impl Fn(ConnectionId, &WriteRequest) -> bool,
+    ) -> Option<WriteRequest> {
         let waiting = self.waiting.get_mut(&session)?;
         let at = waiting.iter().position(|(of, write)| is_it(*of, write))?;
         let (_, write) = waiting.remove(at)?;

@@ -44,7 +44,11 @@ impl Task {
     /// Processes the requests that have arrived.
     pub(super) async fn process(&mut self) -> Pause {
         match self.state {
-            State::New => match self.input.first_chunk().and_then(|word| Command::parse(*word)) {
+            State::New => match self
+                .input
+                .first_chunk()
+                .and_then(|word| Command::parse(*word))
+            {
                 Some(command) => Box::pin(self.answer_word(command)).await,
                 None => self.handshake(),
             },
@@ -71,7 +75,8 @@ impl Task {
             return Pause::Input;
         };
         let text = four_letter::answer(command, argument.to_vec(), &self.shared).await;
-        self.connection.push(|out| out.extend_from_slice(text.as_bytes()));
+        self.connection
+            .push(|out| out.extend_from_slice(text.as_bytes()));
         self.end()
     }
 

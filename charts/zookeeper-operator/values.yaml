@@ -135,42 +135,25 @@ monitoring:
     ## Relabelings of their metrics.
     metricRelabelings: []
   prometheusRule:
-    ## Create a PrometheusRule with the alerts.
+    ## Create a PrometheusRule with the alerts and the recording rules.
     enabled: false
     ## Labels for the PrometheusRule, by which Prometheus selects it.
     labels: {}
     ## Additional labels for every alert.
     alertLabels: {}
-    ## URL at which your operators find the operations guide. Each alert links to its own section there.
-    runbookUrl: docs/operations.md
-    withoutLeader:
-      ## Alert on an ensemble without a leader.
-      enabled: true
-      ## Seconds without a leader before the alert fires.
-      seconds: 60
-      ## Severity of the alert.
-      severity: critical
-    unplannedLeaderChange:
-      ## Alert on a leader change that neither the operator nor a drain has caused.
-      enabled: true
-      ## Minutes for which the alert fires after the change.
-      minutes: 15
-      ## Severity of the alert.
-      severity: warning
-    operatorBlind:
-      ## Alert if the operator cannot watch the resources that it needs.
-      enabled: true
-      ## Minutes before the alert fires.
-      minutes: 10
-      ## Severity of the alert.
-      severity: warning
-    operatorNotActing:
-      ## Alert if no operator is active. The other alerts do not work then.
-      enabled: true
-      ## Minutes before the alert fires.
-      minutes: 5
-      ## Severity of the alert.
-      severity: warning
+    ## URL of the folder `docs/runbooks`, in your copy of this repository. Each alert links to `NAME.md` there.
+    runbookUrl: docs/runbooks
+    ## Settings for single alerts, by name: `enabled`, `severity`, `for` and `threshold`. Example: `ZooKeeperSlowFlush: {threshold: 0.1, for: 5m}`.
+    alerts: {}
+  dashboards:
+    ## Create ConfigMaps with the Grafana dashboards. They need the recording rules of `monitoring.prometheusRule`.
+    enabled: false
+    ## Labels for the ConfigMaps, by which Grafana's sidecar selects them.
+    labels: {grafana_dashboard: "1"}
+    ## Annotations for the ConfigMaps, for example to choose a folder.
+    annotations: {}
+    ## Namespace of the ConfigMaps. Defaults to that of the release.
+    namespace: ""
 
 test:
   ## Timeout of `helm test` in seconds.

@@ -1,111 +1,125 @@
-//! Tests the alerts: `promtool` runs the chart's unit tests, and each alert must have a description and a runbook.
+//! Tests the rules: `promtool` runs their unit tests, each alert has a runbook, and the chart installs the plain files.
 
+use std::collections::BTreeSet;
 use std::fs;
+use std::path::PathBuf;
 use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::render::{chart, output, render, the, tool};
 
-const ENABLED: &str = "monitoring: {prometheusRule: {enabled: true}}";
+/// The files in a folder of the chart, sorted by name.
+pub(crate) fn files(folder: &str) -> Result<Vec<PathBuf>> {
+    let entries = fs::read_dir(chart().join(folder))?;
+    let mut paths = entries
+        .map(|entry| Ok(entry?.path()))
+        .collect::<Result<Vec<_>>>()?;
+    paths.sort();
+    Ok(paths)
+}
 
-fn rules(values: &str) -> Result<Vec<Value>> {
-    let objects = render(values)?;
-    let rules = the(&objects, "PrometheusRule")?["spec"]["groups"][0]["rules"].clone();
-    rules.as_array().cloned().context("the group has no rules")
+/// The parsed YAML files in a folder of the chart.
+pub(crate) fn documents(folder: &str) -> Result<Vec<Value>> {
+    let parse =
+        |path: PathBuf| -> Result<Value> { Ok(serde_yaml::from_str(&fs::read_to_string(path)?)?) };
+    files(folder)?.into_iter().map(parse).collect()
+}
+
+/// The items of a list; none if the value is not a list.
+pub(crate) fn items(list: &Value) -> impl Iterator<Item = &Value> {
+    list.as_array().into_iter().flatten()
+}
+
+/// The rules of a rule file, or of the spec of a PrometheusRule.
+pub(crate) fn rules(file: &Value) -> impl Iterator<Item = &Value> {
+    items(&file["groups"]).flat_map(|group| items(&group["rules"]))
 }
 
 #[test]
-fn promtool_passes_the_alerts_tests() -> Result<()> {
-    let objects = render(ENABLED)?;
-    let spec = &the(&objects, "PrometheusRule")?["spec"];
-    let dir = tempfile::tempdir()?;
-    let path = dir.path().join("rules.yaml");
-    fs::write(&path, serde_yaml::to_string(spec)?)?;
-    fs::copy(
-        chart().join("tests/alerts.yaml"),
-        dir.path().join("alerts.yaml"),
-    )?;
+fn promtool_accepts_the_rules_and_passes_their_tests() -> Result<()> {
     let promtool = tool("promtool")?;
     output(
         Command::new(&promtool)
             .args(["check", "rules", "--lint=all", "--lint-fatal"])
-            .arg(&path),
+            .args(files("files/rules")?),
     )?;
     output(
         Command::new(&promtool)
             .args(["test", "rules"])
-            .arg(dir.path().join("alerts.yaml")),
+            .args(files("tests")?),
     )?;
-
-    // The unit tests must fail if an alert is wrong.
-    let text = fs::read_to_string(&path)?;
-    for (right, wrong) in [
-        ("min_over_time", "max_over_time"),
-        (">= 60", ">= 6000"),
-        ("planned=\"false\"", "planned=\"true\""),
-    ] {
-        let mutant = text.replace(right, wrong);
-        ensure!(mutant != text, "{right} is not in the rules");
-        fs::write(&path, mutant)?;
-        let passes = Command::new(&promtool)
-            .args(["test", "rules"])
-            .arg(dir.path().join("alerts.yaml"))
-            .output()?
-            .status
-            .success();
-        ensure!(
-            !passes,
-            "the unit tests pass with {wrong} instead of {right}"
-        );
-    }
     Ok(())
 }
 
 #[test]
-fn every_alert_says_what_it_is_and_what_to_do() -> Result<()> {
-    let guide = fs::read_to_string(chart().join("../../docs/operations.md"))?.to_lowercase();
-    let rules = rules(ENABLED)?;
-    ensure!(rules.len() == 4);
-    for rule in rules {
-        let name = rule["alert"].as_str().context("the alert has no name")?;
+fn every_alert_has_a_tested_text_and_a_runbook() -> Result<()> {
+    let repository = chart().join("../..");
+    let tests = documents("tests")?;
+    let tested: BTreeSet<&str> = tests
+        .iter()
+        .flat_map(|file| items(&file["tests"]))
+        .flat_map(|test| items(&test["alert_rule_test"]))
+        .filter(|check| items(&check["exp_alerts"]).next().is_some())
+        .filter_map(|check| check["alertname"].as_str())
+        .collect();
+    let mut pages = BTreeSet::from(["README.md".to_owned()]);
+    for rule in documents("files/rules")?.iter().flat_map(rules) {
+        let Some(name) = rule["alert"].as_str() else {
+            continue;
+        };
+        ensure!(tested.contains(name), "no unit test has the text of {name}");
         let words = |key: &str| rule["annotations"][key].as_str().unwrap_or_default();
         ensure!(
             !words("summary").is_empty() && words("description").len() > 80,
             "{name}"
         );
-        let heading = name.to_lowercase();
-        ensure!(
-            words("runbook_url") == format!("docs/operations.md#{heading}"),
-            "{name}: {}",
-            words("runbook_url")
-        );
-        ensure!(
-            guide.contains(&format!("\n### {heading}\n")),
-            "docs/operations.md has no heading {name}"
-        );
         ensure!(rule["labels"]["severity"].is_string(), "{name}");
+        let path = format!("docs/runbooks/{name}.md");
+        ensure!(words("runbook_url") == path, "{name}");
+        let runbook = fs::read_to_string(repository.join(&path)).context(path)?;
+        ensure!(
+            runbook.starts_with(&format!("# {name}\n")) && runbook.contains("```"),
+            "the runbook of {name} needs its title and a command"
+        );
+        pages.insert(format!("{name}.md"));
+    }
+    for entry in fs::read_dir(repository.join("docs/runbooks"))? {
+        let page = entry?.file_name().to_string_lossy().into_owned();
+        ensure!(pages.contains(&page), "there is no alert for {page}");
     }
     Ok(())
 }
 
 #[test]
-fn alerts_can_be_labelled_and_turned_off() -> Result<()> {
-    let some = "monitoring: {prometheusRule: {enabled: true, runbookUrl: 'https://guide.test', alertLabels: {team: infra}, \
-                withoutLeader: {enabled: false}, unplannedLeaderChange: {minutes: 5, severity: page}, operatorNotActing: {enabled: false}, operatorBlind: {enabled: false}}}";
-    let rules = rules(some)?;
-    ensure!(rules.len() == 1);
-    let labels = serde_json::json!({"severity": "page", "team": "infra"});
-    ensure!(rules[0]["labels"] == labels, "{}", rules[0]["labels"]);
-    ensure!(
-        rules[0]["expr"]
-            .as_str()
-            .is_some_and(|it| it.contains("[5m]"))
-    );
-    ensure!(
-        rules[0]["annotations"]["runbook_url"]
-            == "https://guide.test#zookeeperunplannedleaderchange"
-    );
+fn the_chart_installs_the_plain_files() -> Result<()> {
+    let objects = render("monitoring: {prometheusRule: {enabled: true}}")?;
+    let installed = &the(&objects, "PrometheusRule")?["spec"]["groups"];
+    let plain = documents("files/rules")?;
+    let plain = plain.iter().flat_map(|file| items(&file["groups"]));
+    ensure!(items(installed).eq(plain), "{installed}");
+    Ok(())
+}
+
+#[test]
+fn alerts_can_be_labelled_tuned_and_turned_off() -> Result<()> {
+    let objects = render(
+        "monitoring: {prometheusRule: {enabled: true, runbookUrl: 'https://guide.test/', alertLabels: {team: infra}, alerts: {\
+         ZooKeeperSlowFlush: {severity: page, for: 1m, threshold: 0.1}, ZooKeeperMemberDown: {enabled: false}}}}",
+    )?;
+    let spec = &the(&objects, "PrometheusRule")?["spec"];
+    let alert = |name: &str| rules(spec).find(|rule| rule["alert"] == name);
+    ensure!(alert("ZooKeeperMemberDown").is_none());
+    let tuned = alert("ZooKeeperSlowFlush").context("the tuned alert is missing")?;
+    let expr = tuned["expr"].as_str().unwrap_or_default();
+    ensure!(expr.ends_with(") > 0.1") && tuned["for"] == "1m", "{tuned}");
+    ensure!(tuned["labels"] == json!({"severity": "page", "team": "infra"}));
+    ensure!(tuned["annotations"]["runbook_url"] == "https://guide.test/ZooKeeperSlowFlush.md");
+    let other = alert("ZooKeeperOperatorBlind").context("another alert is missing")?;
+    ensure!(other["labels"] == json!({"severity": "warning", "team": "infra"}));
+    // Recorded series are joined by their labels, so they must not get those of the alerts.
+    let mut records = rules(spec).filter(|rule| rule["record"].is_string());
+    ensure!(records.all(|rule| rule["labels"]["team"].is_null()));
     Ok(())
 }

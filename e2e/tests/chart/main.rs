@@ -2,6 +2,8 @@
 //! cluster. `e2e/cluster/build` builds helm and promtool if they are missing.
 
 mod alerts;
+mod dashboards;
 mod matrix;
+mod mutants;
 mod render;
 mod rights;

@@ -35,7 +35,8 @@ const MATRIX: [(&str, &str); 9] = [
         "monitoring",
         "monitoring:\n  podMonitor: {enabled: true, labels: {release: p}, interval: 30s, relabelings: [{action: labeldrop, regex: x}]}\n  \
          ensemblePodMonitor: {enabled: true, metricRelabelings: [{action: drop, regex: y}]}\n  \
-         prometheusRule: {enabled: true, labels: {release: p}, alertLabels: {team: infra}, withoutLeader: {enabled: false}}",
+         prometheusRule: {enabled: true, labels: {release: p}, alertLabels: {team: infra}, alerts: {ZooKeeperSlowFlush: {enabled: false}}}\n  \
+         dashboards: {enabled: true, namespace: grafana, annotations: {folder: zk}}",
     ),
     (
         "everything else",
@@ -290,8 +291,16 @@ fn wrong_values_are_refused() -> Result<()> {
         ("image: {digest: 'sha256:1'}", "digest"),
         ("logFormat: xml", "logFormat"),
         (
-            "monitoring: {prometheusRule: {withoutLeader: {after: 5}}}",
-            "withoutLeader",
+            "monitoring: {prometheusRule: {alerts: {ZooKeeperSlowFlush: {after: 5}}}}",
+            "ZooKeeperSlowFlush",
+        ),
+        (
+            "monitoring: {prometheusRule: {enabled: true, alerts: {SlowFlush: {for: 1m}}}}",
+            "there is no alert SlowFlush",
+        ),
+        (
+            "monitoring: {prometheusRule: {enabled: true, alerts: {ZooKeeperOperatorBlind: {threshold: 1}}}}",
+            "has no threshold",
         ),
     ] {
         let Err(error) = helm(&["template", "r"], values) else {

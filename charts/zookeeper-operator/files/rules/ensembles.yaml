@@ -1,0 +1,367 @@
+# Prometheus rules for ensembles. This is a plain rule file, and it works without the operator. The chart installs the same rules.
+#
+# Each member's target needs the labels `namespace`, `ensemble` and `member` (its server id). The operator's metrics are a second
+# witness where they exist. If an alert's expression ends with `> N`, `>= N` or `< N`, that number is its threshold.
+groups:
+  # The rules of this group build on each other, so their order matters.
+  - name: zookeeper-leaders
+    interval: 10s
+    rules:
+      # Targets are scraped at different times. When this number rises, most members have reported on the new epoch.
+      - record: ensemble:zookeeper_epoch:median
+        expr: |-
+          quantile by (namespace, ensemble) (0.5, zookeeper_node_epoch and zookeeper_node_without_leader_seconds == 0)
+
+      # All operators report the count in the ensemble's status, so this series continues when one replaces another.
+      - record: ensemble:zookeeper_failed_leaders:total
+        expr: |-
+          max by (namespace, ensemble) (
+            sum without (cause) (zookeeper_operator_leader_changes_total{planned="false", cause!="unknown"})
+          )
+          unless max by (namespace, ensemble) (zookeeper_operator_ensemble_epoch) > ensemble:zookeeper_epoch:median
+
+      # The operator's report on the latest change. It waits for the members, because only they know how long writes stood still.
+      - record: ensemble:zookeeper_leader_report:timestamp_seconds
+        labels: {witness: operator}
+        expr: |-
+          max by (namespace, ensemble, epoch, planned, cause, old_leader, new_leader) (
+            (zookeeper_operator_last_leader_change_info == 1)
+            * ignoring (planned, cause, old_leader, new_leader) group_left ()
+              zookeeper_operator_last_leader_change_timestamp_seconds
+            * ignoring (planned, cause, old_leader, new_leader, epoch) group_left (epoch)
+              count_values without () ("epoch", zookeeper_operator_ensemble_epoch)
+          )
+          unless on (namespace, ensemble)
+            max by (namespace, ensemble) (zookeeper_operator_ensemble_epoch) > ensemble:zookeeper_epoch:median
+
+      # Each member's report on the latest change. A process that has only seen its first election has none.
+      - record: member:zookeeper_leader_report:timestamp_seconds
+        expr: |-
+          max by (namespace, ensemble, member, epoch, planned, cause, old_leader, new_leader) (
+            label_replace(zookeeper_node_last_leader_change == 1, "cause", "$1", "reason", "(.*)")
+            * ignoring (reason, planned, cause) group_left ()
+              (zookeeper_node_last_leader_change_timestamp_seconds > 0 and zookeeper_node_without_leader_seconds == 0)
+            * ignoring (reason, planned, cause, epoch) group_left (epoch)
+              count_values without () ("epoch", zookeeper_node_epoch)
+            * ignoring (reason, planned, cause, epoch, old_leader) group_left (old_leader)
+              count_values without () ("old_leader", zookeeper_node_previous_leader_id)
+            * ignoring (reason, planned, cause, epoch, old_leader, new_leader) group_left (new_leader)
+              count_values without () ("new_leader", zookeeper_node_leader_id)
+          )
+
+      # A single member can miss a handover. So "unplanned" waits until most members have reported, and up to 90 s for an
+      # operator that is running.
+      - record: ensemble:zookeeper_leader_report:timestamp_seconds
+        labels: {witness: members}
+        expr: |-
+          min without (member) (
+            member:zookeeper_leader_report:timestamp_seconds{planned="true"}
+            or (
+              member:zookeeper_leader_report:timestamp_seconds
+              and on (namespace, ensemble, epoch)
+                count_values by (namespace, ensemble) ("epoch", ensemble:zookeeper_epoch:median)
+              unless (
+                member:zookeeper_leader_report:timestamp_seconds > time() - 90
+                and on (namespace, ensemble) zookeeper_operator_ensemble_epoch
+                unless on (namespace, ensemble, epoch) ensemble:zookeeper_leader_report:timestamp_seconds{witness="operator"}
+              )
+            )
+          )
+
+      # One series for each leader change of the last hour. Its labels are those of the most reliable report, in the order
+      # below. Its value is the earliest time that anyone has reported, so that a late witness does not make old news new.
+      - record: ensemble:zookeeper_leader_change:timestamp_seconds
+        expr: |-
+          0 * bottomk by (namespace, ensemble, epoch) (1,
+            last_over_time(ensemble:zookeeper_leader_report:timestamp_seconds{witness="operator", cause!="unknown"}[1h])
+            or on (namespace, ensemble, epoch)
+              last_over_time(ensemble:zookeeper_leader_report:timestamp_seconds{witness="members", cause="disk"}[1h])
+            or on (namespace, ensemble, epoch)
+              last_over_time(ensemble:zookeeper_leader_report:timestamp_seconds{witness="members", planned="true"}[1h])
+            or on (namespace, ensemble, epoch)
+              last_over_time(ensemble:zookeeper_leader_report:timestamp_seconds{witness="members"}[1h])
+            or on (namespace, ensemble, epoch)
+              last_over_time(ensemble:zookeeper_leader_report:timestamp_seconds[1h])
+          )
+          + on (namespace, ensemble, epoch) group_left ()
+            min by (namespace, ensemble, epoch) (min_over_time(ensemble:zookeeper_leader_report:timestamp_seconds[1h]))
+          > time() - 3600
+
+      # Reports only cover the latest change at each scrape. The operator's count also has a crash that a handover has followed.
+      - alert: ZooKeeperUnplannedLeaderChange
+        expr: |-
+          (
+            count by (namespace, ensemble) (ensemble:zookeeper_leader_change:timestamp_seconds{planned="false"} > time() - 900)
+            or last_over_time(ensemble:zookeeper_failed_leaders:total[15m]) - min_over_time(ensemble:zookeeper_failed_leaders:total[15m])
+          ) >= 1
+        labels: {severity: warning}
+        annotations:
+          summary: ZooKeeper ensemble {{ $labels.namespace }}/{{ $labels.ensemble }} lost its leader
+          description: >-
+            {{ $of := printf "namespace=%q, ensemble=%q" $labels.namespace $labels.ensemble -}}
+            {{ range printf "topk(1, ensemble:zookeeper_leader_change:timestamp_seconds{%s, planned='false'})" $of | query -}}
+            Member {{ .Labels.old_leader }} was the leader and
+            {{ if eq .Labels.cause "crash" }}crashed
+            {{- else if eq .Labels.cause "partition" }}was cut off or hung
+            {{- else if eq .Labels.cause "pressure" }}had to give way on its node
+            {{- else if eq .Labels.cause "disconnected" }}closed its connections without a handover
+            {{- else if eq .Labels.cause "silence" }}stopped answering
+            {{- else if eq .Labels.cause "disk" }}could not write to its disk
+            {{- else }}was lost{{ end }}
+            (cause: {{ .Labels.cause }}, according to the {{ .Labels.witness }}).
+            Member {{ .Labels.new_leader }} took over in epoch {{ .Labels.epoch }}.
+            {{- $reports := printf "member:zookeeper_leader_report:timestamp_seconds{%s, epoch=%q}" $of .Labels.epoch }}
+            {{- range printf "min(zookeeper_node_last_write_gap_seconds{%s} > 0 and on (member) %s)" $of $reports | query }}
+            Writes stood still for {{ .Value | humanizeDuration }}.{{ end }}
+            {{- else }}A leader failed, and the leader has changed again since.{{ end }}
+            Unplanned changes in the last 15 minutes: {{ $value }}.
+          runbook_url: docs/runbooks/ZooKeeperUnplannedLeaderChange.md
+
+      - alert: ZooKeeperLeaderFlapping
+        expr: |-
+          (
+            last_over_time(ensemble:zookeeper_failed_leaders:total[1h]) - min_over_time(ensemble:zookeeper_failed_leaders:total[1h])
+              > count by (namespace, ensemble) (ensemble:zookeeper_leader_change:timestamp_seconds{planned="false"})
+            or count by (namespace, ensemble) (ensemble:zookeeper_leader_change:timestamp_seconds{planned="false"})
+          ) >= 3
+        labels: {severity: critical}
+        annotations:
+          summary: ZooKeeper ensemble {{ $labels.namespace }}/{{ $labels.ensemble }} keeps losing its leader
+          description: >-
+            The leader failed {{ $value }} times in the last hour, and writes stood still each time. The usual causes are a slow
+            disk, too little memory or CPU, and an unreliable network.
+          runbook_url: docs/runbooks/ZooKeeperLeaderFlapping.md
+
+      # 0 while any member serves. If no member is scraped, the operator's word counts, unless it is outdated.
+      - record: ensemble:zookeeper_without_leader:seconds
+        expr: |-
+          min by (namespace, ensemble) (zookeeper_node_without_leader_seconds)
+          or max by (namespace, ensemble) (
+            zookeeper_operator_ensemble_leaderless_seconds
+            and zookeeper_operator_ensemble_last_pass_timestamp_seconds > time() - 120
+          )
+
+      # The delay is in `for`, because a member that keeps crashing keeps resetting the seconds. A new ensemble gets ten minutes.
+      - alert: ZooKeeperEnsembleWithoutLeader
+        expr: |-
+          ensemble:zookeeper_without_leader:seconds > 0
+          unless (
+            ensemble:zookeeper_without_leader:seconds < 600
+            and max by (namespace, ensemble) (zookeeper_node_epoch or zookeeper_operator_ensemble_epoch) == 0
+          )
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: ZooKeeper ensemble {{ $labels.namespace }}/{{ $labels.ensemble }} has no leader
+          description: >-
+            There has been no leader for at least {{ $value | humanizeDuration }}, so clients can neither write nor read. A majority
+            of the voters must run and reach each other.
+            {{- range printf "up{namespace=%q, ensemble=%q, member!=''} == 0" $labels.namespace $labels.ensemble | query | sortByLabel "member" }}
+            Member {{ .Labels.member }} does not answer.{{ end }}
+          runbook_url: docs/runbooks/ZooKeeperEnsembleWithoutLeader.md
+
+      - alert: ZooKeeperEnsembleUnreachable
+        expr: |-
+          max by (namespace, ensemble) (up{ensemble!="", member!=""}) == 0
+          unless ensemble:zookeeper_without_leader:seconds
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: No member of ZooKeeper ensemble {{ $labels.namespace }}/{{ $labels.ensemble }} answers
+          description: >-
+            Prometheus reaches none of the members, and no operator reports on them. Either the ensemble is down, or its metrics
+            are blocked and no other alert on it can fire.
+          runbook_url: docs/runbooks/ZooKeeperEnsembleUnreachable.md
+
+      - alert: ZooKeeperQuorumAtRisk
+        expr: |-
+          max by (namespace, ensemble) (
+            synced_followers{ensemble!=""} + 1 < quorum_size == floor(quorum_size / 2) + 1
+          )
+          or max by (namespace, ensemble) (
+            zookeeper_operator_ensemble_voters{state="healthy"}
+            < ignoring (state) zookeeper_operator_ensemble_voters{state="committed"}
+            == ignoring (state) floor(zookeeper_operator_ensemble_voters{state="committed"} / 2) + 1
+          )
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: ZooKeeper ensemble {{ $labels.namespace }}/{{ $labels.ensemble }} has no voter to spare
+          description: Only {{ $value }} voters are healthy. If one more fails, the ensemble stops. Do not restart or drain any of them.
+          runbook_url: docs/runbooks/ZooKeeperQuorumAtRisk.md
+
+      # Without a leader no member serves, and that has an alert of its own.
+      - alert: ZooKeeperMemberDown
+        expr: |-
+          (
+            max by (namespace, ensemble, member) (up{ensemble!="", member!=""}) == 0
+            or min by (namespace, ensemble, member) (zookeeper_node_without_leader_seconds) > 0
+          )
+          and on (namespace, ensemble) ensemble:zookeeper_without_leader:seconds == 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: Member {{ $labels.member }} of ZooKeeper ensemble {{ $labels.namespace }}/{{ $labels.ensemble }} is down
+          description: >-
+            {{ if eq $value 0.0 }}Prometheus does not reach the member{{ else }}The member runs, but has not joined the leader for
+            {{ $value | humanizeDuration }}{{ end }}. The ensemble has a leader and serves its clients.
+          runbook_url: docs/runbooks/ZooKeeperMemberDown.md
+
+      - alert: ZooKeeperEpochsDisagree
+        expr: |-
+          count by (namespace, ensemble) (
+            count_values by (namespace, ensemble) ("epoch", zookeeper_node_epoch and zookeeper_node_without_leader_seconds == 0)
+          ) != 1
+          or count by (namespace, ensemble) (zookeeper_node_role{role=~"leader|standalone"} == 1) != 1
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: The members of ZooKeeper ensemble {{ $labels.namespace }}/{{ $labels.ensemble }} follow different leaders
+          description: >-
+            Members serve clients under {{ $value }} different epochs or leaders, so clients may see different data. Either the
+            ensemble has split, or two ensembles have the same labels.
+          runbook_url: docs/runbooks/ZooKeeperEpochsDisagree.md
+
+      # For an SLO: the share of the last five minutes in which writes were possible. Scrapes see long outages. Elections
+      # between two scrapes are measured by the members.
+      - record: ensemble:zookeeper_has_leader:bool
+        expr: |-
+          ensemble:zookeeper_without_leader:seconds == bool 0
+          or max by (namespace, ensemble) (up{ensemble!="", member!=""}) == 0
+      - record: ensemble:zookeeper_writes_available:ratio5m
+        expr: |-
+          avg_over_time(ensemble:zookeeper_has_leader:bool[5m]) < 1
+          or clamp_min(1 - max by (namespace, ensemble) (rate(zookeeper_node_write_gap_seconds_sum[5m])), 0)
+          or avg_over_time(ensemble:zookeeper_has_leader:bool[5m])
+
+  - name: zookeeper-members
+    rules:
+      # For an SLO: how long writes stood still in the leader changes of the last hour. Absent if there was none.
+      - record: ensemble:zookeeper_failover_seconds:p99_1h
+        expr: |-
+          histogram_quantile(0.99, sum by (namespace, ensemble, le) (rate(zookeeper_node_write_gap_seconds_bucket[1h]))) >= 0
+
+      - alert: ZooKeeperMemberLagging
+        expr: |-
+          max by (namespace, ensemble, member, kind) (
+            label_replace(zookeeper_node_learner_lag_seconds, "member", "$1", "learner", "(.*)")
+          ) > 2
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Member {{ $labels.member }} of ZooKeeper ensemble {{ $labels.namespace }}/{{ $labels.ensemble }} lags behind
+          description: The {{ $labels.kind }} is {{ $value | humanizeDuration }} behind the leader. Its clients read old data, and their writes are slow.
+          runbook_url: docs/runbooks/ZooKeeperMemberLagging.md
+
+      - alert: ZooKeeperSlowFlush
+        expr: |-
+          histogram_quantile(0.99, sum by (namespace, ensemble, member, le) (rate(zookeeper_node_flush_seconds_bucket[5m]))) > 0.5
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: Member {{ $labels.member }} of ZooKeeper ensemble {{ $labels.namespace }}/{{ $labels.ensemble }} has a slow disk
+          description: >-
+            One in 100 flushes of its log takes {{ $value | humanizeDuration }} or more. Every write waits for the disks of a quorum,
+            and a leader whose disk hangs gives up.
+          runbook_url: docs/runbooks/ZooKeeperSlowFlush.md
+
+      # Logs grow until they are purged, so a trend alone means little while half of the disk is free.
+      - alert: ZooKeeperDiskFillingUp
+        expr: |-
+          min by (namespace, ensemble, member) (
+            (zookeeper_node_disk_free_bytes < zookeeper_node_disk_size_bytes / 2)
+            / (-deriv(zookeeper_node_disk_free_bytes[1h]) > 0)
+          ) / 3600 < 12
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: Member {{ $labels.member }} of ZooKeeper ensemble {{ $labels.namespace }}/{{ $labels.ensemble }} is running out of disk space
+          description: At the rate of the last hour, its disk is full in {{ printf "%.1f" $value }} hours. The other members probably fill up as fast.
+          runbook_url: docs/runbooks/ZooKeeperDiskFillingUp.md
+
+      - alert: ZooKeeperDiskNotWritable
+        expr: |-
+          max by (namespace, ensemble, member, state) (zookeeper_node_disk{state=~"full|stuck"}) == 1
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: The disk of member {{ $labels.member }} of ZooKeeper ensemble {{ $labels.namespace }}/{{ $labels.ensemble }} is {{ $labels.state }}
+          description: The member cannot write its log, so it does not count towards the quorum. If this happens to half of the voters, writes stop.
+          runbook_url: docs/runbooks/ZooKeeperDiskNotWritable.md
+
+      # The counter has either name or both, depending on the server's configuration.
+      - alert: ZooKeeperSnapshotsFailing
+        expr: |-
+          max by (namespace, ensemble, member) (
+            increase(snapshot_error_count_total{ensemble!=""}[1h]) or increase(snapshot_error_count{ensemble!=""}[1h])
+          ) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: Member {{ $labels.member }} of ZooKeeper ensemble {{ $labels.namespace }}/{{ $labels.ensemble }} could not write a snapshot
+          description: A snapshot failed in the last hour. No data is lost, but without new snapshots the log cannot be purged and each start takes longer.
+          runbook_url: docs/runbooks/ZooKeeperSnapshotsFailing.md
+
+      - alert: ZooKeeperRequestsQueueUp
+        expr: |-
+          max by (namespace, ensemble, member) (outstanding_requests{ensemble!=""}) > 1000
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: Requests queue up at member {{ $labels.member }} of ZooKeeper ensemble {{ $labels.namespace }}/{{ $labels.ensemble }}
+          description: The member has {{ $value }} requests that wait for an answer. Clients send more than the ensemble can handle, or a disk is slow.
+          runbook_url: docs/runbooks/ZooKeeperRequestsQueueUp.md
+
+      - alert: ZooKeeperSlowRequests
+        expr: |-
+          histogram_quantile(0.99, sum by (namespace, ensemble, member, kind, le) (
+            label_replace(rate(zookeeper_node_write_seconds_bucket[5m]), "kind", "write", "", "")
+            or label_replace(rate(zookeeper_node_read_seconds_bucket[5m]), "kind", "read", "", "")
+          )) > 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: Member {{ $labels.member }} of ZooKeeper ensemble {{ $labels.namespace }}/{{ $labels.ensemble }} answers {{ $labels.kind }}s slowly
+          description: One in 100 {{ $labels.kind }}s takes {{ $value | humanizeDuration }} or more. Clients that wait for too long give up their connections.
+          runbook_url: docs/runbooks/ZooKeeperSlowRequests.md
+
+      - alert: ZooKeeperNearLimit
+        expr: |-
+          max by (namespace, ensemble, member, limit) (
+            label_replace(num_alive_connections / (zookeeper_node_connection_limit > 0), "limit", "maxCnxns", "", "")
+            or label_replace(zookeeper_node_busiest_address_connections / zookeeper_node_address_connection_limit, "limit", "maxClientCnxns", "", "")
+            or label_replace(zookeeper_node_client_memory_bytes / zookeeper_node_client_memory_limit_bytes, "limit", "clientMemoryLimitInMb", "", "")
+          ) > 0.8
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: Member {{ $labels.member }} of ZooKeeper ensemble {{ $labels.namespace }}/{{ $labels.ensemble }} is close to {{ $labels.limit }}
+          description: Clients use {{ $value | humanizePercentage }} of what {{ $labels.limit }} allows. At the limit, the member refuses or closes connections.
+          runbook_url: docs/runbooks/ZooKeeperNearLimit.md
+
+      # A large node may be read only now and then, so the alert remembers it for an hour.
+      - alert: ZooKeeperDataNearMaxBuffer
+        expr: |-
+          max by (namespace, ensemble, kind) (
+            label_replace(max_over_time(zookeeper_node_largest_answer_bytes[1h]) / zookeeper_node_request_limit_bytes, "kind", "answer", "", "")
+            or label_replace(max_over_time(zookeeper_node_largest_write_bytes[1h]) / zookeeper_node_request_limit_bytes, "kind", "write", "", "")
+          ) > 0.8
+        labels: {severity: warning}
+        annotations:
+          summary: Data in ZooKeeper ensemble {{ $labels.namespace }}/{{ $labels.ensemble }} is close to jute.maxbuffer
+          description: >-
+            The largest {{ $labels.kind }} of the last hour had {{ $value | humanizePercentage }} of jute.maxbuffer. Servers refuse
+            longer writes, and Java clients refuse longer answers.
+          runbook_url: docs/runbooks/ZooKeeperDataNearMaxBuffer.md
+
+      # Left out: `writes` only slows clients down, and `unknown_server` is normal when a pod starts.
+      - alert: ZooKeeperLimitReached
+        expr: |-
+          sum by (namespace, ensemble, limit) (
+            increase(zookeeper_node_limits_reached_total{limit!~"writes|unknown_server"}[10m])
+          ) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: Clients of ZooKeeper ensemble {{ $labels.namespace }}/{{ $labels.ensemble }} keep reaching the limit "{{ $labels.limit }}"
+          description: Requests were refused or connections closed about {{ printf "%.0f" $value }} times in 10 minutes. The members' logs name the clients.
+          runbook_url: docs/runbooks/ZooKeeperLimitReached.md

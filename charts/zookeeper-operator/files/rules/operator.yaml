@@ -1,0 +1,92 @@
+# Prometheus rules for the operator, in addition to ensembles.yaml. Scrape the operator with `honor_labels`, so that `namespace`
+# names the ensemble's namespace.
+groups:
+  - name: zookeeper-operator
+    rules:
+      - alert: ZooKeeperEnsembleInvalidSpec
+        expr: |-
+          max by (namespace, ensemble, reason) (
+            zookeeper_operator_ensemble_condition{condition="Stalled", status="true", reason=~"InvalidSpec|BadTemplate"}
+          ) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: ZooKeeper ensemble {{ $labels.namespace }}/{{ $labels.ensemble }} has a wrong spec
+          description: >-
+            The operator cannot carry out the spec ({{ $labels.reason }}).
+            `kubectl -n {{ $labels.namespace }} describe zke {{ $labels.ensemble }}` says what to correct.
+          runbook_url: docs/runbooks/ZooKeeperEnsembleInvalidSpec.md
+
+      - alert: ZooKeeperEnsembleStalled
+        expr: |-
+          max by (namespace, ensemble, reason) (
+            zookeeper_operator_ensemble_condition{condition="Stalled", status="true", reason!~"InvalidSpec|BadTemplate"}
+          ) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: ZooKeeper ensemble {{ $labels.namespace }}/{{ $labels.ensemble }} needs your help
+          description: >-
+            The operator cannot continue ({{ $labels.reason }}).
+            `kubectl -n {{ $labels.namespace }} describe zke {{ $labels.ensemble }}` shows the step and what holds it back.
+          runbook_url: docs/runbooks/ZooKeeperEnsembleStalled.md
+
+      # A member without a running pod is no target for Prometheus, so ZooKeeperMemberDown does not see it.
+      - alert: ZooKeeperMembersMissing
+        expr: |-
+          max by (namespace, ensemble, kind) (
+            label_replace(
+              zookeeper_operator_ensemble_voters{state="wanted"} - ignoring (state) zookeeper_operator_ensemble_voters{state="healthy"},
+              "kind", "voter", "", ""
+            )
+            or label_replace(
+              zookeeper_operator_ensemble_observers{state="wanted"} - ignoring (state) zookeeper_operator_ensemble_observers{state="ready"},
+              "kind", "observer", "", ""
+            )
+          ) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: ZooKeeper ensemble {{ $labels.namespace }}/{{ $labels.ensemble }} lacks {{ $labels.kind }}s
+          description: >-
+            The spec asks for {{ $value }} more than are healthy.
+            `kubectl -n {{ $labels.namespace }} describe zke {{ $labels.ensemble }}` shows what is wrong with each member.
+          runbook_url: docs/runbooks/ZooKeeperMembersMissing.md
+
+      - alert: ZooKeeperEnsembleNotReconciled
+        expr: |-
+          time() - max by (namespace, ensemble) (zookeeper_operator_ensemble_last_pass_timestamp_seconds > 0) > 600
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The operator does not look after ZooKeeper ensemble {{ $labels.namespace }}/{{ $labels.ensemble }}
+          description: Its last complete pass over the ensemble was {{ $value | humanizeDuration }} ago. Nothing is repaired, and the status is outdated.
+          runbook_url: docs/runbooks/ZooKeeperEnsembleNotReconciled.md
+
+      # Each installation is a job of its own, so that a working one does not hide a dead one.
+      - alert: ZooKeeperOperatorNotActing
+        expr: |-
+          group by (namespace, job) (last_over_time(zookeeper_operator_lease_held[1h]))
+          unless on (namespace, job) zookeeper_operator_lease_held == 1
+          or absent_over_time(zookeeper_operator_lease_held[1h])
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: No ZooKeeper operator is active{{ with $labels.namespace }} in namespace {{ . }}{{ end }}
+          description: >-
+            No operator holds the lease, or its metrics are not scraped. Ensembles keep running, but nothing is repaired and no
+            change is carried out.
+          runbook_url: docs/runbooks/ZooKeeperOperatorNotActing.md
+
+      # An operator on standby watches nothing and has no such series.
+      - alert: ZooKeeperOperatorBlind
+        expr: |-
+          max by (namespace, resource) (zookeeper_operator_watch_up) == 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: The ZooKeeper operator cannot watch {{ $labels.resource }}{{ with $labels.namespace }} in namespace {{ . }}{{ end }}
+          description: >-
+            Ensembles there keep running, but the operator does not notice what happens to them. `/readyz` and the log of the
+            operator's pods say why; usually a right is missing.
+          runbook_url: docs/runbooks/ZooKeeperOperatorBlind.md

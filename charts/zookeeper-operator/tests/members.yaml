@@ -1,0 +1,255 @@
+# Unit tests of the alerts on single members.
+# Run them with `promtool test rules tests/*.yaml`. There is one sample per minute, and `5x4` means five samples of 5. Each test
+# lists every alert that fires, with the minutes for which it does.
+rule_files: [../files/rules/ensembles.yaml]
+evaluation_interval: 1m
+tests:
+  - name: an observer lags, and a follower does not
+    interval: 1m
+    input_series:
+      - {series: 'zookeeper_node_learner_lag_seconds{namespace="shop",ensemble="demo",member="3",learner="4",kind="observer"}', values: '0.2x4 4x10'}
+      - {series: 'zookeeper_node_learner_lag_seconds{namespace="shop",ensemble="demo",member="3",learner="1",kind="follower"}', values: '0.25x15'}
+    promql_expr_test:
+      - expr: &minutes sum by (alertname) (count_over_time(ALERTS{alertstate="firing"}[1d]))
+        eval_time: 15m
+        exp_samples: [{labels: '{alertname="ZooKeeperMemberLagging"}', value: 6}]
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: ZooKeeperMemberLagging
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: shop, ensemble: demo, member: "4", kind: observer}
+            exp_annotations:
+              summary: Member 4 of ZooKeeper ensemble shop/demo lags behind
+              description: "The observer is 4s behind the leader. Its clients read old data, and their writes are slow."
+              runbook_url: docs/runbooks/ZooKeeperMemberLagging.md
+
+  - name: one disk is slow, and another is not
+    interval: 1m
+    input_series:
+      - {series: 'zookeeper_node_flush_seconds_bucket{namespace="shop",ensemble="demo",member="1",le="0.5"}', values: '0x15'}
+      - {series: 'zookeeper_node_flush_seconds_bucket{namespace="shop",ensemble="demo",member="1",le="1"}', values: '0+100x15'}
+      - {series: 'zookeeper_node_flush_seconds_bucket{namespace="shop",ensemble="demo",member="1",le="+Inf"}', values: '0+100x15'}
+      - {series: 'zookeeper_node_flush_seconds_bucket{namespace="shop",ensemble="demo",member="2",le="0.01"}', values: '0x15'}
+      - {series: 'zookeeper_node_flush_seconds_bucket{namespace="shop",ensemble="demo",member="2",le="0.02"}', values: '0+100x15'}
+      - {series: 'zookeeper_node_flush_seconds_bucket{namespace="shop",ensemble="demo",member="2",le="+Inf"}', values: '0+100x15'}
+    promql_expr_test:
+      - expr: *minutes
+        eval_time: 15m
+        exp_samples: [{labels: '{alertname="ZooKeeperSlowFlush"}', value: 5}]
+    alert_rule_test:
+      - eval_time: 15m
+        alertname: ZooKeeperSlowFlush
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: shop, ensemble: demo, member: "1"}
+            exp_annotations:
+              summary: Member 1 of ZooKeeper ensemble shop/demo has a slow disk
+              description: "One in 100 flushes of its log takes 995ms or more. Every write waits for the disks of a quorum, and a leader whose disk hangs gives up."
+              runbook_url: docs/runbooks/ZooKeeperSlowFlush.md
+
+  - name: one disk fills up; the others are mostly empty, fill slowly, or get emptier
+    interval: 1m
+    input_series:
+      - {series: 'zookeeper_node_disk_free_bytes{namespace="shop",ensemble="demo",member="1",dir="log"}', values: '3950-10x35'}
+      - {series: 'zookeeper_node_disk_size_bytes{namespace="shop",ensemble="demo",member="1",dir="log"}', values: '10000x35'}
+      - {series: 'zookeeper_node_disk_free_bytes{namespace="shop",ensemble="demo",member="2",dir="log"}', values: '9000-50x35'}
+      - {series: 'zookeeper_node_disk_size_bytes{namespace="shop",ensemble="demo",member="2",dir="log"}', values: '10000x35'}
+      - {series: 'zookeeper_node_disk_free_bytes{namespace="shop",ensemble="demo",member="3",dir="log"}', values: '4000-1x35'}
+      - {series: 'zookeeper_node_disk_size_bytes{namespace="shop",ensemble="demo",member="3",dir="log"}', values: '10000x35'}
+      - {series: 'zookeeper_node_disk_free_bytes{namespace="shop",ensemble="demo",member="4",dir="log"}', values: '1000+10x35'}
+      - {series: 'zookeeper_node_disk_size_bytes{namespace="shop",ensemble="demo",member="4",dir="log"}', values: '10000x35'}
+    promql_expr_test:
+      - expr: *minutes
+        eval_time: 35m
+        exp_samples: [{labels: '{alertname="ZooKeeperDiskFillingUp"}', value: 5}]
+    alert_rule_test:
+      - eval_time: 35m
+        alertname: ZooKeeperDiskFillingUp
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: shop, ensemble: demo, member: "1"}
+            exp_annotations:
+              summary: Member 1 of ZooKeeper ensemble shop/demo is running out of disk space
+              description: "At the rate of the last hour, its disk is full in 6.0 hours. The other members probably fill up as fast."
+              runbook_url: docs/runbooks/ZooKeeperDiskFillingUp.md
+
+  - name: one disk is full, one is stuck, and one hangs for a moment
+    interval: 1m
+    input_series:
+      - {series: 'zookeeper_node_disk{namespace="shop",ensemble="demo",member="1",state="full"}', values: '0x4 1x5'}
+      - {series: 'zookeeper_node_disk{namespace="shop",ensemble="demo",member="2",state="stuck"}', values: '0x4 1x5'}
+      - {series: 'zookeeper_node_disk{namespace="shop",ensemble="demo",member="3",state="stuck"}', values: '0x4 1 0x4'}
+      - {series: 'zookeeper_node_disk{namespace="shop",ensemble="demo",member="3",state="works"}', values: '1x4 0 1x4'}
+    promql_expr_test:
+      - expr: *minutes
+        eval_time: 10m
+        exp_samples: [{labels: '{alertname="ZooKeeperDiskNotWritable"}', value: 8}]
+    alert_rule_test:
+      - eval_time: 7m
+        alertname: ZooKeeperDiskNotWritable
+        exp_alerts:
+          - exp_labels: {severity: critical, namespace: shop, ensemble: demo, member: "1", state: full}
+            exp_annotations:
+              summary: The disk of member 1 of ZooKeeper ensemble shop/demo is full
+              description: "The member cannot write its log, so it does not count towards the quorum. If this happens to half of the voters, writes stop."
+              runbook_url: docs/runbooks/ZooKeeperDiskNotWritable.md
+          - exp_labels: {severity: critical, namespace: shop, ensemble: demo, member: "2", state: stuck}
+            exp_annotations:
+              summary: The disk of member 2 of ZooKeeper ensemble shop/demo is stuck
+              description: "The member cannot write its log, so it does not count towards the quorum. If this happens to half of the voters, writes stop."
+              runbook_url: docs/runbooks/ZooKeeperDiskNotWritable.md
+
+  - name: snapshots fail, under either name of the counter
+    interval: 1m
+    input_series:
+      - {series: 'snapshot_error_count_total{namespace="shop",ensemble="demo",member="1"}', values: '0x4 1x5'}
+      - {series: 'snapshot_error_count{namespace="shop",ensemble="demo",member="2"}', values: '0x4 1x5'}
+      - {series: 'snapshot_error_count{namespace="shop",ensemble="demo",member="3"}', values: '2x4 0x5'}
+    promql_expr_test:
+      - expr: *minutes
+        eval_time: 10m
+        exp_samples: [{labels: '{alertname="ZooKeeperSnapshotsFailing"}', value: 12}]
+    alert_rule_test:
+      - eval_time: 5m
+        alertname: ZooKeeperSnapshotsFailing
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: shop, ensemble: demo, member: "1"}
+            exp_annotations:
+              summary: Member 1 of ZooKeeper ensemble shop/demo could not write a snapshot
+              description: "A snapshot failed in the last hour. No data is lost, but without new snapshots the log cannot be purged and each start takes longer."
+              runbook_url: docs/runbooks/ZooKeeperSnapshotsFailing.md
+          - exp_labels: {severity: warning, namespace: shop, ensemble: demo, member: "2"}
+            exp_annotations:
+              summary: Member 2 of ZooKeeper ensemble shop/demo could not write a snapshot
+              description: "A snapshot failed in the last hour. No data is lost, but without new snapshots the log cannot be purged and each start takes longer."
+              runbook_url: docs/runbooks/ZooKeeperSnapshotsFailing.md
+
+  - name: requests queue up at one member, and burst at another
+    interval: 1m
+    input_series:
+      - {series: 'outstanding_requests{namespace="shop",ensemble="demo",member="1"}', values: '5x4 1500x10'}
+      - {series: 'outstanding_requests{namespace="shop",ensemble="demo",member="2"}', values: '50x4 5000 50x9'}
+    promql_expr_test:
+      - expr: *minutes
+        eval_time: 15m
+        exp_samples: [{labels: '{alertname="ZooKeeperRequestsQueueUp"}', value: 1}]
+    alert_rule_test:
+      - eval_time: 15m
+        alertname: ZooKeeperRequestsQueueUp
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: shop, ensemble: demo, member: "1"}
+            exp_annotations:
+              summary: Requests queue up at member 1 of ZooKeeper ensemble shop/demo
+              description: "The member has 1500 requests that wait for an answer. Clients send more than the ensemble can handle, or a disk is slow."
+              runbook_url: docs/runbooks/ZooKeeperRequestsQueueUp.md
+
+  - name: writes are slow at one member, and reads at another
+    interval: 1m
+    input_series:
+      - {series: 'zookeeper_node_write_seconds_bucket{namespace="shop",ensemble="demo",member="1",le="1"}', values: '0x15'}
+      - {series: 'zookeeper_node_write_seconds_bucket{namespace="shop",ensemble="demo",member="1",le="2"}', values: '0+100x15'}
+      - {series: 'zookeeper_node_write_seconds_bucket{namespace="shop",ensemble="demo",member="1",le="+Inf"}', values: '0+100x15'}
+      - {series: 'zookeeper_node_read_seconds_bucket{namespace="shop",ensemble="demo",member="1",le="0.02"}', values: '0x15'}
+      - {series: 'zookeeper_node_read_seconds_bucket{namespace="shop",ensemble="demo",member="1",le="0.05"}', values: '0+100x15'}
+      - {series: 'zookeeper_node_read_seconds_bucket{namespace="shop",ensemble="demo",member="1",le="+Inf"}', values: '0+100x15'}
+      - {series: 'zookeeper_node_read_seconds_bucket{namespace="shop",ensemble="demo",member="2",le="1"}', values: '0x15'}
+      - {series: 'zookeeper_node_read_seconds_bucket{namespace="shop",ensemble="demo",member="2",le="2"}', values: '0+100x15'}
+      - {series: 'zookeeper_node_read_seconds_bucket{namespace="shop",ensemble="demo",member="2",le="+Inf"}', values: '0+100x15'}
+    promql_expr_test:
+      - expr: *minutes
+        eval_time: 15m
+        exp_samples: [{labels: '{alertname="ZooKeeperSlowRequests"}', value: 10}]
+    alert_rule_test:
+      - eval_time: 15m
+        alertname: ZooKeeperSlowRequests
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: shop, ensemble: demo, member: "1", kind: write}
+            exp_annotations:
+              summary: Member 1 of ZooKeeper ensemble shop/demo answers writes slowly
+              description: "One in 100 writes takes 1.99s or more. Clients that wait for too long give up their connections."
+              runbook_url: docs/runbooks/ZooKeeperSlowRequests.md
+          - exp_labels: {severity: warning, namespace: shop, ensemble: demo, member: "2", kind: read}
+            exp_annotations:
+              summary: Member 2 of ZooKeeper ensemble shop/demo answers reads slowly
+              description: "One in 100 reads takes 1.99s or more. Clients that wait for too long give up their connections."
+              runbook_url: docs/runbooks/ZooKeeperSlowRequests.md
+
+  - name: one member is close to three limits, and another is not
+    interval: 1m
+    input_series:
+      - {series: 'num_alive_connections{namespace="shop",ensemble="demo",member="1"}', values: '900x12'}
+      - {series: 'zookeeper_node_connection_limit{namespace="shop",ensemble="demo",member="1"}', values: '1000x12'}
+      - {series: 'zookeeper_node_busiest_address_connections{namespace="shop",ensemble="demo",member="1"}', values: '57x12'}
+      - {series: 'zookeeper_node_address_connection_limit{namespace="shop",ensemble="demo",member="1"}', values: '60x12'}
+      - {series: 'zookeeper_node_client_memory_bytes{namespace="shop",ensemble="demo",member="1"}', values: '850x12'}
+      - {series: 'zookeeper_node_client_memory_limit_bytes{namespace="shop",ensemble="demo",member="1"}', values: '1000x12'}
+      - {series: 'num_alive_connections{namespace="shop",ensemble="demo",member="2"}', values: '700x12'}
+      - {series: 'zookeeper_node_connection_limit{namespace="shop",ensemble="demo",member="2"}', values: '1000x12'}
+      - {series: 'zookeeper_node_busiest_address_connections{namespace="shop",ensemble="demo",member="2"}', values: '700x12'}
+    promql_expr_test:
+      - expr: *minutes
+        eval_time: 12m
+        exp_samples: [{labels: '{alertname="ZooKeeperNearLimit"}', value: 9}]
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: ZooKeeperNearLimit
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: shop, ensemble: demo, member: "1", limit: maxCnxns}
+            exp_annotations:
+              summary: Member 1 of ZooKeeper ensemble shop/demo is close to maxCnxns
+              description: "Clients use 90% of what maxCnxns allows. At the limit, the member refuses or closes connections."
+              runbook_url: docs/runbooks/ZooKeeperNearLimit.md
+          - exp_labels: {severity: warning, namespace: shop, ensemble: demo, member: "1", limit: maxClientCnxns}
+            exp_annotations:
+              summary: Member 1 of ZooKeeper ensemble shop/demo is close to maxClientCnxns
+              description: "Clients use 95% of what maxClientCnxns allows. At the limit, the member refuses or closes connections."
+              runbook_url: docs/runbooks/ZooKeeperNearLimit.md
+          - exp_labels: {severity: warning, namespace: shop, ensemble: demo, member: "1", limit: clientMemoryLimitInMb}
+            exp_annotations:
+              summary: Member 1 of ZooKeeper ensemble shop/demo is close to clientMemoryLimitInMb
+              description: "Clients use 85% of what clientMemoryLimitInMb allows. At the limit, the member refuses or closes connections."
+              runbook_url: docs/runbooks/ZooKeeperNearLimit.md
+
+  - name: a large answer and a large write are remembered
+    interval: 1m
+    input_series:
+      - {series: 'zookeeper_node_largest_answer_bytes{namespace="shop",ensemble="demo",member="1"}', values: '500x4 900 500x9'}
+      - {series: 'zookeeper_node_largest_write_bytes{namespace="shop",ensemble="demo",member="1"}', values: '500x9 850 500x4'}
+      - {series: 'zookeeper_node_request_limit_bytes{namespace="shop",ensemble="demo",member="1"}', values: '1000x15'}
+    promql_expr_test:
+      - expr: *minutes
+        eval_time: 15m
+        exp_samples: [{labels: '{alertname="ZooKeeperDataNearMaxBuffer"}', value: 17}]
+    alert_rule_test:
+      - eval_time: 15m
+        alertname: ZooKeeperDataNearMaxBuffer
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: shop, ensemble: demo, kind: answer}
+            exp_annotations:
+              summary: Data in ZooKeeper ensemble shop/demo is close to jute.maxbuffer
+              description: "The largest answer of the last hour had 90% of jute.maxbuffer. Servers refuse longer writes, and Java clients refuse longer answers."
+              runbook_url: docs/runbooks/ZooKeeperDataNearMaxBuffer.md
+          - exp_labels: {severity: warning, namespace: shop, ensemble: demo, kind: write}
+            exp_annotations:
+              summary: Data in ZooKeeper ensemble shop/demo is close to jute.maxbuffer
+              description: "The largest write of the last hour had 85% of jute.maxbuffer. Servers refuse longer writes, and Java clients refuse longer answers."
+              runbook_url: docs/runbooks/ZooKeeperDataNearMaxBuffer.md
+
+  - name: clients keep reaching one limit; another is reached once, and two are harmless
+    interval: 1m
+    input_series:
+      - {series: 'zookeeper_node_limits_reached_total{namespace="shop",ensemble="demo",member="1",limit="connections"}', values: '100+3x20'}
+      - {series: 'zookeeper_node_limits_reached_total{namespace="shop",ensemble="demo",member="1",limit="acl"}', values: '0x2 1x17'}
+      - {series: 'zookeeper_node_limits_reached_total{namespace="shop",ensemble="demo",member="1",limit="writes"}', values: '0+50x20'}
+      - {series: 'zookeeper_node_limits_reached_total{namespace="shop",ensemble="demo",member="1",limit="unknown_server"}', values: '0+1x20'}
+    promql_expr_test:
+      - expr: *minutes
+        eval_time: 20m
+        exp_samples: [{labels: '{alertname="ZooKeeperLimitReached"}', value: 5}]
+    alert_rule_test:
+      - eval_time: 20m
+        alertname: ZooKeeperLimitReached
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: shop, ensemble: demo, limit: connections}
+            exp_annotations:
+              summary: Clients of ZooKeeper ensemble shop/demo keep reaching the limit "connections"
+              description: "Requests were refused or connections closed about 30 times in 10 minutes. The members' logs name the clients."
+              runbook_url: docs/runbooks/ZooKeeperLimitReached.md

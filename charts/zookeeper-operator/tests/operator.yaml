@@ -1,0 +1,179 @@
+# Unit tests of the alerts on the operator.
+# Run them with `promtool test rules tests/*.yaml`. There is one sample per minute, and `5x4` means five samples of 5. Each test
+# lists every alert that fires, with the minutes for which it does.
+rule_files: [../files/rules/operator.yaml]
+evaluation_interval: 1m
+tests:
+  - name: a wrong spec
+    interval: 1m
+    input_series:
+      - {series: 'zookeeper_operator_lease_held{namespace="zk",job="zk/operator",pod="a"}', values: '1x15'}
+      - {series: 'zookeeper_operator_ensemble_condition{namespace="shop",ensemble="demo",condition="Stalled",status="false",reason="Progressing"}', values: '1x4 stale'}
+      - {series: 'zookeeper_operator_ensemble_condition{namespace="shop",ensemble="demo",condition="Stalled",status="true",reason="InvalidSpec"}', values: '_x5 1x10'}
+    promql_expr_test:
+      - expr: &minutes sum by (alertname) (count_over_time(ALERTS{alertstate="firing"}[1d]))
+        eval_time: 15m
+        exp_samples: [{labels: '{alertname="ZooKeeperEnsembleInvalidSpec"}', value: 6}]
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: ZooKeeperEnsembleInvalidSpec
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: shop, ensemble: demo, reason: InvalidSpec}
+            exp_annotations:
+              summary: ZooKeeper ensemble shop/demo has a wrong spec
+              description: "The operator cannot carry out the spec (InvalidSpec). `kubectl -n shop describe zke demo` says what to correct."
+              runbook_url: docs/runbooks/ZooKeeperEnsembleInvalidSpec.md
+
+  - name: an ensemble is stalled, after a long time of progress
+    interval: 1m
+    input_series:
+      - {series: 'zookeeper_operator_lease_held{namespace="zk",job="zk/operator",pod="a"}', values: '1x20'}
+      - {series: 'zookeeper_operator_ensemble_condition{namespace="shop",ensemble="demo",condition="Stalled",status="false",reason="Progressing"}', values: '1x9 stale'}
+      - {series: 'zookeeper_operator_ensemble_condition{namespace="shop",ensemble="demo",condition="Reconciling",status="true",reason="Scaling"}', values: '1x20'}
+      - {series: 'zookeeper_operator_ensemble_condition{namespace="shop",ensemble="demo",condition="Stalled",status="true",reason="QuotaOrScheduling"}', values: '_x10 1x10'}
+    promql_expr_test:
+      - expr: *minutes
+        eval_time: 20m
+        exp_samples: [{labels: '{alertname="ZooKeeperEnsembleStalled"}', value: 6}]
+    alert_rule_test:
+      - eval_time: 15m
+        alertname: ZooKeeperEnsembleStalled
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: shop, ensemble: demo, reason: QuotaOrScheduling}
+            exp_annotations:
+              summary: ZooKeeper ensemble shop/demo needs your help
+              description: "The operator cannot continue (QuotaOrScheduling). `kubectl -n shop describe zke demo` shows the step and what holds it back."
+              runbook_url: docs/runbooks/ZooKeeperEnsembleStalled.md
+
+  - name: a voter and two observers stay away
+    interval: 1m
+    input_series:
+      - {series: 'zookeeper_operator_lease_held{namespace="zk",job="zk/operator",pod="a"}', values: '1x40'}
+      - {series: 'zookeeper_operator_ensemble_voters{namespace="shop",ensemble="demo",state="wanted"}', values: '5x40'}
+      - {series: 'zookeeper_operator_ensemble_voters{namespace="shop",ensemble="demo",state="healthy"}', values: '5x4 4x35'}
+      - {series: 'zookeeper_operator_ensemble_observers{namespace="shop",ensemble="demo",state="wanted"}', values: '2x40'}
+      - {series: 'zookeeper_operator_ensemble_observers{namespace="shop",ensemble="demo",state="ready"}', values: '2x4 0x35'}
+    promql_expr_test:
+      - expr: *minutes
+        eval_time: 40m
+        exp_samples: [{labels: '{alertname="ZooKeeperMembersMissing"}', value: 12}]
+    alert_rule_test:
+      - eval_time: 35m
+        alertname: ZooKeeperMembersMissing
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: shop, ensemble: demo, kind: voter}
+            exp_annotations:
+              summary: ZooKeeper ensemble shop/demo lacks voters
+              description: "The spec asks for 1 more than are healthy. `kubectl -n shop describe zke demo` shows what is wrong with each member."
+              runbook_url: docs/runbooks/ZooKeeperMembersMissing.md
+          - exp_labels: {severity: warning, namespace: shop, ensemble: demo, kind: observer}
+            exp_annotations:
+              summary: ZooKeeper ensemble shop/demo lacks observers
+              description: "The spec asks for 2 more than are healthy. `kubectl -n shop describe zke demo` shows what is wrong with each member."
+              runbook_url: docs/runbooks/ZooKeeperMembersMissing.md
+
+  - name: scaling and a rolling restart are silent
+    interval: 1m
+    input_series:
+      - {series: 'zookeeper_operator_lease_held{namespace="zk",job="zk/operator",pod="a"}', values: '1x40'}
+      - {series: 'zookeeper_operator_ensemble_voters{namespace="shop",ensemble="demo",state="wanted"}', values: '3x4 5x35'}
+      - {series: 'zookeeper_operator_ensemble_voters{namespace="shop",ensemble="demo",state="healthy"}', values: '3x6 4x2 5x9 4x9 5x10'}
+    promql_expr_test:
+      - expr: *minutes
+        eval_time: 40m
+        exp_samples: []
+
+  - name: the passes over an ensemble fail
+    interval: 1m
+    input_series:
+      - {series: 'zookeeper_operator_lease_held{namespace="zk",job="zk/operator",pod="a"}', values: '1x25'}
+      - {series: 'zookeeper_operator_ensemble_last_pass_timestamp_seconds{namespace="shop",ensemble="demo"}', values: '10+60x4 250x20'}
+    promql_expr_test:
+      - expr: *minutes
+        eval_time: 25m
+        exp_samples: [{labels: '{alertname="ZooKeeperEnsembleNotReconciled"}', value: 6}]
+    alert_rule_test:
+      - eval_time: 20m
+        alertname: ZooKeeperEnsembleNotReconciled
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: shop, ensemble: demo}
+            exp_annotations:
+              summary: The operator does not look after ZooKeeper ensemble shop/demo
+              description: "Its last complete pass over the ensemble was 15m 50s ago. Nothing is repaired, and the status is outdated."
+              runbook_url: docs/runbooks/ZooKeeperEnsembleNotReconciled.md
+
+  - name: an operator that restarts or fails over is silent
+    interval: 1m
+    input_series:
+      - {series: 'zookeeper_operator_lease_held{namespace="zk",job="zk/operator",pod="a"}', values: '1x4 stale'}
+      - {series: 'zookeeper_operator_lease_held{namespace="zk",job="zk/operator",pod="b"}', values: '0x6 1x8'}
+    promql_expr_test:
+      - expr: *minutes
+        eval_time: 15m
+        exp_samples: []
+
+  - name: one installation is gone, and another works
+    interval: 1m
+    input_series:
+      - {series: 'zookeeper_operator_lease_held{namespace="zk",job="zk/operator",pod="a"}', values: '1x15'}
+      - {series: 'zookeeper_operator_lease_held{namespace="till",job="till/operator",pod="a"}', values: '1x4 stale'}
+    promql_expr_test:
+      - expr: *minutes
+        eval_time: 15m
+        exp_samples: [{labels: '{alertname="ZooKeeperOperatorNotActing"}', value: 6}]
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: ZooKeeperOperatorNotActing
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: till, job: till/operator}
+            exp_annotations:
+              summary: No ZooKeeper operator is active in namespace till
+              description: "No operator holds the lease, or its metrics are not scraped. Ensembles keep running, but nothing is repaired and no change is carried out."
+              runbook_url: docs/runbooks/ZooKeeperOperatorNotActing.md
+
+  - name: no operator gets the lease
+    interval: 1m
+    input_series:
+      - {series: 'zookeeper_operator_lease_held{namespace="zk",job="zk/operator",pod="a"}', values: '0x10'}
+    promql_expr_test:
+      - expr: *minutes
+        eval_time: 10m
+        exp_samples: [{labels: '{alertname="ZooKeeperOperatorNotActing"}', value: 6}]
+
+  - name: no operator was ever scraped
+    interval: 1m
+    input_series:
+      - {series: 'up{job="other"}', values: '1x10'}
+    promql_expr_test:
+      - expr: *minutes
+        eval_time: 10m
+        exp_samples: [{labels: '{alertname="ZooKeeperOperatorNotActing"}', value: 6}]
+    alert_rule_test:
+      - eval_time: 5m
+        alertname: ZooKeeperOperatorNotActing
+        exp_alerts:
+          - exp_labels: {severity: warning}
+            exp_annotations:
+              summary: No ZooKeeper operator is active
+              description: "No operator holds the lease, or its metrics are not scraped. Ensembles keep running, but nothing is repaired and no change is carried out."
+              runbook_url: docs/runbooks/ZooKeeperOperatorNotActing.md
+
+  - name: a right is missing in one namespace
+    interval: 1m
+    input_series:
+      - {series: 'zookeeper_operator_lease_held{namespace="zk",job="zk/operator",pod="a"}', values: '1x20'}
+      - {series: 'zookeeper_operator_watch_up{namespace="shop",resource="pods"}', values: '1x4 0x15'}
+      - {series: 'zookeeper_operator_watch_up{namespace="till",resource="pods"}', values: '1x20'}
+    promql_expr_test:
+      - expr: *minutes
+        eval_time: 20m
+        exp_samples: [{labels: '{alertname="ZooKeeperOperatorBlind"}', value: 6}]
+    alert_rule_test:
+      - eval_time: 15m
+        alertname: ZooKeeperOperatorBlind
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: shop, resource: pods}
+            exp_annotations:
+              summary: The ZooKeeper operator cannot watch pods in namespace shop
+              description: "Ensembles there keep running, but the operator does not notice what happens to them. `/readyz` and the log of the operator's pods say why; usually a right is missing."
+              runbook_url: docs/runbooks/ZooKeeperOperatorBlind.md

@@ -1,0 +1,168 @@
+//! Puts mistakes into the rules. Their unit tests must find each.
+
+use std::fs;
+use std::process::Command;
+
+use anyhow::{Context, Result, ensure};
+use serde_json::{Value, json};
+
+use crate::alerts::{documents, items, rules};
+use crate::render::tool;
+
+/// One mistake in each line: a part of a rule's name, a part of its expression, the replacement, and a part of the name
+/// of the unit test that must fail.
+const MISTAKES: &str = r#"
+epoch:median | (0.5, | (1, | has missed the handover
+epoch:median | (0.5, | (0, | one member stays in an old epoch
+failed_leaders | , cause!="unknown" |  | a drain while no operator runs
+failed_leaders | planned="false" | planned="true" | scaling is silent
+failed_leaders | > ensemble | < ensemble | waits until the members
+ensemble:zookeeper_leader_report | > ensemble | < ensemble | waits until the members
+ensemble:zookeeper_leader_report | time() - 90 | time() | scaling is silent
+ensemble:zookeeper_leader_report | time() - 90 | 0 | runs but does not judge
+ensemble:zookeeper_leader_report | and on (namespace, ensemble) zookeeper_operator_ensemble_epoch |  | the members tell it
+member:zookeeper_leader_report | and zookeeper_node_without_leader_seconds == 0 |  | still joining
+leader_change:timestamp | witness="operator" | witness="nobody" | evicted for memory
+leader_change:timestamp | , cause!="unknown" |  | a drain while no operator runs
+leader_change:timestamp | cause="disk" | cause="none" | a bad disk
+leader_change:timestamp | planned="true" | planned="false" | has missed the handover
+leader_change:timestamp | min by (namespace, ensemble, epoch) (min_ | max by (namespace, ensemble, epoch) (max_ | returns later
+leader_change:timestamp | 3600 | 36000 | three failures in an hour
+UnplannedLeaderChange | {planned="false"} |  | a rolling restart
+UnplannedLeaderChange | time() - 900 | 0 | old changes are no news
+UnplannedLeaderChange | last_over_time | max_over_time | the name of an old one
+UnplannedLeaderChange | min_over_time | max_over_time | a crash and a handover
+LeaderFlapping | {planned="false"} |  | planned changes are never
+LeaderFlapping | min_over_time | max_over_time | counts failures between
+without_leader:seconds | min by | max by | cut off for a while
+without_leader:seconds | time() - 120 | 0 | has stopped looking
+EnsembleWithoutLeader | < 600 | < 0 | has ten minutes
+EnsembleWithoutLeader | == 0 | >= 0 | a lost quorum
+EnsembleUnreachable | unless ensemble:zookeeper_without_leader:seconds |  | alone reports the loss
+QuorumAtRisk | < quorum_size | <= quorum_size | a single voter
+QuorumAtRisk | == floor | >= floor | five voters
+MemberDown | seconds == 0 | seconds | a lost quorum
+EpochsDisagree | and zookeeper_node_without_leader_seconds == 0 |  | is no disagreement
+writes_available | 1 - max | max | count against availability
+DiskFillingUp | / 2 |  | one disk fills up
+DiskFillingUp | [1h]) > 0 | [1h]) | one disk fills up
+DiskNotWritable | full|stuck | full | one disk is full
+LimitReached | writes|unknown_server | writes | keep reaching
+EnsembleStalled | reason!~ | reason=~ | a wrong spec
+OperatorNotActing | on (namespace, job) | on () | one installation is gone
+OperatorBlind | == 0 | == 1 | a right is missing
+"#;
+
+#[test]
+fn the_unit_tests_find_mistakes_in_the_expressions() -> Result<()> {
+    let lab = Lab::new()?;
+    for line in MISTAKES.trim().lines() {
+        let [rule, right, wrong, test] = line.split(" | ").collect::<Vec<_>>()[..] else {
+            anyhow::bail!("{line:?} does not have four parts");
+        };
+        let mutant = lab.mutant(rule, |rule| {
+            rule["expr"] = text(&rule["expr"]).replace(right, wrong).into();
+        });
+        let mutant = mutant.context(line)?;
+        let found = lab.finds(&mutant, |it| text(&it["name"]).contains(test));
+        ensure!(found.context(line)?, "not found: {line}");
+    }
+    Ok(())
+}
+
+#[test]
+fn the_unit_tests_find_a_wrong_delay_or_threshold_in_every_alert() -> Result<()> {
+    let lab = Lab::new()?;
+    for rule in rules(&lab.rules) {
+        let Some(name) = rule["alert"].as_str() else {
+            continue;
+        };
+        let delay = if rule["for"].is_null() { "3m" } else { "0m" };
+        let mut changes = vec![("for", delay.to_owned())];
+        if let Some((start, threshold)) = threshold(text(&rule["expr"])) {
+            let wrong = [-1.0, (threshold + 1.0) * 100.0];
+            changes.extend(wrong.map(|wrong| ("expr", format!("{start} {wrong}"))));
+        }
+        for (key, wrong) in changes {
+            let mutant = lab.mutant(name, |rule| rule[key] = wrong.as_str().into())?;
+            let found = lab.finds(&mutant, |test| test.to_string().contains(name))?;
+            ensure!(found, "not found: {name} with {key}: {wrong}");
+        }
+    }
+    Ok(())
+}
+
+/// All rules as one file, and all unit tests.
+struct Lab {
+    rules: Value,
+    tests: Vec<Value>,
+}
+
+impl Lab {
+    fn new() -> Result<Self> {
+        let all = |folder: &str, key: &str| -> Result<Vec<Value>> {
+            let files = documents(folder)?;
+            let all = files.iter().flat_map(|file| items(&file[key]));
+            Ok(all.cloned().collect())
+        };
+        Ok(Self {
+            rules: json!({"groups": all("files/rules", "groups")?}),
+            tests: all("tests", "tests")?,
+        })
+    }
+
+    /// A rule file in which the rules whose names contain `name` are changed. It only has their group, to save time.
+    fn mutant(&self, name: &str, change: impl Fn(&mut Value)) -> Result<Value> {
+        for group in items(&self.rules["groups"]) {
+            let mut changed = group.clone();
+            for rule in changed["rules"].as_array_mut().into_iter().flatten() {
+                if text(&rule["alert"]).contains(name) || text(&rule["record"]).contains(name) {
+                    change(rule);
+                }
+            }
+            if changed != *group {
+                return Ok(json!({"groups": [changed]}));
+            }
+        }
+        anyhow::bail!("the mutant of {name} equals the rules")
+    }
+
+    /// True if one of the chosen tests passes with the right rules of the mutant's group, and fails with the mutant.
+    fn finds(&self, mutant: &Value, chosen: impl Fn(&Value) -> bool) -> Result<bool> {
+        let name = &mutant["groups"][0]["name"];
+        let right = items(&self.rules["groups"]).find(|group| group["name"] == *name);
+        let right = json!({"groups": [right]});
+        for test in self.tests.iter().filter(|test| chosen(test)) {
+            if !passes(mutant, test)? && passes(&right, test)? {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+}
+
+/// Runs one unit test. It is an error if the rules are invalid, because that would prove nothing.
+fn passes(rules: &Value, test: &Value) -> Result<bool> {
+    let dir = tempfile::tempdir()?;
+    let file = json!({"rule_files": ["rules.json"], "evaluation_interval": "1m", "tests": [test]});
+    fs::write(dir.path().join("rules.json"), rules.to_string())?;
+    fs::write(dir.path().join("test.json"), file.to_string())?;
+    let output = Command::new(tool("promtool")?)
+        .args(["test", "rules"])
+        .arg(dir.path().join("test.json"))
+        .output()?;
+    let said = String::from_utf8([output.stdout, output.stderr].concat())?;
+    ensure!(output.status.success() || said.contains("got:"), "{said}");
+    Ok(output.status.success())
+}
+
+/// Splits an expression that ends with a threshold.
+fn threshold(expr: &str) -> Option<(&str, f64)> {
+    let (start, number) = expr.rsplit_once(' ')?;
+    let compares = start.trim_end_matches('=').ends_with(['<', '>']);
+    compares.then_some((start, number.parse().ok()?))
+}
+
+fn text(value: &Value) -> &str {
+    value.as_str().unwrap_or_default()
+}

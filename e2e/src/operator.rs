@@ -21,6 +21,8 @@ use crate::tools;
 /// Timeout for the operator to carry out an edit.
 const CONVERGE: Duration = Duration::from_secs(180);
 const STOP: Duration = Duration::from_secs(30);
+/// The ensemble's name, unless a test chooses one.
+const NAME: &str = "edits";
 
 /// The parts of a manifest that the tests change.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -44,7 +46,7 @@ impl Manifest {
         }
     }
 
-    fn text(&self) -> String {
+    fn text(&self, name: &str) -> String {
         let config: String = self
             .config
             .iter()
@@ -56,7 +58,7 @@ impl Manifest {
             format!("  config:\n{config}")
         };
         format!(
-            "apiVersion: zookeeper.ensemble.dev/v1alpha1\nkind: ZooKeeperEnsemble\nmetadata:\n  name: edits\nspec:\n  \
+            "apiVersion: zookeeper.ensemble.dev/v1alpha1\nkind: ZooKeeperEnsemble\nmetadata:\n  name: {name}\nspec:\n  \
              voters:\n    replicas: {}\n  observers:\n    replicas: {}\n{config}",
             self.voters, self.observers
         )
@@ -118,16 +120,30 @@ pub struct Operator {
     child: Option<Child>,
     dir: Option<TempDir>,
     home: PathBuf,
+    /// The ensemble's name in edited manifests.
+    name: &'static str,
 }
 
 impl Operator {
     /// Starts `zookeeper-operator local` with a manifest, without waiting for the ensemble.
     pub fn start(manifest: &Manifest, kind: Kind) -> Result<Self> {
-        Self::start_text(&manifest.text(), kind)
+        Self::start_text(&manifest.text(NAME), kind)
+    }
+
+    /// Starts an ensemble of our servers with this name. The operator serves its metrics at `http`.
+    pub fn start_named(name: &'static str, manifest: &Manifest, http: SocketAddr) -> Result<Self> {
+        let options = ["--http".to_owned(), http.to_string()];
+        let mut operator = Self::spawn(&manifest.text(name), Kind::Ours, &options)?;
+        operator.name = name;
+        Ok(operator)
     }
 
     /// Starts `zookeeper-operator local` with the text of a manifest.
     pub fn start_text(manifest: &str, kind: Kind) -> Result<Self> {
+        Self::spawn(manifest, kind, &[])
+    }
+
+    fn spawn(manifest: &str, kind: Kind, options: &[String]) -> Result<Self> {
         let node = if kind == Kind::Ours {
             Some(tools::node()?.to_path_buf())
         } else {
@@ -147,7 +163,7 @@ impl Operator {
             .arg(home.join("ensemble.yaml"))
             .arg("--dir")
             .arg(home.join("state"));
-        command.arg("--node-binary").arg(node);
+        command.arg("--node-binary").arg(node).args(options);
         command
             .stdin(Stdio::null())
             .stdout(log.try_clone()?)
@@ -159,12 +175,13 @@ impl Operator {
             child: Some(child),
             dir: Some(dir),
             home,
+            name: NAME,
         })
     }
 
     /// Replaces the manifest atomically, as an editor does.
     pub fn edit(&self, manifest: &Manifest) -> Result<()> {
-        fs::write(self.home.join("edited.yaml"), manifest.text())?;
+        fs::write(self.home.join("edited.yaml"), manifest.text(self.name))?;
         fs::rename(
             self.home.join("edited.yaml"),
             self.home.join("ensemble.yaml"),
@@ -235,6 +252,21 @@ impl Operator {
             }
         }
         Ok(pids)
+    }
+
+    /// The port of a member's metrics. Returns `None` if the member has no `zoo.cfg` yet.
+    #[must_use]
+    pub fn metrics_port(&self, id: u32) -> Option<u16> {
+        let text = fs::read_to_string(self.home.join(format!("state/member-{id}/zoo.cfg"))).ok()?;
+        let mut lines = text.lines();
+        let port = lines.find_map(|line| line.strip_prefix("metricsProvider.httpPort="))?;
+        port.parse().ok()
+    }
+
+    /// Sends a signal to the operator, but not to its members.
+    pub fn signal(&self, signal: Signal) -> Result<()> {
+        let child = self.child.as_ref().context("the operator is not running")?;
+        Ok(kill_process(Pid::from_child(child), signal)?)
     }
 
     /// Everything that the operator has printed so far.

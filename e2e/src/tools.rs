@@ -93,6 +93,49 @@ pub fn operator() -> Result<&'static Path> {
     .map(PathBuf::as_path)
 }
 
+/// Debian's Prometheus.
+pub fn prometheus() -> Result<PathBuf> {
+    Ok(unpack("prometheus")?.join("usr/bin/prometheus"))
+}
+
+/// Debian's Alertmanager. It reads two templates from a fixed place. If they are missing, putting them there needs root.
+pub fn alertmanager() -> Result<PathBuf> {
+    const TEMPLATES: &str = "usr/share/prometheus/alertmanager";
+    let (dir, fixed) = (
+        unpack("prometheus-alertmanager")?,
+        Path::new("/").join(TEMPLATES),
+    );
+    for name in ["default.tmpl", "email.tmpl"] {
+        if !fixed.join(name).is_file() {
+            fs::create_dir_all(&fixed)
+                .and_then(|()| fs::copy(dir.join(TEMPLATES).join(name), fixed.join(name)))
+                .context(
+                    "please install the Debian package prometheus-alertmanager: the tests need it",
+                )?;
+        }
+    }
+    Ok(dir.join("usr/bin/prometheus-alertmanager"))
+}
+
+/// A folder with the files of a Debian package. Installing the package would start its service.
+fn unpack(package: &str) -> Result<PathBuf> {
+    let dir = cache_dir()?.join(package);
+    provision(&dir, || {
+        say(format!("downloading the Debian package {package}"));
+        fs::create_dir_all(&dir)?;
+        let download = tempfile::tempdir_in(&dir)?;
+        let apt = |args: &[&str]| run(Command::new("apt-get").current_dir(&download).args(args));
+        if apt(&["download", package]).is_err() {
+            apt(&["update", "-q"])?;
+            apt(&["download", package])?;
+        }
+        let file = fs::read_dir(&download)?.next();
+        let file = file.context("apt-get has downloaded nothing")??.path();
+        run(Command::new("dpkg-deb").arg("-x").arg(file).arg(&dir))
+    })?;
+    Ok(dir)
+}
+
 /// The folder for the servers' data and logs. It is in the target folder, on a disk and never in memory, so that fsync
 /// has its real cost.
 pub fn work_dir() -> Result<PathBuf> {

@@ -141,7 +141,7 @@ fn after_a_failed_write_the_log_refuses_everything() {
         log.truncate(Zxid::ZERO, &dir),
         Err(StorageError::LogFailed)
     ));
-    assert_eq!(zxids(&dir).unwrap(), []);
+    assert!(zxids(&dir).unwrap().is_empty());
 }
 
 proptest! {

@@ -25,17 +25,28 @@ impl LoggedDiff {
         self.after.zxid
     }
 
-    /// The packets to send instead of the snapshot. `log` yields the records from [`first`](Self::first) on, and may end at
-    /// any time. `None` if it lacks one, if they are more than `max_bytes`, or if the learner has another history.
+    /// Passes the packets that replace the snapshot to `put`. `log` yields the records from [`first`](Self::first) on, and may
+    /// end at any time. `None` if it lacks one, if they are more than `max_bytes`, or if the learner has another history. Then
+    /// none of the packets may be sent.
+    #[must_use]
     pub fn packets(
         self,
         mut log: impl Iterator<Item = Proposal>,
         max_bytes: usize,
-    ) -> Option<impl Iterator<Item = Packet>> {
+        mut put: impl FnMut(Packet),
+    ) -> Option<()> {
         if log.next()?.header().ok()? != self.after {
             return None;
         }
-        let (mut last, mut bytes, mut all) = (self.after.zxid, 0, Vec::new());
+        put(Packet::Diff(
+            self.recent.last().map_or(self.logged, |it| it.zxid),
+        ));
+        let mut commit = |proposal: Proposal| {
+            let zxid = proposal.zxid;
+            put(Packet::Proposal(proposal));
+            put(Packet::Commit(zxid));
+        };
+        let (mut last, mut bytes) = (self.after.zxid, 0);
         while last != self.logged {
             let next = log.next()?;
             bytes += next.data.len();
@@ -43,15 +54,10 @@ impl LoggedDiff {
                 return None;
             }
             last = next.zxid;
-            all.push(next);
+            commit(next);
         }
-        all.extend(self.recent);
-        let diff = Packet::Diff(all.last()?.zxid);
-        let commit = |proposal: Proposal| {
-            let zxid = proposal.zxid;
-            [Packet::Proposal(proposal), Packet::Commit(zxid)]
-        };
-        Some([diff].into_iter().chain(all.into_iter().flat_map(commit)))
+        self.recent.into_iter().for_each(commit);
+        Some(())
     }
 }
 
@@ -79,8 +85,9 @@ mod tests {
             logged: Zxid::new(Epoch(1), 4),
             recent: vec![proposal(5)],
         };
-        let packets = diff.packets(log.iter().copied().map(proposal), max_bytes)?;
-        let commits = packets.filter_map(|packet| match packet {
+        let (log, mut packets) = (log.iter().copied().map(proposal), Vec::new());
+        diff.packets(log, max_bytes, |packet| packets.push(packet))?;
+        let commits = packets.into_iter().filter_map(|packet| match packet {
             Packet::Commit(zxid) => Some(zxid.counter()),
             _ => None,
         });

@@ -75,7 +75,9 @@ impl World {
         let (id, _, link) = end;
         let packets = or_diff.and_then(|diff| {
             let log = self.nodes[&id].disk.records(diff.first());
-            diff.packets(log, DIFF_BYTES)
+            let mut packets = Vec::new();
+            diff.packets(log, DIFF_BYTES, |packet| packets.push(packet))?;
+            Some(packets.into_iter())
         });
         let Some(packets) = packets else {
             return self.begin_snapshot(id, Purpose::Learner(link, Vec::new()));

@@ -475,3 +475,27 @@ tests:
       - expr: *minutes
         eval_time: 10m
         exp_samples: []
+
+  - name: an operator that counts a crash late does not page again
+    interval: 1m
+    input_series:
+      - {series: 'zookeeper_node_epoch{namespace="s",ensemble="d",member="1"}', values: '5x4 6x50'}
+      - {series: 'zookeeper_node_without_leader_seconds{namespace="s",ensemble="d",member="1"}', values: '0x55'}
+      - {series: 'zookeeper_node_last_leader_change{namespace="s",ensemble="d",member="1",reason="disconnected",planned="false"}', values: '0x4 1x50'}
+      - {series: 'zookeeper_node_last_leader_change_timestamp_seconds{namespace="s",ensemble="d",member="1"}', values: '0x4 290x50'}
+      - {series: 'zookeeper_node_previous_leader_id{namespace="s",ensemble="d",member="1"}', values: '0x4 3x50'}
+      - {series: 'zookeeper_node_leader_id{namespace="s",ensemble="d",member="1"}', values: '3x4 2x50'}
+      - {series: 'zookeeper_node_epoch{namespace="s",ensemble="d",member="2"}', values: '5x4 6x50'}
+      - {series: 'zookeeper_node_without_leader_seconds{namespace="s",ensemble="d",member="2"}', values: '0x55'}
+      - {series: 'zookeeper_node_last_leader_change{namespace="s",ensemble="d",member="2",reason="disconnected",planned="false"}', values: '0x4 1x50'}
+      - {series: 'zookeeper_node_last_leader_change_timestamp_seconds{namespace="s",ensemble="d",member="2"}', values: '0x4 290x50'}
+      - {series: 'zookeeper_node_previous_leader_id{namespace="s",ensemble="d",member="2"}', values: '0x4 3x50'}
+      - {series: 'zookeeper_node_leader_id{namespace="s",ensemble="d",member="2"}', values: '3x4 2x50'}
+      - {series: 'zookeeper_operator_ensemble_epoch{namespace="s",ensemble="d"}', values: '5x29 6x25'}
+      - {series: 'zookeeper_operator_last_leader_change_info{namespace="s",ensemble="d",cause="crash",planned="false",old_leader="3",new_leader="2"}', values: '_x30 1x25'}
+      - {series: 'zookeeper_operator_last_leader_change_timestamp_seconds{namespace="s",ensemble="d"}', values: '_x30 1795x25'}
+      - {series: 'zookeeper_operator_leader_changes_total{namespace="s",ensemble="d",cause="crash",planned="false"}', values: '0x29 1x25'}
+    promql_expr_test:
+      - expr: *minutes
+        eval_time: 50m
+        exp_samples: [{labels: '{alertname="ZooKeeperUnplannedLeaderChange"}', value: 13}]

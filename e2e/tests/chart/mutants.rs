@@ -16,7 +16,8 @@ epoch:median | (0.5, | (1, | has missed the handover
 epoch:median | (0.5, | (0, | one member stays in an old epoch
 failed_leaders | , cause!="unknown" |  | a drain while no operator runs
 failed_leaders | planned="false" | planned="true" | scaling is silent
-failed_leaders | > ensemble | < ensemble | waits until the members
+failed_leaders | != ensemble | < ensemble | waits until the members
+failed_leaders | != ensemble | > ensemble | counts a crash late
 ensemble:zookeeper_leader_report | > ensemble | < ensemble | waits until the members
 ensemble:zookeeper_leader_report | time() - 90 | time() | scaling is silent
 ensemble:zookeeper_leader_report | time() - 90 | 0 | runs but does not judge

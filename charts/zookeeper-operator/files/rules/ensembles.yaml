@@ -12,13 +12,14 @@ groups:
         expr: |-
           quantile by (namespace, ensemble) (0.5, zookeeper_node_epoch and zookeeper_node_without_leader_seconds == 0)
 
-      # All operators report the count in the ensemble's status, so this series continues when one replaces another.
+      # All operators report the count in the ensemble's status, so this series continues when one replaces another. It is
+      # absent while the operator lags, so that a late count does not page again.
       - record: ensemble:zookeeper_failed_leaders:total
         expr: |-
           max by (namespace, ensemble) (
             sum without (cause) (zookeeper_operator_leader_changes_total{planned="false", cause!="unknown"})
           )
-          unless max by (namespace, ensemble) (zookeeper_operator_ensemble_epoch) > ensemble:zookeeper_epoch:median
+          unless max by (namespace, ensemble) (zookeeper_operator_ensemble_epoch) != ensemble:zookeeper_epoch:median
 
       # The operator's report on the latest change. It waits for the members, because only they know how long writes stood still.
       - record: ensemble:zookeeper_leader_report:timestamp_seconds

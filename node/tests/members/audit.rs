@@ -1,7 +1,10 @@
 //! The audit log.
 
+use std::io::Write;
+
+use bytes::{BufMut, BytesMut};
 use expect_test::expect;
-use node_core::proto::client::{CreateRequest, OpCode, Request};
+use node_core::proto::client::{CreateRequest, OpCode, Request, write_frame};
 use node_core::proto::data::AclList;
 
 use crate::ensemble::{Ensemble, wait};
@@ -115,4 +118,36 @@ fn a_write_that_is_lost_with_the_quorum_is_not_taken_for_a_later_one_with_its_xi
     wait("its line", || {
         read().contains("znode=/second\tznode_type=persistent\tresult=success")
     });
+}
+
+#[test]
+fn the_answer_to_a_sync_does_not_make_a_write_with_its_xid_look_refused() {
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("audit.log");
+    let ensemble = Ensemble::start_with(
+        1,
+        &format!("audit.enable=true\naudit.file={}\n", path.display()),
+    );
+    let mut client = ensemble.client(1);
+    assert_eq!(client.create("/a").unwrap(), 0);
+    let delete = Request::Delete {
+        path: "/a".into(),
+        version: -1,
+    };
+    let (mut stream, mut frames) = (ensemble.call(1), BytesMut::new());
+    for request in [Request::Sync { path: "/".into() }, delete] {
+        write_frame(&mut frames, |out| {
+            out.put_i32(7);
+            out.put_i32(request.op() as i32);
+            request.encode(out);
+        });
+    }
+    stream.write_all(&frames).unwrap();
+    let read = || std::fs::read_to_string(&path).unwrap();
+    wait("its line", || read().contains("operation=delete"));
+    assert!(
+        read().contains("operation=delete\tznode=/a\tresult=success"),
+        "{}",
+        read()
+    );
 }

@@ -90,15 +90,15 @@ impl Audit {
         self.log(Record::Server("serverStop", "invoked"), 0);
     }
 
-    /// Notes a write that the server is about to get.
+    /// Notes a write that the server is about to get. A `sync` has no line, but its answer must not pass for that of a write.
     pub(super) fn expect(&mut self, connection: ConnectionId, write: &WriteRequest) {
-        if !matches!(write.op, OpCode::Sync | OpCode::CloseSession) {
+        if write.op != OpCode::CloseSession {
             let waiting = self.waiting.entry(write.session).or_default();
             waiting.push_back((connection, write.clone()));
         }
     }
 
-    /// Notes that a write was answered without a transaction, which means that it was refused.
+    /// Notes that a write was answered without a transaction. Unless it is a `sync`, it was refused.
     pub(super) fn refused(&mut self, session: SessionId, connection: ConnectionId, xid: i32) {
         let is_it = |of, write: &WriteRequest| of == connection && write.xid == xid;
         if let Some(write) = self.take(session, is_it) {
@@ -118,7 +118,8 @@ impl Audit {
         let (session, tree) = (entry.header.session, replica.tree());
         // A client may begin with the same xid again on its next connection.
         let is_it = |of, write: &WriteRequest| {
-            write.xid == entry.header.cxid && waiter.is_none_or(|waiter| waiter.connection == of)
+            let is_its_connection = waiter.is_none_or(|waiter| waiter.connection == of);
+            write.xid == entry.header.cxid && write.op != OpCode::Sync && is_its_connection
         };
         match &entry.txn {
             Txn::CreateSession { .. } => {}

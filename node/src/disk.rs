@@ -370,8 +370,7 @@ impl Disk {
             let log = recovery::records(dirs.log_dir(), diff.first());
             let log = log.take_while(|_| Instant::now() < until);
             let mut bytes = BytesMut::new();
-            diff.packets(log, max_bytes)?
-                .for_each(|packet| packet.encode(&mut bytes));
+            diff.packets(log, max_bytes, |packet| packet.encode(&mut bytes))?;
             Some(bytes)
         });
         Some(async move {

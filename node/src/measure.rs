@@ -212,7 +212,7 @@ impl Spread {
 pub struct PerKey(Mutex<BTreeMap<String, Totals>>);
 
 /// Stands for all further keys. No node has such a name.
-const OTHER_KEYS: &str = "/other";
+pub(crate) const OTHER_KEYS: &str = "/other";
 
 impl PerKey {
     pub(crate) fn merge(&self, key: &str, totals: &Totals) {

@@ -104,22 +104,11 @@ pub(crate) async fn open_client_ports(
     }
     if let Some(address) = &shared.config.metrics {
         let listener = open(address, "metrics").await?;
-        let shared = shared.clone();
-        let serve = async move {
-            if let Err(error) = metrics_port::serve(listener, shared).await {
-                tracing::error!(%error, "the metrics port has failed: there are no metrics until this server is restarted");
-            }
-        };
-        acceptors.spawn_on(serve, workers);
+        acceptors.spawn_on(metrics_port::serve(listener, shared.clone()), workers);
     }
     if let Some(admin) = &shared.config.admin {
         let listener = open(&admin.address, "AdminServer's").await?;
         let serve = admin_port::serve(listener, admin.clone(), shared.clone(), report.clone());
-        let serve = async move {
-            if let Err(error) = serve.await {
-                tracing::error!(%error, "the AdminServer has failed: it answers nothing until this server is restarted");
-            }
-        };
         acceptors.spawn_on(serve, workers);
     }
     Ok(())

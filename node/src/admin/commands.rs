@@ -90,6 +90,13 @@ pub(crate) fn answer(shared: &Shared, name: &str, trace_mask: Option<&str>) -> V
     framed(command.names[0], (command.run)(&call))
 }
 
+/// True if a command looks at all connections, watches or ephemeral nodes.
+pub(crate) fn is_long(name: &str) -> bool {
+    let long = ["crst", "cons", "dump", "stat", "wchs", "wchc", "wchp"];
+    let command = COMMANDS.iter().find(|it| it.names.contains(&name));
+    command.is_some_and(|it| it.names.iter().any(|name| long.contains(name)))
+}
+
 pub(crate) fn not_serving() -> String {
     format!("This ZooKeeper instance is {NOT_SERVING} requests")
 }

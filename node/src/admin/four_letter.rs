@@ -8,7 +8,7 @@ use node_core::proto::election::PeerState;
 use zoo::answers::{MEMBERSHIP, MODE, NOT_SERVING, PROPOSED_VERSION, SERVER_ID, ZXID};
 use zoo::server_list::PeerAddress;
 
-use super::facts;
+use super::{commands, facts};
 use crate::clients::outbox::Connection;
 use crate::shared::Shared;
 use crate::status::{Status, VERSION};
@@ -50,17 +50,14 @@ impl Command {
 
 /// Answers a word.
 pub(crate) async fn answer(command: Command, argument: Vec<u8>, shared: &Arc<Shared>) -> String {
-    use Command::{Cons, Crst, Dump, Stat, Wchc, Wchp, Wchs};
     let word = command.word();
     if command != Command::Srvr && !shared.config.access.four_letter_words.allows(word) {
         return format!("{word} is not executed because it is not in the whitelist.\n");
     }
     let make = move |shared: &Shared| text(command, &argument, shared);
-    match command {
-        Cons | Crst | Dump | Stat | Wchc | Wchp | Wchs => {
-            facts::in_turn(shared, make).await.unwrap_or_default()
-        }
-        _ => make(shared),
+    match commands::is_long(word) {
+        true => facts::in_turn(shared, make).await.unwrap_or_default(),
+        false => make(shared),
     }
 }
 

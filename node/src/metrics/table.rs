@@ -3,11 +3,12 @@
 use std::collections::BTreeMap;
 use std::time::{Instant, UNIX_EPOCH};
 
-use node_core::limits::Limit;
+use node_core::limits::{self, Limit};
 use node_core::replica::tree::Quota;
 
 use super::leadership::{Leadership, REASONS};
 use super::reading::{Reading, Series, labelled, states};
+use super::tally::NAME_BYTES;
 use super::{Files, Metrics};
 use crate::measure::{self, Distribution, PerKey};
 use crate::status::{Learner, Status, VERSION};
@@ -291,7 +292,10 @@ impl Sight<'_> {
         let mut sums = BTreeMap::<[&str; 1], f64>::new();
         for quota in self.tree.quotas.iter().filter(|it| value(it) >= 0) {
             let name = quota.path.split('/').nth(1).unwrap_or_default();
-            *sums.entry([name]).or_default() += value(quota) as f64;
+            let name = &name[..name.floor_char_boundary(NAME_BYTES)];
+            let has_room = sums.len() < limits::METRIC_KEYS || sums.contains_key(&[name]);
+            let key = if has_room { name } else { measure::OTHER_KEYS };
+            *sums.entry([key]).or_default() += value(quota) as f64;
         }
         labelled(["key"], sums)
     }

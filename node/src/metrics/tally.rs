@@ -8,7 +8,7 @@ use super::Metrics;
 use crate::measure::{PerKey, Totals};
 
 /// Longer names of namespaces are cut off.
-const NAME_BYTES: usize = 48;
+pub(super) const NAME_BYTES: usize = 48;
 
 /// Sizes by namespace, which is the first name in a path. Neighbours mostly have the same, so only the last one is kept here.
 #[derive(Debug)]

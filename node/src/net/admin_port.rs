@@ -6,11 +6,9 @@ use std::time::{Duration, Instant};
 
 use axum::Router;
 use axum::body::Body;
-use axum::extract::connect_info::{ConnectInfo, Connected};
-use axum::extract::{Request, State};
+use axum::extract::{ConnectInfo, Request, State};
 use axum::http::{HeaderMap, HeaderName, Method, StatusCode, Uri, header};
 use axum::response::{Html, IntoResponse, Response};
-use axum::serve::IncomingStream;
 use bytes::Bytes;
 use node_core::limits;
 use node_core::proto::data::perms;
@@ -21,7 +19,6 @@ use tokio::net::TcpListener;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::task::spawn_blocking;
 
-use super::limited_listener::LimitedListener;
 use crate::admin::commands::{self, COMMANDS, framed};
 use crate::admin::facts;
 use crate::clients::outbox::address_id;
@@ -62,24 +59,10 @@ impl AsRef<[u8]> for Unread {
     }
 }
 
-#[derive(Clone, Copy)]
-struct Caller(SocketAddr);
-
-impl Connected<IncomingStream<'_, LimitedListener>> for Caller {
-    fn connect_info(stream: IncomingStream<'_, LimitedListener>) -> Self {
-        Self(*stream.remote_addr())
-    }
-}
-
 type Refusal = (StatusCode, String);
 
 /// Serves the commands.
-pub async fn serve(
-    listener: TcpListener,
-    settings: Admin,
-    shared: Arc<Shared>,
-    report: Report,
-) -> std::io::Result<()> {
+pub async fn serve(listener: TcpListener, settings: Admin, shared: Arc<Shared>, report: Report) {
     let port = Arc::new(Port {
         shared,
         report,
@@ -88,13 +71,12 @@ pub async fn serve(
         room: Arc::new(Semaphore::new(limits::ADMIN_UNREAD_BYTES)),
     });
     let router = Router::new().fallback(answer).with_state(port);
-    let service = router.into_make_service_with_connect_info::<Caller>();
-    axum::serve(LimitedListener::new(listener), service).await
+    web::serve(listener, router, limits::METRICS_CONNECTIONS).await;
 }
 
 async fn answer(
     State(port): State<Arc<Port>>,
-    ConnectInfo(caller): ConnectInfo<Caller>,
+    ConnectInfo(caller): ConnectInfo<SocketAddr>,
     request: Request,
 ) -> Response {
     let (request, _) = request.into_parts();
@@ -158,11 +140,15 @@ impl Port {
     }
 
     async fn command(&self, name: String, uri: Uri) -> Result<Response, Refusal> {
+        let is_long = commands::is_long(&name);
         let run = move |shared: &Shared| {
             let fields = commands::answer(shared, &name, parameter(&uri, "traceMask"));
             format!("{fields:#}\n")
         };
-        let text = facts::in_turn(&self.shared, run).await;
+        let text = match is_long {
+            true => facts::in_turn(&self.shared, run).await,
+            false => Some(run(&self.shared)),
+        };
         let text = text.ok_or_else(|| failure("The server is stopping"))?;
         // The usual answers need no room, so that nobody can keep monitoring out.
         let bytes = u32::try_from(text.len().saturating_sub(SMALL_BYTES)).unwrap_or(u32::MAX);
@@ -176,7 +162,7 @@ impl Port {
     }
 
     /// Fails unless the ACL of the root gives the caller all permissions.
-    fn authorize(&self, caller: Caller, headers: &HeaderMap) -> Result<(), Refusal> {
+    fn authorize(&self, caller: SocketAddr, headers: &HeaderMap) -> Result<(), Refusal> {
         if !self.shared.is_serving() {
             return refuse(StatusCode::SERVICE_UNAVAILABLE, &commands::not_serving());
         }
@@ -190,7 +176,7 @@ impl Port {
         let scheme = String::from_utf8_lossy(words.next().unwrap_or_default());
         let digest = self.shared.config.access.super_digest.as_deref();
         let ids = match acl::authenticate(&scheme, words.next().unwrap_or_default(), digest) {
-            Ok(_) if scheme == "ip" => vec![address_id(caller.0)],
+            Ok(_) if scheme == "ip" => vec![address_id(caller)],
             Ok(ids) => ids,
             Err(_) => return refuse(StatusCode::UNAUTHORIZED, "Not authenticated"),
         };
@@ -211,7 +197,7 @@ impl Port {
 
     async fn snapshot(
         &self,
-        caller: Caller,
+        caller: SocketAddr,
         headers: &HeaderMap,
         uri: &Uri,
     ) -> Result<Response, Refusal> {

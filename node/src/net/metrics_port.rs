@@ -7,24 +7,22 @@ use axum::extract::State;
 use axum::http::header;
 use axum::response::IntoResponse;
 use axum::routing::get;
+use node_core::limits;
 use tokio::net::TcpListener;
 
-use super::limited_listener::LimitedListener;
 use crate::admin::facts;
 use crate::metrics::text;
 use crate::shared::Shared;
 
 /// Serves `/metrics`.
-pub async fn serve(listener: TcpListener, shared: Arc<Shared>) -> std::io::Result<()> {
+pub async fn serve(listener: TcpListener, shared: Arc<Shared>) {
     let router = Router::new()
         .route("/metrics", get(metrics))
         .with_state(shared);
-    axum::serve(LimitedListener::new(listener), router).await
+    web::serve(listener, router, limits::METRICS_CONNECTIONS).await;
 }
 
 async fn metrics(State(shared): State<Arc<Shared>>) -> impl IntoResponse {
-    // Many requests on one connection must not keep the thread, which may be the driver's.
-    tokio::task::yield_now().await;
     let text = text::prometheus(&facts::sight(&shared), shared.config.counter_names);
     (
         [(

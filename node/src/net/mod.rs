@@ -4,7 +4,6 @@ pub mod admin_port;
 pub mod client;
 pub mod election;
 pub mod gate;
-mod limited_listener;
 pub mod metrics_port;
 pub mod quorum;
 mod request;

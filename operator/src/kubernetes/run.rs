@@ -129,10 +129,7 @@ pub async fn run(options: Options) -> Result<(), RunError> {
             Ok(Some(lost)) => Err(lost.into()),
             Ok(None) | Err(_) => Err(RunError::Broken("the task that renews the lease has ended")),
         },
-        ended = pages => Err(match ended {
-            Ok(()) => RunError::Broken("the HTTP server has ended"),
-            Err(error) => RunError::Io { what: "serving HTTP".into(), error },
-        }),
+        () = pages => Err(RunError::Broken("the HTTP server has ended")),
     };
     monitor.metrics.set_lease_held(false);
     if outcome.is_ok() && release.send(()).is_ok() {

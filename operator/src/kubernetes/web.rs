@@ -76,14 +76,14 @@ pub async fn bind(address: SocketAddr) -> std::io::Result<TcpListener> {
 }
 
 /// Serves the endpoints until the process ends.
-pub async fn serve(listener: TcpListener, monitor: Monitor, health: Health) -> std::io::Result<()> {
+pub async fn serve(listener: TcpListener, monitor: Monitor, health: Health) {
     let pages = Router::new()
         .route("/metrics", get(metrics_page))
         .route("/healthz", get(healthz))
         .route("/readyz", get(readyz))
         .with_state((monitor.clone(), health))
         .merge(web::page_routes(monitor));
-    axum::serve(listener, pages).await
+    web::serve(listener, pages).await;
 }
 
 async fn metrics_page(State((monitor, health)): State<(Monitor, Health)>) -> Response {
@@ -92,7 +92,7 @@ async fn metrics_page(State((monitor, health)): State<(Monitor, Health)>) -> Res
         let metrics = &monitor.metrics;
         metrics.set_watch_up(namespace, &watch.resource, trouble.is_none());
     }
-    web::metrics_page(&monitor)
+    web::metrics_page(monitor).await
 }
 
 async fn healthz(State((_, health)): State<(Monitor, Health)>) -> Response {

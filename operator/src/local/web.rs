@@ -23,8 +23,8 @@ pub(super) async fn serve(
     let listener = TcpListener::bind(address).await.map_err(failed())?;
     let address = listener.local_addr().map_err(failed())?;
     let shown = monitor.clone();
-    let metrics = get(move || std::future::ready(web::metrics_page(&shown)));
+    let metrics = get(move || web::metrics_page(shown.clone()));
     let routes = web::page_routes(monitor.clone()).route("/metrics", metrics);
-    tokio::spawn(axum::serve(listener, routes).into_future());
+    tokio::spawn(web::serve(listener, routes));
     Ok(address)
 }

@@ -12,7 +12,8 @@ use axum::response::sse::{Event, Sse};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use serde_json::{Value, json};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::net::TcpListener;
+use tokio::sync::{Mutex, OwnedSemaphorePermit, Semaphore};
 use tokio::time::Instant;
 
 use crate::reconfigure::new_password;
@@ -29,9 +30,18 @@ pub fn page_routes(monitor: Monitor) -> Router {
         .with_state((monitor, Arc::new(Semaphore::new(STREAMS_MAX))))
 }
 
-/// The answer to `/metrics`.
-pub fn metrics_page(monitor: &Monitor) -> Response {
-    match monitor.text(Now::now()) {
+/// Serves these routes until the process ends.
+pub async fn serve(listener: TcpListener, routes: Router) {
+    web::serve(listener, routes, CONNECTIONS_MAX).await;
+}
+
+/// The answer to `/metrics`. Callers take turns, and get at most half of the thread, which also renews the lease.
+pub async fn metrics_page(monitor: Monitor) -> Response {
+    static TURN: Mutex<()> = Mutex::const_new(());
+    let (_turn, began) = (TURN.lock().await, Instant::now());
+    let text = monitor.text(Now::now());
+    tokio::time::sleep(began.elapsed()).await;
+    match text {
         Ok(text) => ([(header::CONTENT_TYPE, prometheus::TEXT_FORMAT)], text).into_response(),
         Err(error) => (StatusCode::INTERNAL_SERVER_ERROR, format!("{error}\n")).into_response(),
     }
@@ -154,6 +164,7 @@ impl Viewer {
 }
 
 const PAGE: &str = include_str!("page.html");
+const CONNECTIONS_MAX: usize = 128;
 const STREAMS_MAX: usize = 32;
 /// The first event for an ensemble has an hour of samples, about 60 kB.
 const ENSEMBLES_PER_EVENT: usize = 10;

@@ -31,13 +31,23 @@ enum Batch {
     Paused(Pause),
 }
 
-/// The reads of a batch.
+/// The requests that a batch has taken.
 #[derive(Default)]
-struct Answers {
-    all: Reads,
-    /// The number of those that were answered straight from the input.
+struct Taken {
+    writes: Vec<WriteRequest>,
+    reads: Reads,
+    /// The number of reads that were answered straight from the input.
     plain: u64,
+    /// The zxid in their answers.
     zxid: Zxid,
+}
+
+impl Taken {
+    /// Notes the state that the batch reads. Returns the current time.
+    fn begin(&mut self, replica: &Replica) -> Instant {
+        self.zxid = replica.last_zxid();
+        Instant::now()
+    }
 }
 
 impl Task {
@@ -138,33 +148,34 @@ impl Task {
         frame
     }
 
-    /// Processes a batch that begins at this time, and counts its reads.
-    fn counted_batch(
-        &mut self,
-        began: Instant,
-        writes: &mut Vec<WriteRequest>,
-        is_first: bool,
-    ) -> Result<Batch, ()> {
-        let mut reads = Answers::default();
-        let outcome = self.batch(writes, &mut reads, is_first);
-        let (took, metrics) = (began.elapsed(), &self.shared.metrics);
+    /// Processes a batch that begins at this time. Counts its reads, and passes its writes to the driver.
+    fn take_batch(&mut self, began: Instant, is_first: bool) -> Result<Batch, ()> {
+        let (mut taken, waited) = (Taken::default(), self.input.len());
+        let outcome = self.batch(&mut taken, is_first);
+        let (took, metrics, connection) = (began.elapsed(), &self.shared.metrics, &self.connection);
         // The driver may have waited for the lock all this time.
         if took >= TURN {
             metrics.counted.turn.time(took);
         }
-        let Answers {
-            mut all,
-            plain,
-            zxid,
-        } = reads;
-        if let Some(op) = OpCode::from_number(all.last.1).filter(|_| all.count > 0) {
-            all.hand_in(metrics, took);
+        let (reads, plain) = (&mut taken.reads, taken.plain);
+        if let Some(op) = OpCode::from_number(reads.last.1).filter(|_| reads.count > 0) {
+            reads.hand_in(metrics, took);
             metrics.counted.received.add(plain);
-            self.connection.received.fetch_add(plain, Ordering::Relaxed);
-            self.connection.sent.fetch_add(all.count, Ordering::Relaxed);
-            let at = began + took - self.connection.established;
-            let answered = &mut self.connection.outbox.lock().answered;
-            answered.note((op, all.last.0, zxid), at, took);
+            connection.received.fetch_add(plain, Ordering::Relaxed);
+            connection.sent.fetch_add(reads.count, Ordering::Relaxed);
+            let (last, at) = (
+                (op, reads.last.0, taken.zxid),
+                began + took - connection.established,
+            );
+            connection.outbox.lock().answered.note(last, at, took);
+        }
+        if self.input.len() < waited && !self.has_left {
+            // After very many requests, the client's pings are still unread behind them.
+            connection.touch();
+        }
+        if !taken.writes.is_empty() {
+            self.report
+                .send(Message::Writes(connection.id, taken.writes));
         }
         outcome
     }
@@ -179,16 +190,7 @@ impl Task {
             if self.shared.is_serving() && !self.shared.freshness.is_fresh() {
                 return Pause::Freshness;
             }
-            let (mut writes, waited) = (Vec::new(), self.input.len());
-            let outcome = self.counted_batch(began, &mut writes, slow_line.take().is_some());
-            if self.input.len() < waited && !self.has_left {
-                // After very many requests, the client's pings are still unread behind them.
-                self.connection.touch();
-            }
-            if !writes.is_empty() {
-                self.report
-                    .send(Message::Writes(self.connection.id, writes));
-            }
+            let outcome = self.take_batch(began, slow_line.take().is_some());
             if matches!(outcome, Ok(Batch::More | Batch::Paused(Pause::Sending))) {
                 tokio::task::yield_now().await;
             }
@@ -226,20 +228,14 @@ impl Task {
 
     /// Processes up to [`BATCH`](crate::net::request::BATCH) requests under one lock. One of them may be costly if
     /// the task is first in the slow line, or if there is time for it and its last one was quick.
-    fn batch(
-        &mut self,
-        writes: &mut Vec<WriteRequest>,
-        reads: &mut Answers,
-        is_first: bool,
-    ) -> Result<Batch, ()> {
+    fn batch(&mut self, taken: &mut Taken, is_first: bool) -> Result<Batch, ()> {
         let (connection, shared) = (self.connection.clone(), self.shared.clone());
         let ids = connection.ids.lock().clone();
         let replica = shared.replica.read();
         // Without a leader, only pings are answered. The driver changes this under the replica's lock.
         let serving = shared.is_serving();
         let mut outbox = connection.outbox.lock();
-        let began = Instant::now();
-        reads.zxid = replica.last_zxid();
+        let began = taken.begin(&replica);
         for n in while_in_time(began) {
             if let Some(pause) = pause_for(&outbox) {
                 return Ok(Batch::Paused(pause));
@@ -282,8 +278,8 @@ impl Task {
             };
             let costly_since = is_costly.then(Instant::now);
             let is_taken = match op.filter(|_| is_write) {
-                Some(op) => self.take_write(request, op, writes),
-                None => self.carry_out(request, op, &replica, reads).map(|()| true),
+                Some(op) => self.take_write(request, op, &mut taken.writes),
+                None => self.carry_out(request, op, &replica, taken).map(|()| true),
             };
             costly_since.inspect(|since| self.count_costly(since.elapsed()));
             if !is_taken? {
@@ -328,7 +324,7 @@ impl Task {
         mut request: OneRequest<'_>,
         op: Option<OpCode>,
         replica: &Replica,
-        reads: &mut Answers,
+        taken: &mut Taken,
     ) -> Result<(), ()> {
         let op = match op {
             Some(OpCode::Auth) => return request.auth(self.frame()),
@@ -342,8 +338,10 @@ impl Task {
         let start = request.outbox.bytes.len();
         if read::read_plainly(replica, request.ids, whole, &mut request.outbox.bytes) {
             let answer = &request.outbox.bytes[start..];
-            reads.all.add_plain(&request.shared.metrics, whole, answer);
-            reads.plain += 1;
+            taken
+                .reads
+                .add_plain(&request.shared.metrics, whole, answer);
+            taken.plain += 1;
             self.input.advance(4 + whole.len());
             return Ok(());
         }
@@ -355,7 +353,7 @@ impl Task {
             last => {
                 self.parts_done = 0;
                 let whole = self.frame();
-                request.read(op, last.unwrap_or(whole), replica, &mut reads.all)
+                request.read(op, last.unwrap_or(whole), replica, &mut taken.reads)
             }
         }
     }

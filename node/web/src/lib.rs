@@ -1,0 +1,111 @@
+//! Serves HTTP to callers that nobody has checked. It limits their number and their memory, and knows no route.
+//!
+//! A connection carries one request, so a caller cannot queue up work. If there are too many connections, an old one is closed.
+//! Otherwise a few idle callers could keep probes and Prometheus out.
+
+use std::collections::VecDeque;
+use std::convert::Infallible;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use axum::Router;
+use axum::extract::ConnectInfo;
+use hyper::body::Incoming;
+use hyper::server::conn::http1;
+use hyper::service::{Service, service_fn};
+use hyper_util::rt::{TokioIo, TokioTimer};
+use hyper_util::service::TowerToHyperService;
+use tokio::net::{TcpListener, TcpStream};
+use tokio::task::{AbortHandle, JoinSet};
+
+/// The most bytes of a request's head.
+const HEAD_BYTES: usize = 32 * 1024;
+
+/// The time in which it must arrive.
+const HEAD_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// Serves up to `most` connections at a time, until this future is dropped. Requests have the caller's address as [`ConnectInfo`].
+pub async fn serve(listener: TcpListener, routes: Router, most: usize) -> Infallible {
+    let mut tasks = JoinSet::new();
+    // Oldest first, each with true if its request has arrived.
+    let mut open = VecDeque::<(AbortHandle, Arc<AtomicBool>)>::new();
+    loop {
+        let (stream, from) = match listener.accept().await {
+            Ok(accepted) => accepted,
+            Err(error) => {
+                tracing::warn!(%error, "could not accept an HTTP connection; trying again");
+                tokio::time::sleep(Duration::from_millis(20)).await;
+                continue;
+            }
+        };
+        while tasks.try_join_next().is_some() {}
+        open.retain(|(task, _)| !task.is_finished());
+        if open.len() >= most {
+            let is_idle =
+                |(_, has_asked): &(_, Arc<AtomicBool>)| !has_asked.load(Ordering::Relaxed);
+            let oldest = open.iter().position(is_idle).unwrap_or(0);
+            open.remove(oldest).inspect(|(task, _)| task.abort());
+        }
+        let has_asked = Arc::<AtomicBool>::default();
+        let task = tasks.spawn(answer(stream, from, routes.clone(), has_asked.clone()));
+        open.push_back((task, has_asked));
+        // The new connection gets its turn before it can be the oldest.
+        tokio::task::yield_now().await;
+    }
+}
+
+async fn answer(stream: TcpStream, from: SocketAddr, routes: Router, has_asked: Arc<AtomicBool>) {
+    let routes = TowerToHyperService::new(routes);
+    let service = service_fn(|mut request: hyper::Request<Incoming>| {
+        has_asked.store(true, Ordering::Relaxed);
+        request.extensions_mut().insert(ConnectInfo(from));
+        routes.call(request)
+    });
+    // With `writev`, a body is kept until it is sent, and not copied. So its owner can count its memory.
+    let connection = http1::Builder::new()
+        .timer(TokioTimer::new())
+        .header_read_timeout(HEAD_TIMEOUT)
+        .max_buf_size(HEAD_BYTES)
+        .keep_alive(false)
+        .writev(true)
+        .serve_connection(TokioIo::new(stream), service);
+    if let Err(error) = connection.await {
+        tracing::debug!(%from, %error, "an HTTP connection has ended early");
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::io::{AsyncReadExt, AsyncWriteExt};
+
+    use super::*;
+
+    async fn ask(address: SocketAddr, request: &[u8]) -> String {
+        let (mut stream, mut answer) = (TcpStream::connect(address).await.unwrap(), Vec::new());
+        // The server may close before it has read everything.
+        let _ = stream.write_all(request).await;
+        let _ = stream.read_to_end(&mut answer).await;
+        String::from_utf8(answer).unwrap()
+    }
+
+    #[tokio::test]
+    async fn idle_callers_keep_nobody_out_and_each_gets_one_small_request() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let address = listener.local_addr().unwrap();
+        tokio::spawn(serve(listener, Router::new().fallback(async || "hello"), 3));
+        let mut idle = Vec::new();
+        for _ in 0..10 {
+            idle.push(TcpStream::connect(address).await.unwrap());
+        }
+        let twice = b"GET / HTTP/1.1\r\n\r\n".repeat(2);
+        assert_eq!(ask(address, &twice).await.matches("hello").count(), 1);
+        assert_eq!(idle[0].read(&mut [0]).await.unwrap(), 0, "it was closed");
+        let long = format!(
+            "GET / HTTP/1.1\r\nX: {}\r\n\r\n",
+            "x".repeat(4 * HEAD_BYTES)
+        );
+        assert!(!ask(address, long.as_bytes()).await.contains("hello"));
+    }
+}

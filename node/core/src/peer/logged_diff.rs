@@ -14,6 +14,8 @@ pub struct LoggedDiff {
     pub(crate) after: TxnHeader,
     /// The last transaction that must be read from the log.
     pub(crate) logged: Zxid,
+    /// The last transaction before the epoch of `logged`. The log alone does not show if the end of an epoch is missing.
+    pub(crate) epoch_end: Zxid,
     /// The committed transactions after that one.
     pub(crate) recent: Vec<Proposal>,
 }
@@ -50,7 +52,9 @@ impl LoggedDiff {
         while last != self.logged {
             let next = log.next()?;
             bytes += next.data.len();
-            if !next.zxid.follows(last) || next.zxid > self.logged || bytes > max_bytes {
+            let is_next = next.zxid.follows(last)
+                && (next.zxid.epoch() == last.epoch() || last == self.epoch_end);
+            if !is_next || next.zxid > self.logged || bytes > max_bytes {
                 return None;
             }
             last = next.zxid;
@@ -83,6 +87,7 @@ mod tests {
         let diff = LoggedDiff {
             after: entry(2, learners_time).header,
             logged: Zxid::new(Epoch(1), 4),
+            epoch_end: Zxid::ZERO,
             recent: vec![proposal(5)],
         };
         let (log, mut packets) = (log.iter().copied().map(proposal), Vec::new());
@@ -105,6 +110,24 @@ mod tests {
             ("too large", &[2, 3, 4], 100, 40),
         ] {
             assert_eq!(commits(log, time, max_bytes), None, "{why}");
+        }
+    }
+
+    #[test]
+    fn the_end_of_an_epoch_must_be_there() {
+        let zxid = Zxid::new(Epoch(2), 1);
+        for (last, is_sent) in [(3, false), (4, true)] {
+            let diff = LoggedDiff {
+                after: entry(2, 100).header,
+                logged: zxid,
+                epoch_end: Zxid::new(Epoch(1), 4),
+                recent: Vec::new(),
+            };
+            let log = (2..=last).map(proposal).chain([Proposal {
+                zxid,
+                ..proposal(1)
+            }]);
+            assert_eq!(diff.packets(log, 999, drop).is_some(), is_sent);
         }
     }
 }

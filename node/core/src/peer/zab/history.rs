@@ -41,6 +41,8 @@ pub(crate) struct History {
     /// This process has logged everything after this zxid. Older parts of the log may have gaps that nobody can see, for
     /// example if a snapshot was ahead of the log when the power failed, and the next record has a new epoch.
     logged_since: Zxid,
+    /// The last transaction before the epoch of `base`, if that was an entry.
+    epoch_end: Zxid,
     last: Zxid,
     applied: Zxid,
     flushed: Zxid,
@@ -60,6 +62,7 @@ impl History {
             bytes,
             keep_count: KEEP_COUNT,
             logged_since: last,
+            epoch_end: Zxid::ZERO,
             last,
             applied: last,
             flushed: last,
@@ -168,6 +171,7 @@ impl History {
         (is_logged && self.is_durable_to(self.base)).then(|| LoggedDiff {
             after,
             logged: self.base,
+            epoch_end: self.epoch_end,
             recent: recent.cloned().collect(),
         })
     }
@@ -191,6 +195,9 @@ impl History {
                 return;
             };
             self.bytes -= first.data.len();
+            if first.zxid.epoch() != self.base.epoch() {
+                self.epoch_end = self.base;
+            }
             (self.base, self.base_txn) = (first.zxid, Some(first));
         }
     }

@@ -287,6 +287,19 @@ pub(super) fn ephemerals(shared: &Shared) -> Result<BTreeMap<SessionId, Vec<Stri
     })
 }
 
+/// Makes a report that takes about a millisecond. However many callers there are, such reports get at most a quarter of a thread,
+/// which may be the driver's.
+pub(crate) async fn paced<T>(shared: &Shared, report: impl FnOnce(&Shared) -> T) -> T {
+    let mut next = shared.next_report.lock().await;
+    if let Some(at) = next.filter(|at| *at > Instant::now()) {
+        tokio::time::sleep_until(at.into()).await;
+    }
+    let began = Instant::now();
+    let report = report(shared);
+    *next = Some(began + 4 * began.elapsed());
+    report
+}
+
 /// Makes a report that may take long. Such reports take turns, on another thread. `None` if the process ends.
 pub(crate) async fn in_turn<T: Send + 'static>(
     shared: &Arc<Shared>,

@@ -140,14 +140,15 @@ impl Port {
     }
 
     async fn command(&self, name: String, uri: Uri) -> Result<Response, Refusal> {
-        let is_long = commands::is_long(&name);
+        let (is_long, is_probe) = (commands::is_long(&name), name == "ruok");
         let run = move |shared: &Shared| {
             let fields = commands::answer(shared, &name, parameter(&uri, "traceMask"));
             format!("{fields:#}\n")
         };
         let text = match is_long {
             true => facts::in_turn(&self.shared, run).await,
-            false => Some(run(&self.shared)),
+            false if is_probe => Some(run(&self.shared)),
+            false => Some(facts::paced(&self.shared, run).await),
         };
         let text = text.ok_or_else(|| failure("The server is stopping"))?;
         // The usual answers need no room, so that nobody can keep monitoring out.

@@ -23,7 +23,9 @@ pub async fn serve(listener: TcpListener, shared: Arc<Shared>) {
 }
 
 async fn metrics(State(shared): State<Arc<Shared>>) -> impl IntoResponse {
-    let text = text::prometheus(&facts::sight(&shared), shared.config.counter_names);
+    let make =
+        |shared: &Shared| text::prometheus(&facts::sight(shared), shared.config.counter_names);
+    let text = facts::paced(&shared, make).await;
     (
         [(
             header::CONTENT_TYPE,

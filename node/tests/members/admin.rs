@@ -171,3 +171,16 @@ fn a_dump_of_very_long_paths_is_refused() {
     assert!(command(ports[0], "dump")["error"].is_string());
     assert!(ensemble.ask(1, "dump").starts_with("There are too many"));
 }
+
+/// All of them arrive in one turn of the server's thread. Made at once, their answers would take longer than followers wait.
+#[test]
+fn a_burst_of_reports_leaves_time_for_everybody_else() {
+    let ensemble = Ensemble::start_with(1, "maxClientCnxns=0\n");
+    let mut callers: Vec<_> = (0..300).map(|_| ensemble.connect(1)).collect();
+    callers
+        .iter_mut()
+        .for_each(|it| it.write_all(b"mntr").unwrap());
+    assert_eq!(ensemble.ask(1, "ruok"), "imok");
+    let is_waiting = |it: &TcpStream| rustix::io::ioctl_fionread(it).unwrap() == 0;
+    assert!(callers.iter().any(is_waiting));
+}

@@ -333,10 +333,14 @@ impl Ensemble {
 
     /// Like `call`, with a session. If `held_back`, the handshake is sent only when the connection is closed.
     pub(crate) fn call_back(&self, id: usize, session: &Session, held_back: bool) -> TcpStream {
-        let mut stream = TcpStream::connect(("127.0.0.1", self.servers[id - 1].port)).unwrap();
+        let mut stream = self.connect(id);
         set_tcp_cork(&stream, held_back).unwrap();
         stream.write_all(&handshake(40_000, session)).unwrap();
         stream
+    }
+
+    pub(crate) fn connect(&self, id: usize) -> TcpStream {
+        TcpStream::connect(("127.0.0.1", self.servers[id - 1].port)).unwrap()
     }
 
     /// A client with this session timeout.
@@ -351,10 +355,8 @@ impl Ensemble {
 
     /// True if no server has ended by itself.
     pub(crate) fn all_live(&self) -> bool {
-        let running = self.servers.iter().filter_map(|s| s.running.as_ref());
-        running
-            .into_iter()
-            .all(|running| !running.thread.is_finished())
+        let mut running = self.servers.iter().filter_map(|s| s.running.as_ref());
+        running.all(|running| !running.thread.is_finished())
     }
 }
 
@@ -429,10 +431,9 @@ impl Client {
         let mut stream = TcpStream::connect(("127.0.0.1", port))?;
         stream.set_read_timeout(Some(TIMEOUT))?;
         stream.write_all(&handshake(timeout_ms, &session))?;
-        let xid = 0;
         let mut client = Self {
             stream,
-            xid,
+            xid: 0,
             session,
         };
         let answer = ConnectResponse::decode(client.frame()?).map_err(io::Error::other)?;

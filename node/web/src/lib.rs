@@ -17,14 +17,15 @@ use hyper::server::conn::http1;
 use hyper::service::{Service, service_fn};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use hyper_util::service::TowerToHyperService;
+use rustix::net::sockopt::set_tcp_user_timeout;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::{AbortHandle, JoinSet};
 
 /// The most bytes of a request's head.
 const HEAD_BYTES: usize = 32 * 1024;
 
-/// The time in which it must arrive.
-const HEAD_TIMEOUT: Duration = Duration::from_secs(30);
+/// The time in which it must arrive, and for which a caller may read nothing of its answer.
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Serves up to `most` connections at a time, until this future is dropped. Requests have the caller's address as [`ConnectInfo`].
 pub async fn serve(listener: TcpListener, routes: Router, most: usize) -> Infallible {
@@ -57,6 +58,8 @@ pub async fn serve(listener: TcpListener, routes: Router, most: usize) -> Infall
 }
 
 async fn answer(stream: TcpStream, from: SocketAddr, routes: Router, has_asked: Arc<AtomicBool>) {
+    // A socket that refuses this is about to close.
+    let _ = set_tcp_user_timeout(&stream, TIMEOUT.as_millis() as u32);
     let routes = TowerToHyperService::new(routes);
     let service = service_fn(|mut request: hyper::Request<Incoming>| {
         has_asked.store(true, Ordering::Relaxed);
@@ -66,7 +69,7 @@ async fn answer(stream: TcpStream, from: SocketAddr, routes: Router, has_asked: 
     // With `writev`, a body is kept until it is sent, and not copied. So its owner can count its memory.
     let connection = http1::Builder::new()
         .timer(TokioTimer::new())
-        .header_read_timeout(HEAD_TIMEOUT)
+        .header_read_timeout(TIMEOUT)
         .max_buf_size(HEAD_BYTES)
         .keep_alive(false)
         .writev(true)

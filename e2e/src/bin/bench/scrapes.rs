@@ -16,7 +16,7 @@ use crate::loads::{self, MODERATE};
 use crate::results::Sample;
 use crate::setup;
 
-const SCRAPES: usize = 500;
+const SCRAPES: usize = 300;
 
 pub(crate) fn measure(args: &Args) -> Result<Sample> {
     let provider = "metricsProvider.className=PrometheusMetricsProvider";

@@ -128,7 +128,7 @@ impl DataTree {
     }
 
     /// All quotas, as far as they are among the first `most` nodes below `/zookeeper/quota`. Leaves out those with very long
-    /// paths or texts, which would be costly to look at.
+    /// or deep paths or long texts, which would be costly to look at.
     #[must_use]
     pub fn all_quotas(&self, most: usize) -> Vec<Quota> {
         let Some(top) = self.quotas else {
@@ -136,8 +136,11 @@ impl DataTree {
         };
         let next = |id: &_| self.nodes.next_below(top, *id);
         let below = std::iter::successors(next(&top), next).take(most);
-        let is_small =
-            |id| self.nodes.path_len(id) + self.nodes.data(id).map_or(0, <[u8]>::len) < 1024;
+        let is_small = |id| {
+            let mut ancestors = std::iter::successors(Some(id), |id| self.nodes.parent(*id));
+            let bytes = || self.nodes.path_len(id) + self.nodes.data(id).map_or(0, <[u8]>::len);
+            ancestors.nth(16).is_none() && bytes() < 512
+        };
         let limits = below.filter(|id| self.nodes.name(*id) == LIMITS.as_bytes() && is_small(*id));
         let quota = |id| {
             let mut path = Vec::new();

@@ -182,7 +182,7 @@ fn load(call: &Call, files: &Arc<dyn FileSystem>, started: Instant) -> anyhow::R
         freshness: Freshness::new(started),
         write_queue: Default::default(),
         long_reports: Arc::default(),
-        next_report: Default::default(),
+        next_word: Default::default(),
         outstanding: Default::default(),
         status: Mutex::new(Status {
             my_id: ensemble.my_id,

@@ -64,8 +64,8 @@ pub struct Shared {
     pub metrics: Metrics,
     /// Held while a long report for an administrator is made.
     pub long_reports: Arc<tokio::sync::Mutex<()>>,
-    /// When the next short report may be made.
-    pub next_report: tokio::sync::Mutex<Option<Instant>>,
+    /// When `mntr` may be answered next.
+    pub next_word: tokio::sync::Mutex<Option<Instant>>,
     /// Options for building a tree.
     pub tree_options: TreeOptions,
 }

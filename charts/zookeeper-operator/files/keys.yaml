@@ -29,9 +29,16 @@ known:
 - DigestAuthenticationProvider.superDigest
 - admin.commandURL
 - admin.enableServer
+- admin.forceHttps
+- admin.needClientAuth
+- admin.rateLimiterIntervalInMS
 - admin.serverAddress
 - admin.serverPort
+- admin.snapshot.enabled
 - allowSaslFailedClients
+- audit.enable
+- audit.file
+- audit.format
 - autopurge.purgeInterval
 - autopurge.snapRetainCount
 - client.certReload
@@ -93,6 +100,7 @@ known:
 - maxSessionTimeout
 - maxWriteQueuePollTime
 - metricsProvider.className
+- metricsProvider.counterNames
 - metricsProvider.exportJvmInfo
 - metricsProvider.httpHost
 - metricsProvider.httpPort

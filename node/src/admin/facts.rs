@@ -4,10 +4,11 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::time::{Instant, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use node_core::limits;
 use node_core::proto::client::OpCode;
+use node_core::replica::watch::WatchCounts;
 use node_core::zxid::SessionId;
 use rustix::process::{Resource, getrlimit};
 
@@ -259,6 +260,20 @@ pub(super) fn watches(shared: &Shared) -> Result<BTreeMap<SessionId, Vec<String>
     Ok(by_session)
 }
 
+/// The numbers for `wchs`, or a refusal if counting would take too long.
+pub(super) fn watch_counts(shared: &Shared) -> Result<WatchCounts, String> {
+    let watches = shared.watches.lock();
+    match watches.watch_count() {
+        ..=COUNTED_WATCHES => Ok(watches.counts()),
+        count => Err(format!(
+            "There are {count} watches, so counting their paths would hold up the server"
+        )),
+    }
+}
+
+/// The most watches that `wchs` looks at. That takes a few tens of milliseconds.
+const COUNTED_WATCHES: usize = 10 * limits::LISTED_WATCHES;
+
 pub(super) fn by_path(
     watches: BTreeMap<SessionId, Vec<String>>,
 ) -> BTreeMap<String, Vec<SessionId>> {
@@ -287,16 +302,22 @@ pub(super) fn ephemerals(shared: &Shared) -> Result<BTreeMap<SessionId, Vec<Stri
     })
 }
 
-/// Makes a report that takes about a millisecond. However many callers there are, such reports get at most a quarter of a thread,
-/// which may be the driver's.
-pub(crate) async fn paced<T>(shared: &Shared, report: impl FnOnce(&Shared) -> T) -> T {
-    let mut next = shared.next_report.lock().await;
+/// The line for the short reports of one port. Each port has its own, so that a flood of `mntr` does not keep Prometheus waiting.
+pub(crate) type Pace = tokio::sync::Mutex<Option<Instant>>;
+
+/// The longest pause after a report. One that took longer was probably suspended.
+const PAUSE_MAX: Duration = Duration::from_millis(100);
+
+/// Makes a report that takes about a millisecond. However many callers there are, those of a line get at most a quarter of a
+/// thread, which may be the driver's.
+pub(crate) async fn paced<T>(pace: &Pace, report: impl FnOnce() -> T) -> T {
+    let mut next = pace.lock().await;
     if let Some(at) = next.filter(|at| *at > Instant::now()) {
         tokio::time::sleep_until(at.into()).await;
     }
     let began = Instant::now();
-    let report = report(shared);
-    *next = Some(began + 4 * began.elapsed());
+    let report = report();
+    *next = Some(Instant::now() + PAUSE_MAX.min(3 * began.elapsed()));
     report
 }
 
@@ -311,7 +332,11 @@ pub(crate) async fn in_turn<T: Send + 'static>(
     );
     let run = move || {
         let _turn = turn;
-        report(&shared)
+        let began = Instant::now();
+        let report = report(&shared);
+        // Writes have waited for its locks, and go first now.
+        std::thread::sleep(PAUSE_MAX.min(began.elapsed()));
+        report
     };
     tokio::task::spawn_blocking(run).await.ok()
 }

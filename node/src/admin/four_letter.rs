@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use node_core::proto::election::PeerState;
+use node_core::replica::watch::WatchCounts;
 use zoo::answers::{MEMBERSHIP, MODE, NOT_SERVING, PROPOSED_VERSION, SERVER_ID, ZXID};
 use zoo::server_list::PeerAddress;
 
@@ -58,7 +59,7 @@ pub(crate) async fn answer(command: Command, argument: Vec<u8>, shared: &Arc<Sha
     match commands::is_long(word) {
         true => facts::in_turn(shared, make).await.unwrap_or_default(),
         false if matches!(command, Command::Mntr | Command::Hash) => {
-            facts::paced(shared, make).await
+            facts::paced(&shared.next_word, || make(shared)).await
         }
         false => make(shared),
     }
@@ -122,12 +123,13 @@ fn text(command: Command, argument: &[u8], shared: &Shared) -> String {
             facts::watches(shared).map_or_else(|why| why, |all| groups(facts::by_path(all), ""))
                 + "\n"
         }
-        Command::Wchs => {
-            let counts = shared.watches.lock().counts();
-            let (connections, paths, total) = (counts.connections, counts.paths, counts.data);
-            format!("{connections} connections watching {paths} paths\nTotal watches:{total}\n")
-        }
+        Command::Wchs => facts::watch_counts(shared).map_or_else(|why| why, watch_summary) + "\n",
     }
+}
+
+fn watch_summary(counts: WatchCounts) -> String {
+    let (connections, paths, total) = (counts.connections, counts.paths, counts.data);
+    format!("{connections} connections watching {paths} paths\nTotal watches:{total}")
 }
 
 fn lines(pairs: impl IntoIterator<Item = (impl Display, impl Display)>, between: &str) -> String {

@@ -45,6 +45,7 @@ struct Port {
     last_snapshot: Mutex<Option<Instant>>,
     /// A permit for each byte of large answers that may be unread.
     room: Arc<Semaphore>,
+    pace: facts::Pace,
 }
 
 /// An answer that takes up room until it is sent.
@@ -68,6 +69,7 @@ pub async fn serve(listener: TcpListener, settings: Admin, shared: Arc<Shared>, 
         report,
         settings,
         last_snapshot: Mutex::new(None),
+        pace: Default::default(),
         room: Arc::new(Semaphore::new(limits::ADMIN_UNREAD_BYTES)),
     });
     let router = Router::new().fallback(answer).with_state(port);
@@ -148,7 +150,7 @@ impl Port {
         let text = match is_long {
             true => facts::in_turn(&self.shared, run).await,
             false if is_probe => Some(run(&self.shared)),
-            false => Some(facts::paced(&self.shared, run).await),
+            false => Some(facts::paced(&self.pace, || run(&self.shared)).await),
         };
         let text = text.ok_or_else(|| failure("The server is stopping"))?;
         // The usual answers need no room, so that nobody can keep monitoring out.

@@ -18,14 +18,15 @@ use crate::shared::Shared;
 pub async fn serve(listener: TcpListener, shared: Arc<Shared>) {
     let router = Router::new()
         .route("/metrics", get(metrics))
-        .with_state(shared);
+        .with_state((shared, Arc::default()));
     web::serve(listener, router, limits::METRICS_CONNECTIONS).await;
 }
 
-async fn metrics(State(shared): State<Arc<Shared>>) -> impl IntoResponse {
-    let make =
-        |shared: &Shared| text::prometheus(&facts::sight(shared), shared.config.counter_names);
-    let text = facts::paced(&shared, make).await;
+async fn metrics(
+    State((shared, pace)): State<(Arc<Shared>, Arc<facts::Pace>)>,
+) -> impl IntoResponse {
+    let make = || text::prometheus(&facts::sight(&shared), shared.config.counter_names);
+    let text = facts::paced(&pace, make).await;
     (
         [(
             header::CONTENT_TYPE,

@@ -554,6 +554,7 @@ impl Ensemble {
                 println!("{:>6} {id} {role:?}", self.now);
             }
             Effect::RoleChanged(_)
+            | Effect::LeaderLost(_)
             | Effect::SaveConfig(_)
             | Effect::SaveNextConfig(_)
             | Effect::ForgetNextConfig => {}

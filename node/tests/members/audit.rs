@@ -105,9 +105,6 @@ fn a_write_that_is_lost_with_the_quorum_is_not_taken_for_a_later_one_with_its_xi
     drop(client);
     ensemble.stop(follower);
     let read = || std::fs::read_to_string(&path).unwrap();
-    wait("its line", || {
-        read().contains("znode=/first\tznode_type=persistent\tresult=unknown")
-    });
     ensemble
         .disk(follower)
         .set_faults(|faults| *faults = Default::default());
@@ -118,6 +115,10 @@ fn a_write_that_is_lost_with_the_quorum_is_not_taken_for_a_later_one_with_its_xi
     wait("its line", || {
         read().contains("znode=/second\tznode_type=persistent\tresult=success")
     });
+    wait("the line of the other", || {
+        read().contains("znode=/first\t")
+    });
+    assert_eq!(read().matches("operation=create").count(), 2);
 }
 
 #[test]

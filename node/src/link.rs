@@ -23,7 +23,7 @@ use crate::shared::ActiveSnapshot;
 /// String that follows the tree in a SNAP stream.
 pub(super) const SIGNATURE: &str = "BenWasHere";
 
-/// What a learner gets that is far behind: a DIFF from the log if that can be had, and otherwise a snapshot.
+/// The data for a learner that is far behind: a DIFF from the log if that can be had, and otherwise a snapshot.
 pub struct CatchUp {
     /// The zxid for the SNAP packet.
     pub zxid: Zxid,

@@ -1,4 +1,4 @@
-//! What the server tells administrators and their tools. `facts` collects it; `four_letter` puts it into text, and `commands` into JSON.
+//! Reports for administrators and their tools. `facts` collects them; `four_letter` puts them into text, and `commands` into JSON.
 //! Nothing here opens a socket or waits for the disk.
 
 pub mod commands;

@@ -1,4 +1,4 @@
-//! What the server counts, and how it tells that. [`table`] has a line for each metric; `/metrics`, `mntr` and the table in
+//! The server's metrics, and their forms as text. [`table`] has a line for each metric; `/metrics`, `mntr` and the table in
 //! docs/monitoring.md are made from it.
 //!
 //! Metrics that Apache has, too, keep Apache's names and units. The names of all others begin with `zookeeper_node_`.

@@ -69,7 +69,7 @@ pub struct Replayed {
     pub count: u64,
 }
 
-/// What a recovery took.
+/// The cost of a recovery.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Effort {
     /// The time for the snapshot.

@@ -69,7 +69,7 @@ pub struct Opened {
     pub recent: VecDeque<Proposal>,
     /// Says if that is everything the server ever had.
     pub standing: Standing,
-    /// What it took to read it.
+    /// The cost of reading it.
     pub effort: Effort,
 }
 

@@ -1,4 +1,4 @@
-//! What a learner gets that was away.
+//! The DIFF or the snapshot for a learner that was away.
 
 use node_core::proto::client::Request;
 

@@ -178,7 +178,7 @@ pub enum Effect {
         link: LinkId,
         /// The last transaction in the tree, or the start of a later epoch in which nothing is committed yet.
         zxid: Zxid,
-        /// What may be sent instead, if that is cheaper.
+        /// A DIFF that may be sent instead, if that is cheaper.
         or_diff: Option<Box<LoggedDiff>>,
     },
     /// Replace the tree with the snapshot received on this connection, and what the leader has committed since.

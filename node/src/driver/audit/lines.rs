@@ -168,17 +168,19 @@ fn node_type(create: &CreateRequest) -> Option<(&'static str, String)> {
     Some(("znode_type", (*name).to_owned()))
 }
 
-/// The name in an identity, without the digest of a password.
+/// The name in an identity, without a password or its digest. Clients write `auth:user:password`, and misspell schemes.
 fn name(id: &Id) -> &str {
     match &*id.scheme {
-        "digest" => id.id.split(':').next().unwrap_or_default(),
-        _ => &id.id,
+        "ip" | "x509" => &id.id,
+        _ => id.id.split(':').next().unwrap_or_default(),
     }
 }
 
+/// A comma in a name gets a backslash, so that one user cannot pass for two.
 fn users(ids: &[Id]) -> String {
     let names = ids.iter().rev().map(name).filter(|name| !name.is_empty());
-    names.collect::<Vec<_>>().join(",")
+    let escaped = names.map(|name| name.replace('\\', "\\\\").replace(',', "\\,"));
+    escaped.collect::<Vec<_>>().join(",")
 }
 
 fn acl_text(acl: &[Acl]) -> String {
@@ -198,4 +200,23 @@ fn acl_text(acl: &[Acl]) -> String {
         format!("{}:{}:{letters}", entry.id.scheme, name(&entry.id))
     };
     acl.iter().map(entry).collect::<Vec<_>>().join(",")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_name_shows_no_password_and_is_one_name() {
+        let id = |scheme: &str, id: &str| Id {
+            scheme: scheme.into(),
+            id: id.into(),
+        };
+        let acl = [id("auth", "bob:secret"), id("ip", "::1")].map(|id| Acl {
+            perms: perms::READ,
+            id,
+        });
+        assert_eq!(acl_text(&acl), "auth:bob:r,ip:::1:r");
+        assert_eq!(users(&[id("digest", "super,eve:x")]), r"super\,eve");
+    }
 }

@@ -151,11 +151,8 @@ impl Audit {
     }
 
     fn log_write(&self, write: WriteRequest, txn: Option<Txn>) {
-        let parts = match &txn {
-            Some(Txn::Multi(all)) => all.len(),
-            _ => 0,
-        };
-        let bytes = 2 * write.body.len() + ids_len(&write.ids) + parts * size_of::<Txn>();
+        let bytes =
+            2 * write.body.len() + ids_len(&write.ids) + txn.as_ref().map_or(0, added_bytes);
         self.log(Record::Write(write, txn), bytes);
     }
 
@@ -167,5 +164,40 @@ impl Audit {
         self.queued_bytes.fetch_add(bytes, Ordering::Relaxed);
         // The thread ends only after this sender.
         let _ = self.records.send((record, bytes));
+    }
+}
+
+/// The memory of a transaction besides paths and data. Its ACLs can be far longer than in the request, because of `auth`.
+fn added_bytes(txn: &Txn) -> usize {
+    let acl = match txn {
+        Txn::Multi(all) => {
+            return all
+                .iter()
+                .map(|txn| size_of::<Txn>() + added_bytes(txn))
+                .sum();
+        }
+        Txn::Create(create) => &create.acl,
+        Txn::SetAcl { acl, .. } => acl,
+        _ => return 0,
+    };
+    acl.iter()
+        .map(|entry| limits::DECODED_PART_BYTES + entry.id.encoded_len())
+        .sum()
+}
+
+#[cfg(test)]
+mod tests {
+    use node_core::proto::data::Acl;
+
+    use super::*;
+
+    #[test]
+    fn a_transaction_counts_with_its_acls() {
+        let set = Txn::SetAcl {
+            path: "/".into(),
+            acl: vec![Acl::open(); 1000].into(),
+            version: 1,
+        };
+        assert!(added_bytes(&Txn::Multi(vec![set].into())) > 1000 * size_of::<Acl>());
     }
 }

@@ -177,6 +177,7 @@ fn load(call: &Call, files: &Arc<dyn FileSystem>, started: Instant) -> anyhow::R
         generation: AtomicU64::new(0),
         watches: Mutex::new(WatchTable::with_seed(tree_options.seed)),
         connections: Mutex::default(),
+        askers: Mutex::default(),
         last_touches: Mutex::new(Vec::new()),
         serving: AtomicBool::new(false),
         freshness: Freshness::new(started),

@@ -43,6 +43,8 @@ pub struct Shared {
     pub watches: Mutex<WatchTable>,
     /// Connections of clients that have a session, or are about to get one.
     pub connections: Mutex<HashMap<ConnectionId, Arc<Connection>>>,
+    /// Connections that have an answer to a four-letter word. They take up memory, too.
+    pub askers: Mutex<HashMap<ConnectionId, Arc<Connection>>>,
     /// Clients that were heard since the driver last asked, on connections that have ended. The driver may answer many pings
     /// of its leader before it learns of that end.
     pub last_touches: Mutex<Vec<SessionTimeout>>,
@@ -77,8 +79,11 @@ impl Shared {
         if self.memory.note(&connection.held, part, bytes) {
             return;
         }
-        let connections = self.connections.lock();
-        let all = connections.values().map(|one| (&one.held, one));
+        let (connections, askers) = (self.connections.lock(), self.askers.lock());
+        let all = connections
+            .values()
+            .chain(askers.values())
+            .map(|one| (&one.held, one));
         for most in self.memory.give_up(all) {
             self.metrics.reached(Limit::Memory, &most.peer);
             most.discard();

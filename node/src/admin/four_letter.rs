@@ -142,11 +142,13 @@ fn groups<T: Display>(
     all: impl IntoIterator<Item = (impl Display, Vec<T>)>,
     after: &str,
 ) -> String {
+    // A watch may be on any text, and must not forge a line.
+    let plain = |it: &dyn Display| it.to_string().replace(char::is_control, "\u{fffd}");
     let mut text = String::new();
     for (heading, items) in all {
-        let _ = writeln!(text, "{heading}{after}");
+        let _ = writeln!(text, "{}{after}", plain(&heading));
         for item in items {
-            let _ = writeln!(text, "\t{item}");
+            let _ = writeln!(text, "\t{}", plain(&item));
         }
     }
     text

@@ -109,7 +109,7 @@ table! {
         dropped: Count, Counter, "connection_drop_count", "Connections closed because they held too much memory or did not read their answers.";
         sessionless: Count, Counter, "sessionless_connections_expired", "Connections closed because no handshake came.";
         revalidations: Count, Counter, "revalidate_count", "Sessions that learners have asked this leader about.";
-        expired: Count, Counter, "stale_sessions_expired", "Sessions that expired while this server led.";
+        expired: Count, Counter, "stale_sessions_expired", "Sessions that expired while this server led. One that its client closes with the xid 0 counts, too.";
         elections: Count, Counter, "looking_count", "Times that this server began to look for a leader.";
         proposals: Count, Counter, "proposal_count", "Transactions that this server proposed as the leader.";
         commits: Count, Counter, "commit_count", "Transactions that this server committed as the leader.";

@@ -11,7 +11,7 @@ use node_core::replica::acl::digest_id;
 use node_core::replica::tree::{ImageReader, TreeOptions};
 use serde_json::Value;
 
-use crate::ensemble::{Ensemble, free_port};
+use crate::ensemble::{Ensemble, free_port, wait};
 
 /// Starts servers with an AdminServer each, and returns their ports.
 pub(crate) fn start(size: usize, settings: &str) -> (Ensemble, Vec<u16>) {
@@ -122,7 +122,7 @@ fn commands_tell_of_connections_and_watches_but_of_no_secret() {
         })
         .unwrap();
     assert_eq!(client.answer().unwrap(), 0);
-    crate::ensemble::wait("the read is counted", || {
+    wait("the read is counted", || {
         ask("cons")["connections"][0]["last_operation"] == "GETD"
     });
     let session = client.session.id;
@@ -183,4 +183,35 @@ fn a_burst_of_reports_leaves_time_for_everybody_else() {
     assert_eq!(ensemble.ask(1, "ruok"), "imok");
     let is_waiting = |it: &TcpStream| rustix::io::ioctl_fionread(it).unwrap() == 0;
     assert!(callers.iter().any(is_waiting));
+}
+
+#[test]
+fn whoever_does_not_read_a_long_report_is_closed_and_no_watch_forges_a_line_in_it() {
+    let ensemble = Ensemble::start_with(1, "clientMemoryLimitInMb=24\n");
+    let mut watchers: Vec<_> = (0..16).map(|_| ensemble.client(1)).collect();
+    for watcher in &mut watchers {
+        for n in 0..500 {
+            let path = format!("/{n}\n0xforged{}", "x".repeat(1000));
+            watcher
+                .send(&Request::Exists { path, watch: true })
+                .unwrap();
+            watcher.answer().unwrap();
+        }
+    }
+    let report = ensemble.ask(1, "wchc");
+    assert!(report.len() > 8_000_000 && !report.contains("\n0xforged"));
+    let ask = |_| {
+        let mut stream = ensemble.connect(1);
+        stream.write_all(b"wchc").unwrap();
+        let _answered_or_closed = stream.read(&mut [0]);
+        stream
+    };
+    let unread: Vec<_> = (0..5).map(ask).collect();
+    drop(unread);
+    wait("some count as dropped", || {
+        !ensemble
+            .ask(1, "mntr")
+            .contains("zk_connection_drop_count\t0\n")
+    });
+    watchers.iter_mut().for_each(|it| it.ping().unwrap());
 }

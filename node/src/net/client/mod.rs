@@ -255,7 +255,9 @@ impl Drop for Task {
         shared.metrics.counted.dropped.add(is_dropped.into());
         shared.admission.leave(self.place);
         shared.last_touches.lock().extend(connection.take_touch());
-        shared.connections.lock().remove(&connection.id);
+        if shared.connections.lock().remove(&connection.id).is_none() {
+            shared.askers.lock().remove(&connection.id);
+        }
         self.report.send(Message::Closed(connection.clone()));
     }
 }

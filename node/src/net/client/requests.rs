@@ -85,6 +85,10 @@ impl Task {
             return Pause::Input;
         };
         let text = four_letter::answer(command, argument.to_vec(), &self.shared).await;
+        self.shared
+            .askers
+            .lock()
+            .insert(self.connection.id, self.connection.clone());
         self.connection
             .push(|out| out.extend_from_slice(text.as_bytes()));
         self.end()

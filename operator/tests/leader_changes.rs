@@ -181,6 +181,33 @@ fn an_eviction_that_was_called_off_excuses_nothing() {
 }
 
 #[test]
+fn a_restart_that_never_began_excuses_no_failure() {
+    let mut story = Story::new();
+    story.step(RESTART).step(RESTART).first(dead);
+    assert_eq!(story.elect(2, 2).pass(1).counts(), "crash 1");
+    let waiting = || {
+        let mut story = Story::new();
+        story.step(RESTART).first(silent).elect(2, 2).pass(1);
+        story
+    };
+    let restarted = |it: &mut Member| it.pod.restarts += 1;
+    assert_eq!(waiting().first(restarted).pass(1).counts(), "crash 1");
+    assert_eq!(waiting().pass(5).counts(), "partition 1");
+    assert_eq!(waiting().first(evicted).pass(1).counts(), "restart 1");
+}
+
+#[test]
+fn a_restart_that_has_begun_is_planned_however_the_next_start_goes() {
+    for next_start in [silent, dead] {
+        let mut story = Story::new();
+        story.step(RESTART).first(silent);
+        story.first(|it| it.pod.uid = Some("new".into())).pass(1);
+        story.first(next_start).pass(1).elect(2, 2).pass(1);
+        assert_eq!(story.pass(9).counts(), "restart 1");
+    }
+}
+
+#[test]
 fn pressure_is_unplanned_and_remembered_after_the_pod_is_gone() {
     let mut story = Story::new();
     story.first(|it| it.disruption = Some(Disruption::Pressure));

@@ -35,6 +35,9 @@ pub struct LeaderChanges {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<String>")]
     pub expected_cause: Option<Cause>,
+    /// The last epoch whose leader was seen to be stopped, evicted or deleted. Until then, an expected restart may not have begun.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub stopped_in_epoch: Option<i64>,
     /// The cause of the next change if it is not planned, judging by what has happened to the last leader.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<String>")]

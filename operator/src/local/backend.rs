@@ -112,8 +112,12 @@ impl LocalBackend {
         };
         backend.note_other_ports();
         // The end of the last run stopped all members, so the next change of leader counts as planned.
-        backend.status.leader_changes.expected_after_epoch = backend.status.epoch;
-        backend.status.leader_changes.expected_cause = None;
+        let (changes, epoch) = (&mut backend.status.leader_changes, backend.status.epoch);
+        (
+            changes.expected_after_epoch,
+            changes.stopped_in_epoch,
+            changes.expected_cause,
+        ) = (epoch, epoch, None);
         Ok(backend)
     }
 

@@ -102,14 +102,21 @@ impl Sight<'_> {
             // Somebody has deleted its pod.
             return Some(Cause::Unknown);
         }
-        let trouble = member.trouble.as_ref().map(|it| it.kind);
-        let has_died = matches!(member.instance, Instance::Failed | Instance::Stopped)
-            || before.restarts.is_some_and(|it| member.pod.restarts > it)
-            || trouble == Some(TroubleKind::Crash);
-        if has_died {
+        if member.instance == Instance::Stopped || self.has_crashed(id) {
             return Some(Cause::Crash);
         }
         member.answer.is_none().then_some(Cause::Partition)
+    }
+
+    /// True if a member's process has ended in a way that none of our steps causes.
+    fn has_crashed(&self, id: Option<u32>) -> bool {
+        let before = self.previous.members.iter().find(|it| Some(it.id) == id);
+        self.member(id).zip(before).is_some_and(|(member, before)| {
+            let trouble = member.trouble.as_ref().map(|it| it.kind);
+            member.instance == Instance::Failed
+                || before.restarts.is_some_and(|it| member.pod.restarts > it)
+                || trouble == Some(TroubleKind::Crash)
+        })
     }
 
     /// True if a former leader serves again, and the kubelet has nothing more to report about it.
@@ -133,7 +140,21 @@ fn note_fate(cx: &Sight<'_>, changes: &mut LeaderChanges) {
     let (Some(_), Some(epoch)) = (changes.last_leader, cx.previous.epoch) else {
         return;
     };
-    match (changes.suspected_cause, cx.fate(changes.last_leader)) {
+    let fate = cx.fate(changes.last_leader);
+    match fate {
+        Some(Cause::Crash) if cx.has_crashed(changes.last_leader) => {
+            if changes.expected_cause == Some(Cause::Restart)
+                && changes.stopped_in_epoch != Some(epoch)
+            {
+                (changes.expected_after_epoch, changes.expected_cause) = (None, None);
+            }
+        }
+        Some(Cause::Crash | Cause::Drain | Cause::Unknown) => {
+            changes.stopped_in_epoch = Some(epoch)
+        }
+        Some(_) | None => {}
+    }
+    match (changes.suspected_cause, fate) {
         (Some(Cause::Pressure), _) | (_, None) => {}
         (_, Some(Cause::Drain)) => expect_drain(changes, epoch),
         (None | Some(Cause::Partition), fate) | (_, fate @ Some(Cause::Pressure)) => {
@@ -172,18 +193,25 @@ fn note_change(cx: &Sight<'_>, changes: &mut LeaderChanges, old_epoch: i64, epoc
     }
     match cause {
         None | Some(Cause::Partition) => decide(cx, changes, change),
+        Some(Cause::Restart) if changes.stopped_in_epoch != Some(old_epoch) => {
+            decide(cx, changes, change)
+        }
         Some(_) => record(changes, change),
     }
 }
 
 /// Counts a change if the old leader's fate is known by now, or is not worth waiting for.
 fn decide(cx: &Sight<'_>, changes: &mut LeaderChanges, change: LeaderChange) {
+    // A restart may never have begun, for example because somebody's budget has refused the eviction.
+    let was_to_restart = change.cause == Cause::Restart;
     let cause = match cx.fate(change.old_leader) {
+        Some(Cause::Crash) if cx.has_crashed(change.old_leader) => Cause::Crash,
+        Some(Cause::Crash | Cause::Drain | Cause::Unknown) | None if was_to_restart => change.cause,
         Some(cause) if cause != Cause::Partition => cause,
         _ if cx.is_back(change.old_leader) => change.cause,
         _ if seconds(change.time.0, cx.now) >= DECIDE_S => Cause::Partition,
         silent => {
-            let cause = silent.unwrap_or(change.cause);
+            let cause = silent.filter(|_| !was_to_restart).unwrap_or(change.cause);
             changes.undecided = Some(LeaderChange { cause, ..change });
             return;
         }

@@ -26,6 +26,7 @@ pub const ENSEMBLES: &[Rule] = &[
     rule("", "configmaps", OWN),
     rule("policy", "poddisruptionbudgets", OWN),
     rule("networking.k8s.io", "networkpolicies", OWN),
+    rule("monitoring.coreos.com", "podmonitors", OWN),
     // Read by name and never listed, because other Secrets are none of its business.
     rule("", "secrets", &["get", "create"]),
     rule("events.k8s.io", "events", &["create"]),

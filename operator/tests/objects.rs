@@ -110,6 +110,7 @@ impl Scene {
             Object::ConfigMap(it) => serde_yaml::to_string(it),
             Object::PodDisruptionBudget(it) => serde_yaml::to_string(it),
             Object::NetworkPolicy(it) => serde_yaml::to_string(it),
+            Object::PodMonitor(it) => serde_yaml::to_string(it),
         };
         value.unwrap()
     }
@@ -181,6 +182,7 @@ fn there_is_no_budget_for_one_voter_and_nothing_for_no_observers() {
         no Service demo-observers
         no PodDisruptionBudget demo-voters
         no PodDisruptionBudget demo-observers
+        no PodMonitor demo
     "#]]
     .assert_eq(&one.names(&observed));
     let more = scene("observers: {replicas: 1}, networkPolicy: {enabled: false}");
@@ -192,6 +194,7 @@ fn there_is_no_budget_for_one_voter_and_nothing_for_no_observers() {
         PodDisruptionBudget demo-voters
         PodDisruptionBudget demo-observers
         no NetworkPolicy demo
+        no PodMonitor demo
     "#]]
     .assert_eq(&more.names(&more.with(&THREE)));
     let off = scene("podDisruptionBudget: {enabled: false}");
@@ -303,6 +306,49 @@ fn services_and_policy() {
         text.push_str(&format!("---\n{}", scene.object(&observed, kind, name)));
     }
     expect_file!["golden/shared.yaml"].assert_eq(&text);
+}
+
+#[test]
+fn an_ensemble_may_have_a_pod_monitor_of_its_own() {
+    let scene = scene("podMonitor: {labels: {release: team}, intervalSeconds: 10}");
+    expect![[r#"
+        metadata:
+          labels:
+            app.kubernetes.io/instance: demo
+            app.kubernetes.io/managed-by: zookeeper-operator
+            app.kubernetes.io/name: zookeeper
+            release: team
+            zookeeper.ensemble.dev/ensemble: demo
+          name: demo
+          namespace: prod
+          ownerReferences:
+          - apiVersion: zookeeper.ensemble.dev/v1alpha1
+            controller: true
+            kind: ZooKeeperEnsemble
+            name: demo
+            uid: u-1
+        spec:
+          podMetricsEndpoints:
+          - interval: 10s
+            port: http-metrics
+            relabelings:
+            - action: replace
+              sourceLabels:
+              - __meta_kubernetes_pod_label_zookeeper_ensemble_dev_ensemble
+              targetLabel: ensemble
+            - action: replace
+              sourceLabels:
+              - __meta_kubernetes_pod_label_zookeeper_ensemble_dev_id
+              targetLabel: member
+          podTargetLabels:
+          - zookeeper.ensemble.dev/role
+          selector:
+            matchLabels:
+              app.kubernetes.io/managed-by: zookeeper-operator
+              zookeeper.ensemble.dev/ensemble: demo
+    "#]]
+    .assert_eq(&scene.object(&scene.with(&THREE), Kind::PodMonitor, "demo"));
+    assert!(scene.pod(1, Role::Voter).contains(names::OWN_MONITOR));
 }
 
 #[test]

@@ -1421,6 +1421,25 @@ spec:
                     description: Create PodDisruptionBudgets that let one voter and one observer go at a time. A single voter gets none.
                     type: boolean
                 type: object
+              podMonitor:
+                description: Create a PodMonitor for this ensemble. The PodMonitor of the operator's chart then leaves it out.
+                nullable: true
+                properties:
+                  intervalSeconds:
+                    description: Seconds between two scrapes. Defaults to the interval of Prometheus. The alert rules need at least one a minute.
+                    format: int32
+                    maximum: 60.0
+                    minimum: 1.0
+                    nullable: true
+                    type: integer
+                  labels:
+                    additionalProperties:
+                      maxLength: 4096
+                      type: string
+                    description: Labels by which your Prometheus selects it. It gets none from the operator's chart.
+                    maxProperties: 100
+                    type: object
+                type: object
               repair:
                 default:
                   replaceDamaged: true
@@ -2522,6 +2541,11 @@ spec:
                     default: 0
                     description: Number of changes that the operator or a drain caused.
                     format: int64
+                    type: integer
+                  stoppedInEpoch:
+                    description: The last epoch whose leader was seen to be stopped, evicted or deleted. Until then, an expected restart may not have begun.
+                    format: int64
+                    nullable: true
                     type: integer
                   suspectedCause:
                     description: The cause of the next change if it is not planned, judging by what has happened to the last leader.

@@ -50,6 +50,8 @@ spec:
     matchLabels:
       app.kubernetes.io/name: zookeeper
       app.kubernetes.io/managed-by: zookeeper-operator
+    matchExpressions:
+      - {key: zookeeper.ensemble.dev/own-monitor, operator: DoesNotExist}
   podTargetLabels:
     - zookeeper.ensemble.dev/role
   podMetricsEndpoints:

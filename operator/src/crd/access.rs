@@ -1,4 +1,5 @@
-//! `services`, `networkPolicy`, `podDisruptionBudget`: how clients connect, and how many pods may be evicted at a time.
+//! `services`, `networkPolicy`, `podDisruptionBudget`, `podMonitor`: how clients and Prometheus connect, and how many pods may be
+//! evicted at a time.
 
 // KubeSchema copies each struct into a function, where `pub` reaches nothing.
 #![allow(unreachable_pub)]
@@ -106,6 +107,21 @@ pub struct BudgetSpec {
     /// Create PodDisruptionBudgets that let one voter and one observer go at a time. A single voter gets none.
     #[serde(default = "yes")]
     pub enabled: bool,
+}
+
+/// A PodMonitor for this ensemble alone.
+#[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct PodMonitorSettings {
+    /// Labels by which your Prometheus selects it. It gets none from the operator's chart.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[schemars(schema_with = "schema::texts")]
+    pub labels: BTreeMap<String, String>,
+
+    /// Seconds between two scrapes. Defaults to the interval of Prometheus. The alert rules need at least one a minute.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1, max = 60))]
+    pub interval_seconds: Option<i32>,
 }
 
 impl ServicesSpec {

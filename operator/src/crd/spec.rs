@@ -11,7 +11,7 @@ use kube::{CustomResource, KubeSchema};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::access::{BudgetSpec, NetworkPolicySettings, ServicesSpec};
+use super::access::{BudgetSpec, NetworkPolicySettings, PodMonitorSettings, ServicesSpec};
 use super::maintenance::{RepairSpec, UpdatePolicy};
 use super::pod::PodSettings;
 use super::rules::{same_class, same_log, same_log_class};
@@ -157,6 +157,10 @@ pub struct ZooKeeperEnsembleSpec {
     /// PodDisruptionBudgets that keep node drains from breaking the quorum.
     #[serde(default)]
     pub pod_disruption_budget: BudgetSpec,
+
+    /// Create a PodMonitor for this ensemble. The PodMonitor of the operator's chart then leaves it out.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pod_monitor: Option<PodMonitorSettings>,
 }
 
 /// The members that vote.

@@ -11,6 +11,7 @@ use futures::{FutureExt, StreamExt};
 use k8s_openapi::api::core::v1::{ConfigMap, Node, PersistentVolumeClaim, Pod, Service};
 use k8s_openapi::api::networking::v1::NetworkPolicy;
 use k8s_openapi::api::policy::v1::PodDisruptionBudget;
+use kube::api::ListParams;
 use kube::core::{DeserializeGuard, NamespaceResourceScope, PartialObjectMeta};
 use kube::runtime::reflector::{Lookup, Store, store};
 use kube::runtime::{WatchStreamExt, watcher};
@@ -23,7 +24,9 @@ use crate::crd::ZooKeeperEnsemble;
 
 use super::owned::{Owned, OwnedObject};
 use super::queue::Key;
+use crate::kubernetes::api::call;
 use crate::kubernetes::api::watches::{Watch, Watches};
+use crate::kubernetes::objects::monitor::PodMonitor;
 
 /// A watched ensemble. One that cannot be parsed does not hide the others.
 pub(super) type Guarded = DeserializeGuard<ZooKeeperEnsemble>;
@@ -54,6 +57,8 @@ struct Scope {
     config_maps: Store<ConfigMap>,
     budgets: Store<PartialObjectMeta<PodDisruptionBudget>>,
     policies: Store<PartialObjectMeta<NetworkPolicy>>,
+    /// Empty as long as the cluster lacks this kind, so nothing waits for it.
+    monitors: Store<PartialObjectMeta<PodMonitor>>,
 }
 
 impl Caches {
@@ -155,6 +160,7 @@ impl Caches {
             note(&mut owned, "ConfigMap", &scope.config_maps, key);
             note(&mut owned, "PodDisruptionBudget", &scope.budgets, key);
             note(&mut owned, "NetworkPolicy", &scope.policies, key);
+            note(&mut owned, "PodMonitor", &scope.monitors, key);
         }
         owned
     }
@@ -184,8 +190,10 @@ struct Begun<'a> {
 
 impl Begun<'_> {
     fn scope(&mut self, namespace: Option<&String>) -> Scope {
+        let ensembles = self.ensembles(namespace);
         Scope {
-            ensembles: self.ensembles(namespace),
+            monitors: self.monitors(namespace, ensembles.clone()),
+            ensembles,
             pods: self.labelled(namespace, trim),
             claims: self.labelled(namespace, trim),
             services: self.labelled(namespace, trim),
@@ -226,6 +234,44 @@ impl Begun<'_> {
         self.watch(namespace, api, config, trim, |object, _| {
             owner_key(object).map(Poke::One)
         })
+    }
+
+    /// Watches the PodMonitors, once the cluster knows them. After the start, it only asks again while an ensemble wants one.
+    fn monitors(
+        &mut self,
+        namespace: Option<&String>,
+        ensembles: Store<Guarded>,
+    ) -> Store<PartialObjectMeta<PodMonitor>> {
+        let api: Api<PartialObjectMeta<PodMonitor>> = self.api(namespace);
+        let ((reader, writer), send) = (store(), self.poke.clone());
+        let wants_one = |it: &Guarded| it.0.as_ref().is_ok_and(|it| it.spec.pod_monitor.is_some());
+        self.tasks.spawn(async move {
+            while call("", api.list(&ListParams::default().limit(1)))
+                .await
+                .is_err()
+            {
+                tokio::time::sleep(LOOK_FOR_KIND_EVERY).await;
+                while ensembles.find(wants_one).is_none() {
+                    tokio::time::sleep(LOOK_FOR_KIND_EVERY).await;
+                }
+            }
+            let config = watcher::Config::default().labels(ENSEMBLE_LABEL);
+            let stream = watcher(api, config)
+                .default_backoff()
+                .modify(trim)
+                .reflect(writer);
+            let mut stream = std::pin::pin!(stream.touched_objects());
+            while let Some(object) = stream.next().await {
+                match object {
+                    // An error means that the loop has ended, and the process with it.
+                    Ok(object) => drop(owner_key(&object).map(|key| send.send(Poke::One(key)))),
+                    Err(error) => {
+                        tracing::warn!(%error, "the watch of PodMonitors failed and is restarted")
+                    }
+                }
+            }
+        });
+        reader
     }
 
     /// Watches the nodes. Heartbeats trigger nothing.
@@ -396,6 +442,7 @@ fn trim<K: Resource>(object: &mut K) {
 }
 
 const ENSEMBLE_LABEL: &str = "zookeeper.ensemble.dev/ensemble";
+const LOOK_FOR_KIND_EVERY: Duration = Duration::from_secs(5);
 const OTHERS_WITHIN: Duration = Duration::from_secs(2);
 
 #[cfg(test)]

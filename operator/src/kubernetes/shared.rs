@@ -28,6 +28,7 @@ use super::owned::{Applied, Owned};
 use super::seen;
 use crate::kubernetes::objects::claim::{claims_uid, goes_with_ensemble};
 use crate::kubernetes::objects::given::Given;
+use crate::kubernetes::objects::monitor::PodMonitor;
 use crate::kubernetes::objects::names;
 use crate::kubernetes::seen::condition::is_terminating;
 use crate::kubernetes::seen::health::has_volume;
@@ -49,6 +50,7 @@ impl<M: Members> KubernetesBackend<'_, M> {
                 Object::ConfigMap(it) => self.keep(&**it, owned).await,
                 Object::PodDisruptionBudget(it) => self.keep(&**it, owned).await,
                 Object::NetworkPolicy(it) => self.keep(&**it, owned).await,
+                Object::PodMonitor(it) => self.keep(&**it, owned).await.map_err(unknown_kind),
             };
             outcome = outcome.and(applied);
         }
@@ -58,6 +60,7 @@ impl<M: Members> KubernetesBackend<'_, M> {
                 Kind::ConfigMap => self.remove::<ConfigMap>(&name, owned).await,
                 Kind::PodDisruptionBudget => self.remove::<PodDisruptionBudget>(&name, owned).await,
                 Kind::NetworkPolicy => self.remove::<NetworkPolicy>(&name, owned).await,
+                Kind::PodMonitor => self.remove::<PodMonitor>(&name, owned).await,
             };
             outcome = outcome.and(gone);
         }
@@ -248,6 +251,16 @@ impl<M: Members> KubernetesBackend<'_, M> {
             }
             _ => Ok(()),
         }
+    }
+}
+
+/// Explains "not found", which usually means that a cache lags behind. An apply with force only gets it for an unknown kind.
+fn unknown_kind(error: BackendError) -> BackendError {
+    match error.class() {
+        Class::Outdated => BackendError::Refused(
+            "the cluster does not know PodMonitors; install the Prometheus operator, or remove spec.podMonitor".into(),
+        ),
+        _ => error,
     }
 }
 

@@ -8,6 +8,7 @@ use std::time::Duration;
 use k8s_openapi::api::core::v1::{PodTemplateSpec, ResourceRequirements, Toleration};
 use serde::{Deserialize, Serialize};
 
+use crate::crd::access::PodMonitorSettings;
 use crate::crd::pod::PodSettings;
 use crate::crd::spec::StorageSpec;
 use crate::membership::{Role, ServerId};
@@ -50,6 +51,9 @@ pub struct Cluster {
     pub replace_damaged: bool,
     /// How long a member's node may be lost before the member is replaced; `None` if it is not replaced.
     pub after_node_lost: Option<Duration>,
+    /// The ensemble's own PodMonitor.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pod_monitor: Option<PodMonitorSettings>,
 }
 
 /// The target state of one role, with the ensemble-wide settings merged in.

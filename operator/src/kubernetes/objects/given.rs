@@ -33,8 +33,12 @@ impl Given {
         // member on it.
         let evictable = annotations.entry(SAFE_TO_EVICT.into());
         evictable.or_insert_with(|| "true".into());
+        let mut labels = pod.labels.clone();
+        if cluster.pod_monitor.is_some() {
+            labels.insert(names::OWN_MONITOR.into(), "true".into());
+        }
         Self {
-            labels: pod.labels.clone(),
+            labels,
             annotations,
             tolerations: cluster.role(role).tolerations().to_vec(),
         }

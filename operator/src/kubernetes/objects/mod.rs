@@ -3,6 +3,7 @@
 
 pub mod claim;
 pub(super) mod given;
+pub mod monitor;
 pub mod names;
 pub mod pod;
 
@@ -21,6 +22,7 @@ use kube::Resource;
 use crate::crd::ZooKeeperEnsemble;
 use crate::crd::access::{ServiceKind, ServiceSettings};
 use crate::kubernetes::Settings;
+use crate::kubernetes::objects::monitor::PodMonitor;
 use crate::kubernetes::objects::pod::{DATA, LOG};
 use crate::membership::{Membership, Role, Server, ServerId};
 use crate::observed::Observed;
@@ -40,6 +42,8 @@ pub enum Object {
     PodDisruptionBudget(Box<PodDisruptionBudget>),
     /// A NetworkPolicy.
     NetworkPolicy(Box<NetworkPolicy>),
+    /// A PodMonitor.
+    PodMonitor(Box<PodMonitor>),
 }
 
 /// Kinds of [`Object`].
@@ -53,6 +57,8 @@ pub enum Kind {
     PodDisruptionBudget,
     /// A NetworkPolicy.
     NetworkPolicy,
+    /// A PodMonitor.
+    PodMonitor,
 }
 
 impl Object {
@@ -63,6 +69,7 @@ impl Object {
             Self::ConfigMap(_) => Kind::ConfigMap,
             Self::PodDisruptionBudget(_) => Kind::PodDisruptionBudget,
             Self::NetworkPolicy(_) => Kind::NetworkPolicy,
+            Self::PodMonitor(_) => Kind::PodMonitor,
         }
     }
 
@@ -73,6 +80,7 @@ impl Object {
             Self::ConfigMap(it) => &it.metadata,
             Self::PodDisruptionBudget(it) => &it.metadata,
             Self::NetworkPolicy(it) => &it.metadata,
+            Self::PodMonitor(it) => it.meta(),
         };
         metadata.name.as_deref().unwrap_or_default()
     }
@@ -115,6 +123,10 @@ pub fn shared(
             scope.network_policy(settings),
         )));
     }
+    if let Some(own) = &cluster.pod_monitor {
+        let monitor = PodMonitor::new(scope.metadata(cluster.name.clone()), &cluster.name, own);
+        objects.push(Object::PodMonitor(Box::new(monitor)));
+    }
     objects
 }
 
@@ -130,6 +142,7 @@ pub fn absent(
         (Kind::PodDisruptionBudget, names::voters(&cluster.name)),
         (Kind::PodDisruptionBudget, names::observers(&cluster.name)),
         (Kind::NetworkPolicy, cluster.name.clone()),
+        (Kind::PodMonitor, cluster.name.clone()),
     ];
     let there = shared(ensemble, cluster, settings, observed);
     let is_there = |(kind, name): &(Kind, String)| {

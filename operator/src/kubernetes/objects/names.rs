@@ -25,6 +25,8 @@ pub const ENSEMBLE_UID: &str = "zookeeper.ensemble.dev/ensemble-uid";
 pub const ROLE: &str = "zookeeper.ensemble.dev/role";
 /// Label of pods and claims: the server id.
 pub const ID: &str = "zookeeper.ensemble.dev/id";
+/// Label of pods: the ensemble has a PodMonitor of its own, so the chart's must not scrape them again.
+pub const OWN_MONITOR: &str = "zookeeper.ensemble.dev/own-monitor";
 /// Annotation of claims: the member was created together with the ensemble.
 pub const FOUNDER: &str = "zookeeper.ensemble.dev/founder";
 /// Annotation of claims: the member has never had a volume. Written when the claim is created, if no other founder has run

@@ -115,6 +115,7 @@ pub fn validate(ensemble: &ZooKeeperEnsemble) -> Result<Cluster, Vec<Problem>> {
             .max(1),
         replace_damaged: spec.repair.replace_damaged,
         after_node_lost,
+        pod_monitor: spec.pod_monitor.clone(),
     })
 }
 

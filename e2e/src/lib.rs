@@ -17,6 +17,7 @@ pub mod membership;
 pub mod mix;
 pub mod operator;
 pub mod outage;
+pub mod prometheus;
 pub mod python;
 pub mod relay;
 pub mod report;

@@ -145,7 +145,7 @@ fn every_node_is_drained_in_turn() -> Result<()> {
 }
 
 /// Drains a node of the ensemble's members and the operators. The load stays, because it is not part of the test.
-fn drain(stage: &Stage, node: &str, timeout: &str) -> Result<()> {
+pub(crate) fn drain(stage: &Stage, node: &str, timeout: &str) -> Result<()> {
     let timeout = format!("--timeout={timeout}");
     let selector = "--pod-selector=app.kubernetes.io/name in (zookeeper, zookeeper-operator)";
     let arguments = [

@@ -1,6 +1,7 @@
 //! Tests with real servers on this machine. `ZK_E2E_SERVERS=apache` runs the same tests against Apache ZooKeeper.
 
 mod alerts;
+mod backup;
 mod bad_input;
 mod kazoo;
 mod kill;

@@ -7,7 +7,7 @@ use anyhow::{Result, ensure};
 use e2e::report::say;
 use serde_json::Value;
 
-use super::stack::{Stack, items};
+use e2e::prometheus::{Stack, items};
 
 /// The names that the members must export.
 const EXPORTED: &str = "ack_latency_sum approximate_data_size avg_latency bytes_received_count commit_count \

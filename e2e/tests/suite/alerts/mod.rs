@@ -6,7 +6,6 @@
 
 mod apache;
 mod queries;
-mod stack;
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -15,21 +14,13 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use e2e::config::{free_port, loopback};
 use e2e::operator::{Manifest, Operator, Status};
+use e2e::prometheus::{NO_LEADER, PAGE_WITHIN, POLL, Stack, UNPLANNED, wait};
 use e2e::report::say;
-use e2e::servers::{Kind, srvr, wait_for};
+use e2e::servers::{Kind, srvr};
 use e2e::writers::Writers;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 
-use self::stack::{Page, Stack};
-
-const UNPLANNED: &str = "ZooKeeperUnplannedLeaderChange";
-const NO_LEADER: &str = "ZooKeeperEnsembleWithoutLeader";
-/// The promised time from the death of a leader to the page.
-const PAGE_WITHIN: Duration = Duration::from_secs(30);
-/// Timeout for everything else.
-const PATIENCE: Duration = Duration::from_secs(180);
-const POLL: Duration = Duration::from_millis(250);
 const WRITE_EVERY: Duration = Duration::from_millis(200);
 
 #[test]
@@ -119,7 +110,7 @@ fn kill_leaders(stack: &Stack, stories: &mut [Story; 2]) -> Result<()> {
         "(cause: disconnected, according to the members)",
     ];
     for ((story, old), cause) in stories.iter().zip(killed).zip(causes) {
-        let page = wait_page(stack, story, UNPLANNED, "firing")?;
+        let page = stack.wait_page(story.name, UNPLANNED, "firing")?;
         let took = page.at.saturating_duration_since(killed_at);
         say(format!("paged after {took:.1?}: {}", page.text));
         ensure!(took < PAGE_WITHIN, "the page took {took:?}");
@@ -144,7 +135,7 @@ fn kill_leaders(stack: &Stack, stories: &mut [Story; 2]) -> Result<()> {
 /// Waits for the pages on the lost quorums, resumes the members, and waits until the alerts are resolved.
 fn repair(stack: &Stack, stories: &[Story; 2], stopped: &[[u32; 2]; 2]) -> Result<()> {
     for (story, ids) in stories.iter().zip(stopped) {
-        let page = wait_page(stack, story, NO_LEADER, "firing")?;
+        let page = stack.wait_page(story.name, NO_LEADER, "firing")?;
         say(format!("paged: {}", page.text));
         let names = |id: &u32| page.text.contains(&format!("Member {id} does not answer"));
         ensure!(page.severity == "critical" && ids.iter().all(names));
@@ -155,29 +146,10 @@ fn repair(stack: &Stack, stories: &[Story; 2], stopped: &[[u32; 2]; 2]) -> Resul
         }
     }
     for story in stories {
-        wait_page(stack, story, NO_LEADER, "resolved")?;
+        stack.wait_page(story.name, NO_LEADER, "resolved")?;
         say(format!("{}: resolved after the repair", story.name));
     }
     Ok(())
-}
-
-fn wait_page(stack: &Stack, story: &Story, alert: &str, status: &str) -> Result<Page> {
-    let what = format!("{alert} of {} to be {status}", story.name);
-    wait(&what, || {
-        let mut pages = stack.pages(story.name).into_iter();
-        Ok(pages.find(|page| page.alert == alert && page.status == status))
-    })
-}
-
-/// Like `wait_for`, but asks less often.
-fn wait<T>(what: &str, mut probe: impl FnMut() -> Result<Option<T>>) -> Result<T> {
-    wait_for(what, PATIENCE, || {
-        let found = probe()?;
-        if found.is_none() {
-            std::thread::sleep(POLL);
-        }
-        Ok(found)
-    })
 }
 
 /// An ensemble with its operator.

@@ -8,7 +8,7 @@ use anyhow::{Result, ensure};
 use e2e::report::say;
 use serde_json::Value;
 
-use super::stack::{Stack, chart, items};
+use e2e::prometheus::{Stack, chart, items};
 
 /// Parts of selectors that nothing in this test matches, each with a replacement that must have data, and the reason.
 const STAND_INS: [(&str, &str, &str); 4] = [

@@ -8,44 +8,56 @@ use std::process::{Child, Command, Stdio};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant, SystemTime};
 
+use crate::config::{free_port, loopback};
+use crate::report::say;
+use crate::servers::wait_for;
+use crate::tools;
 use anyhow::{Context, Result, ensure};
-use e2e::config::{free_port, loopback};
-use e2e::report::say;
-use e2e::tools;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use super::wait;
-
+/// The alert for a leader that has failed.
+pub const UNPLANNED: &str = "ZooKeeperUnplannedLeaderChange";
+/// The alert for a lost quorum.
+pub const NO_LEADER: &str = "ZooKeeperEnsembleWithoutLeader";
+/// The promised time from the death of a leader to the page.
+pub const PAGE_WITHIN: Duration = Duration::from_secs(30);
+/// The interval at which to ask for something that takes seconds.
+pub const POLL: Duration = Duration::from_millis(250);
+const PATIENCE: Duration = Duration::from_secs(180);
 const HTTP_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// One alert in a call of the webhook.
 #[derive(Clone, Debug)]
-pub(super) struct Page {
-    pub(super) at: Instant,
-    pub(super) alert: String,
-    pub(super) ensemble: String,
-    pub(super) severity: String,
+pub struct Page {
+    /// The time of the call.
+    pub at: Instant,
+    /// The alert's name.
+    pub alert: String,
+    /// The ensemble's name.
+    pub ensemble: String,
+    /// `warning` or `critical`.
+    pub severity: String,
     /// `firing` or `resolved`.
-    pub(super) status: String,
+    pub status: String,
     /// The summary and the description.
-    pub(super) text: String,
+    pub text: String,
 }
 
 /// The running programs. Dropping it stops them.
-pub(super) struct Stack {
+pub struct Stack {
     children: Vec<Child>,
     dir: Option<TempDir>,
     home: PathBuf,
     prometheus: SocketAddr,
     /// The start, in seconds since 1970.
-    pub(super) began_s: u64,
+    pub began_s: u64,
     pages: Arc<Mutex<Vec<Page>>>,
 }
 
 impl Stack {
     /// Starts the programs, and waits until they answer.
-    pub(super) fn start() -> Result<Self> {
+    pub fn start() -> Result<Self> {
         let dir = tempfile::Builder::new()
             .prefix("prometheus-")
             .tempdir_in(tools::work_dir()?)?;
@@ -127,7 +139,7 @@ impl Stack {
     }
 
     /// Replaces the targets that belong to an ensemble.
-    pub(super) fn set_targets(&self, ensemble: &str, targets: &[Value]) -> Result<()> {
+    pub fn set_targets(&self, ensemble: &str, targets: &[Value]) -> Result<()> {
         let draft = self.home.join("draft");
         fs::write(&draft, serde_json::to_string(targets)?)?;
         let path = self.home.join(format!("targets/{ensemble}.json"));
@@ -135,14 +147,22 @@ impl Stack {
     }
 
     /// All pages on an ensemble so far.
-    pub(super) fn pages(&self, ensemble: &str) -> Vec<Page> {
+    pub fn pages(&self, ensemble: &str) -> Vec<Page> {
         let pages = self.pages.lock().expect("no holder panics");
         let own = pages.iter().filter(|page| page.ensemble == ensemble);
         own.cloned().collect()
     }
 
+    /// Waits for a page, which is `firing` or `resolved`.
+    pub fn wait_page(&self, ensemble: &str, alert: &str, status: &str) -> Result<Page> {
+        wait(&format!("{alert} of {ensemble} to be {status}"), || {
+            let mut pages = self.pages(ensemble).into_iter();
+            Ok(pages.find(|page| page.alert == alert && page.status == status))
+        })
+    }
+
     /// Waits until a query has a result.
-    pub(super) fn wait_data(&self, query: &str) -> Result<()> {
+    pub fn wait_data(&self, query: &str) -> Result<()> {
         wait(query, || {
             let data = self.api("query", &[("query", query)])?;
             Ok(items(&data["result"]).next().map(|_| ()))
@@ -150,7 +170,7 @@ impl Stack {
     }
 
     /// True if a query has given a number at any time since the start.
-    pub(super) fn has_had(&self, query: &str) -> Result<bool> {
+    pub fn has_had(&self, query: &str) -> Result<bool> {
         let (start, end) = (self.began_s.to_string(), (now_s()? + 1).to_string());
         let form = [
             ("query", query),
@@ -164,7 +184,7 @@ impl Stack {
     }
 
     /// Calls the HTTP API of Prometheus, and returns the data of its answer.
-    pub(super) fn api(&self, path: &str, form: &[(&str, &str)]) -> Result<Value> {
+    pub fn api(&self, path: &str, form: &[(&str, &str)]) -> Result<Value> {
         let escape = |text: &str| -> String {
             let bytes: Vec<String> = text.bytes().map(|byte| format!("%{byte:02x}")).collect();
             bytes.concat()
@@ -183,7 +203,7 @@ impl Stack {
     }
 
     /// Marks the test as passed, unless a rule has ever failed. Without this call, the files are kept.
-    pub(super) fn passed(mut self) -> Result<()> {
+    pub fn passed(mut self) -> Result<()> {
         let log = fs::read_to_string(self.home.join("prometheus.log"))?;
         let failed = |line: &&str| {
             line.contains("Evaluating rule failed") || line.contains("Expanding alert template")
@@ -213,13 +233,24 @@ impl Drop for Stack {
     }
 }
 
+/// Like `wait_for`, but asks less often.
+pub fn wait<T>(what: &str, mut probe: impl FnMut() -> Result<Option<T>>) -> Result<T> {
+    wait_for(what, PATIENCE, || {
+        let found = probe()?;
+        if found.is_none() {
+            std::thread::sleep(POLL);
+        }
+        Ok(found)
+    })
+}
+
 /// The chart's folder.
-pub(super) fn chart() -> PathBuf {
+pub fn chart() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../charts/zookeeper-operator")
 }
 
 /// The items of a list; none if the value is not a list.
-pub(super) fn items(list: &Value) -> impl Iterator<Item = &Value> {
+pub fn items(list: &Value) -> impl Iterator<Item = &Value> {
     list.as_array().into_iter().flatten()
 }
 

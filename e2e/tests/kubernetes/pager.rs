@@ -1,0 +1,200 @@
+//! Tests the whole way from pods to a pager. Prometheus and Alertmanager run on this machine, and scrape through `kubectl proxy`.
+//!
+//! Each story has an ensemble of its own, because an alert that still fires would hide the next one.
+
+use std::process::Stdio;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, ensure};
+use e2e::config::{free_port, loopback};
+use e2e::kube::cluster::Image;
+use e2e::kube::ensemble::{Ensemble, Wanted};
+use e2e::kube::fault::Faults;
+use e2e::prometheus::{NO_LEADER, PAGE_WITHIN, Stack, UNPLANNED};
+use e2e::report::say;
+use serde_json::{Value, json};
+
+use crate::{AT_REST, Stage, drain};
+
+#[test]
+fn failures_page_once_and_restarts_upgrades_and_drains_never() -> Result<()> {
+    let Some(stage) = Stage::set_for_all("pages from a real cluster", "pager")? else {
+        return Ok(());
+    };
+    let Some(faults) = stage.operator.cluster.faults() else {
+        return stage.passed();
+    };
+    let stack = Stack::start()?;
+    let port = free_port()?;
+    // It reports each scrape of a suspended member as an error.
+    let proxy = ["proxy", &format!("--port={port}")];
+    let mut proxy = stage
+        .operator
+        .cluster
+        .command("kubectl", &proxy)
+        .stderr(Stdio::null())
+        .spawn()?;
+    let is_over = AtomicBool::new(false);
+    let played = std::thread::scope(|scope| {
+        let discovery = scope.spawn(|| -> Result<()> {
+            while !is_over.load(Ordering::Relaxed) {
+                stack.set_targets("all", &targets(&stage, port)?)?;
+                std::thread::sleep(Duration::from_secs(2));
+            }
+            Ok(())
+        });
+        let played = play(&stage, &stack, faults);
+        is_over.store(true, Ordering::Relaxed);
+        played.and(discovery.join().expect("discovery does not panic"))
+    });
+    proxy.kill()?;
+    proxy.wait()?;
+    played?;
+    stack.passed()?;
+    stage.passed()
+}
+
+fn play(stage: &Stage, stack: &Stack, faults: Faults) -> Result<()> {
+    let create = |name| -> Result<Ensemble<'_>> {
+        let ensemble = Ensemble::create(stage.namespace(), name, &Wanted::new(3, 0))?;
+        ensemble.wait_at_rest(AT_REST)?;
+        stack.wait_data(&format!(
+            "count(zookeeper_node_epoch{{ensemble='{name}'}}) == 3"
+        ))?;
+        Ok(ensemble)
+    };
+    let shop = create("shop")?;
+    change_as_planned(stage, stack, &shop)?;
+    let till = create("till")?;
+    fail(
+        stack,
+        faults,
+        [&shop, &till],
+        "crash, according to the operator",
+    )?;
+    let [shop, till] = [create("shop-alone")?, create("till-alone")?];
+    stage.operator.scale(0)?;
+    stack.wait_data("absent(zookeeper_operator_ensemble_epoch)")?;
+    fail(
+        stack,
+        faults,
+        [&shop, &till],
+        "disconnected, according to the members",
+    )?;
+    stage.operator.restore()
+}
+
+/// Changes the leader in each planned way. Silence only counts once the rules have judged the change.
+fn change_as_planned(stage: &Stage, stack: &Stack, ensemble: &Ensemble<'_>) -> Result<()> {
+    let (cluster, name) = (stage.operator.cluster, &ensemble.name);
+    let judged = |what: &str, cause: &str| -> Result<()> {
+        let epoch = &ensemble.wait_at_rest(AT_REST)?.0["status"]["epoch"];
+        stack.wait_data(&format!(
+            "ensemble:zookeeper_leader_change:timestamp_seconds{{ensemble='{name}', epoch='{epoch}', cause='{cause}'}}"
+        ))?;
+        let fired = format!("ALERTS{{ensemble='{name}', alertstate='firing'}}");
+        ensure!(
+            !stack.has_had(&fired)?,
+            "{what} has raised an alert: {:#?}",
+            stack.pages(name)
+        );
+        say(format!("{what}: no page"));
+        Ok(())
+    };
+    for voters in [5, 3] {
+        ensemble.patch(&json!({"voters": {"replicas": voters}}))?;
+        ensemble.wait_at_rest(AT_REST)?;
+    }
+    ensemble.patch(&json!({"restartedAt": "now"}))?;
+    judged("scaling and a rolling restart", "restart")?;
+    let image = cluster.retag(
+        &cluster.image(Image::Node)?,
+        "localhost/zookeeper-node:next",
+    )?;
+    ensemble.patch(&json!({ "image": image }))?;
+    judged("an upgrade", "restart")?;
+    let old = leader(ensemble)?;
+    let pod = ensemble
+        .namespace
+        .get("pod", &ensemble.pod(old))?
+        .unwrap_or_default();
+    let node = pod["spec"]["nodeName"]
+        .as_str()
+        .context("the leader has no node")?;
+    let drained = drain::drain(stage, node, "90s");
+    cluster.kubectl(&["uncordon", node])?;
+    drained?;
+    ensemble.wait("another leader", AT_REST, |seen| {
+        seen.leader().filter(|id| *id != old)
+    })?;
+    judged("a drain of the leader's node", "drain")
+}
+
+/// Kills the leader of the first ensemble, and suspends two voters of the second until that has paged.
+fn fail(
+    stack: &Stack,
+    faults: Faults,
+    [shop, till]: [&Ensemble<'_>; 2],
+    cause: &str,
+) -> Result<()> {
+    let namespace = &shop.namespace.name;
+    let stalled = [leader(till)? % 3 + 1, leader(till)?].map(|id| till.pod(id));
+    for pod in &stalled {
+        faults.stall(namespace, pod, CONTAINER)?;
+    }
+    let (old, killed_at) = (leader(shop)?, Instant::now());
+    faults.kill(namespace, &shop.pod(old), CONTAINER)?;
+    let page = stack.wait_page(&shop.name, UNPLANNED, "firing")?;
+    let took = page.at.saturating_duration_since(killed_at);
+    say(format!("paged after {took:.1?}: {}", page.text));
+    let names_old = page.text.contains(&format!("Member {old} was the leader"));
+    ensure!(took < PAGE_WITHIN && names_old && page.text.contains(cause));
+
+    let page = stack.wait_page(&till.name, NO_LEADER, "firing")?;
+    say(format!("paged: {}", page.text));
+    ensure!(page.severity == "critical");
+    for pod in &stalled {
+        faults.go_on(namespace, pod, CONTAINER)?;
+    }
+    stack.wait_page(&till.name, NO_LEADER, "resolved")?;
+    say("resolved after the repair");
+    let pages = stack.pages(&shop.name);
+    ensure!(pages.len() == 1, "{pages:#?}");
+    Ok(())
+}
+
+fn leader(ensemble: &Ensemble<'_>) -> Result<u32> {
+    ensemble.see()?.leader().context("there is no leader")
+}
+
+/// The pods of members and operators, with the labels that the chart's PodMonitors give them.
+fn targets(stage: &Stage, proxy: u16) -> Result<Vec<Value>> {
+    let target = |pod: &Value, port: u16, mut labels: Value| {
+        let (namespace, name) = (
+            pod["metadata"]["namespace"].as_str()?,
+            pod["metadata"]["name"].as_str()?,
+        );
+        labels["instance"] = format!("{}:{port}", pod["status"]["podIP"].as_str()?).into();
+        labels["__metrics_path__"] =
+            format!("/api/v1/namespaces/{namespace}/pods/{name}:{port}/proxy/metrics").into();
+        Some(json!({"targets": [loopback(proxy)], "labels": labels}))
+    };
+    let members = stage
+        .namespace()
+        .list("pods", "zookeeper.ensemble.dev/id")?;
+    let members = members.iter().filter_map(|pod| {
+        let label = |name: &str| &pod["metadata"]["labels"][format!("zookeeper.ensemble.dev/{name}")];
+        let labels = json!({
+            "job": "members", "namespace": stage.namespace().name, "ensemble": label("ensemble"), "member": label("id"),
+        });
+        target(pod, 7000, labels)
+    });
+    let operators = stage.operator.pods()?;
+    let operators = operators
+        .iter()
+        .filter_map(|pod| target(pod, 8080, json!({"job": "operator"})));
+    Ok(members.chain(operators).collect())
+}
+
+const CONTAINER: &str = "zookeeper";

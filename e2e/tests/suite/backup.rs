@@ -1,0 +1,65 @@
+//! Follows the procedure of docs/operations.md for restoring an ensemble from the AdminServer's snapshot.
+
+use std::fs;
+use std::io::{Read, Write};
+use std::net::TcpStream;
+
+use anyhow::{Context, Result, ensure};
+use e2e::client::{Client, Request};
+use e2e::config::{free_port, loopback};
+use e2e::servers::{Ensemble, Kind, MAX_WAIT, Spec};
+use node_core::proto::data::Acl;
+
+#[test]
+fn a_downloaded_snapshot_starts_another_ensemble() -> Result<()> {
+    let _alone = crate::alone("restoring from a snapshot of the AdminServer");
+    let port = free_port()?;
+    let mut old = Ensemble::prepare(&Spec::new(Kind::Ours, 3, 0))?;
+    let path = old.server(1).data_dir().with_file_name("zoo.cfg");
+    let admin = format!(
+        "admin.enableServer=true\nadmin.serverAddress=127.0.0.1\nadmin.serverPort={port}\n"
+    );
+    fs::write(
+        &path,
+        fs::read_to_string(&path)?.replace("admin.enableServer=false\n", &admin),
+    )?;
+    old.start_all()?;
+    let create = |path| Request::create(path, b"kept", &[Acl::open()], 0);
+    let mut client = Client::connect(old.server(1).address(), MAX_WAIT)?;
+    let (_, stat) = client.call(&create("/saved"))?.created()?;
+    let (name, snapshot) = download(port)?;
+    old.passed()?;
+
+    let mut new = Ensemble::prepare(&Spec::new(Kind::Ours, 3, 1))?;
+    for server in &new.servers {
+        let dir = server.data_dir().join("version-2");
+        fs::create_dir(&dir)?;
+        fs::write(dir.join(&name), &snapshot)?;
+    }
+    new.start_all()?;
+    Client::connect(new.server(4).address(), MAX_WAIT)?
+        .call(&create("/later"))?
+        .created()?;
+    new.kill_all()?;
+    new.start_all()?;
+    for address in new.addresses() {
+        let mut client = Client::connect(address, MAX_WAIT)?;
+        ensure!(client.call(&Request::get("/saved"))?.data()? == (Some("kept".into()), stat));
+        ensure!(client.call(&Request::get("/later"))?.data()?.1.czxid > stat.czxid);
+    }
+    new.passed()
+}
+
+/// The snapshot's name and content.
+fn download(port: u16) -> Result<(String, Vec<u8>)> {
+    let (mut stream, mut all) = (TcpStream::connect(loopback(port))?, Vec::new());
+    stream.write_all(b"GET /commands/snapshot HTTP/1.0\r\nAuthorization: ip\r\n\r\n")?;
+    stream.read_to_end(&mut all)?;
+    let end = all.windows(4).position(|it| it == b"\r\n\r\n");
+    let body = all.split_off(end.context("the answer has no head")? + 4);
+    let head = String::from_utf8(all)?;
+    let zxid = head
+        .lines()
+        .find_map(|line| line.strip_prefix("last_zxid: 0x"));
+    Ok((format!("snapshot.{}", zxid.context(head.clone())?), body))
+}

@@ -43,7 +43,7 @@ pub struct Shared {
     pub watches: Mutex<WatchTable>,
     /// Connections of clients that have a session, or are about to get one.
     pub connections: Mutex<HashMap<ConnectionId, Arc<Connection>>>,
-    /// Connections that have an answer to a four-letter word. They take up memory, too.
+    /// Connections that have an answer to a four-letter word. If memory is short, they are closed before any session.
     pub askers: Mutex<HashMap<ConnectionId, Arc<Connection>>>,
     /// Clients that were heard since the driver last asked, on connections that have ended. The driver may answer many pings
     /// of its leader before it learns of that end.
@@ -80,11 +80,11 @@ impl Shared {
             return;
         }
         let (connections, askers) = (self.connections.lock(), self.askers.lock());
-        let all = connections
-            .values()
-            .chain(askers.values())
-            .map(|one| (&one.held, one));
-        for most in self.memory.give_up(all) {
+        let give_up = |all| {
+            self.memory
+                .give_up(HashMap::values(all).map(|one: &Arc<Connection>| (&one.held, one)))
+        };
+        for most in [give_up(&askers), give_up(&connections)].concat() {
             self.metrics.reached(Limit::Memory, &most.peer);
             most.discard();
         }

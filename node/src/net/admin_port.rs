@@ -27,6 +27,7 @@ use crate::inbox::{Message, Report};
 use crate::shared::Shared;
 use crate::storage::dirs::{self, DataFile};
 use crate::storage::files::DiskFile;
+use crate::storage::snapshot;
 
 /// The longest wait for a snapshot.
 const SNAPSHOT_WAIT: Duration = Duration::from_secs(1800);
@@ -250,16 +251,21 @@ impl Port {
         is_time
     }
 
-    /// A snapshot with all that is applied now. If there is none, asks for one and waits.
+    /// An undamaged snapshot with all that is applied now. If there is none, asks for one and waits.
     async fn current_snapshot(&self) -> Result<DataFile, Refusal> {
         let errors = &self.shared.metrics.counted.snapshot_errors;
         let (wanted, failed) = (self.shared.replica.read().last_zxid(), errors.get());
         let (began, mut is_requested) = (Instant::now(), false);
         while errors.get() == failed && began.elapsed() < SNAPSHOT_WAIT {
             let [dir, _] = facts::data_dirs(&self.shared);
-            let files = spawn_blocking(move || dirs::snapshot_files(&dir)).await;
-            let newest = files.map_err(failure)?.map_err(failure)?.pop();
-            if let Some(file) = newest.filter(|file| file.zxid >= wanted) {
+            let found = spawn_blocking(move || {
+                let newest = dirs::snapshot_files(&dir).map(|mut all| all.pop());
+                let is_good = |file: &DataFile| {
+                    file.zxid >= wanted && snapshot::check_sum(&dir, &file.path).is_ok()
+                };
+                newest.map(|newest| newest.filter(is_good))
+            });
+            if let Some(file) = found.await.map_err(failure)?.map_err(failure)? {
                 return Ok(file);
             }
             if !std::mem::replace(&mut is_requested, true) {

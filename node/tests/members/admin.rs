@@ -188,15 +188,14 @@ fn a_burst_of_reports_leaves_time_for_everybody_else() {
 #[test]
 fn whoever_does_not_read_a_long_report_is_closed_and_no_watch_forges_a_line_in_it() {
     let ensemble = Ensemble::start_with(1, "clientMemoryLimitInMb=24\n");
-    let mut watchers: Vec<_> = (0..16).map(|_| ensemble.client(1)).collect();
-    for watcher in &mut watchers {
-        for n in 0..500 {
-            let path = format!("/{n}\n0xforged{}", "x".repeat(1000));
-            watcher
-                .send(&Request::Exists { path, watch: true })
-                .unwrap();
-            watcher.answer().unwrap();
-        }
+    // It holds more than any one report.
+    let mut watcher = ensemble.client(1);
+    for n in 0..8000 {
+        let path = format!("/{n}\n0xforged{}", "x".repeat(1000));
+        watcher
+            .send(&Request::Exists { path, watch: true })
+            .unwrap();
+        watcher.answer().unwrap();
     }
     let report = ensemble.ask(1, "wchc");
     assert!(report.len() > 8_000_000 && !report.contains("\n0xforged"));
@@ -213,5 +212,19 @@ fn whoever_does_not_read_a_long_report_is_closed_and_no_watch_forges_a_line_in_i
             .ask(1, "mntr")
             .contains("zk_connection_drop_count\t0\n")
     });
-    watchers.iter_mut().for_each(|it| it.ping().unwrap());
+    watcher.ping().unwrap();
+}
+
+#[test]
+fn a_damaged_snapshot_is_written_again_before_it_is_served() {
+    let (ensemble, ports) = start(1, "admin.rateLimiterIntervalInMS=0\n");
+    let download = || http(ports[0], "GET /commands/snapshot", "Authorization: ip\r\n").1;
+    let good = download();
+    let mut snapshots = ensemble.disk(1).paths();
+    snapshots.retain(|path| path.to_string_lossy().contains("/snapshot."));
+    assert!(!snapshots.is_empty());
+    for path in snapshots {
+        assert!(ensemble.disk(1).rot(&path, |bytes| bytes[40] ^= 1));
+    }
+    assert!(download() == good);
 }

@@ -208,6 +208,16 @@ fn a_restart_that_has_begun_is_planned_however_the_next_start_goes() {
 }
 
 #[test]
+fn an_eviction_after_a_failure_does_not_excuse_it() {
+    let mut story = Story::new();
+    story.first(silent).elect(2, 2).pass(1).step(RESTART);
+    assert_eq!(story.first(evicted).pass(1).counts(), "partition 1");
+    let mut story = Story::new();
+    story.first(dead).pass(1).first(evicted).pass(1);
+    assert_eq!(story.elect(2, 2).pass(1).counts(), "crash 1");
+}
+
+#[test]
 fn pressure_is_unplanned_and_remembered_after_the_pod_is_gone() {
     let mut story = Story::new();
     story.first(|it| it.disruption = Some(Disruption::Pressure));

@@ -67,6 +67,19 @@ pub(super) fn leader_changes(
         note_change(&cx, &mut changes, old, new);
         (changes.expected_after_epoch, changes.expected_cause) = (None, None);
     }
+    // After our own step, the old leader's pod would look like one that was drained or deleted.
+    let is_next = |change: &mut LeaderChange| {
+        let both = plan.next.as_ref().zip(change.old_leader);
+        both.is_some_and(|(step, id)| step.disturbs(ServerId(id)))
+    };
+    if let Some(change) = changes.undecided.take_if(is_next) {
+        let cause = if change.cause.is_planned() {
+            Cause::Partition
+        } else {
+            change.cause
+        };
+        record(&mut changes, LeaderChange { cause, ..change });
+    }
     match observed.leader().zip(now_epoch) {
         Some((leader, epoch)) => note_leader(&cx, &mut changes, plan, leader, epoch),
         None if previous.epoch.is_some() => {
@@ -155,7 +168,7 @@ fn note_fate(cx: &Sight<'_>, changes: &mut LeaderChanges) {
         Some(_) | None => {}
     }
     match (changes.suspected_cause, fate) {
-        (Some(Cause::Pressure), _) | (_, None) => {}
+        (Some(Cause::Pressure), _) | (Some(Cause::Crash), Some(Cause::Drain)) | (_, None) => {}
         (_, Some(Cause::Drain)) => expect_drain(changes, epoch),
         (None | Some(Cause::Partition), fate) | (_, fate @ Some(Cause::Pressure)) => {
             changes.suspected_cause = fate;

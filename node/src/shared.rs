@@ -43,7 +43,7 @@ pub struct Shared {
     pub watches: Mutex<WatchTable>,
     /// Connections of clients that have a session, or are about to get one.
     pub connections: Mutex<HashMap<ConnectionId, Arc<Connection>>>,
-    /// Connections that have an answer to a four-letter word. If memory is short, they are closed before any session.
+    /// Connections that have sent a four-letter word. If memory is short, they are closed before any session.
     pub askers: Mutex<HashMap<ConnectionId, Arc<Connection>>>,
     /// Clients that were heard since the driver last asked, on connections that have ended. The driver may answer many pings
     /// of its leader before it learns of that end.

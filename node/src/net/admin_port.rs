@@ -259,11 +259,13 @@ impl Port {
         while errors.get() == failed && began.elapsed() < SNAPSHOT_WAIT {
             let [dir, _] = facts::data_dirs(&self.shared);
             let found = spawn_blocking(move || {
-                let newest = dirs::snapshot_files(&dir).map(|mut all| all.pop());
+                // A compressed one, which Apache's server may have left, could not be restored under the usual name.
                 let is_good = |file: &DataFile| {
-                    file.zxid >= wanted && snapshot::check_sum(&dir, &file.path).is_ok()
+                    file.zxid >= wanted
+                        && file.path == dirs::data_path(&dir, dirs::SNAPSHOT, file.zxid)
+                        && snapshot::check_sum(&dir, &file.path).is_ok()
                 };
-                newest.map(|newest| newest.filter(is_good))
+                dirs::snapshot_files(&dir).map(|all| all.into_iter().rfind(is_good))
             });
             if let Some(file) = found.await.map_err(failure)?.map_err(failure)? {
                 return Ok(file);

@@ -228,3 +228,25 @@ fn a_damaged_snapshot_is_written_again_before_it_is_served() {
     }
     assert!(download() == good);
 }
+
+#[test]
+fn a_compressed_snapshot_is_not_served() {
+    let (ensemble, ports) = start(1, "admin.rateLimiterIntervalInMS=0\n");
+    let download = || http(ports[0], "GET /commands/snapshot", "Authorization: ip\r\n").1;
+    let (good, disk) = (download(), ensemble.disk(1));
+    let is_snapshot = |path: &std::path::PathBuf| path.to_string_lossy().contains("/snapshot.");
+    for path in disk.paths().into_iter().filter(is_snapshot) {
+        let gzip = format!("{}.gz", path.display());
+        let compress = |bytes: &mut Vec<u8>| {
+            let mut out = flate2::write::GzEncoder::new(Vec::new(), Default::default());
+            out.write_all(bytes).unwrap();
+            *bytes = out.finish().unwrap();
+        };
+        assert!(disk.rot(&path, compress));
+        disk.dir(path.parent().unwrap())
+            .files()
+            .rename(&path, gzip.as_ref())
+            .unwrap();
+    }
+    assert!(download() == good);
+}

@@ -168,19 +168,20 @@ fn node_type(create: &CreateRequest) -> Option<(&'static str, String)> {
     Some(("znode_type", (*name).to_owned()))
 }
 
-/// The name in an identity, without a password or its digest. Clients write `auth:user:password`, and misspell schemes.
-fn name(id: &Id) -> &str {
-    match &*id.scheme {
-        "ip" | "x509" => &id.id,
-        _ => id.id.split(':').next().unwrap_or_default(),
-    }
+/// The name in an identity, without a password or its digest. Clients write `auth:user:password`, or `user:password` without
+/// a scheme. A comma gets a backslash, so that one name cannot pass for two.
+fn name(id: &Id) -> String {
+    let name = match &*id.scheme {
+        "ip" | "sasl" | "world" | "x509" => &id.id,
+        "auth" | "digest" => id.id.split(':').next().unwrap_or_default(),
+        _ => "",
+    };
+    name.replace('\\', "\\\\").replace(',', "\\,")
 }
 
-/// A comma in a name gets a backslash, so that one user cannot pass for two.
 fn users(ids: &[Id]) -> String {
     let names = ids.iter().rev().map(name).filter(|name| !name.is_empty());
-    let escaped = names.map(|name| name.replace('\\', "\\\\").replace(',', "\\,"));
-    escaped.collect::<Vec<_>>().join(",")
+    names.collect::<Vec<_>>().join(",")
 }
 
 fn acl_text(acl: &[Acl]) -> String {
@@ -212,11 +213,16 @@ mod tests {
             scheme: scheme.into(),
             id: id.into(),
         };
-        let acl = [id("auth", "bob:secret"), id("ip", "::1")].map(|id| Acl {
+        let acl = [
+            id("auth", "bob:secret"),
+            id("bob", "secret"),
+            id("ip", "::1"),
+        ]
+        .map(|id| Acl {
             perms: perms::READ,
             id,
         });
-        assert_eq!(acl_text(&acl), "auth:bob:r,ip:::1:r");
+        assert_eq!(acl_text(&acl), "auth:bob:r,bob::r,ip:::1:r");
         assert_eq!(users(&[id("digest", "super,eve:x")]), r"super\,eve");
     }
 }

@@ -4,7 +4,7 @@ use std::pin::{Pin, pin};
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-use bytes::{Buf, Bytes};
+use bytes::{Buf, Bytes, BytesMut};
 use node_core::limits::{self, Limit};
 use node_core::member::prep::WriteRequest;
 use node_core::proto::client::{ConnectRequest, OpCode, ReplyHeader, write_reply};
@@ -16,7 +16,7 @@ use rustix::net::RecvFlags;
 
 use super::{LISTEN_PAUSE, Pause, State, Task, set_watches, sleep};
 use crate::admin::four_letter::{self, Command};
-use crate::clients::outbox::Outbox;
+use crate::clients::outbox::{Outbox, Unsent};
 use crate::inbox::Message;
 use crate::metrics::tally::Reads;
 use crate::net::request::{OneRequest, TURN, while_in_time};
@@ -84,11 +84,15 @@ impl Task {
         let Some(argument) = self.input.get(4..4 + command.argument_bytes()) else {
             return Pause::Input;
         };
-        let text = four_letter::answer(command, argument.to_vec(), &self.shared).await;
+        let argument = argument.to_vec();
+        // Whatever follows the word would count as the clients' memory while the caller waits for its turn.
+        self.input = BytesMut::new();
+        self.count_buffers(&Unsent::default());
         self.shared
             .askers
             .lock()
             .insert(self.connection.id, self.connection.clone());
+        let text = four_letter::answer(command, argument, &self.shared).await;
         self.connection
             .push(|out| out.extend_from_slice(text.as_bytes()));
         self.end()

@@ -185,13 +185,7 @@ fn load(call: &Call, files: &Arc<dyn FileSystem>, started: Instant) -> anyhow::R
         long_reports: Arc::default(),
         next_word: Default::default(),
         outstanding: Default::default(),
-        status: Mutex::new(Status {
-            my_id: ensemble.my_id,
-            standalone: config.quorum.is_none(),
-            config: server.member().peer().config().to_string(),
-            quorum_size: server.member().peer().config().voters().count(),
-            ..Status::default()
-        }),
+        status: Mutex::new(first_status(&config, ensemble.my_id, &server)),
         metrics: metrics(started, start.effort),
         admission: Admission::new(&config.sessions),
         memory: Memory::new(config.sessions.client_memory),
@@ -208,6 +202,17 @@ fn load(call: &Call, files: &Arc<dyn FileSystem>, started: Instant) -> anyhow::R
         files: start.files,
         started,
     })
+}
+
+fn first_status(config: &Config, my_id: ServerId, server: &Server) -> Status {
+    let members = server.member().peer().config();
+    Status {
+        my_id,
+        standalone: config.quorum.is_none(),
+        config: members.to_string(),
+        quorum_size: members.voters().count(),
+        ..Status::default()
+    }
 }
 
 fn metrics(started: Instant, effort: Effort) -> Metrics {

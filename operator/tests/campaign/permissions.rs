@@ -42,8 +42,6 @@ pub fn check() {
     let idle: Vec<_> = allowed
         .difference(&called)
         .filter(|(verb, _)| verb != "list" && verb != "watch")
-        // The model lacks this kind. A test on a real cluster creates and deletes one.
-        .filter(|(_, resource)| resource != "podmonitors")
         .collect();
     assert!(idle.is_empty(), "allowed, and never called: {idle:?}");
 }

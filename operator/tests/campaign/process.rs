@@ -15,6 +15,7 @@ use operator::backend::BackendError;
 use operator::crd::ZooKeeperEnsemble;
 use operator::kubernetes::context::{Context, Memory, View};
 use operator::kubernetes::members::Members;
+use operator::kubernetes::objects::monitor::PodMonitor;
 use operator::kubernetes::owned::{Owned, OwnedObject};
 use operator::kubernetes::pass::{Outcome, pass};
 use operator::kubernetes::seen::Seen;
@@ -174,6 +175,7 @@ impl Operator {
         note::<ConfigMap>(&mut owned, of("configmaps"));
         note::<PodDisruptionBudget>(&mut owned, of("poddisruptionbudgets"));
         note::<NetworkPolicy>(&mut owned, of("networkpolicies"));
+        note::<PodMonitor>(&mut owned, of("podmonitors"));
         Some((
             typed::<ZooKeeperEnsemble>(&ensemble),
             View { seen, owned },
@@ -214,7 +216,7 @@ where
     })
 }
 
-const WATCHED: [&str; 8] = [
+const WATCHED: [&str; 9] = [
     CUSTOM,
     "pods",
     "persistentvolumeclaims",
@@ -223,5 +225,6 @@ const WATCHED: [&str; 8] = [
     "configmaps",
     "poddisruptionbudgets",
     "networkpolicies",
+    "podmonitors",
 ];
 const KEPT_MAX: usize = 4_000;

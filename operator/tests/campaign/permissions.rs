@@ -42,6 +42,8 @@ pub fn check() {
     let idle: Vec<_> = allowed
         .difference(&called)
         .filter(|(verb, _)| verb != "list" && verb != "watch")
+        // No scenario asks for one. A test on a real cluster creates and deletes one.
+        .filter(|(_, resource)| resource != "podmonitors")
         .collect();
     assert!(idle.is_empty(), "allowed, and never called: {idle:?}");
 }

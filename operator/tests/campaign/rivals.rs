@@ -2,12 +2,13 @@
 
 use std::sync::Arc;
 
+use operator::membership::ServerId;
 use tokio::sync::Semaphore;
 
 use super::api_model::{Life, Random, Shared};
 use super::model::run;
 use super::process::{Operator, Watch};
-use super::scenarios::{Scenario, all};
+use super::scenarios::{Scenario, Then, all};
 use super::sim::Sim;
 use super::stories::{deliver, installed};
 use super::tally::{Tally, in_parallel};
@@ -21,7 +22,7 @@ async fn duel(scenario: &Scenario, seed: u64) -> Tally {
     for phase in &scenario.phases {
         (phase.act)(&mut world);
         let shared = Shared::new(world);
-        let fought = fight(&shared, &mut random).await;
+        let fought = fight(&shared, &mut random, phase.then).await;
         let mut sim = Sim::new(shared.lock().clone(), Watch::Fresh);
         let outcome = match fought {
             Ok(()) => deliver(&mut sim, phase.then).await,
@@ -39,7 +40,7 @@ async fn duel(scenario: &Scenario, seed: u64) -> Tally {
     tally
 }
 
-async fn fight(shared: &Shared, random: &mut Random) -> Result<(), String> {
+async fn fight(shared: &Shared, random: &mut Random, until: Then) -> Result<(), String> {
     let mut rivals = [Rival::new(shared, 101), Rival::new(shared, 102)];
     for _ in 0..DUEL_PASSES {
         both(&mut rivals, random).await;
@@ -47,6 +48,10 @@ async fn fight(shared: &Shared, random: &mut Random) -> Result<(), String> {
         world.tick();
         if !world.violations.is_empty() {
             return Err(std::mem::take(&mut world.violations).join("; "));
+        }
+        // That moment passes, because a new member may get the id.
+        if matches!(until, Then::Succeeded(id) if world.is_succeeded(ServerId(id))) {
+            break;
         }
     }
     Ok(())

@@ -262,7 +262,7 @@ impl World {
     }
 
     /// True if a member is gone and others vote.
-    fn is_succeeded(&self, id: ServerId) -> bool {
+    pub fn is_succeeded(&self, id: ServerId) -> bool {
         let voters = self.voters();
         !voters.is_empty() && !voters.contains(&id) && self.server(id).is_none()
     }

@@ -198,6 +198,6 @@ mod tests {
             acl: vec![Acl::open(); 1000].into(),
             version: 1,
         };
-        assert!(added_bytes(&Txn::Multi(vec![set].into())) > 1000 * size_of::<Acl>());
+        assert!(added_bytes(&Txn::Multi(vec![set])) > 1000 * size_of::<Acl>());
     }
 }

@@ -155,6 +155,33 @@ tests:
               description: "Only 2 voters are healthy. If one more fails, the ensemble stops. Do not restart or drain any of them."
               runbook_url: docs/runbooks/ZooKeeperQuorumAtRisk.md
 
+  - name: a rolling restart with four minutes for each pod is silent
+    interval: 1m
+    input_series:
+      - {series: 'zookeeper_operator_ensemble_voters{namespace="shop",ensemble="demo",state="committed"}', values: '3x20'}
+      - {series: 'zookeeper_operator_ensemble_voters{namespace="shop",ensemble="demo",state="healthy"}', values: '3x3 2x11 3x4'}
+      - {series: 'zookeeper_node_role{namespace="shop",ensemble="demo",member="1",role="follower"}', values: '1x3 stale _x3 1x12'}
+      - {series: 'zookeeper_node_role{namespace="shop",ensemble="demo",member="2",role="follower"}', values: '1x7 stale _x3 1x8'}
+      - {series: 'zookeeper_node_role{namespace="shop",ensemble="demo",member="3",role="follower"}', values: '1x11 stale _x3 1x4'}
+    promql_expr_test:
+      - expr: *minutes
+        eval_time: 20m
+        exp_samples: []
+
+  - name: a rolling restart that is stuck is a risk, whatever observers and leaders do
+    interval: 1m
+    input_series:
+      - {series: 'zookeeper_operator_ensemble_voters{namespace="shop",ensemble="demo",state="committed"}', values: '3x20'}
+      - {series: 'zookeeper_operator_ensemble_voters{namespace="shop",ensemble="demo",state="healthy"}', values: '3x3 2x16'}
+      - {series: 'zookeeper_node_role{namespace="shop",ensemble="demo",member="1",role="follower"}', values: '1x3 stale _x3 1x6 0x5'}
+      - {series: 'zookeeper_node_role{namespace="shop",ensemble="demo",member="1",role="leader"}', values: '0x3 stale _x3 0x6 1x5'}
+      - {series: 'zookeeper_node_role{namespace="shop",ensemble="demo",member="2",role="follower"}', values: '1x7 stale'}
+      - {series: 'zookeeper_node_role{namespace="shop",ensemble="demo",member="4",role="observer"}', values: '1x9 0 1x3 0 1x4'}
+    promql_expr_test:
+      - expr: *minutes
+        eval_time: 20m
+        exp_samples: [{labels: '{alertname="ZooKeeperQuorumAtRisk"}', value: 7}]
+
   - name: a single voter is a choice and not a risk
     interval: 1m
     input_series:

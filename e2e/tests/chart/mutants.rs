@@ -42,6 +42,8 @@ EnsembleWithoutLeader | == 0 | >= 0 | a lost quorum
 EnsembleUnreachable | unless ensemble:zookeeper_without_leader:seconds |  | alone reports the loss
 QuorumAtRisk | < quorum_size | <= quorum_size | a single voter
 QuorumAtRisk | == floor | >= floor | five voters
+QuorumAtRisk | offset 1m |  | four minutes for each pod
+QuorumAtRisk | (namespace, ensemble, member) | (namespace, ensemble, member, role) | whatever observers and leaders do
 MemberDown | seconds == 0 | seconds | a lost quorum
 EpochsDisagree | and zookeeper_node_without_leader_seconds == 0 |  | is no disagreement
 writes_available | 1 - max | max | count against availability

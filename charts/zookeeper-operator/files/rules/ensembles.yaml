@@ -174,15 +174,22 @@ groups:
             are blocked and no other alert on it can fire.
           runbook_url: docs/runbooks/ZooKeeperEnsembleUnreachable.md
 
+      # In a rolling restart one voter is away from start to end, but not the same one. So the time begins anew when a voter returns.
       - alert: ZooKeeperQuorumAtRisk
         expr: |-
-          max by (namespace, ensemble) (
-            synced_followers{ensemble!=""} + 1 < quorum_size == floor(quorum_size / 2) + 1
+          (
+            max by (namespace, ensemble) (
+              synced_followers{ensemble!=""} + 1 < quorum_size == floor(quorum_size / 2) + 1
+            )
+            or max by (namespace, ensemble) (
+              zookeeper_operator_ensemble_voters{state="healthy"}
+              < ignoring (state) zookeeper_operator_ensemble_voters{state="committed"}
+              == ignoring (state) floor(zookeeper_operator_ensemble_voters{state="committed"} / 2) + 1
+            )
           )
-          or max by (namespace, ensemble) (
-            zookeeper_operator_ensemble_voters{state="healthy"}
-            < ignoring (state) zookeeper_operator_ensemble_voters{state="committed"}
-            == ignoring (state) floor(zookeeper_operator_ensemble_voters{state="committed"} / 2) + 1
+          unless on (namespace, ensemble) (
+            zookeeper_node_role{role=~"leader|follower"} == 1
+            unless on (namespace, ensemble, member) zookeeper_node_role{role=~"leader|follower"} offset 1m == 1
           )
         for: 5m
         labels: {severity: warning}

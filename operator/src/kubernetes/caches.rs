@@ -246,10 +246,8 @@ impl Begun<'_> {
         let ((reader, writer), send) = (store(), self.poke.clone());
         let wants_one = |it: &Guarded| it.0.as_ref().is_ok_and(|it| it.spec.pod_monitor.is_some());
         self.tasks.spawn(async move {
-            while call("", api.list(&ListParams::default().limit(1)))
-                .await
-                .is_err()
-            {
+            while let Err(error) = call("", api.list(&ListParams::default().limit(1))).await {
+                tracing::debug!(%error, "cannot list PodMonitors; the cluster may lack that kind");
                 tokio::time::sleep(LOOK_FOR_KIND_EVERY).await;
                 while ensembles.find(wants_one).is_none() {
                     tokio::time::sleep(LOOK_FOR_KIND_EVERY).await;

@@ -352,12 +352,15 @@ fn small_multi_reads_do_not_each_wait_for_all_busy_clients() {
         all_busy.wait();
         let (path, watch) = ("/0".into(), false);
         let read = Request::GetData { path, watch };
-        let counts = [read.clone(), Request::MultiRead(vec![read])].map(|request| {
+        let mut count = |request: &Request| {
             let before = answered.load(Ordering::Relaxed);
-            let sent = modest.iter_mut().all(|it| it.send(&request).is_ok());
+            let sent = modest.iter_mut().all(|it| it.send(request).is_ok());
             let works = sent && modest.iter_mut().all(|it| it.answer().ok() == Some(0));
             works.then(|| answered.load(Ordering::Relaxed) - before)
-        });
+        };
+        // A busy machine only adds to a count: it suspends this thread, or makes a cheap request look slow to the server.
+        let counts = [read.clone(), Request::MultiRead(vec![read])]
+            .map(|request| (0..5).map(|_| count(&request)).min().flatten());
         is_over.store(true, Ordering::Relaxed);
         counts.map(|count| count.expect("a read has failed"))
     });

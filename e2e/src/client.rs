@@ -10,6 +10,11 @@ use bytes::{BufMut, Bytes, BytesMut};
 use node_core::jute::{Jute, Reader};
 use node_core::proto::client::{OpCode, Request as CoreRequest};
 use node_core::proto::data::{Acl, Stat};
+use sasl::{Initiator, Password, Service, Step};
+
+use crate::pki;
+use crate::secure::Credentials;
+use crate::stream::Stream;
 
 /// Xid of every ping.
 const PING_XID: i32 = -2;
@@ -260,7 +265,7 @@ impl From<io::Error> for ConnectError {
 /// A connection with a session.
 #[derive(Debug)]
 pub struct Client {
-    stream: BufReader<TcpStream>,
+    stream: BufReader<Stream<TcpStream>>,
     session: Session,
     timeout: Duration,
     xid: i32,
@@ -338,27 +343,67 @@ impl Client {
         timeout: Duration,
         session: Option<&Session>,
     ) -> Result<Self, ConnectError> {
+        Self::open_as(
+            &Credentials::of(address),
+            max_wait,
+            address,
+            timeout,
+            session,
+        )
+    }
+
+    /// Like [`Client::open_within`], with other credentials than those that the server was set up for.
+    pub fn open_as(
+        credentials: &Credentials,
+        max_wait: Duration,
+        address: SocketAddr,
+        timeout: Duration,
+        session: Option<&Session>,
+    ) -> Result<Self, ConnectError> {
         let stream = TcpStream::connect_timeout(&address, max_wait.min(CONNECT))?;
         stream.set_nodelay(true)?;
         stream.set_read_timeout(Some(max_wait))?;
         stream.set_write_timeout(Some(timeout))?;
+        let stream = Stream::new(stream, address.ip(), credentials.tls.clone())?;
         let mut stream = BufReader::with_capacity(64 << 10, stream);
         stream
             .get_mut()
             .write_all(&connect_frame(session, timeout))?;
         let (session, timeout) = granted_session(read_frame(&mut stream)?, session)?;
-        Ok(Self {
+        let mut client = Self {
             stream,
             session,
             timeout,
             xid: 0,
             events: Vec::new(),
-        })
+        };
+        if credentials.sasl {
+            client.log_in().map_err(io::Error::other)?;
+        }
+        Ok(client)
+    }
+
+    fn log_in(&mut self) -> Result<()> {
+        let (user, password) = pki::USER;
+        let mut exchange = Initiator::Digest(user.into(), Password(password.into()))
+            .begin(Service::Clients, "")?;
+        let mut challenge = Bytes::new();
+        while let Step::Continue(token) = exchange.step(&challenge)? {
+            challenge = self
+                .call(&Request::of(&CoreRequest::Sasl {
+                    token: Some(token.into()),
+                }))?
+                .read()?;
+        }
+        Ok(())
     }
 
     /// Sets the timeout for a reply.
     pub fn set_max_wait(&self, max_wait: Duration) -> io::Result<()> {
-        self.stream.get_ref().set_read_timeout(Some(max_wait))
+        self.stream
+            .get_ref()
+            .socket
+            .set_read_timeout(Some(max_wait))
     }
 
     /// The session, so that another connection can resume it.
@@ -375,7 +420,7 @@ impl Client {
 
     /// Returns the bare connection, for a caller that does its own reading and writing.
     #[must_use]
-    pub fn into_stream(self) -> TcpStream {
+    pub fn into_stream(self) -> Stream<TcpStream> {
         self.stream.into_inner()
     }
 
@@ -462,7 +507,7 @@ impl Client {
     }
 }
 
-fn read_frame(stream: &mut BufReader<TcpStream>) -> io::Result<Bytes> {
+fn read_frame(stream: &mut BufReader<Stream<TcpStream>>) -> io::Result<Bytes> {
     let mut len = [0; 4];
     stream.read_exact(&mut len)?;
     let len = usize::try_from(i32::from_be_bytes(len)).map_err(io::Error::other)?;

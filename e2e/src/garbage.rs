@@ -204,7 +204,7 @@ pub fn greedy(servers: &[Ports], stop: &AtomicBool, sent: &AtomicU64) -> Result<
         ))?;
         client.call(&Request::sync(GREEDY_PATH))?;
         let stream = client.into_stream();
-        stream.set_nonblocking(true)?;
+        stream.socket.set_nonblocking(true)?;
         clients.push(stream);
     }
     let mut request = BytesMut::new();

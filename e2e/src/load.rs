@@ -3,7 +3,7 @@
 //! write call per batch of replies.
 
 use std::io::{ErrorKind, Read, Write as _};
-use std::net::{SocketAddr, TcpStream};
+use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail, ensure};
@@ -14,6 +14,7 @@ use mio::{Events, Interest, Poll, Token};
 use crate::client::{Client, Request};
 use crate::histogram::Histogram;
 use crate::mix::{Frames, Mix, OwnNode};
+use crate::stream::Stream;
 
 const SESSION_TIMEOUT: Duration = Duration::from_secs(30);
 const READ_SIZE: usize = 16 << 10;
@@ -46,7 +47,7 @@ pub struct Measured {
 
 /// A connection and its requests in flight.
 struct Connection {
-    stream: MioStream,
+    stream: Stream<MioStream>,
     /// Input buffer. Its first `filled` bytes have been read but not processed.
     input: Vec<u8>,
     filled: usize,
@@ -62,10 +63,10 @@ impl Connection {
     fn open(address: SocketAddr, depth: usize) -> Result<Self> {
         let client = Client::connect(address, SESSION_TIMEOUT)?;
         let own = OwnNode::new(client.session().id);
-        let stream: TcpStream = client.into_stream();
-        stream.set_nonblocking(true)?;
+        let stream = client.into_stream();
+        stream.socket.set_nonblocking(true)?;
         Ok(Self {
-            stream: MioStream::from_std(stream),
+            stream: stream.map(MioStream::from_std),
             input: vec![0; READ_SIZE],
             filled: 0,
             output: BytesMut::new(),
@@ -95,7 +96,7 @@ impl Connection {
             Ok(0) => bail!("the server closed the connection"),
             Ok(n) => {
                 self.filled += n;
-                Ok(self.filled == self.input.len())
+                Ok(self.filled == self.input.len() || self.stream.may_have_more())
             }
             Err(error) if error.kind() == ErrorKind::WouldBlock => Ok(false),
             Err(error) => Err(error.into()),
@@ -229,7 +230,7 @@ impl Run {
             let mut connection = Connection::open(addresses[index % addresses.len()], load.depth)?;
             let interest = Interest::READABLE | Interest::WRITABLE;
             poll.registry()
-                .register(&mut connection.stream, Token(index), interest)?;
+                .register(&mut connection.stream.socket, Token(index), interest)?;
             connections.push(connection);
         }
         let mut run = Self {

@@ -107,6 +107,15 @@ pub fn operator() -> Result<&'static Path> {
     .map(PathBuf::as_path)
 }
 
+/// Runs these parts of `e2e/clients` against our server.
+pub fn genuine_clients(parts: &[&str]) -> Result<()> {
+    let mut command = Command::new(Path::new(env!("CARGO_MANIFEST_DIR")).join("clients/run"));
+    command
+        .env("ZOOKEEPER_NODE", node()?)
+        .env("ZK_E2E_TOOLS", cache_dir()?.join("clients"));
+    run(command.arg("--only-ours").args(parts))
+}
+
 /// Debian's Prometheus.
 pub fn prometheus() -> Result<PathBuf> {
     Ok(unpack("prometheus")?.join("usr/bin/prometheus"))

@@ -5,6 +5,8 @@ pub mod serve;
 pub mod threads;
 
 pub mod config;
+
+pub mod certificates;
 pub mod shared;
 mod signals;
 

@@ -14,8 +14,7 @@ use node_core::limits;
 use node_core::proto::quorum::Packet;
 use node_core::zxid::Zxid;
 use parking_lot::Mutex;
-use tokio::io::AsyncWriteExt;
-use tokio::net::tcp::OwnedWriteHalf;
+use tokio::io::{AsyncWrite, AsyncWriteExt};
 use tokio::sync::Notify;
 
 use crate::shared::ActiveSnapshot;
@@ -146,18 +145,28 @@ impl Link {
 /// Sends what is queued, until the link is closed or the connection breaks. Calls `progress` after each piece of a
 /// snapshot.
 pub(super) async fn transmit(
-    mut stream: OwnedWriteHalf,
+    mut stream: impl AsyncWrite + Unpin,
     link: Arc<Link>,
     mut progress: impl FnMut(),
 ) {
     if let Err(error) = send_all(&mut stream, &link, &mut progress).await {
         tracing::debug!(%error, "cannot write to a quorum connection");
     }
-    // Only the sending side has ended. The other server then closes, and the reader notices that.
+    // Only the sending side ends. The other server then closes, and the reader notices that. So it does if this fails.
+    let _ = stream.shutdown().await;
+}
+
+/// Writes all bytes. Without the flush, TLS would keep those that a full socket has not taken until the next write.
+pub(super) async fn send(
+    stream: &mut (impl AsyncWrite + Unpin + ?Sized),
+    bytes: &[u8],
+) -> io::Result<()> {
+    stream.write_all(bytes).await?;
+    stream.flush().await
 }
 
 async fn send_all(
-    stream: &mut OwnedWriteHalf,
+    stream: &mut (impl AsyncWrite + Unpin),
     link: &Link,
     progress: &mut impl FnMut(),
 ) -> io::Result<()> {
@@ -172,7 +181,7 @@ async fn send_all(
         };
         match next {
             Some(Segment::Bytes(mut bytes)) => {
-                stream.write_all(&bytes).await?;
+                send(stream, &bytes).await?;
                 if bytes.capacity() <= limits::LINK_KEPT_BYTES {
                     bytes.clear();
                     link.queue.lock().spare = bytes;
@@ -181,14 +190,14 @@ async fn send_all(
             Some(Segment::CatchUp(catch_up)) => {
                 send_catch_up(stream, link, catch_up, progress).await?
             }
-            None if closing => return stream.shutdown().await,
+            None if closing => return Ok(()),
             None => link.changed.notified().await,
         }
     }
 }
 
 async fn send_catch_up(
-    stream: &mut OwnedWriteHalf,
+    stream: &mut (impl AsyncWrite + Unpin),
     link: &Link,
     catch_up: CatchUp,
     progress: &mut impl FnMut(),
@@ -197,7 +206,7 @@ async fn send_catch_up(
         if link.is_closing() {
             return Err(io::Error::other("closed before the learner had caught up"));
         }
-        stream.write_all(piece).await.inspect(|()| progress())
+        send(stream, piece).await.inspect(|()| progress())
     };
     if let Some(packets) = catch_up.diff.await {
         drop(catch_up.snapshot);

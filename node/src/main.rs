@@ -1,6 +1,7 @@
 //! `zookeeper-node`: one ZooKeeper server.
 
 use std::io::Write as _;
+use std::os::unix::process::CommandExt;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
@@ -85,12 +86,28 @@ fn serve(call: Call) -> ExitCode {
     }) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
+            let error = start_again(error);
             for line in in_words(&error).lines() {
                 eprintln!("zookeeper-node: {line}");
             }
             ExitCode::from(code(&error))
         }
     }
+}
+
+/// Replaces this process by one with the environment that it lacks, if that is the error. Otherwise returns the error.
+fn start_again(error: anyhow::Error) -> anyhow::Error {
+    let Some(ConfigError::Environment(needed)) = error.downcast_ref() else {
+        return error;
+    };
+    let failure = match std::env::current_exe() {
+        Ok(program) => std::process::Command::new(program)
+            .args(std::env::args_os().skip(1))
+            .envs(needed.clone())
+            .exec(),
+        Err(failure) => failure,
+    };
+    error.context(format!("cannot start again ({failure})"))
 }
 
 /// Exit code: 2 if the configuration must change, 3 if the storage is damaged, 1 if another start may help.
@@ -102,7 +119,9 @@ fn code(error: &anyhow::Error) -> u8 {
         }
         match cause.downcast_ref::<ConfigError>() {
             Some(ConfigError::Storage(error)) => return storage(error),
-            Some(ConfigError::Io { .. } | ConfigError::Problems(_)) => return 2,
+            Some(
+                ConfigError::Io { .. } | ConfigError::Problems(_) | ConfigError::Environment(_),
+            ) => return 2,
             None => {}
         }
     }

@@ -12,8 +12,9 @@ use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 
 use crate::config::HostPort;
+use crate::config::tls::Accepts;
 use crate::inbox::Report;
-use crate::net::election::{self, ElectionCommand, ElectionSettings};
+use crate::net::election::{self, ElectionCommand};
 use crate::net::gate::Gate;
 use crate::net::{self, EVERYWHERE, admin_port, client, metrics_port, quorum};
 use crate::shared::Shared;
@@ -60,20 +61,15 @@ pub(crate) async fn open_quorum_ports(
         ));
         elections.push(bind(host, address.election_port, "election", retries).await?);
     }
-    let own_address = match &elections[..] {
+    shared.status.lock().own_address = match &elections[..] {
         [_] if quorum.listen_on_all_ips => addresses[0].host.parse().ok(),
         [only] => Some(only.local_addr()?.ip()),
         _ => None,
     };
-    shared.status.lock().own_address = own_address;
-    let settings = ElectionSettings {
-        own_address,
-        my_id: ensemble.my_id,
-        connect_timeout: Duration::from_millis(quorum.connect_timeout_ms.into()),
-    };
     let (commands, received) = mpsc::unbounded_channel();
     tokio::spawn(election::run(
-        settings,
+        ensemble.my_id,
+        shared.clone(),
         gate,
         elections,
         ensemble.config.clone(),
@@ -95,16 +91,32 @@ pub(crate) async fn open_client_ports(
         let open = workers.spawn(async move { bind(&host, port, what, 0).await });
         open.await?
     };
-    if let Some(address) = &shared.config.client {
-        let listener = open(address, "client").await?;
-        tracing::info!(address = %listener.local_addr()?, "client port open");
-        let (shared, report) = (shared.clone(), report.clone());
-        let numbers = Arc::new(client::Numbers::default());
-        acceptors.spawn_on(client::listen(listener, shared, report, numbers), workers);
+    let numbers = Arc::new(client::Numbers::default());
+    let config = &shared.config;
+    for (address, accepts, what) in [
+        (&config.client, config.tls.client_port, "client"),
+        (&config.secure_client, Accepts::Tls, "secure client"),
+    ] {
+        let Some(address) = address else { continue };
+        let listener = open(address, what).await?;
+        tracing::info!(address = %listener.local_addr()?, "{what} port open");
+        acceptors.spawn_on(
+            client::listen(
+                listener,
+                accepts,
+                shared.clone(),
+                report.clone(),
+                numbers.clone(),
+            ),
+            workers,
+        );
     }
-    if let Some(address) = &shared.config.metrics {
+    for (address, accepts) in &config.metrics {
         let listener = open(address, "metrics").await?;
-        acceptors.spawn_on(metrics_port::serve(listener, shared.clone()), workers);
+        acceptors.spawn_on(
+            metrics_port::serve(listener, *accepts, shared.clone()),
+            workers,
+        );
     }
     if let Some(admin) = &shared.config.admin {
         let listener = open(&admin.address, "AdminServer's").await?;

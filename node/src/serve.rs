@@ -9,7 +9,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use node_core::hash::Seed;
 use node_core::member::prep::PrepSettings;
-use node_core::member::session::{Secret, SessionIds};
+use node_core::member::session::SessionIds;
 use node_core::member::{Member, MemberSettings, config_in};
 use node_core::peer::standing::Standing;
 use node_core::peer::{Peer, PeerConfig, Recovered, Timing};
@@ -27,10 +27,11 @@ use tokio::task::JoinSet;
 use zoo::server_list::Member as ServerEntry;
 
 use crate::admin::facts;
+use crate::certificates::Certificates;
 use crate::clients::admission::Admission;
 use crate::clients::memory::Memory;
 use crate::config::home::{self, Home};
-use crate::config::{Config, Role, dynamic};
+use crate::config::{Config, ConfigError, Role, dynamic};
 use crate::disk::{self, Disk, Files};
 use crate::driver::{Driver, END_TIMEOUT};
 use crate::inbox::{Message, Report};
@@ -139,14 +140,9 @@ struct Loaded {
 }
 
 fn load(call: &Call, files: &Arc<dyn FileSystem>, started: Instant) -> anyhow::Result<Loaded> {
-    if let Some(id) = call.id {
-        home::claim(&call.zoo_cfg, id)?;
-    }
-    let prepare = |dir: &PathBuf| Home::prepare(&call.zoo_cfg, dir, call.id);
-    let home = call.home.as_ref().map(prepare).transpose()?;
+    let (home, config) = read_config(call)?;
     let zoo_cfg = home.as_ref().map_or(call.zoo_cfg.as_path(), Home::zoo_cfg);
-    let config = Config::read(zoo_cfg)?;
-    config.log_warnings();
+    let certificates = Certificates::load(&config.tls)?;
     let ensemble = ensemble(&config)?;
     if config.quorum.is_some() && config.features.reconfig {
         dynamic::back_up(zoo_cfg)?;
@@ -191,6 +187,7 @@ fn load(call: &Call, files: &Arc<dyn FileSystem>, started: Instant) -> anyhow::R
         memory: Memory::new(config.sessions.client_memory),
         tree_options,
         config,
+        certificates,
         files: files.clone(),
     });
     facts::measure_files(&shared);
@@ -202,6 +199,25 @@ fn load(call: &Call, files: &Arc<dyn FileSystem>, started: Instant) -> anyhow::R
         files: start.files,
         started,
     })
+}
+
+fn read_config(call: &Call) -> anyhow::Result<(Option<Home>, Config)> {
+    if let Some(id) = call.id {
+        home::claim(&call.zoo_cfg, id)?;
+    }
+    let prepare = |dir: &PathBuf| Home::prepare(&call.zoo_cfg, dir, call.id);
+    let home = call.home.as_ref().map(prepare).transpose()?;
+    let config = Config::read(home.as_ref().map_or(call.zoo_cfg.as_path(), Home::zoo_cfg))?;
+    let needed = config.sasl.environment();
+    if needed
+        .iter()
+        .any(|(name, value)| std::env::var_os(name).is_none_or(|set| set != *value))
+    {
+        return Err(ConfigError::Environment(needed).into());
+    }
+    config.log_warnings();
+    config.sasl.check_keytabs()?;
+    Ok((home, config))
 }
 
 fn first_status(config: &Config, my_id: ServerId, server: &Server) -> Status {
@@ -383,7 +399,7 @@ fn member(config: &Config, peer: PeerConfig, found: Recovered, recalled: Zxid) -
     let now_ms = SystemTime::now()
         .duration_since(UNIX_EPOCH)
         .map_or(0, |since| since.as_millis());
-    let secret = config.access.session_secret.as_deref().map(Secret::new);
+    let secret = config.access.session_secret;
     let ids = SessionIds::new(peer.my_id, i64::try_from(now_ms).unwrap_or(0), secret);
     let applied = found.last_zxid;
     let mut peer = Peer::new(peer, found, Time(0));
@@ -423,6 +439,7 @@ impl Loaded {
         };
         open_client_ports(&shared, &report, &mut acceptors, workers).await?;
         watch_the_clock(&shared, &report);
+        follow_the_stores(&shared);
         let driver = Driver::new(server, shared, disk, election, report, started)?;
         Ok((driver, acceptors, messages, home))
     }
@@ -488,6 +505,25 @@ fn watch_the_clock(shared: &Arc<Shared>, report: &Report) {
             }
         });
     }
+}
+
+/// Takes up new certificates.
+fn follow_the_stores(shared: &Arc<Shared>) {
+    let shared = shared.clone();
+    tokio::spawn(async move {
+        while shared.certificates.all().next().is_some() {
+            tokio::time::sleep(limits::READ_STORES_EVERY).await;
+            let shared = shared.clone();
+            let reload = move || {
+                shared
+                    .certificates
+                    .all()
+                    .for_each(|(_, watched)| watched.reload())
+            };
+            // A panic is logged, and the old certificates stay.
+            let _ = tokio::task::spawn_blocking(reload).await;
+        }
+    });
 }
 
 #[cfg(test)]

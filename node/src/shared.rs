@@ -15,6 +15,7 @@ use node_core::zxid::{Time, Zxid};
 use parking_lot::{Mutex, RwLock};
 use tokio::sync::Notify;
 
+use crate::certificates::Certificates;
 use crate::clients::admission::Admission;
 use crate::clients::memory::{Memory, Part};
 use crate::clients::outbox::Connection;
@@ -33,6 +34,8 @@ const SNAPSHOT_NODES: usize = 256;
 pub struct Shared {
     /// The configuration that was read at the start.
     pub config: Config,
+    /// The certificates for TLS.
+    pub certificates: Certificates,
     /// File system with the server's data.
     pub files: Arc<dyn FileSystem>,
     /// Tree and sessions.

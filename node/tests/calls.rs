@@ -81,18 +81,17 @@ fn a_file_that_cannot_be_read_is_named_once() {
 
 #[test]
 fn everything_that_is_wrong_in_the_file_is_said_at_once() {
-    let zoo_cfg =
-        "clientPort=abc\ntickTime=0\nsslQuorum=true\nDigestAuthenticationProvider.enabled=false\n";
+    let zoo_cfg = "clientPort=abc\ntickTime=0\noraclePath=oracle\nssl.crl=true\n";
     wrong(
         &["serve", "zoo.cfg"],
         zoo_cfg,
         expect![[r#"
-        zookeeper-node: zoo.cfg: dataDir is missing; add a line like dataDir=/var/lib/zookeeper
-        zookeeper-node: zoo.cfg:1: clientPort is "abc", but it must be a whole number from 0 to 65535
-        zookeeper-node: zoo.cfg:2: tickTime is "0", but it must be a whole number of milliseconds from 1 to 2147483647
-        zookeeper-node: zoo.cfg:3: sslQuorum=true is not supported yet; remove it, if this server may run without it
-        zookeeper-node: zoo.cfg:4: DigestAuthenticationProvider.enabled=false is not supported yet; remove it, if this server may run without it
-    "#]],
+            zookeeper-node: zoo.cfg: dataDir is missing; add a line like dataDir=/var/lib/zookeeper
+            zookeeper-node: zoo.cfg:1: clientPort is "abc", but it must be a whole number from 0 to 65535
+            zookeeper-node: zoo.cfg:2: tickTime is "0", but it must be a whole number of milliseconds from 1 to 2147483647
+            zookeeper-node: zoo.cfg:3: oraclePath=oracle is not supported yet; remove it, if this server may run without it
+            zookeeper-node: zoo.cfg:4: ssl.crl=true is refused: revocation is not checked here; use certificates with a short life
+        "#]],
     );
 }
 

@@ -150,7 +150,7 @@ fn values_are_read_with_and_without_the_prefix_of_java() {
     );
     assert!(!config.access.four_letter_words.allows("dump"));
     assert_eq!(config.client.unwrap().to_string(), "127.0.0.1:2181");
-    assert_eq!(config.metrics.unwrap().to_string(), "0.0.0.0:7001");
+    assert_eq!(config.metrics[0].0.to_string(), "0.0.0.0:7001");
 }
 
 #[test]
@@ -163,7 +163,7 @@ fn doubtful_keys_are_named() {
         warn DIR/zoo.cfg:5: tickTime was already set on line 3; this one counts
         warn DIR/zoo.cfg:6: the key foo.bar is unknown and has no effect
         note DIR/zoo.cfg:7: nio.numWorkerThreads has no meaning in this server: threads and buffers are not configured here
-        warn DIR/zoo.cfg:8: ssl.keyStore.location is not supported yet and has no effect
+        warn DIR/zoo.cfg:8: ssl.keyStore.location has no effect: no port uses it; set secureClientPort or client.portUnification
         warn DIR/zoo.cfg:9: localSessionsEnabled=true is not supported yet and has no effect
         warn DIR/zoo.cfg:10: forceSync=no: a power failure loses writes that were acknowledged
         warn DIR/zoo.cfg:11: skipACL=yes: every client may read and change everything
@@ -325,14 +325,42 @@ fn an_ensemble_needs_its_limits_and_voters() {
 }
 
 #[test]
-fn encryption_that_does_not_exist_yet_is_never_left_out_in_silence() {
+fn protection_that_lacks_its_files_is_never_left_out_in_silence() {
     wrong(
-        "dataDir=DIR/data\nclientPort=2181\nsslQuorum=true\nsecureClientPort=2281\nportUnification=false\nquorum.auth.enableSasl=true\n",
+        &format!(
+            "dataDir=DIR/data\n{ENSEMBLE}sslQuorum=true\nsecureClientPort=2281\nssl.clientAuth=none\nquorum.auth.enableSasl=true\n"
+        ),
+        Some("1"),
+        expect![[r#"
+            DIR/zoo.cfg: ssl.keyStore.location is missing: TLS needs a file with this server's key and certificate
+            DIR/zoo.cfg: ssl.quorum.keyStore.location is missing: TLS needs a file with this server's key and certificate
+            DIR/zoo.cfg: ssl.quorum.trustStore.location is missing: it names the CAs whose certificates callers must have
+            DIR/zoo.cfg: SASL needs a JAAS file; add a line like java.security.auth.login.config=/etc/zookeeper/jaas.conf"#]],
+    );
+}
+
+#[test]
+fn keys_for_protection_are_honoured_or_refused_and_show_no_secret() {
+    wrong(
+        "dataDir=DIR/data\nsecureClientPort=2281\nssl.keyStore.location=k\nssl.keyStore.password=hunter2\nssl.keyStore.type=BCFKS\n\
+         ssl.trustStore.location=t\nssl.trustStore.pasword=hunter2\nssl.enabledProtocols=TLSv1.1\n\
+         ssl.ciphersuites=TLS_AES_128_GCM_SHA256,TLS_RSA_WITH_AES_128_CBC_SHA\nssl.quorum.hostnameVerification=false\nssl.ocsp=true\n\
+         client.plainFrom=::1\nenforce.auth.enabled=true\nquorum.auth.serverRequireSasl=true\nauthProvider.1=com.example.Provider\n\
+         sessionSecretPath=DIR/none\nadmin.portUnification=true\nadmin.needClientAuth=true\n",
         None,
         expect![[r#"
-            DIR/zoo.cfg:3: sslQuorum=true is not supported yet; remove it, if this server may run without it
-            DIR/zoo.cfg:4: secureClientPort=2281 is not supported yet; remove it, if this server may run without it
-            DIR/zoo.cfg:6: quorum.auth.enableSasl is not supported yet; remove it"#]],
+            DIR/zoo.cfg:5: ssl.keyStore.type is "BCFKS", but it must be one of: PEM, PKCS12, JKS
+            DIR/zoo.cfg:7: ssl.trustStore.pasword is unknown, and a key for protection is never ignored; did you mean ssl.trustStore.password?
+            DIR/zoo.cfg:8: ssl.enabledProtocols has nothing that this server supports; it supports TLSv1.2 and TLSv1.3
+            DIR/zoo.cfg:9: ssl.ciphersuites: this server never uses TLS_RSA_WITH_AES_128_CBC_SHA; it supports the suites of TLS 1.3, and those with ECDHE and GCM or CHACHA20
+            DIR/zoo.cfg:10: ssl.quorum.hostnameVerification=false is refused: a server could claim the id of any other; give each certificate its host as a subject alternative name
+            DIR/zoo.cfg:11: ssl.ocsp=true is refused: revocation is not checked here; use certificates with a short life
+            DIR/zoo.cfg:12: client.plainFrom needs client.portUnification=true
+            DIR/zoo.cfg:13: enforce.auth.enabled needs enforce.auth.schemes, a list of some of: sasl, x509, digest, ip
+            DIR/zoo.cfg:14: quorum.auth.serverRequireSasl needs quorum.auth.learnerRequireSasl, and that needs quorum.auth.enableSasl
+            DIR/zoo.cfg:15: authProvider.1 has no effect: this server cannot load Java classes, so authentication with that scheme fails
+            DIR/zoo.cfg:16: sessionSecretPath: cannot read DIR/none: No such file or directory (os error 2)
+            DIR/zoo.cfg:18: admin.needClientAuth needs admin.forceHttps=true"#]],
     );
 }
 

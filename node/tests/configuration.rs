@@ -31,6 +31,12 @@ fn the_table_of_keys_is_fresh() {
     section(&mut text, USED, |support| support == Support::Used);
     section(&mut text, NOT_YET, |support| support == Support::NotYet);
     section(&mut text, REFUSED, |support| support == Support::Refused);
+    text.push_str(NEVER);
+    for key in KEYS {
+        if let Support::Never(why) = key.support {
+            row(&mut text, &format!("`{}` | {}", key.name, key.default), why);
+        }
+    }
     text.push_str(MEANINGLESS);
     for key in KEYS {
         if let Support::Meaningless(why) = key.support {
@@ -42,8 +48,8 @@ fn the_table_of_keys_is_fresh() {
         let outcome = match support {
             Support::Used => "used",
             Support::NotYet => "not yet: a warning",
-            Support::Refused => "not yet: an error",
-            Support::Meaningless(why) => why,
+            Support::Refused => "an error",
+            Support::Never(why) | Support::Meaningless(why) => why,
         };
         row(&mut text, &format!("`{prefix}…`"), outcome);
     }
@@ -108,6 +114,15 @@ const REFUSED: &str = "
 ## Refused
 
 Not there yet, and going on without would be unsafe or surprising: asking for one is an error.
+";
+
+const NEVER: &str = "
+## Fixed
+
+Any other value is an error.
+
+| key | value | why |
+|---|---|---|
 ";
 
 const MEANINGLESS: &str = "

@@ -253,3 +253,24 @@ tests:
               summary: Clients of ZooKeeper ensemble shop/demo keep reaching the limit "connections"
               description: "Requests were refused or connections closed about 30 times in 10 minutes. The members' logs name the clients."
               runbook_url: docs/runbooks/ZooKeeperLimitReached.md
+
+  - name: one certificate is renewed in time, and another is not
+    interval: 1m
+    input_series:
+      - {series: 'zookeeper_node_certificate_start_timestamp_seconds{namespace="shop",ensemble="demo",member="1",port="quorum"}', values: '0x60'}
+      - {series: 'zookeeper_node_certificate_expiry_timestamp_seconds{namespace="shop",ensemble="demo",member="1",port="quorum"}', values: '3600x59 3600'}
+      - {series: 'zookeeper_node_certificate_start_timestamp_seconds{namespace="shop",ensemble="demo",member="2",port="quorum"}', values: '0x40 2400x19'}
+      - {series: 'zookeeper_node_certificate_expiry_timestamp_seconds{namespace="shop",ensemble="demo",member="2",port="quorum"}', values: '3600x40 6000x19'}
+    promql_expr_test:
+      - expr: *minutes
+        eval_time: 62m
+        exp_samples: [{labels: '{alertname="ZooKeeperCertificateEnding"}', value: 3}]
+    alert_rule_test:
+      - eval_time: 61m
+        alertname: ZooKeeperCertificateEnding
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: shop, ensemble: demo, member: "1"}
+            exp_annotations:
+              summary: The certificate of member 1 of ZooKeeper ensemble shop/demo was not renewed
+              description: "It has ended. Without a valid one, the member can make no new connection."
+              runbook_url: docs/runbooks/ZooKeeperCertificateEnding.md

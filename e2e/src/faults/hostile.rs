@@ -286,7 +286,7 @@ fn set_watches(
             }
             set += count;
         }
-        kept.push(client.into_stream());
+        kept.push(client.into_stream().socket);
     }
     kept.retain(is_open);
     Ok(format!(

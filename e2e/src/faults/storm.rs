@@ -409,7 +409,7 @@ pub fn never_read(addresses: &[SocketAddr], count: usize, depth: usize) -> Resul
     for number in 0..count {
         let mut client = Client::connect(addresses[number % addresses.len()], SESSION_TIMEOUT)?;
         client.send(&requests)?;
-        deaf.push(client.into_stream());
+        deaf.push(client.into_stream().socket);
     }
     Ok(Deaf(deaf))
 }

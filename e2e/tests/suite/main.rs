@@ -8,6 +8,7 @@ mod kill;
 mod mixed;
 mod operator;
 mod page;
+mod secure;
 mod slow_readers;
 mod stories;
 

@@ -99,7 +99,7 @@ fn who_reads_nothing_costs_little_and_is_gone_after_its_session() -> Result<()> 
     let (before, others) = (server.rss()?, connections()?);
     let mut deaf: Vec<TcpStream> = Vec::new();
     for _ in 0..COUNT {
-        deaf.push(asked(address, SESSION_TIMEOUT, 50)?.into_stream());
+        deaf.push(asked(address, SESSION_TIMEOUT, 50)?.into_stream().socket);
     }
     let (start, mut most, mut left) = (Instant::now(), before, COUNT);
     while left > 0 {

@@ -34,11 +34,15 @@ pub enum Limit {
     Multi,
     /// [`OUTSTANDING_BYTES`] or [`FORWARDED_BYTES`]: the connection waits.
     Writes,
+    /// The `ssl.…` keys, or [`TLS_HANDSHAKE_BYTES`]: the connection closes.
+    Tls,
+    /// The JAAS file, `enforce.auth.…`, or [`SASL_TOKEN_BYTES`]: the connection closes.
+    Authentication,
 }
 
 impl Limit {
     /// All limits.
-    pub const ALL: [Self; 13] = [
+    pub const ALL: [Self; 15] = [
         Self::Connections,
         Self::Acl,
         Self::Identities,
@@ -52,6 +56,8 @@ impl Limit {
         Self::Ephemerals,
         Self::Multi,
         Self::Writes,
+        Self::Tls,
+        Self::Authentication,
     ];
 
     /// The name in the metrics.
@@ -71,6 +77,8 @@ impl Limit {
             Self::Ephemerals => "ephemerals",
             Self::Multi => "multi",
             Self::Writes => "writes",
+            Self::Tls => "tls",
+            Self::Authentication => "authentication",
         }
     }
 
@@ -90,6 +98,10 @@ impl Limit {
             Self::Request => {
                 "connection closed: a request is longer than jute.maxbuffer, or the client speaks another protocol"
             }
+            Self::Tls => {
+                "connection closed: TLS has failed. If the other side is one of yours, compare its certificate and trust store with this server's"
+            }
+            Self::Authentication => "authentication has failed or is missing",
             Self::Unread => "connection closed: the client does not read its watch events",
             Self::Ephemerals => {
                 "create refused: the session has too many ephemeral nodes. Use more sessions, or raise ephemeralLimitInKb"
@@ -172,6 +184,22 @@ pub const IDENTITIES: usize = 64;
 
 /// The most bytes of a credential.
 pub const CREDENTIAL_BYTES: usize = 1024;
+
+/// The most bytes of a SASL token. A Kerberos ticket from Active Directory lists all groups of its user.
+pub const SASL_TOKEN_BYTES: usize = 64 * 1024;
+
+/// How long the election port waits to see if a caller uses SASL, while that is optional. A caller that waits longer for its KDC
+/// fails once, and has its ticket for the next call.
+pub const SASL_BEGINS_WITHIN: Duration = Duration::from_millis(250);
+
+/// The most bytes that a client with TLS may send without any data in them. A chain of certificates fits, and so does a record.
+pub const TLS_HANDSHAKE_BYTES: usize = 40 * 1024;
+
+/// The most bytes of a key store or trust store. All public CAs take a fifth of it.
+pub const STORE_BYTES: u64 = 1024 * 1024;
+
+/// How often the stores are read, to see if they have changed.
+pub const READ_STORES_EVERY: Duration = Duration::from_secs(1);
 
 /// Bytes of a quota's usage that are parsed for a change. Servers write fewer, but a client can put a megabyte there.
 pub const QUOTA_USAGE_BYTES: usize = 256;

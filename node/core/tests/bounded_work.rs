@@ -449,8 +449,8 @@ fn identities_with_a_long_common_beginning_do_not_slow_a_check() {
         let id = |n: u8| {
             let mut credential = [0xff_u8; 1024];
             credential[place] = 64 + n;
-            acl::authenticate("digest", &credential, None)
-                .unwrap()
+            acl::DigestScheme::default()
+                .authenticate(&credential)
                 .remove(0)
         };
         let ids: Vec<Id> = (1..64).map(id).collect();

@@ -1,11 +1,13 @@
 //! Fuzz targets: everything that reads untrusted bytes. Each function here is a target of `cargo fuzz`, and panics if
 //! something is wrong. Inputs that once found a fault are kept in `corpus`, and the ordinary tests run them again.
 
+mod credentials;
 mod files;
 mod packets;
 mod requests;
 mod settings;
 
+pub use credentials::credentials;
 pub use files::files;
 pub use packets::packets;
 pub use requests::requests;
@@ -15,9 +17,10 @@ pub use settings::settings;
 pub type Target = fn(&[u8]);
 
 /// All targets, by name.
-pub const TARGETS: [(&str, Target); 4] = [
+pub const TARGETS: [(&str, Target); 5] = [
     ("requests", requests),
     ("packets", packets),
     ("files", files),
     ("settings", settings),
+    ("credentials", credentials),
 ];

@@ -177,8 +177,16 @@ impl Call<'_> {
             joined(brief, details)
         };
         let all = facts::connections(self.shared);
-        let all: Value = all.iter().map(|it| describe(it)).collect();
-        object([("connections", all), ("secure_connections", json!([]))])
+        let of_kind = |is_secure: bool| -> Value {
+            all.iter()
+                .filter(|it| it.secure.get().is_some() == is_secure)
+                .map(|it| describe(it))
+                .collect()
+        };
+        object([
+            ("connections", of_kind(false)),
+            ("secure_connections", of_kind(true)),
+        ])
     }
 
     fn dirs(&self) -> Value {
@@ -277,6 +285,8 @@ impl Call<'_> {
             "num_alive_client_connections": metrics.connections(),
             "uptime": metrics.started.0.elapsed().as_millis() as u64,
             "auth_failed_count": metrics.counted.auth_failed.get(),
+            "non_mtlslocal_conn_count": metrics.counted.local_without_certificate.get(),
+            "non_mtlsremote_conn_count": metrics.counted.remote_without_certificate.get(),
         });
         let all = json!({
             "version": VERSION, "read_only": false, "server_stats": stats, "client_response": answers, "node_count": sight.tree.nodes,

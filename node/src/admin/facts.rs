@@ -41,6 +41,7 @@ pub(crate) fn sight(shared: &Shared) -> Sight<'_> {
     Sight {
         now: Instant::now(),
         metrics,
+        certificates: &shared.certificates,
         status,
         leadership,
         files,

@@ -6,7 +6,9 @@ use std::sync::atomic::Ordering;
 
 use node_core::proto::election::PeerState;
 use node_core::replica::watch::WatchCounts;
-use zoo::answers::{MEMBERSHIP, MODE, NOT_SERVING, PROPOSED_VERSION, SERVER_ID, ZXID};
+use zoo::answers::{
+    CERTIFICATE, MEMBERSHIP, MODE, NOT_SERVING, PROPOSED_VERSION, SERVER_ID, TRUSTED, ZXID,
+};
 use zoo::server_list::PeerAddress;
 
 use super::{commands, facts};
@@ -227,14 +229,17 @@ fn conf(shared: &Shared, status: &Status) -> String {
     let mut line = |key: &str, value: String| {
         let _ = writeln!(text, "{key}={value}");
     };
-    line(
-        "clientPort",
-        config
-            .client
-            .as_ref()
-            .map_or("-1".into(), |client| client.port.to_string()),
-    );
-    line("secureClientPort", "-1".into());
+    for (key, address) in [
+        ("clientPort", &config.client),
+        ("secureClientPort", &config.secure_client),
+    ] {
+        line(
+            key,
+            address
+                .as_ref()
+                .map_or("-1".into(), |it| it.port.to_string()),
+        );
+    }
     line("dataDir", data_dir);
     line("dataDirSize", data_bytes.to_string());
     line("dataLogDir", log_dir);
@@ -253,6 +258,7 @@ fn conf(shared: &Shared, status: &Status) -> String {
         sessions.max_session_timeout_ms.to_string(),
     );
     line("clientPortListenBacklog", "-1".into());
+    fingerprints(shared, &mut line);
     let Some(quorum) = &config.quorum else {
         line(SERVER_ID, "1".into());
         return text;
@@ -280,6 +286,19 @@ fn conf(shared: &Shared, status: &Status) -> String {
         line(PROPOSED_VERSION, format!("{:x}", last_seen.version.0));
     }
     text + MEMBERSHIP + " \n" + &status.config
+}
+
+fn fingerprints(shared: &Shared, line: &mut impl FnMut(&str, String)) {
+    let certificates = &shared.certificates;
+    for watched in certificates.clients.iter().chain(&certificates.servers) {
+        let (family, current) = (watched.stores.family, watched.current());
+        let trusted: Vec<&str> = current.trusted.iter().map(|it| &*it.fingerprint).collect();
+        line(
+            &format!("{family}{CERTIFICATE}"),
+            current.own.fingerprint.clone(),
+        );
+        line(&format!("{family}{TRUSTED}"), trusted.join(","));
+    }
 }
 
 /// Lists the sessions with their timeouts. Every member does, as Apache's learners do.

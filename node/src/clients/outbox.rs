@@ -2,8 +2,8 @@
 
 use std::collections::VecDeque;
 use std::net::SocketAddr;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI32, AtomicI64, AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use bytes::{Bytes, BytesMut};
@@ -154,6 +154,8 @@ pub struct Connection {
     pub changed: Notify,
     /// Identities that the client has proved.
     pub ids: Mutex<Arc<[Id]>>,
+    /// Set if it uses TLS, with the holder of its certificate if it has shown one.
+    pub secure: OnceLock<Option<Box<str>>>,
     /// Its session; 0 until the handshake is answered.
     pub session: AtomicI64,
     /// Negotiated session timeout in ms.
@@ -180,6 +182,7 @@ impl Connection {
             outbox: Mutex::default(),
             changed: Notify::new(),
             ids: Mutex::new(Arc::new([address_id(peer)])),
+            secure: OnceLock::new(),
             session: AtomicI64::new(0),
             timeout_ms: AtomicI32::new(0),
             touched: AtomicBool::new(false),
@@ -187,6 +190,11 @@ impl Connection {
             sent: AtomicU64::new(0),
             heard_ms: AtomicU64::new(0),
         }
+    }
+
+    /// The holder of the client's certificate, if it has shown one.
+    pub(crate) fn holder(&self) -> Option<&str> {
+        self.secure.get()?.as_deref()
     }
 
     /// Notes that the client was heard.

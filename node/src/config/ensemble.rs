@@ -30,11 +30,11 @@ pub(super) enum Mode {
 }
 
 impl Ensemble {
-    /// Client address in this server's own line.
-    pub(super) fn client(&self) -> Option<HostPort> {
-        self.membership
-            .server(self.my_id)
-            .and_then(|server| server.client.clone())
+    /// The addresses for clients in this server's own line: without TLS, and with it.
+    pub(super) fn clients(&self) -> [Option<HostPort>; 2] {
+        let own = self.membership.server(self.my_id);
+        own.map(|own| [own.client.clone(), own.secure_client.clone()])
+            .unwrap_or_default()
     }
 }
 

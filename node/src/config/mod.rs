@@ -11,17 +11,21 @@ use std::time::Duration;
 use node_core::zxid::{ServerId, Zxid};
 use zoo::network::Origins;
 
+use self::tls::{Accepts, Tls};
 use crate::storage::StorageError;
 use crate::storage::txn_log::LogOptions;
+pub use access::{Access, Sasl};
 pub use servers::ServerSpec;
 pub use zoo::server_list::{HostPort, Role};
 
+mod access;
 pub mod dynamic;
 mod ensemble;
 pub mod home;
 mod members;
 pub mod properties;
 mod servers;
+pub mod tls;
 mod values;
 mod zoo_cfg;
 
@@ -85,6 +89,9 @@ pub enum ConfigError {
     /// All problems, ordered by file and line.
     #[error("{}", lines(.0))]
     Problems(Vec<Problem>),
+    /// The process lacks variables for the Kerberos library, which it cannot set while it runs.
+    #[error("Kerberos needs these variables in the environment: {0:?}")]
+    Environment(Vec<(&'static str, PathBuf)>),
     /// A file that the server keeps for itself.
     #[error(transparent)]
     Storage(#[from] StorageError),
@@ -120,6 +127,12 @@ pub struct Config {
     pub autocreate: bool,
     /// Address for clients; `None` for a server without a client port.
     pub client: Option<HostPort>,
+    /// Address for clients with TLS only; `None` if there is no such port.
+    pub secure_client: Option<HostPort>,
+    /// Settings for TLS on all ports.
+    pub tls: Tls,
+    /// Settings for SASL.
+    pub sasl: Sasl,
     /// The ensemble; `None` for a standalone server.
     pub quorum: Option<Quorum>,
     /// Times and sizes of sessions and connections.
@@ -132,8 +145,8 @@ pub struct Config {
     pub features: Features,
     /// Settings for the removal of containers and TTL nodes.
     pub containers: Containers,
-    /// Address for the metrics; `None` if they are off.
-    pub metrics: Option<HostPort>,
+    /// The ports for the metrics; empty if they are off.
+    pub metrics: Vec<(HostPort, Accepts)>,
     /// The names of Apache's counters.
     pub counter_names: CounterNames,
     /// The AdminServer; `None` if it is off.
@@ -162,6 +175,8 @@ pub enum CounterNames {
 pub struct Admin {
     /// Its address.
     pub address: HostPort,
+    /// The connections that it takes.
+    pub accepts: Accepts,
     /// The path below which its commands are, without a slash at the end.
     pub path: String,
     /// True if the command `snapshot` is answered.
@@ -225,19 +240,6 @@ pub struct Storage {
     pub snap_retain_count: u32,
     /// Interval at which older files are removed; `None` for never.
     pub purge_interval: Option<Duration>,
-}
-
-/// Rights of clients.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Access {
-    /// True if ACLs are not checked.
-    pub skip_acl: bool,
-    /// The digest of the user "super".
-    pub super_digest: Option<String>,
-    /// Secret from which passwords of sessions are derived; `None` to use the session's id alone, as Apache does.
-    pub session_secret: Option<String>,
-    /// The four-letter words that are answered.
-    pub four_letter_words: FourLetterWords,
 }
 
 /// The set of four-letter words that are answered.

@@ -56,6 +56,8 @@ pub(super) fn parse(path: &Path, bytes: &[u8]) -> Result<Vec<Entry>, ConfigError
 pub(super) struct Values {
     path: PathBuf,
     known: BTreeMap<&'static str, Entry>,
+    /// The entries of families whose keys all count, such as `superUser.1`.
+    numbered: Vec<Entry>,
     pub(super) problems: Vec<Problem>,
     pub(super) warnings: Vec<Warning>,
 }
@@ -66,6 +68,7 @@ impl Values {
         let mut values = Self {
             path: path.to_owned(),
             known: BTreeMap::new(),
+            numbered: Vec::new(),
             problems: Vec::new(),
             warnings: Vec::new(),
         };
@@ -105,22 +108,30 @@ impl Values {
 
     fn unknown(&mut self, entry: &Entry) {
         let (line, key) = (Some(entry.line), &entry.key);
+        let hint = || {
+            keys::nearest(key)
+                .map(|near| format!("; did you mean {near}?"))
+                .unwrap_or_default()
+        };
         match keys::find_family(key) {
             Some(Support::Meaningless(why)) => {
                 self.note(line, format!("{key} has no meaning in this server: {why}"))
             }
+            Some(Support::Used) => self.numbered.push(entry.clone()),
             Some(Support::Refused) if keys::is_off(&entry.value) => {}
-            Some(Support::Refused) => {
-                self.problem(line, format!("{key} is not supported yet; remove it"))
-            }
+            Some(Support::Refused) => self.problem(
+                line,
+                format!(
+                    "{key} is unknown, and a key for protection is never ignored{}",
+                    hint()
+                ),
+            ),
             Some(_) => self.warn(
                 line,
                 format!("{key} is not supported yet and has no effect"),
             ),
             None => {
-                let hint = keys::nearest(key)
-                    .map(|near| format!("; did you mean {near}?"))
-                    .unwrap_or_default();
+                let hint = hint();
                 self.warn(
                     line,
                     format!("the key {key} is unknown and has no effect{hint}"),
@@ -137,7 +148,10 @@ impl Values {
             Support::Meaningless(why) => {
                 self.note(line, format!("{name} has no meaning in this server: {why}"))
             }
-            Support::NotYet | Support::Refused if as_default => {}
+            Support::NotYet | Support::Refused | Support::Never(_) if as_default => {}
+            Support::Never(why) => {
+                self.problem(line, format!("{name}={} is refused: {why}", entry.value))
+            }
             // The value itself is reported.
             Support::NotYet if !key.allowed.admits(&entry.value) => {}
             Support::NotYet => {
@@ -208,13 +222,23 @@ impl Values {
             .collect()
     }
 
+    /// The entries of the family whose keys begin like this.
+    pub(super) fn family(&self, start: &str) -> impl Iterator<Item = &Entry> {
+        self.numbered.iter().filter(move |entry| {
+            entry
+                .key
+                .trim_start_matches("zookeeper.")
+                .starts_with(start)
+        })
+    }
+
     /// Line on which a key is set.
     pub(super) fn line(&self, name: &str) -> Option<usize> {
         self.known.get(name).map(|entry| entry.line)
     }
 
     /// A text; `None` if it is empty, or missing without a default.
-    pub(super) fn text(&self, name: &'static str) -> Option<String> {
+    pub(super) fn text(&self, name: &str) -> Option<String> {
         let written = self.known.get(name).map(|entry| entry.value.clone());
         let value = written.unwrap_or_else(|| key(name).default.to_owned());
         (!value.is_empty()).then_some(value)
@@ -222,13 +246,13 @@ impl Values {
 
     /// Reads the value of a key with `parse`. If it is not allowed, uses the default, so that one wrong value does not
     /// cause more problems.
-    fn checked<T>(&self, name: &'static str, parse: impl Fn(&str) -> Option<T>) -> Option<T> {
+    fn checked<T>(&self, name: &str, parse: impl Fn(&str) -> Option<T>) -> Option<T> {
         let written = self.known.get(name).and_then(|entry| parse(&entry.value));
         written.or_else(|| parse(key(name).default))
     }
 
     /// A number; `None` if there is neither a valid value nor a default.
-    pub(super) fn number(&self, name: &'static str) -> Option<i64> {
+    pub(super) fn number(&self, name: &str) -> Option<i64> {
         let Allowed::Number(min, max) = key(name).allowed else {
             unreachable!("{name} is a number in the table")
         };
@@ -238,14 +262,14 @@ impl Values {
     }
 
     /// A number that the table limits to 32 bits; 0 if there is neither a valid value nor a default.
-    pub(super) fn count(&self, name: &'static str) -> u32 {
+    pub(super) fn count(&self, name: &str) -> u32 {
         self.number(name)
             .and_then(|n| u32::try_from(n).ok())
             .unwrap_or(0)
     }
 
     /// A number that must be present.
-    pub(super) fn required_count(&mut self, name: &'static str, why: &str) -> u32 {
+    pub(super) fn required_count(&mut self, name: &str, why: &str) -> u32 {
         if self.line(name).is_none() {
             let key = key(name);
             let text = format!(
@@ -258,12 +282,12 @@ impl Values {
     }
 
     /// A number that may have a fraction.
-    pub(super) fn decimal(&self, name: &'static str) -> f64 {
+    pub(super) fn decimal(&self, name: &str) -> f64 {
         self.checked(name, keys::decimal).unwrap_or_default()
     }
 
     /// A size in KiB, in bytes; `None` for 0 or less.
-    pub(super) fn kib(&self, name: &'static str) -> Option<u64> {
+    pub(super) fn kib(&self, name: &str) -> Option<u64> {
         let kib = self
             .number(name)
             .and_then(|n| u64::try_from(n).ok())
@@ -272,14 +296,14 @@ impl Values {
     }
 
     /// A truth value: `true` or `false`, or `yes` or `no`, as the table says.
-    pub(super) fn flag(&self, name: &'static str) -> bool {
+    pub(super) fn flag(&self, name: &str) -> bool {
         let allowed = key(name).allowed;
         self.checked(name, |text| allowed.truth(text))
             .unwrap_or(false)
     }
 
     /// One of the words that the table lists.
-    pub(super) fn word(&self, name: &'static str) -> Option<&'static str> {
+    pub(super) fn word(&self, name: &str) -> Option<&'static str> {
         let Allowed::OneOf(words) = key(name).allowed else {
             unreachable!("{name} is a word in the table")
         };
@@ -292,13 +316,13 @@ impl Values {
     }
 
     /// A duration, in hours unless it has a unit; `None` for zero.
-    pub(super) fn interval(&self, name: &'static str) -> Option<Duration> {
+    pub(super) fn interval(&self, name: &str) -> Option<Duration> {
         self.checked(name, keys::interval)
             .filter(|interval| !interval.is_zero())
     }
 
     /// A list of networks and host names.
-    pub(super) fn origins(&self, name: &'static str) -> Origins {
+    pub(super) fn origins(&self, name: &str) -> Origins {
         self.checked(name, Origins::parse).unwrap_or_default()
     }
 

@@ -5,12 +5,14 @@ use std::time::Duration;
 
 use zoo::server_list::is_member_key;
 
+use super::access::{access, sasl};
 use super::ensemble::{self, Ensemble, Mode};
 use super::properties::Entry;
+use super::tls::{self, Accepts, Needs};
 use super::values::{Values, read_file};
 use super::{
-    Access, Admin, Audit, Config, ConfigError, Containers, CounterNames, Features, FourLetterWords,
-    HostPort, Quorum, Sessions, Storage,
+    Admin, Audit, Config, ConfigError, Containers, CounterNames, Features, HostPort, Quorum,
+    Sessions, Storage,
 };
 use crate::storage::txn_log::LogOptions;
 
@@ -31,7 +33,20 @@ pub(super) fn read(path: &Path) -> Result<Config, ConfigError> {
     let mode = ensemble::read(path, listed, &mut values, &data_dir, reconfig)?;
     let sessions = sessions(&mut values);
     let storage = storage(&mut values);
-    let client = client(&mut values, &mode);
+    let [client, secure_client] = clients(&mut values, &mode);
+    let (access, metrics, admin) = (
+        access(&mut values),
+        metrics(&mut values),
+        admin(&mut values),
+    );
+    let needs = Needs {
+        secure_client_port: secure_client.is_some(),
+        ensemble: !matches!(mode, Mode::Standalone),
+        admin: admin
+            .as_ref()
+            .is_some_and(|it| it.accepts != Accepts::Plain),
+        metrics: metrics.iter().any(|(_, it)| *it != Accepts::Plain),
+    };
     let quorum = match mode {
         Mode::Ensemble(ensemble) => Some(quorum(&mut values, ensemble)),
         Mode::Standalone | Mode::Wrong => None,
@@ -44,27 +59,31 @@ pub(super) fn read(path: &Path) -> Result<Config, ConfigError> {
         data_dir,
         autocreate: values.flag("datadir.autocreate"),
         client,
+        secure_client,
+        tls: tls::read(&mut values, &needs),
+        sasl: sasl(&mut values, &access),
         quorum,
         sessions,
         storage,
-        access: access(&mut values),
+        access,
         features: Features {
             extended_types: values.flag("extendedTypesEnabled"),
             tree_digest: values.flag("digest.enabled"),
             reconfig,
         },
-        containers: Containers {
-            check_interval_ms: u64::from(values.count("znode.container.checkIntervalMs")),
-            max_per_minute: values.count("znode.container.maxPerMinute"),
-            max_never_used_ms: millis(values.number("znode.container.maxNeverUsedIntervalMs")),
-        },
-        metrics: metrics(&mut values),
+        containers: containers(&values),
+        metrics,
         counter_names: counter_names(&values),
-        admin: admin(&values),
+        admin,
         audit: audit(&values),
         shown: values.without_secrets(),
         warnings: Vec::new(),
     };
+    judge(path, config, values)
+}
+
+/// Adds the warnings to a configuration, or returns all problems.
+fn judge(path: &Path, config: Config, mut values: Values) -> Result<Config, ConfigError> {
     let warnings = &mut values.warnings;
     warnings.sort_by_key(|warning| warning.problem.order(path));
     let config = Config {
@@ -79,6 +98,14 @@ pub(super) fn read(path: &Path) -> Result<Config, ConfigError> {
     values.problems.extend(doubtful.map(|w| w.problem));
     values.problems.sort_by_key(|problem| problem.order(path));
     Err(ConfigError::Problems(values.problems))
+}
+
+fn containers(values: &Values) -> Containers {
+    Containers {
+        check_interval_ms: u64::from(values.count("znode.container.checkIntervalMs")),
+        max_per_minute: values.count("znode.container.maxPerMinute"),
+        max_never_used_ms: millis(values.number("znode.container.maxNeverUsedIntervalMs")),
+    }
 }
 
 fn millis(n: Option<i64>) -> u64 {
@@ -151,78 +178,39 @@ fn storage(values: &mut Values) -> Storage {
     }
 }
 
-/// Minimum length of the secret, because a shorter one can be guessed.
-const SECRET_CHARACTERS: usize = 16;
-
-fn access(values: &mut Values) -> Access {
-    let super_digest = values.text("DigestAuthenticationProvider.superDigest");
-    if super_digest
-        .as_ref()
-        .is_some_and(|digest| !digest.starts_with("super:"))
-    {
-        let text = "DigestAuthenticationProvider.superDigest must have the form super:DIGEST, with the base64 of the SHA-1 of super:PASSWORD";
-        values.problem(
-            values.line("DigestAuthenticationProvider.superDigest"),
-            text,
-        );
-    }
-    let session_secret = values.text("sessionSecret");
-    let is_short = |text: &String| text.len() < SECRET_CHARACTERS;
-    if session_secret.as_ref().is_some_and(is_short) {
-        let text = format!(
-            "sessionSecret must have at least {SECRET_CHARACTERS} random characters, the same on all servers"
-        );
-        values.problem(values.line("sessionSecret"), text);
-    }
-    let skip_acl = values.flag("skipACL");
-    if skip_acl {
-        values.warn(
-            values.line("skipACL"),
-            "skipACL=yes: every client may read and change everything",
-        );
-    }
-    Access {
-        skip_acl,
-        super_digest,
-        session_secret,
-        four_letter_words: four_letter_words(
-            &values.text("4lw.commands.whitelist").unwrap_or_default(),
-        ),
-    }
-}
-
-fn four_letter_words(list: &str) -> FourLetterWords {
-    let mut words: Vec<String> = list.split(',').map(|word| word.trim().to_owned()).collect();
-    if words.iter().any(|word| word == "*") {
-        return FourLetterWords::All;
-    }
-    words.retain(|word| !word.is_empty());
-    if !words.iter().any(|word| word == "srvr") {
-        words.push("srvr".to_owned());
-    }
-    FourLetterWords::Only(words)
-}
-
-fn metrics(values: &mut Values) -> Option<HostPort> {
-    let line = values.line("metricsProvider.className");
-    let port = values.number("metricsProvider.httpPort");
-    let class = values.text("metricsProvider.className")?;
+fn metrics(values: &mut Values) -> Vec<(HostPort, Accepts)> {
+    let class = values.text("metricsProvider.className").unwrap_or_default();
     match class.rsplit('.').next().unwrap_or_default() {
-        "PrometheusMetricsProvider" => {
-            let host = values.text("metricsProvider.httpHost")?;
-            Some(HostPort {
-                host,
-                port: u16::try_from(port?).ok()?,
-            })
-        }
-        "DefaultMetricsProvider" | "NullMetricsProvider" => None,
+        "PrometheusMetricsProvider" => metrics_ports(values),
+        "" | "DefaultMetricsProvider" | "NullMetricsProvider" => Vec::new(),
         _ => {
             let text = format!(
                 "metricsProvider.className is {class:?}, but it must be org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider, org.apache.zookeeper.metrics.impl.DefaultMetricsProvider or …NullMetricsProvider"
             );
-            values.problem(line, text);
-            None
+            values.problem(values.line("metricsProvider.className"), text);
+            Vec::new()
         }
+    }
+}
+
+fn metrics_ports(values: &Values) -> Vec<(HostPort, Accepts)> {
+    let address = |key| {
+        let port = u16::try_from(values.number(key)?).ok()?;
+        Some(HostPort {
+            host: values.text("metricsProvider.httpHost")?,
+            port,
+        })
+    };
+    let secure = address("metricsProvider.httpsPort");
+    let plain = address("metricsProvider.httpPort")
+        .filter(|_| secure.is_none() || values.line("metricsProvider.httpPort").is_some());
+    match (plain, secure) {
+        (Some(plain), Some(secure)) if plain == secure => vec![(plain, Accepts::Both)],
+        (plain, secure) => plain
+            .map(|it| (it, Accepts::Plain))
+            .into_iter()
+            .chain(secure.map(|it| (it, Accepts::Tls)))
+            .collect(),
     }
 }
 
@@ -234,7 +222,18 @@ fn counter_names(values: &Values) -> CounterNames {
     }
 }
 
-fn admin(values: &Values) -> Option<Admin> {
+fn admin(values: &mut Values) -> Option<Admin> {
+    let is_forced = values.flag("admin.forceHttps");
+    let accepts = Accepts::of(
+        !is_forced && values.flag("admin.portUnification"),
+        is_forced,
+    );
+    if !is_forced && values.flag("admin.needClientAuth") {
+        values.problem(
+            values.line("admin.needClientAuth"),
+            "admin.needClientAuth needs admin.forceHttps=true",
+        );
+    }
     let path = format!(
         "/{}",
         values
@@ -249,6 +248,7 @@ fn admin(values: &Values) -> Option<Admin> {
                 .unwrap_or_else(|| "0.0.0.0".into()),
             port: u16::try_from(values.number("admin.serverPort")?).ok()?,
         },
+        accepts,
         path: path.trim_end_matches('/').to_owned(),
         allows_snapshots: values.flag("admin.snapshot.enabled"),
         snapshot_interval: Duration::from_millis(millis(
@@ -272,26 +272,50 @@ fn is_all_addresses(host: &str) -> bool {
         .is_ok_and(|address| address.is_unspecified())
 }
 
-/// Address for clients: from this server's own line, or otherwise from the keys.
-fn client(values: &mut Values, mode: &Mode) -> Option<HostPort> {
-    let line = values
-        .line("clientPort")
-        .or(values.line("clientPortAddress"));
-    let port = values
-        .number("clientPort")
-        .and_then(|port| u16::try_from(port).ok());
-    let host = values.text("clientPortAddress");
-    if host.is_some() && values.line("clientPort").is_none() {
-        values.problem(line, "clientPortAddress is set, but clientPort is not");
+/// The addresses for clients: without TLS, and with it.
+fn clients(values: &mut Values, mode: &Mode) -> [Option<HostPort>; 2] {
+    let [plain, secure] = match mode {
+        Mode::Ensemble(ensemble) => ensemble.clients(),
+        Mode::Standalone | Mode::Wrong => Default::default(),
+    };
+    let found = [
+        client(values, "clientPort", plain),
+        client(values, "secureClientPort", secure),
+    ];
+    match (&found, mode) {
+        ([Some(plain), Some(secure)], _) if plain == secure && plain.port != 0 => {
+            let text = "clientPort and secureClientPort are the same port; for both kinds on one port, set client.portUnification=true";
+            values.problem(values.line("secureClientPort"), text);
+        }
+        _ if values
+            .line("clientPort")
+            .or(values.line("secureClientPort"))
+            .is_some() => {}
+        ([None, None], Mode::Standalone) => values.problem(
+            None,
+            "clientPort is missing; add a line like clientPort=2181",
+        ),
+        ([None, None], Mode::Ensemble(_)) => values.warn(
+            None,
+            "clientPort is missing, so no client can connect to this server",
+        ),
+        _ => {}
+    }
+    found
+}
+
+/// The address of the port that `key` names: from this server's own line, or otherwise from the keys.
+fn client(values: &mut Values, key: &str, by_list: Option<HostPort>) -> Option<HostPort> {
+    let host_key = format!("{key}Address");
+    let line = values.line(key).or(values.line(&host_key));
+    let port = values.number(key).and_then(|port| u16::try_from(port).ok());
+    let host = values.text(&host_key);
+    if host.is_some() && values.line(key).is_none() {
+        values.problem(line, format!("{host_key} is set, but {key} is not"));
     }
     let all_named = host.as_deref().is_some_and(is_all_addresses);
     let host = host.unwrap_or_else(|| "0.0.0.0".to_owned());
-    let by_keys = port.map(|port| HostPort { host, port });
-    let by_list = match mode {
-        Mode::Ensemble(ensemble) => ensemble.client(),
-        Mode::Standalone | Mode::Wrong => None,
-    };
-    match (by_keys, by_list) {
+    match (port.map(|port| HostPort { host, port }), by_list) {
         // As with Apache, "all addresses" include the one in this server's line. A user who writes them explicitly
         // gets them, because the name in that line need not be known before there are clients.
         (Some(keys), Some(list)) if keys.port == list.port && is_all_addresses(&keys.host) => {
@@ -299,25 +323,10 @@ fn client(values: &mut Values, mode: &Mode) -> Option<HostPort> {
         }
         (Some(keys), Some(list)) if keys != list => {
             let text = format!(
-                "clientPort and clientPortAddress say {keys}, but this server's own server line says {list}; keep one of them"
+                "{key} and {host_key} say {keys}, but this server's own server line says {list}; keep one of them"
             );
             values.problem(line, text);
             Some(list)
-        }
-        (None, None) => {
-            match mode {
-                _ if values.line("clientPort").is_some() => {}
-                Mode::Standalone => values.problem(
-                    None,
-                    "clientPort is missing; add a line like clientPort=2181",
-                ),
-                Mode::Ensemble(_) => values.warn(
-                    None,
-                    "clientPort is missing, so no client can connect to this server",
-                ),
-                Mode::Wrong => {}
-            }
-            None
         }
         (keys, list) => list.or(keys),
     }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use bytes::BytesMut;
+use bytes::{Bytes, BytesMut};
 use node_core::limits::{self, Limit};
 use node_core::member::work::Clients;
 use node_core::proto::client::{
@@ -190,6 +190,15 @@ impl Clients for LocalClients {
     }
 
     fn connected(&mut self, to: ConnectionId, response: &ConnectResponse) {
+        let mut response = response.clone();
+        if let (Some(secret), Some(connection)) =
+            (self.shared.config.access.session_secret, self.open(to))
+            && let Some(password) = connection
+                .holder()
+                .and_then(|it| secret.bound_password(response.session, it))
+        {
+            response.password = Bytes::copy_from_slice(&password);
+        }
         self.send(to, |out| write_frame(out, |out| response.encode(out)));
         if let Some(connection) = self.shared.connections.lock().get(&to) {
             let (session, timeout_ms) = (response.session.0, response.timeout_ms);

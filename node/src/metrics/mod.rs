@@ -28,6 +28,8 @@ pub struct Metrics {
     pub(crate) counted: Counted,
     pub(crate) started: (Instant, SystemTime),
     pub(crate) connections: AtomicI64,
+    /// Those among them that have yet to finish their TLS handshake.
+    pub(crate) tls_handshakes: AtomicI64,
     pub(crate) answer_sizes: Distribution,
     pub(crate) proposal_sizes: Distribution,
     pub(crate) leadership: Mutex<Leadership>,
@@ -66,6 +68,7 @@ impl Metrics {
             counted: Counted::default(),
             started: (started, SystemTime::now() - started.elapsed()),
             connections: AtomicI64::new(0),
+            tls_handshakes: AtomicI64::new(0),
             answer_sizes: Distribution::default(),
             proposal_sizes: Distribution::default(),
             leadership: Mutex::new(Leadership::new(started)),

@@ -1,6 +1,7 @@
 //! The table of all metrics. A new metric is one line here.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::Ordering;
 use std::time::{Instant, UNIX_EPOCH};
 
 use node_core::limits::{self, Limit};
@@ -10,6 +11,7 @@ use super::leadership::{Leadership, REASONS};
 use super::reading::{Reading, Series, labelled, states};
 use super::tally::NAME_BYTES;
 use super::{Files, Metrics};
+use crate::certificates::{Certificates, Watched};
 use crate::measure::{self, Distribution, PerKey};
 use crate::status::{Learner, Status, VERSION};
 
@@ -43,6 +45,7 @@ pub enum Kind {
 pub(crate) struct Sight<'a> {
     pub(crate) now: Instant,
     pub(crate) metrics: &'a Metrics,
+    pub(crate) certificates: &'a Certificates,
     pub(crate) status: Status,
     pub(crate) leadership: Leadership,
     pub(crate) files: Files,
@@ -101,6 +104,9 @@ table! {
         received: Count, Gauge, "packets_received", "Frames received from clients.";
         sent: Count, Gauge, "packets_sent", "Frames sent to clients.";
         auth_failed: Count, Gauge, "auth_failed_count", "Authentications that failed.";
+        failed_handshakes: Count, Counter, "unsuccessful_handshake", "TLS handshakes of clients that failed.";
+        local_without_certificate: Count, Gauge, "non_mtls_local_conn_count", "Connections from this machine to a port with TLS that came without a certificate.";
+        remote_without_certificate: Count, Gauge, "non_mtls_remote_conn_count", "The same from other machines. It stops growing when all clients use mutual TLS.";
         received_bytes: Count, Counter, "bytes_received_count", "Bytes received from clients.";
         event_bytes: Count, Counter, "watch_bytes", "Bytes of watch events.";
         handshakes: Count, Counter, "connection_request_count", "Handshakes of clients.";
@@ -200,6 +206,10 @@ table! {
         Gauge, "zookeeper_node_largest_write_bytes", "The largest transaction of that time.", |s| s.metrics.proposal_sizes.read(s.now).recent_max();
         Gauge, "zookeeper_node_request_limit_bytes", "`jute.maxbuffer`.", |s| s.clients.request_max;
         Counter, "zookeeper_node_limits_reached", "How often clients have reached a `limit`.", |s| labelled(["limit"], Limit::ALL.map(|it| ([it.name()], s.metrics.limits[&it].get() as f64)));
+        Gauge, "outstanding_tls_handshake", "Clients that have yet to finish their TLS handshake.", |s| s.metrics.tls_handshakes.load(Ordering::Relaxed);
+        Gauge, "zookeeper_node_certificate_expiry_timestamp_seconds", "When the certificate ends that a `port` shows.", |s| s.by_port(|it| it.current().own.not_after_s as f64);
+        Gauge, "zookeeper_node_certificate_start_timestamp_seconds", "When it began.", |s| s.by_port(|it| it.current().own.not_before_s as f64);
+        Gauge, "zookeeper_node_certificate_files_unusable", "1 if the stores of a `port` have changed and cannot be used, so that it keeps older certificates.", |s| s.by_port(|it| it.is_outdated().into());
 
         Gauge, "znode_count", "Nodes, the root counted twice as Apache does.", |s| s.tree.nodes;
         Gauge, "ephemerals_count", "Ephemeral nodes.", |s| s.tree.ephemerals;
@@ -238,6 +248,15 @@ table! {
 const ROLES: [&str; 5] = ["looking", "follower", "leader", "observer", "standalone"];
 
 impl Sight<'_> {
+    fn by_port(&self, read: fn(&Watched) -> f64) -> Vec<Series> {
+        labelled(
+            ["port"],
+            self.certificates
+                .all()
+                .map(|(port, watched)| ([port], read(watched))),
+        )
+    }
+
     fn on_leader<T>(&self, value: T) -> Option<T> {
         self.status.leads().then_some(value)
     }

@@ -7,12 +7,12 @@ use std::time::{Duration, Instant};
 use axum::Router;
 use axum::body::Body;
 use axum::extract::{ConnectInfo, Request, State};
-use axum::http::{HeaderMap, HeaderName, Method, StatusCode, Uri, header};
+use axum::http::request::Parts;
+use axum::http::{HeaderName, Method, StatusCode, Uri, header};
 use axum::response::{Html, IntoResponse, Response};
 use bytes::Bytes;
 use node_core::limits;
 use node_core::proto::data::perms;
-use node_core::replica::acl;
 use parking_lot::Mutex;
 use serde_json::{Value, json};
 use tokio::net::TcpListener;
@@ -65,6 +65,7 @@ type Refusal = (StatusCode, String);
 
 /// Serves the commands.
 pub async fn serve(listener: TcpListener, settings: Admin, shared: Arc<Shared>, report: Report) {
+    let tls = super::https(&shared, shared.certificates.admin.clone(), settings.accepts);
     let port = Arc::new(Port {
         shared,
         report,
@@ -74,7 +75,7 @@ pub async fn serve(listener: TcpListener, settings: Admin, shared: Arc<Shared>, 
         room: Arc::new(Semaphore::new(limits::ADMIN_UNREAD_BYTES)),
     });
     let router = Router::new().fallback(answer).with_state(port);
-    web::serve(listener, router, limits::METRICS_CONNECTIONS).await;
+    web::serve_with(listener, router, limits::METRICS_CONNECTIONS, tls).await;
 }
 
 async fn answer(
@@ -94,16 +95,13 @@ async fn answer(
             let refusal = (StatusCode::NOT_IMPLEMENTED, NO_RESTORE.to_owned());
             (
                 "restore",
-                port.authorize(caller, &request.headers).and(Err(refusal)),
+                port.authorize(caller, &request).and(Err(refusal)),
             )
         }
         _ if request.method != Method::GET => {
             (&*name, refuse(StatusCode::METHOD_NOT_ALLOWED, "Use GET"))
         }
-        "snapshot" | "snap" => (
-            "snapshot",
-            port.snapshot(caller, &request.headers, &request.uri).await,
-        ),
+        "snapshot" | "snap" => ("snapshot", port.snapshot(caller, &request).await),
         _ => (&*name, port.command(name.clone(), request.uri).await),
     };
     answer.unwrap_or_else(|(status, error)| {
@@ -166,23 +164,39 @@ impl Port {
     }
 
     /// Fails unless the ACL of the root gives the caller all permissions.
-    fn authorize(&self, caller: SocketAddr, headers: &HeaderMap) -> Result<(), Refusal> {
+    fn authorize(&self, caller: SocketAddr, request: &Parts) -> Result<(), Refusal> {
         if !self.shared.is_serving() {
             return refuse(StatusCode::SERVICE_UNAVAILABLE, &commands::not_serving());
         }
-        let Some(text) = headers.get(header::AUTHORIZATION).map(|it| it.as_bytes()) else {
+        let Some(text) = request
+            .headers
+            .get(header::AUTHORIZATION)
+            .map(|it| it.as_bytes())
+        else {
             return refuse(
                 StatusCode::UNAUTHORIZED,
                 "Auth info is missing for the command",
             );
         };
         let mut words = text.splitn(2, |byte| *byte == b' ');
-        let scheme = String::from_utf8_lossy(words.next().unwrap_or_default());
-        let digest = self.shared.config.access.super_digest.as_deref();
-        let ids = match acl::authenticate(&scheme, words.next().unwrap_or_default(), digest) {
-            Ok(_) if scheme == "ip" => vec![address_id(caller)],
-            Ok(ids) => ids,
-            Err(_) => return refuse(StatusCode::UNAUTHORIZED, "Not authenticated"),
+        let access = &self.shared.config.access;
+        let certificate = request
+            .extensions
+            .get()
+            .and_then(|it: &web::Certificate| it.0.as_ref());
+        let ids = match words.next().unwrap_or_default() {
+            b"ip" => Some(vec![address_id(caller)]),
+            b"digest" => access
+                .digest
+                .as_ref()
+                .map(|it| it.authenticate(words.next().unwrap_or_default())),
+            b"x509" => certificate
+                .and_then(tls::subject)
+                .map(|subject| access.identities("x509", subject)),
+            _ => None,
+        };
+        let Some(ids) = ids.filter(|ids| access.is_enough(ids)) else {
+            return refuse(StatusCode::UNAUTHORIZED, "Not authenticated");
         };
         let replica = self.shared.replica.read();
         let all = [
@@ -199,13 +213,8 @@ impl Port {
         }
     }
 
-    async fn snapshot(
-        &self,
-        caller: SocketAddr,
-        headers: &HeaderMap,
-        uri: &Uri,
-    ) -> Result<Response, Refusal> {
-        self.authorize(caller, headers)?;
+    async fn snapshot(&self, caller: SocketAddr, request: &Parts) -> Result<Response, Refusal> {
+        self.authorize(caller, request)?;
         if !self.settings.allows_snapshots || self.shared.status.lock().log.is_none() {
             let error = "Snapshots are turned off by admin.snapshot.enabled, or this observer keeps no data";
             return refuse(StatusCode::SERVICE_UNAVAILABLE, error);
@@ -231,7 +240,7 @@ impl Port {
             ("last_zxid", zxid.to_string()),
             ("snapshot_size", size.to_string()),
         ];
-        if parameter(uri, "streaming").is_some_and(|it| !it.eq_ignore_ascii_case("true")) {
+        if parameter(&request.uri, "streaming").is_some_and(|it| !it.eq_ignore_ascii_case("true")) {
             return Ok((facts, reply(&framed("snapshot", Ok(json!({}))))).into_response());
         }
         // With the length, a download that breaks off cannot pass for a whole one.

@@ -7,7 +7,7 @@
 //! take that for news.
 
 use std::collections::BTreeMap;
-use std::net::IpAddr;
+use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -17,15 +17,18 @@ use node_core::proto::election::{Introduction, Notification, decode_frame};
 use node_core::quorum::config::QuorumConfig;
 use node_core::zxid::ServerId;
 use parking_lot::Mutex;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
-use tokio::net::{TcpListener, TcpStream};
+use tokio::io::AsyncReadExt;
+use tokio::net::TcpListener;
 use tokio::sync::{Notify, mpsc};
 use tokio::task::JoinHandle;
 use tokio::time::MissedTickBehavior;
 
 use super::gate::{Admitted, Gate, Greeting};
+use super::login;
+use super::wire::{Reading, Wire, Writing};
 use crate::inbox::Report;
+use crate::link;
+use crate::shared::Shared;
 use node_core::limits;
 
 type Addresses = Vec<(String, u16)>;
@@ -42,20 +45,14 @@ pub enum ElectionCommand {
 /// A report of a task to the owner of the port.
 enum Event {
     Introduced(Admitted<Introduction>),
-    Dialled(ServerId, std::io::Result<TcpStream>),
+    Dialled(ServerId, Dialled),
     Lost(ServerId, u64),
 }
 
-/// This server's id, and how it calls others.
-#[derive(Clone, Debug)]
-pub struct ElectionSettings {
-    /// `myid`.
-    pub my_id: ServerId,
-    /// The address from which it calls.
-    pub own_address: Option<IpAddr>,
-    /// `cnxTimeout`.
-    pub connect_timeout: Duration,
-}
+/// Calls a server at one of its addresses with an introduction. Returns the connection, and what has arrived on it.
+type Dial = Box<dyn Fn(Addresses, Bytes) -> Pin<Box<dyn Future<Output = Dialled> + Send>> + Send>;
+
+type Dialled = std::io::Result<(Wire, BytesMut)>;
 
 #[derive(Default)]
 struct Slot {
@@ -85,7 +82,8 @@ struct Peer {
 }
 
 struct ElectionPort {
-    settings: ElectionSettings,
+    my_id: ServerId,
+    dial: Dial,
     own_addresses: Addresses,
     peers: BTreeMap<ServerId, Peer>,
     /// Voters that this server dials while it has no connection to them.
@@ -97,7 +95,8 @@ struct ElectionPort {
 
 /// Runs the election port until the sender of `commands` is dropped.
 pub async fn run(
-    settings: ElectionSettings,
+    my_id: ServerId,
+    shared: Arc<Shared>,
     gate: Arc<Gate>,
     listeners: Vec<TcpListener>,
     config: QuorumConfig,
@@ -115,7 +114,8 @@ pub async fn run(
         })
         .collect();
     let mut election = ElectionPort {
-        settings,
+        my_id,
+        dial: Box::new(move |to, introduction| Box::pin(dial(shared.clone(), to, introduction))),
         own_addresses: vec![],
         peers: BTreeMap::new(),
         called: vec![],
@@ -154,13 +154,13 @@ impl ElectionPort {
                 .iter()
                 .map(|a| (a.host.clone(), a.election_port))
                 .collect();
-            if id == self.settings.my_id {
+            if id == self.my_id {
                 self.own_addresses = addresses;
             } else {
                 self.peers.entry(id).or_default().addresses = addresses;
             }
         }
-        let my_id = self.settings.my_id;
+        let my_id = self.my_id;
         self.called = if config.is_voter(my_id) {
             config.voters().filter(|id| *id < my_id).collect()
         } else {
@@ -196,11 +196,11 @@ impl ElectionPort {
         }
         peer.dialling = true;
         let introduction = Introduction {
-            id: Some(self.settings.my_id),
+            id: Some(self.my_id),
             addresses: self.own_addresses.clone(),
         }
         .encode();
-        let dial = dial(peer.addresses.clone(), introduction, self.settings.clone());
+        let dial = (self.dial)(peer.addresses.clone(), introduction);
         let events = self.events.clone();
         tokio::spawn(async move {
             // The owner lives until the server stops.
@@ -208,15 +208,15 @@ impl ElectionPort {
         });
     }
 
-    fn dialled(&mut self, to: ServerId, result: std::io::Result<TcpStream>) {
+    fn dialled(&mut self, to: ServerId, result: Dialled) {
         let Some(peer) = self.peers.get_mut(&to) else {
             return;
         };
         peer.dialling = false;
         match result {
             // The smaller id hangs up. It has introduced itself, and the other server calls back.
-            Ok(_) if self.settings.my_id < to => {}
-            Ok(stream) => self.keep(to, stream, BytesMut::new()),
+            Ok((wire, _)) if self.my_id < to => drop(tokio::spawn(wire.hang_up())),
+            Ok((wire, rest)) => self.keep(to, wire, rest),
             Err(error) => {
                 tracing::debug!(peer = %to, %error, "cannot reach the election port of a peer");
                 // The peer may have called in the meantime.
@@ -229,13 +229,13 @@ impl ElectionPort {
 
     fn introduced(&mut self, caller: Admitted<Introduction>) {
         let from = caller.id;
-        if from == self.settings.my_id {
+        if from == self.my_id {
             return;
         }
-        if from > self.settings.my_id {
-            return self.keep(from, caller.stream, caller.rest);
+        if from > self.my_id {
+            return self.keep(from, caller.wire, caller.rest);
         }
-        drop(caller.stream);
+        drop(caller.wire);
         let peer = self.peers.entry(from).or_default();
         peer.connection = None;
         if !caller.greeting.addresses.is_empty() {
@@ -244,9 +244,9 @@ impl ElectionPort {
         self.dial_if_needed(from);
     }
 
-    fn keep(&mut self, from: ServerId, stream: TcpStream, rest: BytesMut) {
+    fn keep(&mut self, from: ServerId, wire: Wire, rest: BytesMut) {
         let ack_timeout = Duration::from_millis(limits::PEER_UNACKNOWLEDGED_MS);
-        if let Err(error) = super::guard(&stream, ack_timeout) {
+        if let Err(error) = super::guard(wire.socket(), ack_timeout) {
             tracing::debug!(peer = %from, %error, "an election connection broke at once");
             return;
         }
@@ -255,7 +255,7 @@ impl ElectionPort {
         self.connections += 1;
         let number = self.connections;
         let slot = Arc::new(Slot::default());
-        let (read, write) = stream.into_split();
+        let (read, write) = wire.split();
         let reader = tokio::spawn(receive(
             read,
             rest,
@@ -300,31 +300,37 @@ impl Slot {
     }
 }
 
-async fn dial(
-    addresses: Addresses,
-    introduction: Bytes,
-    settings: ElectionSettings,
-) -> std::io::Result<TcpStream> {
+async fn dial(shared: Arc<Shared>, addresses: Addresses, introduction: Bytes) -> Dialled {
     let connect = async {
         let mut failure = std::io::ErrorKind::NotFound.into();
         for (host, port) in addresses {
-            match super::call(settings.own_address, &host, port).await {
-                Ok(mut stream) => {
-                    stream.set_nodelay(true)?;
-                    stream.write_all(&introduction).await?;
-                    return Ok(stream);
+            match Wire::dial(&shared, &host, port).await {
+                Ok(mut wire) => {
+                    let mut rest = BytesMut::new();
+                    wire.send(&introduction).await?;
+                    login::prove(&shared, &host, &mut wire, &mut rest).await?;
+                    return Ok((wire, rest));
                 }
                 Err(error) => failure = error,
             }
         }
         Err(failure)
     };
-    tokio::time::timeout(settings.connect_timeout, connect)
-        .await
-        .unwrap_or_else(|_| Err(std::io::ErrorKind::TimedOut.into()))
+    let quorum = shared
+        .config
+        .quorum
+        .as_ref()
+        .expect("only an ensemble has an election port");
+    tokio::time::timeout(
+        Duration::from_millis(quorum.connect_timeout_ms.into()),
+        connect,
+    )
+    .await?
 }
 
 impl Greeting for Introduction {
+    const IS_BEFORE_SASL: bool = true;
+
     fn take(input: &mut BytesMut) -> Result<Option<Self>, DecodeError> {
         Self::decode(input)
     }
@@ -335,7 +341,7 @@ impl Greeting for Introduction {
 }
 
 async fn receive(
-    mut stream: OwnedReadHalf,
+    mut stream: Reading,
     mut input: BytesMut,
     from: ServerId,
     number: u64,
@@ -369,7 +375,7 @@ async fn receive(
 }
 
 async fn transmit(
-    mut stream: OwnedWriteHalf,
+    mut stream: Writing,
     slot: Arc<Slot>,
     to: ServerId,
     number: u64,
@@ -381,7 +387,7 @@ async fn transmit(
             slot.changed.notified().await;
             continue;
         };
-        if stream.write_all(&message).await.is_err() {
+        if link::send(&mut stream, &message).await.is_err() {
             break;
         }
     }
@@ -395,6 +401,8 @@ mod tests {
     use node_core::proto::election::PeerState;
     use node_core::zxid::{Epoch, Zxid};
 
+    use tokio::net::TcpStream;
+
     use super::*;
     use crate::inbox::Message;
 
@@ -404,11 +412,8 @@ mod tests {
         let (driver, reports) = mpsc::unbounded_channel();
         let (events, _) = mpsc::unbounded_channel();
         let election = ElectionPort {
-            settings: ElectionSettings {
-                my_id: ServerId(1),
-                own_address: None,
-                connect_timeout: Duration::from_secs(5),
-            },
+            my_id: ServerId(1),
+            dial: Box::new(|_, _| Box::pin(std::future::pending())),
             own_addresses: vec![],
             peers: BTreeMap::new(),
             called: vec![],
@@ -424,7 +429,7 @@ mod tests {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let caller = TcpStream::connect(listener.local_addr().unwrap());
         let (caller, accepted) = tokio::join!(caller, listener.accept());
-        election.keep(TWO, accepted.unwrap().0, BytesMut::new());
+        election.keep(TWO, Wire::Plain(accepted.unwrap().0), BytesMut::new());
         caller.unwrap()
     }
 

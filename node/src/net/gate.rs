@@ -2,9 +2,11 @@
 //!
 //! A caller first says which server it is. It gets in if the committed or the proposed configuration has that id, and the call
 //! comes from that server's host; or if `quorum.allowFrom` lists the place that it calls from. Until then the protocol hears
-//! nothing of it. An address is weak proof, so the ports still belong behind a firewall.
+//! nothing of it. An address is weak proof. With TLS it does not count: the caller's certificate must name that server's host.
+//! SASL, if it is required, comes on top of either.
 
 use std::collections::HashMap;
+use std::io::ErrorKind;
 use std::net::{IpAddr, SocketAddr, ToSocketAddrs};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -19,12 +21,15 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::task::{AbortHandle, JoinSet};
 use zoo::network::{ID, Origins};
 
+use super::login::{self, Steps};
+use super::wire::Wire;
 use crate::shared::Shared;
 
 /// The check of callers; see the module.
 pub struct Gate {
     shared: Arc<Shared>,
     allowed: Origins,
+    steps: Steps,
     /// Maximum time for a caller to get in.
     timeout: Duration,
     /// The last lookup of each host. Its lock is held while the next one runs.
@@ -35,6 +40,9 @@ pub struct Gate {
 
 /// The first message on a connection between servers.
 pub(super) trait Greeting: Sized + Send + 'static {
+    /// True if it comes before the SASL exchange, and not after it.
+    const IS_BEFORE_SASL: bool;
+
     /// Takes it off the front of `input`; `None` if it is not complete yet.
     fn take(input: &mut BytesMut) -> Result<Option<Self>, DecodeError>;
     /// The server that the caller claims to be.
@@ -44,7 +52,7 @@ pub(super) trait Greeting: Sized + Send + 'static {
 /// A caller that has got in.
 pub(super) struct Admitted<G> {
     pub(super) id: ServerId,
-    pub(super) stream: TcpStream,
+    pub(super) wire: Wire,
     pub(super) greeting: G,
     /// The bytes that have arrived behind the greeting.
     pub(super) rest: BytesMut,
@@ -62,6 +70,7 @@ impl Gate {
         Arc::new(Self {
             shared,
             allowed,
+            steps: Steps::new(2),
             timeout,
             hosts: Mutex::default(),
             familiar: Mutex::default(),
@@ -131,14 +140,23 @@ impl Gate {
 
     async fn check<G: Greeting>(
         self: Arc<Self>,
-        mut stream: TcpStream,
+        stream: TcpStream,
         from: SocketAddr,
     ) -> Option<Admitted<G>> {
+        let mut wire = match Wire::accept(&self.shared, stream).await {
+            Err(error) if error.kind() == ErrorKind::InvalidData => {
+                return self.report(Limit::Tls, &format!("{from}: {error}"));
+            }
+            accepted => accepted.ok()?,
+        };
         let mut rest = BytesMut::with_capacity(256);
+        if !G::IS_BEFORE_SASL {
+            self.authenticate::<G>(&mut wire, &mut rest, from).await?;
+        }
         let greeting = loop {
             match G::take(&mut rest) {
                 Ok(Some(greeting)) => break greeting,
-                Ok(None) if stream.read_buf(&mut rest).await.ok()? == 0 => return None,
+                Ok(None) if wire.stream().read_buf(&mut rest).await.ok()? == 0 => return None,
                 Ok(None) => {}
                 Err(error) => {
                     return self
@@ -149,21 +167,87 @@ impl Gate {
         let Some(id) = greeting.id() else {
             return self.refuse(&format!("{from}, which names no server id"));
         };
-        if !self.admits(id, from.ip()).await {
-            return self.refuse(&format!("{from}, which claims to be server {id}"));
+        match wire.certificate() {
+            Some(certificate)
+                if !self
+                    .names_of(id)
+                    .iter()
+                    .any(|host| tls::names_host(certificate, host)) =>
+            {
+                let (subject, hosts) = (
+                    tls::subject(certificate).unwrap_or_default(),
+                    self.names_of(id),
+                );
+                let why = format!(
+                    "its certificate for {subject:?} has none of {hosts:?} as a subject alternative name"
+                );
+                return self.report(
+                    Limit::Tls,
+                    &format!("{from}, which claims to be server {id}: {why}"),
+                );
+            }
+            Some(_) => {}
+            None if self.admits(id, from.ip()).await => {}
+            None => return self.refuse(&format!("{from}, which claims to be server {id}")),
+        }
+        if G::IS_BEFORE_SASL {
+            self.authenticate::<G>(&mut wire, &mut rest, from).await?;
         }
         self.familiar.lock().insert(id.0 as u8, from.ip());
         Some(Admitted {
             id,
-            stream,
+            wire,
             greeting,
             rest,
         })
     }
 
-    fn refuse<T>(&self, who: &str) -> Option<T> {
-        self.shared.metrics.reached(Limit::UnknownServer, &who);
+    /// `None` if SASL keeps the caller out. A KDC vouches for all its principals, so this one must be that of a server's host.
+    async fn authenticate<G: Greeting>(
+        &self,
+        wire: &mut Wire,
+        input: &mut BytesMut,
+        from: SocketAddr,
+    ) -> Option<()> {
+        let keytab = self
+            .shared
+            .config
+            .sasl
+            .servers
+            .as_ref()
+            .and_then(|it| it.keytab());
+        let why = match (
+            login::check(&self.shared, &self.steps, wire, input, G::IS_BEFORE_SASL).await,
+            keytab,
+        ) {
+            (Ok(Some(principal)), Some(keytab))
+                if !keytab
+                    .host_of(&principal)
+                    .is_some_and(|host| self.is_listed(host)) =>
+            {
+                format!("the principal {principal:?} does not name the host of a server")
+            }
+            (Ok(_), _) => return Some(()),
+            (Err(why), _) => why.0,
+        };
+        self.report(Limit::Authentication, &format!("{from}: {why}"))
+    }
+
+    fn is_listed(&self, host: &str) -> bool {
+        let configs = self.shared.status.lock().configs.clone();
+        let members = configs.iter().flat_map(|config| config.members());
+        members
+            .flat_map(|(_, member)| &member.addresses)
+            .any(|address| address.host.eq_ignore_ascii_case(host))
+    }
+
+    fn report<T>(&self, limit: Limit, who: &str) -> Option<T> {
+        self.shared.metrics.reached(limit, &who);
         None
+    }
+
+    fn refuse<T>(&self, who: &str) -> Option<T> {
+        self.report(Limit::UnknownServer, who)
     }
 
     async fn admits(&self, id: ServerId, from: IpAddr) -> bool {
@@ -180,11 +264,20 @@ impl Gate {
 
     /// The hosts from which a server may call.
     fn hosts_of(&self, id: ServerId) -> Vec<String> {
+        let of_all = self.allowed.hosts.iter().filter(|host| !host.contains(ID));
+        self.names_of(id)
+            .into_iter()
+            .chain(of_all.cloned())
+            .collect()
+    }
+
+    /// The hosts that are this server's own.
+    fn names_of(&self, id: ServerId) -> Vec<String> {
         let configs = self.shared.status.lock().configs.clone();
         let members = configs.iter().filter_map(|config| config.member(id));
         let listed = members.flat_map(|member| &member.addresses);
         // Callers choose the id, and must not make this server look up any number of names.
-        let fits = |host: &&String| u8::try_from(id.0).is_ok() || !host.contains(ID);
+        let fits = |host: &&String| u8::try_from(id.0).is_ok() && host.contains(ID);
         let allowed = self.allowed.hosts.iter().filter(fits);
         let mut hosts: Vec<String> = listed
             .map(|address| address.host.clone())

@@ -11,15 +11,17 @@ use node_core::limits;
 use tokio::net::TcpListener;
 
 use crate::admin::facts;
+use crate::config::tls::Accepts;
 use crate::metrics::text;
 use crate::shared::Shared;
 
 /// Serves `/metrics`.
-pub async fn serve(listener: TcpListener, shared: Arc<Shared>) {
+pub async fn serve(listener: TcpListener, accepts: Accepts, shared: Arc<Shared>) {
+    let tls = super::https(&shared, shared.certificates.metrics.clone(), accepts);
     let router = Router::new()
         .route("/metrics", get(metrics))
         .with_state((shared, Arc::default()));
-    web::serve(listener, router, limits::METRICS_CONNECTIONS).await;
+    web::serve_with(listener, router, limits::METRICS_CONNECTIONS, tls).await;
 }
 
 async fn metrics(

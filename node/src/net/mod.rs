@@ -4,12 +4,15 @@ pub mod admin_port;
 pub mod client;
 pub mod election;
 pub mod gate;
+mod login;
 pub mod metrics_port;
 pub mod quorum;
 mod request;
+mod wire;
 
 use std::io::{self, ErrorKind};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::BytesMut;
@@ -20,7 +23,11 @@ use rustix::net::sockopt::{
 };
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 
-use node_core::limits;
+use node_core::limits::{self, Limit};
+
+use crate::certificates::Watched;
+use crate::config::tls::Accepts;
+use crate::shared::Shared;
 
 /// Host that stands for every address of this machine.
 pub(crate) const EVERYWHERE: &str = "0.0.0.0";
@@ -105,6 +112,27 @@ pub(crate) async fn accept(listener: &TcpListener) -> Option<(TcpStream, SocketA
             None
         }
     }
+}
+
+/// The TLS of an HTTP port that takes these connections.
+fn https(
+    shared: &Arc<Shared>,
+    certificates: Option<Arc<Watched>>,
+    accepts: Accepts,
+) -> Option<Arc<web::Tls>> {
+    let (shared, certificates) = (
+        shared.clone(),
+        certificates.filter(|_| accepts != Accepts::Plain)?,
+    );
+    Some(Arc::new(web::Tls {
+        config: Box::new(move || certificates.current().server.clone()),
+        allows_plain: accepts == Accepts::Both,
+        refused: Box::new(move |from, why| {
+            shared
+                .metrics
+                .reached(Limit::Tls, &format!("{from}: {why}"))
+        }),
+    }))
 }
 
 /// Makes room to read from a socket. A frame keeps its whole buffer alive while it waits for its commit, so a buffer that is

@@ -14,11 +14,12 @@ use node_core::proto::quorum::{Packet, decode_packet};
 use node_core::replica::tree::{ImageReader, Restored, TreeOptions};
 use node_core::zxid::ServerId;
 use tokio::io::AsyncReadExt;
-use tokio::net::tcp::OwnedReadHalf;
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::TcpListener;
 use tokio::sync::Semaphore;
 
 use super::gate::{Admitted, Gate, Greeting};
+use super::login;
+use super::wire::{Reading, Wire};
 use crate::inbox::{Message, Report};
 use crate::link::{Link, SIGNATURE, transmit};
 use crate::shared::Shared;
@@ -42,14 +43,14 @@ pub async fn listen(
         };
         let id = LinkId::accepted(numbers.next());
         tracing::debug!(%learner, ?id, "a learner connects");
-        if let Err(error) = super::guard(&caller.stream, ack_timeout) {
+        if let Err(error) = super::guard(caller.wire.socket(), ack_timeout) {
             return tracing::debug!(%learner, %error, "a learner's connection broke at once");
         }
         let arrived = Arrived {
             packets: vec![caller.greeting],
             input: caller.rest,
         };
-        let link = run(id, caller.stream, arrived, shared.clone(), report.clone());
+        let link = run(id, caller.wire, arrived, shared.clone(), report.clone());
         tokio::spawn(async move {
             link.await;
             drop(place);
@@ -59,6 +60,8 @@ pub async fn listen(
 }
 
 impl Greeting for Packet {
+    const IS_BEFORE_SASL: bool = false;
+
     fn take(input: &mut BytesMut) -> Result<Option<Self>, DecodeError> {
         decode_packet(input, limits::LEARNER_INFO_BYTES)
     }
@@ -94,18 +97,19 @@ pub async fn dial(id: LinkId, addresses: Vec<(String, u16)>, shared: Arc<Shared>
     let timeout = Duration::from_millis(quorum.map_or(limits::LEADER_DIAL_MS, |quorum| {
         limits::LEADER_DIAL_MS.min(quorum.connect_timeout_ms.into())
     }));
-    let own = shared.status.lock().own_address;
     for (host, port) in addresses {
-        match tokio::time::timeout(timeout, super::call(own, &host, port)).await {
-            Ok(Ok(stream)) => {
-                let ack_timeout = Duration::from_millis(limits::LEADER_UNACKNOWLEDGED_MS);
-                match super::guard(&stream, ack_timeout) {
-                    Ok(()) => return run(id, stream, Arrived::default(), shared, report).await,
-                    Err(error) => {
-                        tracing::info!(%host, port, %error, "the connection to the leader broke at once")
-                    }
-                }
-            }
+        let mut arrived = Arrived::default();
+        let call = async {
+            let mut wire = Wire::dial(&shared, &host, port).await?;
+            login::prove(&shared, &host, &mut wire, &mut arrived.input).await?;
+            super::guard(
+                wire.socket(),
+                Duration::from_millis(limits::LEADER_UNACKNOWLEDGED_MS),
+            )
+            .map(|()| wire)
+        };
+        match tokio::time::timeout(timeout, call).await {
+            Ok(Ok(wire)) => return run(id, wire, arrived, shared, report).await,
             Ok(Err(error)) => {
                 tracing::info!(%host, port, %error, "cannot reach the leader's quorum port yet")
             }
@@ -116,9 +120,9 @@ pub async fn dial(id: LinkId, addresses: Vec<(String, u16)>, shared: Arc<Shared>
 }
 
 /// Sends and receives until the connection ends.
-async fn run(id: LinkId, stream: TcpStream, arrived: Arrived, shared: Arc<Shared>, report: Report) {
+async fn run(id: LinkId, wire: Wire, arrived: Arrived, shared: Arc<Shared>, report: Report) {
     let link = Arc::new(Link::default());
-    let (read, write) = stream.into_split();
+    let (read, write) = wire.split();
     report.send(Message::LinkUp(id, link.clone()));
     let options = shared.tree_options;
     let packet_max = packet_max(shared.config.sessions.frame_max_bytes);
@@ -159,7 +163,7 @@ fn invalid(error: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> io::Er
     io::Error::new(io::ErrorKind::InvalidData, error)
 }
 
-async fn fill(stream: &mut OwnedReadHalf, input: &mut BytesMut) -> io::Result<()> {
+async fn fill(stream: &mut Reading, input: &mut BytesMut) -> io::Result<()> {
     super::make_room(input, limits::SOCKET_READ_BYTES);
     match stream.read_buf(input).await? {
         0 => Err(io::ErrorKind::UnexpectedEof.into()),
@@ -170,7 +174,7 @@ async fn fill(stream: &mut OwnedReadHalf, input: &mut BytesMut) -> io::Result<()
 /// Reads packets until the connection ends.
 async fn receive(
     id: LinkId,
-    mut stream: OwnedReadHalf,
+    mut stream: Reading,
     arrived: Arrived,
     packet_max: usize,
     options: TreeOptions,
@@ -209,7 +213,7 @@ async fn receive(
 }
 
 async fn receive_snapshot(
-    stream: &mut OwnedReadHalf,
+    stream: &mut Reading,
     input: &mut BytesMut,
     options: TreeOptions,
     mut tell_progress: impl FnMut(),

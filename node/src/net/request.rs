@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-use bytes::Bytes;
+use bytes::{Buf, Bytes};
 use node_core::jute::{DecodeError, Reader};
 use node_core::limits::{self, Limit};
 use node_core::member::prep::{WriteRequest, ids_len};
@@ -14,7 +14,6 @@ use node_core::proto::client::{
 use node_core::proto::code::ErrorCode;
 use node_core::proto::data::{Acl, AclList, Id};
 use node_core::replica::Replica;
-use node_core::replica::acl;
 use node_core::replica::read::{self, Caller};
 use node_core::replica::watch::WatchTable;
 use node_core::zxid::{SessionId, Zxid};
@@ -106,7 +105,7 @@ impl OneRequest<'_> {
     ) -> Result<(), ()> {
         let mut input = Reader::new(frame).limit_operations(self.operations_max());
         let RequestHeader { mut xid, .. } = input.read().map_err(drop)?;
-        let mut zxid = replica.last_zxid();
+        let zxid = replica.last_zxid();
         let request = Request::read(op, &mut input).inspect_err(|error| self.report(error));
         let answer = match &request {
             _ if op == OpCode::Ping => {
@@ -114,11 +113,6 @@ impl OneRequest<'_> {
                 Ok(None)
             }
             Err(_) => Err(ErrorCode::MARSHALLING_ERROR),
-            // No SASL is configured here. Like Apache, accept with an empty token.
-            Ok(Request::Sasl { .. }) => {
-                zxid = Zxid(0);
-                Ok(Some(Response::Token(None)))
-            }
             Ok(request) => self.look_up(request, replica).map(Some),
         };
         let err = answer.as_ref().err().map_or(0, |code| code.0);
@@ -209,8 +203,18 @@ impl OneRequest<'_> {
         };
         let mut ids = self.ids.to_vec();
         if auth.len() <= limits::CREDENTIAL_BYTES {
-            let digest = self.shared.config.access.super_digest.as_deref();
-            let proved = acl::authenticate(&scheme, &auth, digest).ok()?;
+            let proved = match &*scheme {
+                "digest" => self
+                    .shared
+                    .config
+                    .access
+                    .digest
+                    .as_ref()?
+                    .authenticate(&auth),
+                // The connection has these from its start, or never.
+                "ip" | "x509" if ids.iter().any(|id| id.scheme == scheme) => Vec::new(),
+                _ => return None,
+            };
             ids.extend(proved.into_iter().filter(|id| !self.ids.contains(id)));
             if ids.len() <= limits::IDENTITIES {
                 return Some(ids.into());
@@ -219,6 +223,30 @@ impl OneRequest<'_> {
         let client = &self.connection.peer;
         self.shared.metrics.reached(Limit::Identities, client);
         None
+    }
+
+    /// Answers a request of a client that has not authenticated, though it must. The connection closes afterwards.
+    pub(super) fn unauthenticated(&mut self, mut frame: Bytes) {
+        let (xid, err) = (
+            frame.get_i32(),
+            ErrorCode::SESSION_CLOSED_REQUIRE_SASL_AUTH.0,
+        );
+        self.reply(
+            ReplyHeader {
+                xid,
+                zxid: Zxid::ZERO,
+                err,
+            },
+            None,
+        );
+        let (peer, schemes) = (
+            self.connection.peer,
+            &self.shared.config.access.required_schemes,
+        );
+        self.shared.metrics.reached(
+            Limit::Authentication,
+            &format!("{peer}: it has no identity of {}", schemes.join(" or ")),
+        );
     }
 
     /// Answers an unknown operation. The connection closes afterwards.

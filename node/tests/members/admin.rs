@@ -250,3 +250,14 @@ fn a_compressed_snapshot_is_not_served() {
     }
     assert!(download() == good);
 }
+
+#[test]
+fn a_snapshot_needs_the_scheme_that_clients_need() {
+    let (_ensemble, ports) = start(1, "enforce.auth.enabled=true\nenforce.auth.schemes=x509\n");
+    let (head, _) = http(
+        ports[0],
+        "GET /commands/snapshot",
+        "Authorization: digest any:body\r\n",
+    );
+    assert!(head.contains(" 401 "), "{head}");
+}

@@ -5,6 +5,7 @@
 
 use std::collections::VecDeque;
 use std::convert::Infallible;
+use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -18,8 +19,13 @@ use hyper::service::{Service, service_fn};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use hyper_util::service::TowerToHyperService;
 use rustix::net::sockopt::set_tcp_user_timeout;
+use rustls::ServerConfig;
+use rustls::pki_types::CertificateDer;
+use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::{AbortHandle, JoinSet};
+use tokio::time::{Instant, timeout_at};
+use tokio_rustls::TlsAcceptor;
 
 /// The most bytes of a request's head.
 const HEAD_BYTES: usize = 32 * 1024;
@@ -27,8 +33,44 @@ const HEAD_BYTES: usize = 32 * 1024;
 /// The time in which it must arrive, and for which a caller may read nothing of its answer.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
+/// The time for a TLS handshake before that.
+const HANDSHAKE: Duration = Duration::from_secs(10);
+
+/// The TLS of a port.
+pub struct Tls {
+    /// Returns the configuration for the next connection.
+    pub config: Box<dyn Fn() -> Arc<ServerConfig> + Send + Sync>,
+    /// True if callers may do without TLS.
+    pub allows_plain: bool,
+    /// Is told of each caller that is refused.
+    pub refused: Box<dyn Fn(SocketAddr, &io::Error) + Send + Sync>,
+}
+
+/// An extension of each request: the caller's certificate, if it has shown one.
+#[derive(Clone, Debug)]
+pub struct Certificate(pub Option<CertificateDer<'static>>);
+
+/// Waits for a caller's first byte, and leaves it unread. True if it is that of TLS. No other protocol on our ports begins with it.
+pub async fn begins_with_tls(stream: &TcpStream) -> io::Result<bool> {
+    let mut first = [0];
+    match stream.peek(&mut first).await? {
+        0 => Err(io::ErrorKind::UnexpectedEof.into()),
+        _ => Ok(first == [0x16]),
+    }
+}
+
 /// Serves up to `most` connections at a time, until this future is dropped. Requests have the caller's address as [`ConnectInfo`].
 pub async fn serve(listener: TcpListener, routes: Router, most: usize) -> Infallible {
+    serve_with(listener, routes, most, None).await
+}
+
+/// Like [`serve`], with TLS if there is any.
+pub async fn serve_with(
+    listener: TcpListener,
+    routes: Router,
+    most: usize,
+    tls: Option<Arc<Tls>>,
+) -> Infallible {
     let mut tasks = JoinSet::new();
     // Oldest first, each with true if its request has arrived.
     let mut open = VecDeque::<(AbortHandle, Arc<AtomicBool>)>::new();
@@ -50,20 +92,69 @@ pub async fn serve(listener: TcpListener, routes: Router, most: usize) -> Infall
             open.remove(oldest).inspect(|(task, _)| task.abort());
         }
         let has_asked = Arc::<AtomicBool>::default();
-        let task = tasks.spawn(answer(stream, from, routes.clone(), has_asked.clone()));
+        let task = tasks.spawn(admit(
+            stream,
+            from,
+            tls.clone(),
+            routes.clone(),
+            has_asked.clone(),
+        ));
         open.push_back((task, has_asked));
         // The new connection gets its turn before it can be the oldest.
         tokio::task::yield_now().await;
     }
 }
 
-async fn answer(stream: TcpStream, from: SocketAddr, routes: Router, has_asked: Arc<AtomicBool>) {
+async fn admit(
+    stream: TcpStream,
+    from: SocketAddr,
+    tls: Option<Arc<Tls>>,
+    routes: Router,
+    has_asked: Arc<AtomicBool>,
+) {
     // A socket that refuses this is about to close.
     let _ = set_tcp_user_timeout(&stream, TIMEOUT.as_millis() as u32);
+    let Some(tls) = tls else {
+        return answer(stream, from, Certificate(None), routes, has_asked).await;
+    };
+    let until = Instant::now() + HANDSHAKE;
+    match timeout_at(until, begins_with_tls(&stream)).await {
+        Ok(Ok(true)) => {}
+        Ok(Ok(false)) if tls.allows_plain => {
+            return answer(stream, from, Certificate(None), routes, has_asked).await;
+        }
+        Ok(Ok(false)) => return (tls.refused)(from, &io::Error::other("it does not use TLS")),
+        Ok(Err(_)) | Err(_) => return,
+    }
+    let accepted = timeout_at(until, TlsAcceptor::from((tls.config)()).accept(stream)).await;
+    match accepted {
+        Ok(Ok(stream)) => {
+            let certificate = stream
+                .get_ref()
+                .1
+                .peer_certificates()
+                .and_then(<[_]>::first)
+                .cloned();
+            answer(stream, from, Certificate(certificate), routes, has_asked).await;
+        }
+        Ok(Err(error)) if error.kind() == io::ErrorKind::InvalidData => (tls.refused)(from, &error),
+        // The caller has left, or is silent.
+        Ok(Err(_)) | Err(_) => {}
+    }
+}
+
+async fn answer(
+    stream: impl AsyncRead + AsyncWrite + Unpin,
+    from: SocketAddr,
+    certificate: Certificate,
+    routes: Router,
+    has_asked: Arc<AtomicBool>,
+) {
     let routes = TowerToHyperService::new(routes);
     let service = service_fn(|mut request: hyper::Request<Incoming>| {
         has_asked.store(true, Ordering::Relaxed);
         request.extensions_mut().insert(ConnectInfo(from));
+        request.extensions_mut().insert(certificate.clone());
         routes.call(request)
     });
     // With `writev`, a body is kept until it is sent, and not copied. So its owner can count its memory.

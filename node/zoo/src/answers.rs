@@ -110,9 +110,29 @@ impl<'a> Conf<'a> {
         whole.then_some(text)
     }
 
+    /// The certificates that the server uses at this moment, for one family of keys: [`CLIENT_TLS`] or [`QUORUM_TLS`]. `None` if
+    /// it has no such TLS.
+    #[must_use]
+    pub fn certificates(self, family: &str) -> Option<Certificates<'a>> {
+        let trusted = self.value(&format!("{family}{TRUSTED}"))?.split(',');
+        Some(Certificates {
+            own: self.value(&format!("{family}{CERTIFICATE}"))?,
+            trusted: trusted.filter(|it| !it.is_empty()).collect(),
+        })
+    }
+
     fn value(self, key: &str) -> Option<&'a str> {
         field(self.0, &format!("{key}="))
     }
+}
+
+/// Certificates by their fingerprints: the SHA-256 of their DER form, in lowercase hex.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Certificates<'a> {
+    /// The one that the server shows.
+    pub own: &'a str,
+    /// Those of its trust store.
+    pub trusted: Vec<&'a str>,
 }
 
 /// The rest of the first line that begins with `label`.
@@ -143,3 +163,11 @@ pub const SERVER_ID: &str = "serverId";
 pub const PROPOSED_VERSION: &str = "proposedVersion";
 /// In `conf`: the heading of the list of servers.
 pub const MEMBERSHIP: &str = "membership:";
+/// The start of the keys for TLS with clients.
+pub const CLIENT_TLS: &str = "ssl.";
+/// The start of the keys for TLS between servers.
+pub const QUORUM_TLS: &str = "ssl.quorum.";
+/// In `conf`: the end of the key of the server's own certificate. Apache's servers do not have it.
+pub const CERTIFICATE: &str = "certificate";
+/// In `conf`: the end of the key of the trusted certificates. Apache's servers do not have it.
+pub const TRUSTED: &str = "trusted";

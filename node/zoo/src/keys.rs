@@ -4,7 +4,7 @@
 //! server would refuse never reaches a pod.
 
 use Allowed::{Decimal, Interval, Number, OneOf, Origins, Text, TrueFalse, YesNo};
-use Support::{Meaningless, NotYet, Refused, Used};
+use Support::{Meaningless, Never, NotYet, Refused, Used};
 use std::time::Duration;
 
 use crate::{network, words};
@@ -56,6 +56,8 @@ pub enum Support {
     NotYet,
     /// Not supported yet, and ignoring it would be unsafe or surprising: an error if it is turned on.
     Refused,
+    /// Any other value than the default is an error, for this reason.
+    Never(&'static str),
     /// Will never be supported, for this reason: it belongs to a part of Apache's server that this one does not have.
     Meaningless(&'static str),
 }
@@ -102,7 +104,7 @@ impl Allowed {
             Self::Decimal => "a number such as 0.5".to_owned(),
             Self::TrueFalse => "true or false".to_owned(),
             Self::YesNo => "yes or no".to_owned(),
-            Self::OneOf(words) => format!("one of: {}", words.join(", ")),
+            Self::OneOf(words) => format!("one of: {}", words.join(", ").trim_start_matches(", ")),
             Self::Interval => {
                 "a whole number of hours, or one with a unit: ms, s, m, h or d".to_owned()
             }
@@ -132,7 +134,7 @@ impl Key {
     /// True if the server would refuse this value, because it does not support the feature.
     #[must_use]
     pub fn is_refused(&self, value: &str) -> bool {
-        self.support == Refused && !value.eq_ignore_ascii_case(self.default)
+        matches!(self.support, Refused | Never(_)) && !value.eq_ignore_ascii_case(self.default)
     }
 }
 
@@ -204,23 +206,36 @@ pub fn interval(text: &str) -> Option<Duration> {
 
 const JVM: Support = Meaningless("there is no JVM");
 const THREADS: Support = Meaningless("threads and buffers are not configured here");
+const BY_FILES: Support = Meaningless("changed certificates are always taken up");
+const BY_FIRST_BYTE: Support =
+    Meaningless("the first byte tells TLS from plain, whenever it comes");
+const NO_REVOCATION: Support =
+    Never("revocation is not checked here; use certificates with a short life");
+const NO_CLASSES: Support = Never("this server cannot load Java classes");
+const NO_REVERSE_DNS: Support = Never("whoever controls an address also controls its reverse name");
+const STORE: Allowed = OneOf(&["", "PEM", "PKCS12", "JKS"]);
+const PROTOCOL: Allowed = OneOf(&["TLSv1.3", "TLSv1.2", "TLS"]);
+const HASHES: Allowed = OneOf(&[
+    "SHA1", "SHA-1", "SHA256", "SHA-256", "SHA384", "SHA-384", "SHA512", "SHA-512", "SHA3-256",
+    "SHA3-384", "SHA3-512",
+]);
 const INT: i64 = i32::MAX as i64;
 const LONG: i64 = i64::MAX;
 
 /// Families of keys, by how their names begin.
 pub const FAMILIES: &[(&str, Support)] = &[
-    ("ssl.", NotYet),
+    ("ssl.", Refused),
+    ("metricsProvider.ssl.", Refused),
     ("quorum.auth.", Refused),
-    ("authProvider.", NotYet),
+    ("authProvider.", Used),
     ("X509AuthenticationProvider.", NotYet),
-    ("SASLAuthenticationProvider.", NotYet),
-    ("superUser", NotYet),
+    ("superUser.", Used),
     ("kerberos.", NotYet),
     ("sasl.", NotYet),
     ("audit.", NotYet),
     (
         "metricsProvider.",
-        Meaningless("the metrics are only served over plain HTTP, at httpHost and httpPort"),
+        Meaningless("the metrics have no threads and no queue to tune"),
     ),
     ("admin.", NotYet),
     ("connection_throttle_", NotYet),
@@ -254,8 +269,8 @@ keys! {
     "dataLogDir", "", "", Text, Used, "The directory for the transaction log; dataDir if absent.";
     "clientPort", "", "", Number(0, 65535), Used, "The port for clients; 0 picks a free one. This server's own server line may set it instead.";
     "clientPortAddress", "", "", Text, Used, "The address that the client port binds to; all addresses if absent.";
-    "secureClientPort", "", "", Number(0, 65535), Refused, "The port for clients with TLS.";
-    "secureClientPortAddress", "", "", Text, Refused, "The address that the TLS client port binds to.";
+    "secureClientPort", "", "", Number(0, 65535), Used, "The port for clients with TLS.";
+    "secureClientPortAddress", "", "", Text, Used, "The address that the TLS client port binds to.";
     "clientPortListenBacklog", "-1", "connections", Number(-1, INT), NotYet, "The most connections that may wait to be accepted.";
     "tickTime", "3000", "milliseconds", Number(1, INT), Used, "The length of a tick, the unit of other settings.";
     "initLimit", "", "ticks", Number(1, INT), Used, "How long a learner may take to connect and synchronise. Required in an ensemble.";
@@ -285,11 +300,68 @@ keys! {
     "standaloneEnabled", "true", "", TrueFalse, Used, "If true, a server list with a single voter means a standalone server.";
     "reconfigEnabled", "false", "", TrueFalse, Used, "If true, the membership can be changed while the ensemble runs.";
     "oraclePath", "", "", Text, Refused, "The file of an oracle that decides between two servers.";
-    "sslQuorum", "false", "", TrueFalse, Refused, "If true, servers use TLS to talk to each other.";
-    "portUnification", "false", "", TrueFalse, Refused, "If true, the quorum port accepts both TLS and plain connections.";
-    "client.portUnification", "false", "", TrueFalse, Refused, "If true, the client port accepts both TLS and plain connections.";
-    "sslQuorumReloadCertFiles", "false", "", TrueFalse, NotYet, "If true, changed certificates are reloaded.";
-    "client.certReload", "false", "", TrueFalse, NotYet, "If true, changed certificates of the client port are reloaded.";
+    "sslQuorum", "false", "", TrueFalse, Used, "If true, this server calls the others with TLS, and accepts nothing else unless portUnification is set.";
+    "portUnification", "false", "", TrueFalse, Used, "If true, the quorum and election ports accept both TLS and plain connections.";
+    "client.portUnification", "false", "", TrueFalse, Used, "If true, the client port accepts both TLS and plain connections.";
+    "client.plainFrom", "0.0.0.0/0,::/0", "", Origins, Used, "With client.portUnification, the addresses and networks whose clients may do without TLS. Apache's server does not know this key.";
+    "ssl.keyStore.location", "", "", Text, Used, "The file with this server's key and certificate for clients: PEM, PKCS12 or JKS.";
+    "ssl.keyStore.keyLocation", "", "", Text, Used, "A PEM file with the key, if the key store has only certificates. Apache's server does not know this key.";
+    "ssl.keyStore.password", "", "", Text, Used, "The password of the key store.";
+    "ssl.keyStore.passwordPath", "", "", Text, Used, "A file with that password. It overrides the key above.";
+    "ssl.keyStore.type", "", "", STORE, Used, "The format of the key store. It is not needed, because the content tells it.";
+    "ssl.trustStore.location", "", "", Text, Used, "The file with the CAs, or with single certificates, that clients' certificates are checked against.";
+    "ssl.trustStore.password", "", "", Text, Used, "The password of the trust store.";
+    "ssl.trustStore.passwordPath", "", "", Text, Used, "A file with that password. It overrides the key above.";
+    "ssl.trustStore.type", "", "", STORE, Used, "The format of the trust store. It is not needed either.";
+    "ssl.protocol", "TLS", "", PROTOCOL, Used, "The allowed version of TLS. TLS means both.";
+    "ssl.enabledProtocols", "", "", Text, Used, "The allowed versions, separated by commas. It overrides the key above.";
+    "ssl.ciphersuites", "", "", Text, Used, "The allowed cipher suites by Java's names, separated by commas.";
+    "ssl.clientAuth", "need", "", OneOf(&["need", "want", "none"]), Used, "need: a client must have a certificate. want: it may have none. none: it is not asked.";
+    "ssl.clientHostnameVerification", "false", "", TrueFalse, Used, "If true, a client's certificate must name its IP address.";
+    "ssl.hostnameVerification", "true", "", TrueFalse, Used, "If false, the key above has no effect.";
+    "ssl.authProvider", "x509", "", Text, NO_CLASSES, "The scheme that identifies clients with a certificate.";
+    "ssl.sslProvider", "JDK", "", Text, Meaningless("there is one implementation of TLS"), "The implementation of TLS.";
+    "ssl.crl", "false", "", TrueFalse, NO_REVOCATION, "If true, lists of revoked certificates are checked.";
+    "ssl.ocsp", "false", "", TrueFalse, NO_REVOCATION, "If true, certificates are checked by OCSP.";
+    "ssl.allowReverseDnsLookup", "false", "", TrueFalse, NO_REVERSE_DNS, "If true, the reverse name of an address may prove a host.";
+    "ssl.context.supplier.class", "", "", Text, NO_CLASSES, "A class that sets up TLS.";
+    "ssl.handshakeDetectionTimeoutMillis", "5000", "milliseconds", Number(0, INT), BY_FIRST_BYTE, "How long a port waits to see if a caller uses TLS.";
+    "ssl.quorum.keyStore.location", "", "", Text, Used, "The same as ssl.keyStore.location, between servers.";
+    "ssl.quorum.keyStore.keyLocation", "", "", Text, Used, "The same as ssl.keyStore.keyLocation, between servers.";
+    "ssl.quorum.keyStore.password", "", "", Text, Used, "The same as ssl.keyStore.password, between servers.";
+    "ssl.quorum.keyStore.passwordPath", "", "", Text, Used, "The same as ssl.keyStore.passwordPath, between servers.";
+    "ssl.quorum.keyStore.type", "", "", STORE, Used, "The same as ssl.keyStore.type, between servers.";
+    "ssl.quorum.trustStore.location", "", "", Text, Used, "The same as ssl.trustStore.location, between servers.";
+    "ssl.quorum.trustStore.password", "", "", Text, Used, "The same as ssl.trustStore.password, between servers.";
+    "ssl.quorum.trustStore.passwordPath", "", "", Text, Used, "The same as ssl.trustStore.passwordPath, between servers.";
+    "ssl.quorum.trustStore.type", "", "", STORE, Used, "The same as ssl.trustStore.type, between servers.";
+    "ssl.quorum.protocol", "TLS", "", PROTOCOL, Used, "The same as ssl.protocol, between servers.";
+    "ssl.quorum.enabledProtocols", "", "", Text, Used, "The same as ssl.enabledProtocols, between servers.";
+    "ssl.quorum.ciphersuites", "", "", Text, Used, "The same as ssl.ciphersuites, between servers.";
+    "ssl.quorum.clientAuth", "need", "", Text, Never("a server without a certificate could claim any id"), "The demand on servers that call.";
+    "ssl.quorum.hostnameVerification", "true", "", TrueFalse, Never("a server could claim the id of any other; give each certificate its host as a subject alternative name"), "If true, a server's certificate must name its host.";
+    "ssl.quorum.clientHostnameVerification", "true", "", TrueFalse, Meaningless("a caller's certificate must always name the host of its id, and never its address"), "If true, a caller's certificate must name its address.";
+    "ssl.quorum.crl", "false", "", TrueFalse, NO_REVOCATION, "If true, lists of revoked certificates are checked.";
+    "ssl.quorum.ocsp", "false", "", TrueFalse, NO_REVOCATION, "If true, certificates are checked by OCSP.";
+    "ssl.quorum.allowReverseDnsLookup", "false", "", TrueFalse, NO_REVERSE_DNS, "If true, the reverse name of an address may prove a host.";
+    "ssl.quorum.context.supplier.class", "", "", Text, NO_CLASSES, "A class that sets up TLS.";
+    "ssl.quorum.handshakeDetectionTimeoutMillis", "5000", "milliseconds", Number(0, INT), BY_FIRST_BYTE, "How long a port waits to see if a caller uses TLS.";
+    "metricsProvider.ssl.keyStore.location", "", "", Text, Used, "The same as ssl.keyStore.location, for the metrics.";
+    "metricsProvider.ssl.keyStore.keyLocation", "", "", Text, Used, "The same as ssl.keyStore.keyLocation, for the metrics.";
+    "metricsProvider.ssl.keyStore.password", "", "", Text, Used, "The same as ssl.keyStore.password, for the metrics.";
+    "metricsProvider.ssl.keyStore.passwordPath", "", "", Text, Used, "The same as ssl.keyStore.passwordPath, for the metrics.";
+    "metricsProvider.ssl.keyStore.type", "", "", STORE, Used, "The same as ssl.keyStore.type, for the metrics.";
+    "metricsProvider.ssl.trustStore.location", "", "", Text, Used, "The same as ssl.trustStore.location, for the metrics.";
+    "metricsProvider.ssl.trustStore.password", "", "", Text, Used, "The same as ssl.trustStore.password, for the metrics.";
+    "metricsProvider.ssl.trustStore.passwordPath", "", "", Text, Used, "The same as ssl.trustStore.passwordPath, for the metrics.";
+    "metricsProvider.ssl.trustStore.type", "", "", STORE, Used, "The same as ssl.trustStore.type, for the metrics.";
+    "metricsProvider.ssl.protocol", "TLS", "", PROTOCOL, Used, "The same as ssl.protocol, for the metrics.";
+    "metricsProvider.ssl.enabledProtocols", "", "", Text, Used, "The same as ssl.enabledProtocols, for the metrics.";
+    "metricsProvider.ssl.ciphersuites", "", "", Text, Used, "The same as ssl.ciphersuites, for the metrics.";
+    "metricsProvider.ssl.need.client.auth", "true", "", TrueFalse, Used, "If true, whoever reads the metrics with TLS must have a certificate.";
+    "metricsProvider.ssl.want.client.auth", "true", "", TrueFalse, Used, "If true, a certificate that is not needed is still checked.";
+    "sslQuorumReloadCertFiles", "false", "", TrueFalse, BY_FILES, "If true, changed certificates are reloaded.";
+    "client.certReload", "false", "", TrueFalse, BY_FILES, "If true, changed certificates of the client port are reloaded.";
     "fips-mode", "true", "", TrueFalse, Meaningless("it chooses between Java's own implementations"), "Java's FIPS mode.";
     "autopurge.snapRetainCount", "3", "snapshots", Number(3, INT), Used, "How many snapshots to keep, with the log that they need.";
     "autopurge.purgeInterval", "24", "", Interval, Used, "How often older snapshots and log files are deleted; 0 means never.";
@@ -327,18 +399,36 @@ keys! {
     "znode.container.maxPerMinute", "10000", "nodes", Number(1, INT), Used, "The most containers and TTL nodes deleted per minute.";
     "znode.container.maxNeverUsedIntervalMs", "300000", "milliseconds", Number(0, LONG), Used, "The time after which a container that never had a child is deleted; 0 means never.";
     "4lw.commands.whitelist", "srvr", "", Text, Used, "The four-letter words that are answered, separated by commas; * means all.";
-    "DigestAuthenticationProvider.enabled", "true", "", TrueFalse, Refused, "If true, clients can authenticate with name and password.";
+    "DigestAuthenticationProvider.enabled", "true", "", TrueFalse, Used, "If true, clients can authenticate with name and password.";
     "DigestAuthenticationProvider.superDigest", "", "", Text, Used, "The name and digest (super:base64) of the user who may do everything.";
-    "DigestAuthenticationProvider.digestAlg", "SHA1", "", OneOf(&["SHA1"]), Used, "The hash algorithm for passwords.";
+    "DigestAuthenticationProvider.superDigestPath", "", "", Text, Used, "A file with that value. It overrides the key above. Apache's server does not know this key.";
+    "DigestAuthenticationProvider.digestAlg", "SHA1", "", HASHES, Used, "The hash algorithm for passwords. ACLs that were made with another one no longer match.";
     "sessionSecret", "", "", Text, Used, "The secret from which session passwords are derived; it must be the same on all servers. Without it, as with Apache's servers, they are derived from the session ids, and anyone who sees an id can end that session. Do not set it while one of Apache's servers is in the ensemble: those do not know this key.";
-    "sessionRequireClientSASLAuth", "false", "", TrueFalse, Refused, "If true, clients must authenticate with SASL.";
-    "enforce.auth.enabled", "false", "", TrueFalse, Refused, "If true, clients must authenticate.";
-    "enforce.auth.schemes", "", "", Text, NotYet, "The schemes that count as authenticated.";
-    "allowSaslFailedClients", "false", "", TrueFalse, NotYet, "If true, clients that fail to authenticate with SASL may stay connected.";
+    "sessionSecretPath", "", "", Text, Used, "A file with that secret. It overrides the key above. Apache's server does not know this key.";
+    "X509AuthenticationProvider.superUser", "", "", Text, Used, "The subject of the certificate whose client may do everything.";
+    "superUser", "", "", Text, Used, "The SASL identity that may do everything. `superUser.1` and so on name more.";
+    "java.security.auth.login.config", "", "", Text, Used, "The JAAS file with the users or keytabs for SASL. Apache's server takes it as an option of Java.";
+    "sasl.serverconfig", "Server", "", Text, Used, "The section of the JAAS file for clients.";
+    "SASLAuthenticationProvider.superPassword", "", "", Text, Used, "The password of the user `super` for DIGEST-MD5, who matches every `sasl` entry of an ACL.";
+    "letAnySaslUserDoX", "", "", Text, NotYet, "An id in ACLs that every SASL identity matches.";
+    "kerberos.removeHostFromPrincipal", "false", "", TrueFalse, Used, "If true, a client's identity lacks the host of its principal.";
+    "kerberos.removeRealmFromPrincipal", "false", "", TrueFalse, Used, "If true, it lacks the realm, provided that this is the server's own.";
+    "security.auth_to_local", "DEFAULT", "", Text, Refused, "Rules that turn principals into identities.";
+    "quorum.auth.enableSasl", "false", "", TrueFalse, Used, "If true, other servers may authenticate with SASL.";
+    "quorum.auth.learnerRequireSasl", "false", "", TrueFalse, Used, "If true, this server authenticates when it calls others.";
+    "quorum.auth.serverRequireSasl", "false", "", TrueFalse, Used, "If true, other servers must authenticate.";
+    "quorum.auth.server.saslLoginContext", "QuorumServer", "", Text, Used, "The section of the JAAS file for servers that call.";
+    "quorum.auth.learner.saslLoginContext", "QuorumLearner", "", Text, Used, "The section with this server's own credentials.";
+    "quorum.auth.kerberos.servicePrincipal", "zkquorum/localhost", "", Text, Used, "The principal of the other servers. `_HOST` stands for the host of each.";
+    "sessionRequireClientSASLAuth", "false", "", TrueFalse, Used, "If true, clients must authenticate with SASL.";
+    "enforce.auth.enabled", "false", "", TrueFalse, Used, "If true, clients must authenticate.";
+    "enforce.auth.schemes", "", "", Text, Used, "The schemes that count as authenticated, separated by commas. Anybody can get an identity of `digest` or `ip`.";
+    "allowSaslFailedClients", "false", "", TrueFalse, Used, "If true, clients that fail to authenticate with SASL may stay connected.";
     "ensembleAuthName", "", "", Text, NotYet, "The names by which clients may refer to this ensemble.";
     "metricsProvider.className", "", "", Text, Used, "A class name that ends with PrometheusMetricsProvider turns on the metrics, which are served over HTTP.";
     "metricsProvider.httpHost", "0.0.0.0", "", Text, Used, "The address that the metrics port binds to.";
     "metricsProvider.httpPort", "7000", "", Number(0, 65535), Used, "The port of the metrics.";
+    "metricsProvider.httpsPort", "", "", Number(0, 65535), Used, "The port of the metrics with TLS. With it, httpPort is open only if it is set. Both may be the same port.";
     "metricsProvider.exportJvmInfo", "true", "", TrueFalse, JVM, "If true, JVM metrics are included.";
     "metricsProvider.counterNames", "both", "", OneOf(&["both", "3.9", "3.10"]), Used, "The names of the counters that Apache has, too: without _total as in 3.9, with it as in 3.10, or both.";
     "admin.enableServer", "false", "", TrueFalse, Used, "If true, the AdminServer answers commands over HTTP. Until 3.9, Apache's default is true.";
@@ -347,8 +437,9 @@ keys! {
     "admin.commandURL", "/commands", "", Text, Used, "The path of the AdminServer's commands.";
     "admin.snapshot.enabled", "true", "", TrueFalse, Used, "If true, whoever has all permissions on the root node can download a snapshot from the AdminServer.";
     "admin.rateLimiterIntervalInMS", "300000", "milliseconds", Number(0, INT), Used, "The shortest time between two such snapshots.";
-    "admin.forceHttps", "false", "", TrueFalse, Refused, "If true, the AdminServer accepts only TLS.";
-    "admin.needClientAuth", "false", "", TrueFalse, Refused, "If true, the AdminServer's clients need a certificate.";
+    "admin.forceHttps", "false", "", TrueFalse, Used, "If true, the AdminServer accepts only TLS, with the stores of `ssl.quorum.…`.";
+    "admin.portUnification", "false", "", TrueFalse, Used, "If true, the AdminServer accepts both TLS and plain connections.";
+    "admin.needClientAuth", "false", "", TrueFalse, Used, "If true, the AdminServer's clients need a certificate.";
     "audit.enable", "false", "", TrueFalse, Used, "If true, each write of this server's clients gets a line in the audit log.";
     "audit.file", "", "", Text, Used, "The file to which the audit log is appended; standard output if absent.";
     "audit.format", "text", "", OneOf(&["text", "json"]), Used, "The form of the audit log: Apache's, or one JSON object for each line.";

@@ -309,6 +309,21 @@ groups:
           description: A snapshot failed in the last hour. No data is lost, but without new snapshots the log cannot be purged and each start takes longer.
           runbook_url: docs/runbooks/ZooKeeperSnapshotsFailing.md
 
+      - alert: ZooKeeperCertificateEnding
+        expr: |-
+          min by (namespace, ensemble, member) (
+            zookeeper_node_certificate_expiry_timestamp_seconds{ensemble!=""} - time()
+            < (zookeeper_node_certificate_expiry_timestamp_seconds - zookeeper_node_certificate_start_timestamp_seconds) / 10
+          )
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The certificate of member {{ $labels.member }} of ZooKeeper ensemble {{ $labels.namespace }}/{{ $labels.ensemble }} was not renewed
+          description: >-
+            {{ if gt $value 0.0 }}It ends in {{ $value | humanizeDuration }}{{ else }}It has ended{{ end }}. Without a valid one, the member
+            can make no new connection.
+          runbook_url: docs/runbooks/ZooKeeperCertificateEnding.md
+
       - alert: ZooKeeperRequestsQueueUp
         expr: |-
           max by (namespace, ensemble, member) (outstanding_requests{ensemble!=""}) > 1000

@@ -96,6 +96,10 @@ pub(crate) enum System {
     /// The build of our server that `--before` names
     Before,
     Ours,
+    /// Apache ZooKeeper, tuned, with mutual TLS for clients and between servers
+    ApacheTls,
+    /// Our server with the same
+    OursTls,
     #[value(skip)]
     Etcd,
 }
@@ -107,12 +111,14 @@ impl System {
             Self::ApacheTuned => "Apache, tuned",
             Self::Before => "before",
             Self::Ours => "ours",
+            Self::ApacheTls => "Apache, TLS",
+            Self::OursTls => "ours, TLS",
             Self::Etcd => "etcd",
         }
     }
 
     pub(crate) fn is_java(self) -> bool {
-        matches!(self, Self::Apache | Self::ApacheTuned)
+        matches!(self, Self::Apache | Self::ApacheTuned | Self::ApacheTls)
     }
 }
 

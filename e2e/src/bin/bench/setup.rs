@@ -10,6 +10,7 @@ use node_core::zxid::Zxid;
 
 use e2e::client::{Client, Request};
 use e2e::mix;
+use e2e::secure::Protection;
 use e2e::servers::{Ensemble, Kind, MAX_WAIT, Spec};
 
 use crate::args::{Args, System};
@@ -26,6 +27,10 @@ pub(crate) fn spec(args: &Args, system: System) -> Spec {
         .setting(format!("maxSessionTimeout={}", SESSION_TIMEOUT.as_millis()));
     match (system, &args.before) {
         (System::ApacheTuned, _) => spec.java(&[&JAVA[..], &TUNED].concat()),
+        (System::ApacheTls, _) => spec
+            .java(&[&JAVA[..], &TUNED].concat())
+            .protected(Protection::Tls),
+        (System::OursTls, _) => spec.protected(Protection::Tls),
         (System::Before, Some(binary)) => spec.binary(binary.clone()),
         _ => spec,
     }
@@ -89,7 +94,7 @@ pub(crate) fn connect(address: SocketAddr) -> Result<Client> {
 pub(crate) fn open_sessions(ensemble: &Ensemble) -> Result<Vec<TcpStream>> {
     let open = |address| -> Vec<Result<TcpStream>> {
         (0..200)
-            .map(|_| connect(address).map(Client::into_stream))
+            .map(|_| connect(address).map(|client| client.into_stream().socket))
             .collect()
     };
     std::thread::scope(|scope| {

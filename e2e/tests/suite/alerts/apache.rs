@@ -51,8 +51,8 @@ const LEFT_OUT: [(&str, &str); 5] = [
          write_commitproc_time_ms_sum write_final_proc_time_ms_sum pending_session_queue_size",
     ),
     (
-        "there is no TLS",
-        "outstanding_tls_handshake tls_handshake_exceeded",
+        "TLS handshakes wait in line and are never dropped",
+        "tls_handshake_exceeded",
     ),
     (
         "servers do not compare the digests of their trees",

@@ -9,6 +9,7 @@ use super::connections::Client;
 use super::pipeline::Pending;
 use super::prep::WriteRequest;
 use super::question::Question;
+use super::session::is_password;
 use super::work::Work;
 use super::{Context, Member, Service};
 use crate::peer::effect::{Forward, Input};
@@ -150,12 +151,6 @@ impl Member {
             read_only: client.has_read_only.then_some(false),
         }
     }
-}
-
-/// Compares in constant time, so that the time tells nothing about the password.
-fn is_password(password: &[u8; 16], named: &[u8]) -> bool {
-    let pairs = password.iter().zip(named);
-    named.len() == password.len() && pairs.fold(0, |all, (a, b)| all | (a ^ b)) == 0
 }
 
 fn refuse(connection: ConnectionId, has_read_only: bool) -> Work {

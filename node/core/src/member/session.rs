@@ -15,7 +15,7 @@ use crate::zxid::{ServerId, SessionId, Time};
 const REPORTS_KEPT_MS: u64 = 3_600_000;
 
 /// The secret that all servers of an ensemble share, and nobody else knows. Session passwords are derived from it.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq, Eq)]
 pub struct Secret([u8; 16]);
 
 impl Secret {
@@ -24,6 +24,27 @@ impl Secret {
     pub fn new(text: &str) -> Self {
         let digest = Sha1::digest(text.as_bytes());
         Self(std::array::from_fn(|n| digest[n]))
+    }
+
+    /// The password to give to a client with the certificate of `owner`, instead of the session's own. It is of no use with another
+    /// certificate, or without one. `None` if the session's password is not derived from a secret, so that anybody can compute it.
+    #[must_use]
+    pub fn bound_password(self, session: SessionId, owner: &str) -> Option<[u8; 16]> {
+        let mut hasher = SipHasher24::new_with_key(&self.password(session));
+        hasher.write(owner.as_bytes());
+        (session.0 & BY_SECRET != 0).then(|| hasher.finish128().as_bytes())
+    }
+
+    /// The session's own password, if `named` is the one that is bound to `owner`.
+    #[must_use]
+    pub fn unbind(self, session: SessionId, owner: &str, named: &[u8]) -> Option<[u8; 16]> {
+        is_password(&self.bound_password(session, owner)?, named).then(|| self.password(session))
+    }
+
+    fn password(self, session: SessionId) -> [u8; 16] {
+        let mut hasher = SipHasher24::new_with_key(&self.0);
+        hasher.write_i64(session.0.to_le());
+        hasher.finish128().as_bytes()
     }
 }
 
@@ -71,10 +92,14 @@ impl SessionIds {
         if session.0 & BY_SECRET == 0 {
             return Some(apaches_password(session));
         }
-        let mut hasher = SipHasher24::new_with_key(&self.secret?.0);
-        hasher.write_i64(session.0.to_le());
-        Some(hasher.finish128().as_bytes())
+        Some(self.secret?.password(session))
     }
+}
+
+/// Compares in constant time, so that the time tells nothing about the password.
+pub(super) fn is_password(password: &[u8; 16], named: &[u8]) -> bool {
+    let pairs = password.iter().zip(named);
+    named.len() == password.len() && pairs.fold(0, |all, (a, b)| all | (a ^ b)) == 0
 }
 
 /// The password of a session without a secret: `java.util.Random(id ^ 0xB3415C00).nextBytes(16)`. Anyone who knows the

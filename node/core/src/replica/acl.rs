@@ -9,7 +9,6 @@ use sha1::{Digest as _, Sha1};
 use zoo::network::Network;
 
 use crate::limits;
-use crate::proto::code::ErrorCode;
 use crate::proto::data::{Acl, AclList, Id};
 
 /// The name of the super user, who passes every check.
@@ -156,45 +155,71 @@ pub fn masked(acl: &[Acl]) -> Vec<Acl> {
     acl.iter().map(mask).collect()
 }
 
-/// The stored form of the credential `user:password`.
+/// The stored form of the credential `user:password`, with the usual hash.
 #[must_use]
 pub fn digest_id(credential: &str) -> String {
-    let user = credential.split(':').next().unwrap_or_default();
-    format!(
-        "{user}:{}",
-        BASE64.encode(Sha1::digest(credential.as_bytes()))
-    )
+    DigestScheme::default().id(credential)
 }
 
-/// The identities that an `auth` request adds to its connection. `super_digest` is the digest id of the super user,
-/// if there is one.
-pub fn authenticate(
-    scheme: &str,
-    credential: &[u8],
-    super_digest: Option<&str>,
-) -> Result<Vec<Id>, ErrorCode> {
-    match scheme {
-        "digest" => {
-            let id = digest_id(&String::from_utf8_lossy(credential));
-            let is_super = super_digest == Some(id.as_str());
-            let mut ids = vec![Id {
-                scheme: scheme.into(),
+/// The identity that passes every check.
+#[must_use]
+pub fn super_id() -> Id {
+    Id {
+        scheme: SUPER.into(),
+        id: String::new(),
+    }
+}
+
+/// The settings of the scheme `digest`.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct DigestScheme {
+    /// The hash for credentials.
+    pub hash: Hash,
+    /// The stored form of the super user's credential, if there is one.
+    pub super_digest: Option<String>,
+}
+
+/// The values of `digestAlg`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[expect(missing_docs, reason = "they are the hashes of these names")]
+pub enum Hash {
+    #[default]
+    Sha1,
+    Sha256,
+    Sha384,
+    Sha512,
+    Sha3_256,
+    Sha3_384,
+    Sha3_512,
+}
+
+impl DigestScheme {
+    /// The identities that the credential `user:password` proves.
+    #[must_use]
+    pub fn authenticate(&self, credential: &[u8]) -> Vec<Id> {
+        let id = self.id(&String::from_utf8_lossy(credential));
+        let all_rights = (self.super_digest.as_ref() == Some(&id)).then(super_id);
+        all_rights
+            .into_iter()
+            .chain([Id {
+                scheme: "digest".into(),
                 id,
-            }];
-            if is_super {
-                ids.insert(
-                    0,
-                    Id {
-                        scheme: SUPER.into(),
-                        id: String::new(),
-                    },
-                );
-            }
-            Ok(ids)
-        }
-        // Every connection has its address as an identity from the start.
-        "ip" => Ok(Vec::new()),
-        _ => Err(ErrorCode::AUTH_FAILED),
+            }])
+            .collect()
+    }
+
+    fn id(&self, credential: &str) -> String {
+        let user = credential.split(':').next().unwrap_or_default();
+        let digest = match self.hash {
+            Hash::Sha1 => BASE64.encode(Sha1::digest(credential)),
+            Hash::Sha256 => BASE64.encode(sha2::Sha256::digest(credential)),
+            Hash::Sha384 => BASE64.encode(sha2::Sha384::digest(credential)),
+            Hash::Sha512 => BASE64.encode(sha2::Sha512::digest(credential)),
+            Hash::Sha3_256 => BASE64.encode(sha3::Sha3_256::digest(credential)),
+            Hash::Sha3_384 => BASE64.encode(sha3::Sha3_384::digest(credential)),
+            Hash::Sha3_512 => BASE64.encode(sha3::Sha3_512::digest(credential)),
+        };
+        format!("{user}:{digest}")
     }
 }
 
@@ -225,13 +250,23 @@ fn matches(entry: &Id, caller: &Id) -> bool {
     }
 }
 
-fn is_well_formed(id: &Id) -> bool {
+/// True if an ACL may name this identity by itself, which `world` and `auth` are not.
+#[must_use]
+pub fn is_well_formed(id: &Id) -> bool {
     match id.scheme.as_str() {
         "digest" => {
             // Like Java's `split`, this ignores empty parts at the end.
             id.id.trim_end_matches(':').split(':').count() == 2
         }
         "ip" => Network::parse(&id.id).is_some(),
+        // Both are allowed even if no client of this leader can prove them. Those of other servers may, while SASL or TLS is turned on.
+        "sasl" => id.id.split_once('@').is_none_or(|(name, realm)| {
+            name.matches('/').count() <= 1 && !realm.contains(['/', '@'])
+        }),
+        "x509" => id
+            .id
+            .split_once('=')
+            .is_some_and(|(keyword, _)| !keyword.is_empty()),
         _ => false,
     }
 }
@@ -373,6 +408,8 @@ mod tests {
             vec![acl(31, "digest", "nocolon")],
             vec![acl(31, "digest", "user:")],
             vec![acl(31, "digest", "a:b:c")],
+            vec![acl(31, "sasl", "a@b@c")],
+            vec![acl(31, "x509", "nobody")],
             vec![acl(31, "ip", "300.0.0.1")],
             vec![acl(31, "ip", "10.0.0.0/33")],
         ];
@@ -411,15 +448,14 @@ mod tests {
     #[test]
     fn the_super_digest_gives_the_super_identity() {
         let digest = digest_id("super:test");
-        let ids = authenticate("digest", b"super:test", Some(&digest)).unwrap();
-        assert_eq!(ids, [id("super", ""), id("digest", &digest)]);
+        let scheme = DigestScheme {
+            super_digest: Some(digest.clone()),
+            ..Default::default()
+        };
         assert_eq!(
-            authenticate("digest", b"a:b", Some(&digest)).map(|ids| ids.len()),
-            Ok(1)
+            scheme.authenticate(b"super:test"),
+            [id("super", ""), id("digest", &digest)]
         );
-        assert_eq!(
-            authenticate("nosuch", b"", None),
-            Err(ErrorCode::AUTH_FAILED)
-        );
+        assert_eq!(scheme.authenticate(b"a:b").len(), 1);
     }
 }

@@ -4,6 +4,7 @@ use node_core::member::prep::WriteRequest;
 use node_core::proto::client::{CreateRequest, Request};
 use node_core::proto::data::{Acl, Id, perms};
 use node_core::proto::txn::Txn;
+use node_core::replica::acl;
 use node_core::replica::path;
 use node_core::zxid::SessionId;
 use tracing_subscriber::fmt::format::Writer;
@@ -168,12 +169,13 @@ fn node_type(create: &CreateRequest) -> Option<(&'static str, String)> {
     Some(("znode_type", (*name).to_owned()))
 }
 
-/// The name in an identity, without a password or its digest. Clients write `auth:user:password`, or `user:password` without
-/// a scheme. A comma gets a backslash, so that one name cannot pass for two.
+/// The name in an identity, without a password or its digest. Clients write `auth:user:password` and `sasl:user:password`. A comma gets
+/// a backslash, so that one name cannot pass for two.
 fn name(id: &Id) -> String {
     let name = match &*id.scheme {
-        "ip" | "sasl" | "world" | "x509" => &id.id,
-        "auth" | "digest" => id.id.split(':').next().unwrap_or_default(),
+        "ip" | "x509" => &id.id,
+        "auth" | "digest" => id.id.split_once(':').map_or("", |(user, _)| user),
+        "sasl" | "world" => id.id.split(':').next().unwrap_or_default(),
         _ => "",
     };
     name.replace('\\', "\\\\").replace(',', "\\,")
@@ -198,7 +200,18 @@ fn acl_text(acl: &[Acl]) -> String {
             .zip(bits)
             .filter(|(_, bit)| entry.perms & bit != 0);
         let letters: String = letters.map(|(letter, _)| letter).collect();
-        format!("{}:{}:{letters}", entry.id.scheme, name(&entry.id))
+        // Whatever else stands in the place of the scheme may be a password.
+        let is_known = matches!(
+            &*entry.id.scheme,
+            "auth" | "digest" | "ip" | "sasl" | "world" | "x509"
+        );
+        let scheme = if is_known { &*entry.id.scheme } else { "?" };
+        // So may an id that is no address or subject. A digest has a colon before it and `=` at its end.
+        let id = &entry.id;
+        let is_doubtful = matches!(scheme, "ip" | "x509")
+            && (!acl::is_well_formed(id) || id.id.contains(':') && id.id.ends_with('='));
+        let name = if is_doubtful { String::new() } else { name(id) };
+        format!("{scheme}:{name}:{letters}")
     };
     acl.iter().map(entry).collect::<Vec<_>>().join(",")
 }
@@ -217,12 +230,21 @@ mod tests {
             id("auth", "bob:secret"),
             id("bob", "secret"),
             id("ip", "::1"),
+            id("ip", "bob:secret"),
+            id("sasl", "bob:secret"),
+            id("digest", "secret"),
+            id("x509", "bob:fyVm="),
+            id("x509", "CN=bob"),
         ]
         .map(|id| Acl {
             perms: perms::READ,
             id,
         });
-        assert_eq!(acl_text(&acl), "auth:bob:r,bob::r,ip:::1:r");
+        assert_eq!(
+            acl_text(&acl),
+            "auth:bob:r,?::r,ip:::1:r,ip::r,sasl:bob:r,digest::r,x509::r,x509:CN=bob:r"
+        );
         assert_eq!(users(&[id("digest", "super,eve:x")]), r"super\,eve");
+        assert_eq!(users(&[id("x509", "CN=a:b=")]), "CN=a:b=");
     }
 }

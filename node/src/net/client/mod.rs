@@ -4,14 +4,16 @@
 //! their answers into the connection's outbox under the replica's lock, and the driver its watch events, too. So the
 //! outbox holds everything in the order of the history.
 
+mod identity;
 mod requests;
 mod set_watches;
+mod socket;
 
 use std::future::poll_fn;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::task::{Context, Poll, Waker};
+use std::task::Poll;
 use std::time::Duration;
 
 use bytes::BytesMut;
@@ -19,16 +21,16 @@ use node_core::member::prep::ids_len;
 use node_core::proto::data::Id;
 use node_core::replica::acl;
 use node_core::replica::watch::ConnectionId;
-use rustix::event::{PollFd, PollFlags, Timespec, poll};
-use rustix::net::sockopt::set_socket_send_buffer_size;
-use tokio::io::AsyncReadExt;
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::TcpListener;
 use tokio::sync::Notify;
 use tokio::time::Sleep;
 
+use self::identity::Login;
+use self::socket::Socket;
 use crate::clients::admission::Place;
 use crate::clients::memory::Part;
 use crate::clients::outbox::{Connection, Unsent};
+use crate::config::tls::Accepts;
 use crate::inbox::{Message, Report};
 use crate::net::request::TURN;
 use crate::shared::Shared;
@@ -63,6 +65,7 @@ async fn sleep(pause: Duration) {
 /// Accepts clients.
 pub async fn listen(
     listener: TcpListener,
+    accepts: Accepts,
     shared: Arc<Shared>,
     report: Report,
     numbers: Arc<Numbers>,
@@ -90,7 +93,8 @@ pub async fn listen(
             shared: shared.clone(),
             report: report.clone(),
             place,
-            stream,
+            socket: Socket::new(stream),
+            login: None,
             input: BytesMut::new(),
             input_capacity: 0,
             read_bytes: FIRST_READ_BYTES,
@@ -105,9 +109,10 @@ pub async fn listen(
         };
         let ended = ended.clone();
         tokio::spawn(async move {
+            let is_admitted = accepts == Accepts::Plain || Box::pin(task.secure(accepts)).await;
             let mut turn = Turn::new(TURN);
             // Boxed, because the work takes twice the memory of all the rest, and most connections are idle.
-            while Box::pin(task.work(&mut turn)).await == Worked::Idle {
+            while is_admitted && Box::pin(task.work(&mut turn)).await == Worked::Idle {
                 task.idle(&mut turn).await;
             }
             // It may no longer count towards the memory of clients, and the rest can take seconds.
@@ -116,7 +121,7 @@ pub async fn listen(
             task.connection.discard();
             task.shared.watches.lock().end(task.connection.id);
             ended.notify_one();
-            Box::pin(task.see_off()).await;
+            Box::pin(task.socket.see_off()).await;
         });
     }
 }
@@ -162,7 +167,8 @@ struct Task {
     shared: Arc<Shared>,
     report: Report,
     place: Place,
-    stream: TcpStream,
+    socket: Socket,
+    login: Option<Login>,
     input: BytesMut,
     /// The greatest capacity of `input` since it was last shrunk. Taking a frame lowers its capacity, but frees nothing.
     input_capacity: usize,
@@ -308,8 +314,8 @@ impl Task {
                     () = renewed, if pause == Pause::Freshness => Woken::ToGoOn,
                     () = sleep(RETRY_PAUSE), if pause == Pause::Room => Woken::ToGoOn,
                     () = &mut listen_again, if looks_again => Woken::ToGoOn,
-                    _ = poll_fn(|cx| self.stream.poll_write_ready(cx)), if !unsent.is_empty() => Woken::ToGoOn,
-                    ready = poll_fn(|cx| self.stream.poll_read_ready(cx)), if listens => Woken::Readable(ready.is_ok()),
+                    _ = poll_fn(|cx| self.socket.stream.poll_write_ready(cx)), if !unsent.is_empty() => Woken::ToGoOn,
+                    ready = poll_fn(|cx| self.socket.poll_read_ready(cx)), if listens => Woken::Readable(ready.is_ok()),
                     () = &mut timeout, if is_timed => Woken::TimedOut,
                 }
             })).await;
@@ -341,7 +347,7 @@ impl Task {
         let ready = {
             let mut changed = pin!(self.connection.changed.notified());
             // The socket comes first. Otherwise a client that gets events all the time would not be heard.
-            let woken = poll_fn(|cx| match self.stream.poll_read_ready(cx) {
+            let woken = poll_fn(|cx| match self.socket.poll_read_ready(cx) {
                 Poll::Ready(ready) => Poll::Ready(Some(ready.is_ok())),
                 Poll::Pending => changed.as_mut().poll(cx).map(|()| None),
             });
@@ -361,7 +367,7 @@ impl Task {
     }
 
     /// Sends what is in the outbox, as far as the socket takes it.
-    fn deliver(&self, unsent: &mut Unsent, pause: Pause) -> Delivery {
+    fn deliver(&mut self, unsent: &mut Unsent, pause: Pause) -> Delivery {
         let left_over = unsent.rest().len();
         unsent.take(&mut self.connection.outbox.lock());
         if !self.send(unsent) {
@@ -410,15 +416,19 @@ impl Task {
         !self.connection.held.is_given_up()
     }
 
-    /// Counts input that has just been read, because a large request may wait in line for seconds.
+    /// Counts input that has just been read, because a large request may wait in line for seconds. The first bytes may be a
+    /// four-letter word with anything behind it. That is dropped at once, and must not cost a session its connection.
     fn count_large_input(&self, unsent: &Unsent) {
-        if self.input.len() >= limits::UNCOUNTED_BYTES {
+        if self.input.len() >= limits::UNCOUNTED_BYTES && self.state != State::New {
             self.count_buffers(unsent);
         }
     }
 
     fn count_buffers(&self, unsent: &Unsent) {
-        let buffers = unsent.held() + self.input.len() + ids_len(&self.connection.ids.lock());
+        let buffers = unsent.held()
+            + self.input.len()
+            + self.socket.held()
+            + ids_len(&self.connection.ids.lock());
         self.shared
             .count_memory(&self.connection, Part::Buffers, buffers);
     }
@@ -460,7 +470,7 @@ impl Task {
     /// Counts what has arrived since the last call as a sign of life. The client may send pings behind requests that
     /// are not read yet. Requests that wait for the server count, too, because they may leave no room for a ping.
     fn notice_unread(&mut self, pause: Pause) {
-        let unread = rustix::io::ioctl_fionread(&self.stream).unwrap_or_default();
+        let unread = self.socket.unread();
         let has_grown = unread > std::mem::replace(&mut self.unread, unread);
         if has_grown || unread > 0 && pause.is_for_driver() {
             self.connection.touch();
@@ -479,9 +489,9 @@ impl Task {
     }
 
     /// Writes as much as the socket takes. Returns false if the connection is broken.
-    fn send(&self, unsent: &mut Unsent) -> bool {
+    fn send(&mut self, unsent: &mut Unsent) -> bool {
         while !unsent.is_empty() {
-            match self.write(unsent.rest()) {
+            match self.socket.write(unsent.rest()) {
                 Ok(n) => unsent.advance(n),
                 Err(error) if error.kind() == std::io::ErrorKind::WouldBlock => return true,
                 Err(_) => return false,
@@ -490,70 +500,24 @@ impl Task {
         true
     }
 
-    /// Writes if there is any room. Once the socket was full, `try_write` refuses until a third of it is free. A slow client
-    /// needs more than its session timeout for that.
-    fn write(&self, bytes: &[u8]) -> std::io::Result<usize> {
-        match self.stream.try_write(bytes) {
-            Err(error) if error.kind() == std::io::ErrorKind::WouldBlock => {
-                Ok(rustix::io::write(&self.stream, bytes)?)
-            }
-            outcome => outcome,
-        }
-    }
-
-    /// Waits until the last answers have arrived. If the client sent something to a closed socket, or if that had anything unread,
-    /// the system would drop what is still on its way.
-    async fn see_off(&self) {
-        // Then the socket has room only when almost nothing is on its way.
-        let _ = set_socket_send_buffer_size(&self.stream, 1);
-        let (until, mut pause) = (after(FAREWELL), Duration::from_millis(1));
-        self.discard_input();
-        while !self.has_room() && tokio::time::Instant::now() < until {
-            tokio::time::sleep(pause).await;
-            pause = LISTEN_PAUSE.min(2 * pause);
-            self.discard_input();
-        }
-    }
-
-    /// True if the socket takes more, or is broken.
-    fn has_room(&self) -> bool {
-        let mut sockets = [PollFd::new(&self.stream, PollFlags::OUT)];
-        !matches!(poll(&mut sockets, Some(&Timespec::default())), Ok(0))
-    }
-
-    fn discard_input(&self) {
-        let mut input = [0; 4096];
-        for _ in 0..256 {
-            if !matches!(rustix::io::read(&self.stream, &mut input), Ok(1..)) {
-                return;
-            }
-        }
-    }
-
     /// Reads what has arrived. Returns false if the client has closed the connection.
-    ///
-    /// `poll` notices by a short read that the socket is empty. After `try_read`, the task would be woken once more for each
-    /// request, only to find that out.
     fn receive(&mut self) -> bool {
         super::make_room(&mut self.input, self.read_bytes);
+        let received = self.socket.receive(&mut self.input);
         self.input_capacity = self.input_capacity.max(self.input.capacity());
-        let read = pin!(self.stream.read_buf(&mut self.input));
-        match read.poll(&mut Context::from_waker(Waker::noop())) {
-            Poll::Ready(Ok(n)) if n > 0 => {
-                self.shared.metrics.counted.received_bytes.add(n as u64);
-                self.connection.touch();
-                let is_full = self.input.len() == self.input.capacity();
-                if !is_full {
-                    self.read_bytes = self.read_bytes.min(limits::UNCOUNTED_BYTES.max(4 * n));
-                } else if self.read_bytes < limits::SOCKET_READ_BYTES {
-                    self.read_bytes = limits::SOCKET_READ_BYTES.min(8 * self.read_bytes);
-                    // If the client has left, the next call finds that again, after these requests.
-                    self.receive();
-                }
-                true
-            }
-            Poll::Ready(_) => false,
-            Poll::Pending => true,
+        let Some(n @ 1..) = received else {
+            return received.is_some();
+        };
+        self.shared.metrics.counted.received_bytes.add(n as u64);
+        self.connection.touch();
+        let is_full = self.input.len() == self.input.capacity();
+        if !is_full {
+            self.read_bytes = self.read_bytes.min(limits::UNCOUNTED_BYTES.max(4 * n));
+        } else if self.read_bytes < limits::SOCKET_READ_BYTES {
+            self.read_bytes = limits::SOCKET_READ_BYTES.min(8 * self.read_bytes);
+            // If the client has left, the next call finds that again, after these requests.
+            self.receive();
         }
+        true
     }
 }

@@ -12,7 +12,6 @@ use node_core::proto::code::ErrorCode;
 use node_core::replica::Replica;
 use node_core::replica::read;
 use node_core::zxid::Zxid;
-use rustix::net::RecvFlags;
 
 use super::{LISTEN_PAUSE, Pause, State, Task, set_watches, sleep};
 use crate::admin::four_letter::{self, Command};
@@ -28,6 +27,8 @@ enum Batch {
     More,
     /// The next request is costly, and must wait in the slow line.
     Costly,
+    /// The next request is a step of SASL, which may block and so must not hold any lock.
+    Sasl,
     Paused(Pause),
 }
 
@@ -112,13 +113,15 @@ impl Task {
         if self.input.len() < 4 + len {
             return Pause::Input;
         }
-        if self.was_given_up() {
+        // An answer to a client that has left would take its session from where it is connected by now.
+        if self.socket.is_closed() {
             return self.end();
         }
         self.input.advance(4);
         let frame = self.input.split_to(len).freeze();
         match ConnectRequest::decode(frame) {
-            Ok(request) => {
+            Ok(mut request) => {
+                self.unbind(&mut request);
                 let counted = &self.shared.metrics.counted;
                 counted.handshakes.add(1);
                 counted.reconnects.add((request.session.0 != 0).into());
@@ -139,10 +142,16 @@ impl Task {
         }
     }
 
-    /// True if the client has already left. An answer would take its session from where it is connected by now.
-    fn was_given_up(&self) -> bool {
-        let peek = || rustix::net::recv(&self.stream, &mut [0], RecvFlags::PEEK);
-        matches!(peek(), Ok((0, _)))
+    /// Replaces a password that is bound to this client's certificate by the session's own.
+    fn unbind(&self, request: &mut ConnectRequest) {
+        if let (Some(secret), Some(owner), Some(named)) = (
+            self.shared.config.access.session_secret,
+            self.connection.holder(),
+            &mut request.password,
+        ) && let Some(password) = secret.unbind(request.session, owner, named)
+        {
+            *named = Bytes::copy_from_slice(&password);
+        }
     }
 
     /// Takes the frame that [`next_op`](Self::next_op) has found.
@@ -207,6 +216,12 @@ impl Task {
                 Ok(Batch::Costly) => {
                     slow_line = self.in_line(pin!(threads::join_slow_line())).await
                 }
+                Ok(Batch::Sasl) => {
+                    let frame = self.frame();
+                    if Box::pin(self.answer_sasl(frame)).await.is_err() {
+                        return self.end();
+                    }
+                }
                 Ok(Batch::More) => {}
                 Err(()) => return self.end(),
             }
@@ -226,8 +241,7 @@ impl Task {
             let has_request = self
                 .frame_len()
                 .is_some_and(|len| 4 + len <= self.input.len());
-            let has_unread = || rustix::io::ioctl_fionread(&self.stream).is_ok_and(|n| n > 0);
-            if !self.has_left && (has_request || has_unread()) {
+            if !self.has_left && (has_request || self.socket.unread() > 0) {
                 self.connection.touch();
             }
         }
@@ -239,6 +253,7 @@ impl Task {
     fn batch(&mut self, taken: &mut Taken, is_first: bool) -> Result<Batch, ()> {
         let (connection, shared) = (self.connection.clone(), self.shared.clone());
         let ids = connection.ids.lock().clone();
+        let may_ask = shared.config.access.is_enough(&ids);
         let replica = shared.replica.read();
         // Without a leader, only pings are answered. The driver changes this under the replica's lock.
         let serving = shared.is_serving();
@@ -257,18 +272,17 @@ impl Task {
             let Some(op) = self.next_op()? else {
                 return Ok(Batch::Paused(Pause::Input));
             };
-            let is_write = op.is_some_and(|op| op.is_write() && op.is_client_request());
-            let waits = if serving {
-                !outbox.unanswered.is_empty() && !is_write
-            } else {
-                op != Some(OpCode::Ping)
-            };
+            let is_write = may_ask && op.is_some_and(|op| op.is_write() && op.is_client_request());
+            let waits = must_wait(op, is_write, serving, &outbox);
             if waits && !(serving && self.may_wait_behind_writes(&outbox, &replica)) {
                 return Ok(Batch::Paused(Pause::Outbox));
             }
             if waits {
                 outbox.unanswered.read(self.frame());
                 continue;
+            }
+            if op == Some(OpCode::Sasl) {
+                return Ok(Batch::Sasl);
             }
             let is_costly = self.is_costly(op, &replica);
             if is_costly && !is_first && (self.was_slow || !threads::has_time_for_costly()) {
@@ -336,6 +350,10 @@ impl Task {
     ) -> Result<(), ()> {
         let op = match op {
             Some(OpCode::Auth) => return request.auth(self.frame()),
+            _ if !self.shared.config.access.is_enough(request.ids) => {
+                request.unauthenticated(self.frame());
+                return Err(());
+            }
             Some(op) if op.is_client_request() => op,
             _ => {
                 request.unimplemented(self.frame());
@@ -455,6 +473,14 @@ impl Task {
     fn frame_len(&self) -> Option<usize> {
         let len = self.input.first_chunk().copied();
         len.map(|len| u32::from_be_bytes(len) as usize)
+    }
+}
+
+/// True if a request must wait for the answers to earlier ones, or for the server to be `serving`.
+fn must_wait(op: Option<OpCode>, is_write: bool, serving: bool, outbox: &Outbox) -> bool {
+    match serving {
+        true => !outbox.unanswered.is_empty() && !is_write,
+        false => op != Some(OpCode::Ping),
     }
 }
 

@@ -13,102 +13,17 @@ use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
 
 use crate::config::{self, Place, Ports, Role};
+use crate::pki;
 use crate::relay::Relay;
 use crate::report::say;
 use crate::tools;
+pub use spec::{Kind, Spec};
+
+mod spec;
 
 /// Timeout for a server to start serving, for an election, and so on. It is far longer than any of them should take.
 pub const MAX_WAIT: Duration = Duration::from_secs(60);
 const POLL: Duration = Duration::from_millis(10);
-
-/// Implementation of a server.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Kind {
-    /// `zookeeper-node`.
-    Ours,
-    /// Apache ZooKeeper.
-    Apache,
-}
-
-impl Kind {
-    /// Reads the kind from `ZK_E2E_SERVERS` (`ours` or `apache`). The default is ours.
-    pub fn chosen() -> Result<Self> {
-        match std::env::var("ZK_E2E_SERVERS").as_deref() {
-            Err(_) | Ok("ours") => Ok(Self::Ours),
-            Ok("apache") => Ok(Self::Apache),
-            Ok(other) => bail!("ZK_E2E_SERVERS is {other:?}; allowed are ours and apache"),
-        }
-    }
-
-    /// Builds or downloads everything that these servers need. The place where they start may have no network.
-    pub fn provide(self) -> Result<()> {
-        match self {
-            Self::Ours => tools::node().map(drop),
-            Self::Apache => tools::apache_class_path().map(drop),
-        }
-    }
-}
-
-/// Description of an ensemble.
-#[derive(Clone, Debug)]
-pub struct Spec {
-    members: Vec<(Kind, Role)>,
-    places: Vec<Place>,
-    settings: Vec<String>,
-    java: Vec<String>,
-    binary: Option<PathBuf>,
-}
-
-impl Spec {
-    /// An ensemble with voters 1, 2, … followed by the observers.
-    #[must_use]
-    pub fn new(kind: Kind, voters: usize, observers: usize) -> Self {
-        let mut members = vec![(kind, Role::Voter); voters];
-        members.resize(voters + observers, (kind, Role::Observer));
-        Self::mixed(members)
-    }
-
-    /// An ensemble with any members, numbered from 1.
-    #[must_use]
-    pub fn mixed(members: Vec<(Kind, Role)>) -> Self {
-        let java = ["-Xms128m", "-Xmx768m"].map(str::to_owned).to_vec();
-        Self {
-            members,
-            places: Vec::new(),
-            settings: Vec::new(),
-            java,
-            binary: None,
-        }
-    }
-
-    /// Sets the members' places, in order. Members without a place run on loopback.
-    #[must_use]
-    pub fn at(mut self, places: Vec<Place>) -> Self {
-        self.places = places;
-        self
-    }
-
-    /// Adds a line to every `zoo.cfg`.
-    #[must_use]
-    pub fn setting(mut self, line: impl Into<String>) -> Self {
-        self.settings.push(line.into());
-        self
-    }
-
-    /// Uses this build of our server, to compare it with another one.
-    #[must_use]
-    pub fn binary(mut self, path: PathBuf) -> Self {
-        self.binary = Some(path);
-        self
-    }
-
-    /// Replaces the default options for Java, which only set a small heap.
-    #[must_use]
-    pub fn java(mut self, options: &[&str]) -> Self {
-        self.java = options.iter().map(|option| (*option).to_owned()).collect();
-        self
-    }
-}
 
 /// A server's answer to `srvr`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -154,6 +69,21 @@ impl Server {
         self.place.data.clone().unwrap_or_else(beside)
     }
 
+    /// The folder with its `zoo.cfg`.
+    #[must_use]
+    pub fn dir(&self) -> &Path {
+        &self.dir
+    }
+
+    /// Puts lines at the end of its `zoo.cfg`, in place of those from the last call.
+    pub fn set(&self, lines: &str) -> Result<()> {
+        const MARK: &str = "# Set later:\n";
+        let path = self.dir.join("zoo.cfg");
+        let text = fs::read_to_string(&path)?;
+        let kept = text.split(MARK).next().unwrap_or_default();
+        Ok(fs::write(path, format!("{kept}{MARK}{lines}"))?)
+    }
+
     /// The process id, or `None` if the server is not running.
     #[must_use]
     pub fn pid(&self) -> Option<u32> {
@@ -168,29 +98,34 @@ impl Server {
             self.id
         );
         let config = self.dir.join("zoo.cfg");
-        let mut command = match self.kind {
-            Kind::Ours => {
-                let binary = match &self.binary {
-                    Some(binary) => binary,
-                    None => tools::node()?,
-                };
-                let mut command = self.program(binary);
-                command.arg("serve").arg(config);
-                command
-            }
-            Kind::Apache => {
-                let mut command = self.program(Path::new("java"));
-                command
-                    .args(&self.java)
-                    .args(["-cp", tools::apache_class_path()?]);
-                command.arg("-Dorg.slf4j.simpleLogger.showDateTime=true");
-                command.arg("-Dorg.slf4j.simpleLogger.dateTimeFormat=HH:mm:ss.SSS");
-                command
-                    .arg("org.apache.zookeeper.server.quorum.QuorumPeerMain")
-                    .arg(config);
-                command
-            }
-        };
+        let mut command =
+            match self.kind {
+                Kind::Ours => {
+                    let binary = match &self.binary {
+                        Some(binary) => binary,
+                        None => tools::node()?,
+                    };
+                    let mut command = self.program(binary);
+                    command.arg("serve").arg(config);
+                    command
+                }
+                Kind::Apache => {
+                    let mut command = self.program(Path::new("java"));
+                    command
+                        .args(&self.java)
+                        .args(["-cp", tools::apache_class_path()?]);
+                    let jaas = Some(self.dir.join(pki::JAAS_FILE)).filter(|file| file.exists());
+                    command.args(jaas.map(|file| {
+                        format!("-Djava.security.auth.login.config={}", file.display())
+                    }));
+                    command.arg("-Dorg.slf4j.simpleLogger.showDateTime=true");
+                    command.arg("-Dorg.slf4j.simpleLogger.dateTimeFormat=HH:mm:ss.SSS");
+                    command
+                        .arg("org.apache.zookeeper.server.quorum.QuorumPeerMain")
+                        .arg(config);
+                    command
+                }
+            };
         let log = OpenOptions::new()
             .create(true)
             .append(true)
@@ -437,16 +372,29 @@ impl Ensemble {
             .iter()
             .map(|server| config::server_line(server.id, server.role, &server.place, &server.ports))
             .collect();
-        for Server {
-            id,
-            role,
-            ports,
-            dir,
-            ..
-        } in &servers
-        {
-            let data = servers[*id as usize - 1].data_dir();
-            config::write(dir, &data, *id, *role, ports.client, &lines, &spec.settings)?;
+        for server in &servers {
+            let Server {
+                id,
+                role,
+                ports,
+                dir,
+                ..
+            } = server;
+            fs::create_dir_all(dir)?;
+            let settings = [
+                &spec.settings[..],
+                &[spec.protection.apply(dir, server.address())?],
+            ]
+            .concat();
+            config::write(
+                dir,
+                &server.data_dir(),
+                *id,
+                *role,
+                ports.client,
+                &lines,
+                &settings,
+            )?;
             File::create(dir.join("log.txt"))?;
         }
         Ok(Self {

@@ -1,0 +1,115 @@
+//! A client's socket, with or without TLS. It may be blocking or not.
+
+use std::collections::VecDeque;
+use std::io::{self, ErrorKind, Read, Write};
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use rustls::{ClientConfig, ClientConnection};
+
+/// Reads and writes plain bytes.
+#[derive(Debug)]
+pub struct Stream<S> {
+    /// The socket, for its options.
+    pub socket: S,
+    tls: Option<Box<Tls>>,
+}
+
+#[derive(Debug)]
+struct Tls {
+    connection: ClientConnection,
+    /// For reading the socket. rustls would read 4 kB at a time.
+    records: Vec<u8>,
+    /// True if the last read has filled `records`.
+    was_full: bool,
+    plain: VecDeque<u8>,
+    /// The plain bytes that are encrypted, but not yet taken by the socket.
+    sealed: usize,
+}
+
+impl<S: Read + Write> Stream<S> {
+    /// Does the handshake with the server at `to`, if there is a configuration. The socket must be blocking.
+    pub fn new(mut socket: S, to: IpAddr, config: Option<Arc<ClientConfig>>) -> io::Result<Self> {
+        let Some(config) = config else {
+            return Ok(Self { socket, tls: None });
+        };
+        let mut connection = ClientConnection::new(config, to.into()).map_err(io::Error::other)?;
+        while connection.is_handshaking() {
+            connection.complete_io(&mut socket)?;
+        }
+        let tls = Tls {
+            connection,
+            records: vec![0; 16 << 10],
+            was_full: false,
+            plain: VecDeque::new(),
+            sealed: 0,
+        };
+        Ok(Self {
+            socket,
+            tls: Some(Box::new(tls)),
+        })
+    }
+
+    /// The same connection with another kind of socket.
+    pub fn map<T>(self, change: impl FnOnce(S) -> T) -> Stream<T> {
+        Stream {
+            socket: change(self.socket),
+            tls: self.tls,
+        }
+    }
+
+    /// True if there may be more to read although the last read was short.
+    pub(crate) fn may_have_more(&self) -> bool {
+        self.tls
+            .as_ref()
+            .is_some_and(|tls| tls.was_full || !tls.plain.is_empty())
+    }
+}
+
+impl<S: Read> Read for Stream<S> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let Some(tls) = &mut self.tls else {
+            return self.socket.read(buffer);
+        };
+        while tls.plain.is_empty() {
+            let len = self.socket.read(&mut tls.records)?;
+            if len == 0 {
+                return Ok(0);
+            }
+            tls.was_full = len == tls.records.len();
+            let mut records = &tls.records[..len];
+            while !records.is_empty() && tls.connection.read_tls(&mut records)? > 0 {
+                let state = tls
+                    .connection
+                    .process_new_packets()
+                    .map_err(|error| io::Error::new(ErrorKind::InvalidData, error))?;
+                let mut arrived = tls
+                    .connection
+                    .reader()
+                    .take(state.plaintext_bytes_to_read() as u64);
+                io::copy(&mut arrived, &mut tls.plain)?;
+            }
+        }
+        tls.plain.read(buffer)
+    }
+}
+
+impl<S: Write> Write for Stream<S> {
+    /// After `WouldBlock`, the next call must begin with the same bytes.
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        let Some(tls) = &mut self.tls else {
+            return self.socket.write(bytes);
+        };
+        if tls.sealed == 0 {
+            tls.sealed = tls.connection.writer().write(bytes)?;
+        }
+        while tls.connection.wants_write() {
+            tls.connection.write_tls(&mut self.socket)?;
+        }
+        Ok(std::mem::take(&mut tls.sealed))
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.socket.flush()
+    }
+}

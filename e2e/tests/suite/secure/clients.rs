@@ -1,0 +1,180 @@
+//! The client port with TLS: sessions, large data, and stores that change.
+
+use std::fs;
+use std::time::Duration;
+
+use anyhow::{Result, ensure};
+use e2e::client::{Client, ConnectError, Request, Session, flags};
+use e2e::pki::{self, Authority};
+use e2e::secure::Credentials;
+use e2e::servers::{Ensemble, Kind, MAX_WAIT, Server, Spec, four_letter_word, wait_for};
+use node_core::proto::data::Acl;
+
+fn start(ca: &Authority, settings: &str) -> Result<Ensemble> {
+    let mut ensemble = Ensemble::prepare(&Spec::new(Kind::Ours, 1, 0))?;
+    let server = ensemble.server(1);
+    let stores = pki::write_stores(
+        server.dir(),
+        &ca.issue("server", &["127.0.0.1"])?,
+        &ca.pem(),
+        &["ssl."],
+    )?;
+    server.set(&format!("{stores}client.portUnification=true\n{settings}"))?;
+    ensemble.start_all().map(|()| ensemble)
+}
+
+fn named(ca: &Authority, name: &str) -> Result<Credentials> {
+    Ok(Credentials {
+        tls: Some(pki::caller(&ca.issue(name, &[])?, &ca.pem())?),
+        sasl: false,
+    })
+}
+
+fn open(
+    server: &Server,
+    credentials: &Credentials,
+    session: Option<&Session>,
+) -> Result<Client, ConnectError> {
+    Client::open_as(
+        credentials,
+        MAX_WAIT,
+        server.address(),
+        Duration::from_secs(30),
+        session,
+    )
+}
+
+#[test]
+fn a_session_belongs_to_the_subject_that_opened_it() -> Result<()> {
+    let _alone = crate::alone("a stolen session password");
+    let ca = Authority::new("ca")?;
+    let ensemble = start(&ca, "sessionSecret=0123456789abcdefghij\n")?;
+    let server = &ensemble.servers[0];
+    let mut alice = open(server, &named(&ca, "alice")?, None)?;
+    let session = alice.session().clone();
+    for thief in [named(&ca, "eve")?, Credentials::default()] {
+        ensure!(matches!(
+            open(server, &thief, Some(&session)),
+            Err(ConnectError::Expired)
+        ));
+        alice.ping()?;
+    }
+    // A renewed certificate has another key.
+    let mut again = open(server, &named(&ca, "alice")?, Some(&session))?;
+    ensure!(again.session().id == session.id && again.session().password == session.password);
+    again.ping()?;
+    let nameless = |host| -> Result<_> {
+        let tls = Some(pki::caller(&ca.issue("", &[host])?, &ca.pem())?);
+        Ok(Credentials { tls, sasl: false })
+    };
+    let session = open(server, &nameless("a.example")?, None)?
+        .session()
+        .clone();
+    for thief in [nameless("b.example")?, Credentials::default()] {
+        ensure!(matches!(
+            open(server, &thief, Some(&session)),
+            Err(ConnectError::Expired)
+        ));
+    }
+    open(server, &nameless("a.example")?, Some(&session))?.ping()?;
+    let plain = open(server, &Credentials::default(), None)?;
+    open(server, &named(&ca, "bob")?, Some(plain.session()))?.ping()?;
+    ensemble.passed()
+}
+
+#[test]
+fn large_requests_and_answers_fill_the_socket_and_arrive_whole() -> Result<()> {
+    let _alone = crate::alone("megabytes through TLS");
+    let ca = Authority::new("ca")?;
+    let ensemble = start(&ca, "")?;
+    let mut client = open(&ensemble.servers[0], &named(&ca, "alice")?, None)?;
+    let data: Vec<u8> = (0..1_000_000_u32).map(|n| (n % 251) as u8).collect();
+    ensure!(
+        client
+            .call(&Request::create(
+                "/big",
+                &data,
+                &[Acl::open()],
+                flags::PERSISTENT
+            ))?
+            .err
+            == 0
+    );
+    for reply in client.pipeline(&vec![Request::get("/big"); 30])? {
+        ensure!(reply.read::<bytes::Bytes>()? == data);
+    }
+    client.close()?;
+    ensemble.passed()
+}
+
+#[test]
+fn broken_stores_are_reported_and_change_nothing_and_a_dropped_ca_counts_no_more() -> Result<()> {
+    let _alone = crate::alone("stores that change");
+    let (old, new) = (Authority::new("old")?, Authority::new("new")?);
+    let ensemble = start(&old, "")?;
+    let server = &ensemble.servers[0];
+    let wait_until_unusable = |value: &str| {
+        let is_it =
+            |line: &str| line.contains("certificate_files_unusable") && line.ends_with(value);
+        wait_for("the metric", MAX_WAIT, || {
+            Ok(four_letter_word(server.address(), "mntr")?
+                .lines()
+                .any(is_it)
+                .then_some(()))
+        })
+    };
+    let own = new.issue("server", &["127.0.0.1"])?;
+    fs::write(server.dir().join("keyStore.pem"), &own[..own.len() / 2])?;
+    wait_until_unusable("\t1")?;
+    ensure!(
+        server
+            .log()
+            .contains("keyStore.pem: cannot be used for TLS")
+    );
+    let mut early = open(server, &named(&old, "alice")?, None)?;
+
+    pki::write_stores(server.dir(), &own, &new.pem(), &[])?;
+    let bob = named(&new, "bob")?;
+    wait_for("the new CA", MAX_WAIT, || Ok(open(server, &bob, None).ok()))?;
+    wait_until_unusable("\t0")?;
+    let outdated = Credentials {
+        tls: Some(pki::caller(&old.issue("alice", &[])?, &new.pem())?),
+        sasl: false,
+    };
+    ensure!(open(server, &outdated, None).is_err());
+    early.ping()?;
+    ensemble.passed()
+}
+
+#[test]
+fn plain_connections_can_be_limited_to_some_networks() -> Result<()> {
+    let _alone = crate::alone("client.plainFrom");
+    let ca = Authority::new("ca")?;
+    let mut ensemble = start(&ca, "")?;
+    let server = ensemble.server(1);
+    server.kill()?;
+    let stores = pki::write_stores(
+        server.dir(),
+        &ca.issue("server", &["127.0.0.1"])?,
+        &ca.pem(),
+        &["ssl."],
+    )?;
+    server.set(&format!(
+        "{stores}client.portUnification=true\nclient.plainFrom=10.0.0.0/8\n"
+    ))?;
+    server.start()?;
+    let alice = named(&ca, "alice")?;
+    wait_for(
+        "a session",
+        MAX_WAIT,
+        || Ok(open(server, &alice, None).ok()),
+    )?;
+    ensure!(open(server, &Credentials::default(), None).is_err() && server.srvr().is_none());
+    ensemble.passed()
+}
+
+#[test]
+fn the_java_client_and_curator_work_with_every_kind_of_store_and_identity() -> Result<()> {
+    let _alone = crate::alone("the Java client with TLS and SASL");
+    e2e::tools::genuine_clients(&["java"])
+}

@@ -1,0 +1,101 @@
+//! Kerberos principals and keytabs. The exchange itself is in `gssapi`, which only a build with the feature `kerberos` has.
+
+use std::path::PathBuf;
+
+#[cfg(not(feature = "kerberos"))]
+use crate::{Exchange, Failure};
+
+/// A server's own Kerberos identity.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Keytab {
+    /// The file with its keys.
+    pub path: PathBuf,
+    /// Its name, such as `zookeeper/host@REALM`.
+    pub principal: String,
+}
+
+/// The parts of a principal that are left out of a client's identity.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Shortening {
+    /// True if `hbase/host@REALM` becomes `hbase@REALM`.
+    pub without_host: bool,
+    /// True if it becomes `hbase/host`.
+    pub without_realm: bool,
+}
+
+impl Keytab {
+    /// True if this build can use Kerberos.
+    pub const IS_SUPPORTED: bool = cfg!(feature = "kerberos");
+
+    /// The identity of a client with this principal. One of another realm than this server's keeps its whole name: `hbase@OTHER`
+    /// must not become `hbase`.
+    #[must_use]
+    pub fn identity(&self, principal: &str, shortening: Shortening) -> String {
+        let own_realm = self.principal.rsplit_once('@').map(|(_, realm)| realm);
+        let parts = principal
+            .rsplit_once('@')
+            .filter(|(_, realm)| Some(*realm) == own_realm && !principal.contains('\\'));
+        let Some((name, realm)) = parts else {
+            return principal.to_owned();
+        };
+        let name = match name.split_once('/') {
+            Some((user, _host)) if shortening.without_host => user,
+            _ => name,
+        };
+        match shortening.without_realm {
+            true => name.to_owned(),
+            false => format!("{name}@{realm}"),
+        }
+    }
+
+    /// The host in the principal of another server. `None` if there is none, or if the realm is not this server's.
+    #[must_use]
+    pub fn host_of<'a>(&self, principal: &'a str) -> Option<&'a str> {
+        let (name, realm) = principal.rsplit_once('@')?;
+        let (_, host) = name.split_once('/')?;
+        (self.principal.rsplit_once('@')?.1 == realm).then_some(host)
+    }
+}
+
+#[cfg(not(feature = "kerberos"))]
+impl Keytab {
+    pub(crate) fn accept(&self) -> Result<Box<dyn Exchange>, Failure> {
+        Err("this build has no Kerberos".into())
+    }
+
+    pub(crate) fn initiate(&self, _principal: &str) -> Result<Box<dyn Exchange>, Failure> {
+        self.accept()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_principals_of_the_own_realm_are_shortened() {
+        let own = Keytab {
+            path: "k".into(),
+            principal: "zookeeper/a@HOME".into(),
+        };
+        let identity = |principal, without_host, without_realm| {
+            own.identity(
+                principal,
+                Shortening {
+                    without_host,
+                    without_realm,
+                },
+            )
+        };
+        assert_eq!(identity("hbase/b@HOME", false, false), "hbase/b@HOME");
+        assert_eq!(identity("hbase/b@HOME", true, false), "hbase@HOME");
+        assert_eq!(identity("hbase/b@HOME", false, true), "hbase/b");
+        assert_eq!(identity("hbase/b@HOME", true, true), "hbase");
+        assert_eq!(identity("hbase/b@OTHER", true, true), "hbase/b@OTHER");
+        assert_eq!(identity(r"hbase\@HOME", true, true), r"hbase\@HOME");
+        assert_eq!(
+            ["zk/b@HOME", "zk@HOME", "zk/b@OTHER"].map(|it| own.host_of(it)),
+            [Some("b"), None, None]
+        );
+    }
+}

@@ -1,0 +1,387 @@
+//! The settings for identities: how clients and servers prove who they are, and who may do everything (docs/protocol.md §10).
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use node_core::member::session::Secret;
+use node_core::proto::data::Id;
+use node_core::replica::acl::{DigestScheme, Hash};
+use sasl::jaas::Jaas;
+use sasl::{Acceptor, Initiator, Keytab, Password, Service, Shortening};
+
+use super::values::{Values, read_bytes};
+use super::{ConfigError, FourLetterWords, Place, Problem};
+
+/// Rights of clients.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Access {
+    /// True if ACLs are not checked.
+    pub skip_acl: bool,
+    /// The scheme `digest`; `None` if it is off.
+    pub digest: Option<DigestScheme>,
+    /// The identities of the schemes `sasl` and `x509` that may do everything.
+    pub super_users: Vec<Id>,
+    /// A client must have an identity of one of these schemes. Empty if it needs none.
+    pub required_schemes: Vec<String>,
+    /// Secret from which passwords of sessions are derived; `None` to use the session's id alone, as Apache does.
+    pub session_secret: Option<Secret>,
+    /// The four-letter words that are answered.
+    pub four_letter_words: FourLetterWords,
+}
+
+/// Settings for SASL.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Sasl {
+    /// Checks clients; `None` if they cannot use SASL.
+    pub clients: Option<Arc<Acceptor>>,
+    /// True if a client may stay after a failed exchange.
+    pub keeps_failed_clients: bool,
+    /// Turns a client's principal into its identity.
+    pub shortening: Shortening,
+    /// Checks other servers; `None` if they cannot use SASL.
+    pub servers: Option<Arc<Acceptor>>,
+    /// True if they must.
+    pub is_required_of_servers: bool,
+    /// This server's own proof; `None` if it gives none.
+    pub learner: Option<Initiator>,
+    /// The principal of the other servers, with `_HOST` for the host of each.
+    pub server_principal: String,
+}
+
+impl Access {
+    /// True if a client with these identities may send requests.
+    #[must_use]
+    pub fn is_enough(&self, ids: &[Id]) -> bool {
+        self.required_schemes.is_empty()
+            || ids
+                .iter()
+                .any(|id| self.required_schemes.contains(&id.scheme))
+    }
+
+    /// True if this scheme is among those that are required.
+    #[must_use]
+    pub fn requires(&self, scheme: &str) -> bool {
+        self.required_schemes
+            .iter()
+            .any(|required| required == scheme)
+    }
+
+    /// The identities that a client gets for a name that it has proved by SASL or by a certificate.
+    #[must_use]
+    pub fn identities(&self, scheme: &str, name: String) -> Vec<Id> {
+        let id = Id {
+            scheme: scheme.into(),
+            id: name,
+        };
+        let all_rights = self
+            .super_users
+            .contains(&id)
+            .then(node_core::replica::acl::super_id);
+        all_rights.into_iter().chain([id]).collect()
+    }
+}
+
+impl Sasl {
+    /// The variables that the Kerberos library needs in the environment to find this server's keys.
+    #[must_use]
+    pub fn environment(&self) -> Vec<(&'static str, PathBuf)> {
+        let accepting = self
+            .keytabs()
+            .next()
+            .map(|keytab| ("KRB5_KTNAME", keytab.path.clone()));
+        let initiating = match &self.learner {
+            // The tickets stay in this process.
+            Some(Initiator::Kerberos(keytab)) => vec![
+                ("KRB5_CLIENT_KTNAME", keytab.path.clone()),
+                ("KRB5CCNAME", "MEMORY:zookeeper".into()),
+            ],
+            Some(Initiator::Digest(..)) | None => Vec::new(),
+        };
+        accepting.into_iter().chain(initiating).collect()
+    }
+
+    /// Fails if a keytab lacks the key of its principal. Needs the [`environment`](Self::environment).
+    pub fn check_keytabs(&self) -> Result<(), ConfigError> {
+        for acceptor in self.clients.iter().chain(&self.servers) {
+            if let (Some(keytab), Err(why)) = (acceptor.keytab(), acceptor.begin(Service::Clients))
+            {
+                let place = Place {
+                    path: keytab.path.clone(),
+                    line: None,
+                };
+                let text = format!("cannot be used for {}: {why}", keytab.principal);
+                return Err(ConfigError::Problems(vec![Problem { place, text }]));
+            }
+        }
+        Ok(())
+    }
+
+    fn keytabs(&self) -> impl Iterator<Item = &Keytab> {
+        self.clients
+            .iter()
+            .chain(&self.servers)
+            .filter_map(|acceptor| acceptor.keytab())
+    }
+}
+
+/// Minimum length of the secret, because a shorter one can be guessed.
+const SECRET_CHARACTERS: usize = 16;
+
+const JAAS_FILE: &str = "java.security.auth.login.config";
+
+pub(super) fn access(values: &mut Values) -> Access {
+    let session_secret = secret(values, "sessionSecret");
+    if session_secret
+        .as_ref()
+        .is_some_and(|text| text.len() < SECRET_CHARACTERS)
+    {
+        let text = format!(
+            "sessionSecret must have at least {SECRET_CHARACTERS} random characters, the same on all servers"
+        );
+        values.problem(values.line("sessionSecret"), text);
+    }
+    let skip_acl = values.flag("skipACL");
+    if skip_acl {
+        values.warn(
+            values.line("skipACL"),
+            "skipACL=yes: every client may read and change everything",
+        );
+    }
+    let named = |scheme: &str, id: String| Id {
+        scheme: scheme.into(),
+        id,
+    };
+    let by_sasl = values
+        .text("superUser")
+        .into_iter()
+        .chain(values.family("superUser.").map(|entry| entry.value.clone()));
+    let by_x509 = values
+        .text("X509AuthenticationProvider.superUser")
+        .map(|name| named("x509", name));
+    let super_users = by_sasl
+        .map(|name| named("sasl", name))
+        .chain(by_x509)
+        .collect();
+    check_providers(values);
+    Access {
+        skip_acl,
+        digest: digest(values),
+        super_users,
+        required_schemes: required_schemes(values),
+        session_secret: session_secret.as_deref().map(Secret::new),
+        four_letter_words: four_letter_words(
+            &values.text("4lw.commands.whitelist").unwrap_or_default(),
+        ),
+    }
+}
+
+/// The value of a key, or the content of the file that the key with `Path` at its end names.
+fn secret(values: &mut Values, key: &str) -> Option<String> {
+    let path_key = format!("{key}Path");
+    let Some(path) = values.text(&path_key) else {
+        return values.text(key);
+    };
+    text_of(values, &path_key, Path::new(&path)).map(|text| text.trim().to_owned())
+}
+
+fn text_of(values: &mut Values, key: &str, path: &Path) -> Option<String> {
+    let bytes = read_bytes(path)
+        .inspect_err(|error| values.problem(values.line(key), format!("{key}: {error}")));
+    Some(String::from_utf8_lossy(&bytes.ok()?).into_owned())
+}
+
+fn digest(values: &mut Values) -> Option<DigestScheme> {
+    const KEY: &str = "DigestAuthenticationProvider.superDigest";
+    let super_digest = secret(values, KEY);
+    if super_digest
+        .as_ref()
+        .is_some_and(|digest| !digest.starts_with("super:"))
+    {
+        let text = format!(
+            "{KEY} must have the form super:DIGEST, with the base64 of the SHA-1 of super:PASSWORD"
+        );
+        values.problem(values.line(KEY), text);
+    }
+    let hash = match values.word("DigestAuthenticationProvider.digestAlg") {
+        Some("SHA-256" | "SHA256") => Hash::Sha256,
+        Some("SHA-384" | "SHA384") => Hash::Sha384,
+        Some("SHA-512" | "SHA512") => Hash::Sha512,
+        Some("SHA3-256") => Hash::Sha3_256,
+        Some("SHA3-384") => Hash::Sha3_384,
+        Some("SHA3-512") => Hash::Sha3_512,
+        _ => Hash::Sha1,
+    };
+    values
+        .flag("DigestAuthenticationProvider.enabled")
+        .then_some(DigestScheme { hash, super_digest })
+}
+
+/// The usual schemes are always there, and no others can be added.
+fn check_providers(values: &mut Values) {
+    let is_built_in = |class: &str| {
+        let kind = class
+            .rsplit('.')
+            .next()
+            .and_then(|name| name.strip_suffix("AuthenticationProvider"));
+        matches!(kind, Some("SASL" | "X509" | "Digest" | "IP"))
+    };
+    let foreign: Vec<_> = values
+        .family("authProvider.")
+        .filter(|entry| !is_built_in(&entry.value))
+        .cloned()
+        .collect();
+    for entry in foreign {
+        let text = format!(
+            "{} has no effect: this server cannot load Java classes, so authentication with that scheme fails",
+            entry.key
+        );
+        values.warn(Some(entry.line), text);
+    }
+}
+
+fn required_schemes(values: &mut Values) -> Vec<String> {
+    let (only_sasl, is_enabled) = (
+        values.flag("sessionRequireClientSASLAuth"),
+        values.flag("enforce.auth.enabled"),
+    );
+    if let Some(line) = values
+        .line("enforce.auth.schemes")
+        .filter(|_| only_sasl || !is_enabled)
+    {
+        let why = if only_sasl {
+            "sessionRequireClientSASLAuth overrides it"
+        } else {
+            "set enforce.auth.enabled=true"
+        };
+        values.warn(
+            Some(line),
+            format!("enforce.auth.schemes has no effect: {why}"),
+        );
+    }
+    if only_sasl || !is_enabled {
+        return Vec::from_iter(only_sasl.then(|| "sasl".into()));
+    }
+    let text = values.text("enforce.auth.schemes").unwrap_or_default();
+    let schemes: Vec<String> = text
+        .split(',')
+        .map(|scheme| scheme.trim().to_owned())
+        .collect();
+    if !schemes
+        .iter()
+        .all(|scheme| ["sasl", "x509", "digest", "ip"].contains(&&**scheme))
+    {
+        let line = values
+            .line("enforce.auth.schemes")
+            .or(values.line("enforce.auth.enabled"));
+        values.problem(line, "enforce.auth.enabled needs enforce.auth.schemes, a list of some of: sasl, x509, digest, ip");
+    }
+    schemes
+}
+
+fn four_letter_words(list: &str) -> FourLetterWords {
+    let mut words: Vec<String> = list.split(',').map(|word| word.trim().to_owned()).collect();
+    if words.iter().any(|word| word == "*") {
+        return FourLetterWords::All;
+    }
+    words.retain(|word| !word.is_empty());
+    if !words.iter().any(|word| word == "srvr") {
+        words.push("srvr".to_owned());
+    }
+    FourLetterWords::Only(words)
+}
+
+pub(super) fn sasl(values: &mut Values, access: &Access) -> Sasl {
+    let [is_enabled, as_learner, as_server] =
+        ["enableSasl", "learnerRequireSasl", "serverRequireSasl"]
+            .map(|end| values.flag(&format!("quorum.auth.{end}")));
+    if as_learner && !is_enabled || as_server && !as_learner {
+        let text = "quorum.auth.serverRequireSasl needs quorum.auth.learnerRequireSasl, and that needs quorum.auth.enableSasl";
+        values.problem(
+            values
+                .line("quorum.auth.serverRequireSasl")
+                .or(values.line("quorum.auth.learnerRequireSasl")),
+            text,
+        );
+    }
+    let Some(jaas) = jaas(values, is_enabled || access.requires("sasl")) else {
+        return Sasl::default();
+    };
+    let has_clients =
+        access.requires("sasl") || values.line("sasl.serverconfig").is_some() || jaas.has("Server");
+    let mut clients = has_clients
+        .then(|| section(values, "sasl.serverconfig", |name| jaas.acceptor(name)))
+        .flatten();
+    if let (Some(Acceptor::Digest(users)), Some(password)) = (
+        &mut clients,
+        values.text("SASLAuthenticationProvider.superPassword"),
+    ) {
+        users.insert("super".into(), Password(password));
+    }
+    let servers = is_enabled.then(|| {
+        section(values, "quorum.auth.server.saslLoginContext", |name| {
+            jaas.acceptor(name)
+        })
+    });
+    let learner = as_learner.then(|| {
+        section(values, "quorum.auth.learner.saslLoginContext", |name| {
+            jaas.initiator(name)
+        })
+    });
+    let sasl = Sasl {
+        clients: clients.map(Arc::new),
+        keeps_failed_clients: values.flag("allowSaslFailedClients"),
+        shortening: Shortening {
+            without_host: values.flag("kerberos.removeHostFromPrincipal"),
+            without_realm: values.flag("kerberos.removeRealmFromPrincipal"),
+        },
+        servers: servers.flatten().map(Arc::new),
+        is_required_of_servers: as_server,
+        learner: learner.flatten(),
+        server_principal: values
+            .text("quorum.auth.kerberos.servicePrincipal")
+            .unwrap_or_default(),
+    };
+    if let [first, second] = sasl.keytabs().collect::<Vec<_>>()[..]
+        && first.path != second.path
+    {
+        values.problem(values.line(JAAS_FILE), "the sections for clients and for servers must name the same keyTab; merge the two with ktutil");
+    }
+    sasl
+}
+
+fn jaas(values: &mut Values, is_needed: bool) -> Option<Jaas> {
+    let Some(path) = values.text(JAAS_FILE).map(PathBuf::from) else {
+        if is_needed {
+            values.problem(
+                None,
+                format!(
+                    "SASL needs a JAAS file; add a line like {JAAS_FILE}=/etc/zookeeper/jaas.conf"
+                ),
+            );
+        }
+        return None;
+    };
+    let parsed = Jaas::parse(&text_of(values, JAAS_FILE, &path)?);
+    let problem = |error: sasl::jaas::SyntaxError| Problem {
+        place: Place {
+            path,
+            line: Some(error.line),
+        },
+        text: error.to_string(),
+    };
+    parsed
+        .map_err(|error| values.problems.push(problem(error)))
+        .ok()
+}
+
+/// Reads the section of the JAAS file that `key` names.
+fn section<T>(
+    values: &mut Values,
+    key: &str,
+    read: impl Fn(&str) -> Result<T, String>,
+) -> Option<T> {
+    let found = read(&values.text(key).unwrap_or_default());
+    found
+        .map_err(|why| values.problem(values.line(JAAS_FILE), format!("in the JAAS file, {why}")))
+        .ok()
+}

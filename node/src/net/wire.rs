@@ -1,0 +1,130 @@
+//! A connection between two servers, with or without TLS, before any message of the protocol.
+
+use std::io;
+use std::time::Duration;
+
+use node_core::limits::{self, Limit};
+use rustls::pki_types::{CertificateDer, ServerName};
+use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
+use tokio::net::TcpStream;
+use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream};
+
+use crate::config::tls::Accepts;
+use crate::shared::Shared;
+
+/// The connection.
+pub(super) enum Wire {
+    Plain(TcpStream),
+    Tls(Box<TlsStream<TcpStream>>),
+}
+
+/// The receiving side of a [`Wire`].
+pub(super) type Reading = Box<dyn AsyncRead + Send + Unpin>;
+
+/// The sending side of a [`Wire`]. TLS may hold bytes back until they are flushed.
+pub(super) type Writing = Box<dyn AsyncWrite + Send + Unpin>;
+
+/// Both sides.
+pub(super) trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
+
+impl<T: AsyncRead + AsyncWrite + Send + Unpin> Stream for T {}
+
+impl Wire {
+    /// Does the handshake with a caller, if the port and the caller's first byte ask for one.
+    pub(super) async fn accept(shared: &Shared, stream: TcpStream) -> io::Result<Self> {
+        let Some(certificates) = &shared.certificates.servers else {
+            return Ok(Self::Plain(stream));
+        };
+        if !web::begins_with_tls(&stream).await? {
+            return match shared.config.tls.server_ports {
+                Accepts::Plain | Accepts::Both => Ok(Self::Plain(stream)),
+                Accepts::Tls => Err(io::Error::new(
+                    io::ErrorKind::InvalidData,
+                    "it does not use TLS",
+                )),
+            };
+        }
+        stream.set_nodelay(true)?;
+        let stream = TlsAcceptor::from(certificates.current().server.clone())
+            .accept(stream)
+            .await?;
+        Ok(Self::Tls(Box::new(stream.into())))
+    }
+
+    /// Connects to another server. With TLS, its certificate must name `host`.
+    pub(super) async fn dial(shared: &Shared, host: &str, port: u16) -> io::Result<Self> {
+        let own = shared.status.lock().own_address;
+        let stream = super::call(own, host, port).await?;
+        stream.set_nodelay(true)?;
+        if !shared.config.tls.dials {
+            return Ok(Self::Plain(stream));
+        }
+        let config = shared
+            .certificates
+            .servers
+            .as_ref()
+            .and_then(|it| it.current().client.clone());
+        let connector = TlsConnector::from(
+            config.expect("a server that dials TLS has started with a trust store"),
+        );
+        let name = ServerName::try_from(host.to_owned()).map_err(io::Error::other)?;
+        let stream = connector.connect(name, stream).await.inspect_err(|error| {
+            shared.metrics.reached(
+                Limit::Tls,
+                &format!("{host}:{port}, which this server has called: {error}"),
+            );
+        })?;
+        Ok(Self::Tls(Box::new(stream.into())))
+    }
+
+    /// The other server's certificate, if there is TLS. It is trusted, but may be anybody's.
+    pub(super) fn certificate(&self) -> Option<&CertificateDer<'static>> {
+        match self {
+            Self::Plain(_) => None,
+            Self::Tls(stream) => stream.get_ref().1.peer_certificates()?.first(),
+        }
+    }
+
+    pub(super) fn socket(&self) -> &TcpStream {
+        match self {
+            Self::Plain(stream) => stream,
+            Self::Tls(stream) => stream.get_ref().0,
+        }
+    }
+
+    pub(super) fn stream(&mut self) -> &mut dyn Stream {
+        match self {
+            Self::Plain(stream) => stream,
+            Self::Tls(stream) => stream,
+        }
+    }
+
+    pub(super) async fn send(&mut self, bytes: &[u8]) -> io::Result<()> {
+        crate::link::send(self.stream(), bytes).await
+    }
+
+    pub(super) fn split(self) -> (Reading, Writing) {
+        match self {
+            Self::Plain(stream) => {
+                let (read, write) = stream.into_split();
+                (Box::new(read), Box::new(write))
+            }
+            Self::Tls(stream) => {
+                let (read, write) = tokio::io::split(*stream);
+                (Box::new(read), Box::new(write))
+            }
+        }
+    }
+
+    /// Closes so that the other side gets all that was sent. Java sends more after a handshake of TLS 1.3, and gives up the
+    /// connection unread if that fails.
+    pub(super) async fn hang_up(self) {
+        let Self::Tls(mut stream) = self else { return };
+        let close = async {
+            stream.shutdown().await?;
+            tokio::io::copy(&mut stream, &mut tokio::io::sink()).await
+        };
+        // However it ends, the connection is closed.
+        let _ = tokio::time::timeout(Duration::from_millis(limits::LINK_CLOSE_MS), close).await;
+    }
+}

@@ -1,0 +1,232 @@
+//! Turns a key store, a trust store and rules into configurations for both ends of a connection.
+
+use std::sync::Arc;
+
+use rustls::client::Resumption;
+use rustls::crypto::{CryptoProvider, ring};
+use rustls::pki_types::CertificateDer;
+use rustls::server::NoServerSessionStorage;
+use rustls::sign::{CertifiedKey, SingleCertAndKey};
+use rustls::version::{TLS12, TLS13};
+use rustls::{
+    ClientConfig, ServerConfig, SignatureAlgorithm, SupportedCipherSuite, SupportedProtocolVersion,
+};
+use sha2::{Digest, Sha256};
+
+use crate::keys::with_point;
+use crate::names::{parse, subject};
+use crate::trust::Trust;
+use crate::{Error, Store};
+
+/// One side of TLS connections. It never resumes a session, so each caller is judged by the trust store as it is now.
+#[derive(Debug)]
+pub struct Endpoint {
+    /// For accepting connections.
+    pub server: Arc<ServerConfig>,
+    /// For dialling; `None` without a trust store.
+    pub client: Option<Arc<ClientConfig>>,
+    /// The certificate that this side shows.
+    pub own: Summary,
+    /// The certificates of the trust store.
+    pub trusted: Vec<Summary>,
+}
+
+/// The facts about a certificate that an administrator asks for.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Summary {
+    /// Its [`subject`].
+    pub subject: String,
+    /// The SHA-256 of its DER form, in hex.
+    pub fingerprint: String,
+    /// The start of its validity, in seconds since 1970.
+    pub not_before_s: i64,
+    /// The end of its validity.
+    pub not_after_s: i64,
+}
+
+/// The terms on which connections are made.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Rules {
+    /// The allowed versions.
+    pub versions: Vec<Version>,
+    /// The allowed cipher suites, by Java's names; `None` for all that are supported.
+    pub suites: Option<Vec<String>>,
+    /// The demand on callers.
+    pub client_auth: ClientAuth,
+}
+
+/// A version of TLS.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Version {
+    /// TLS 1.2.
+    Tls12,
+    /// TLS 1.3.
+    Tls13,
+}
+
+/// The values of `ssl.clientAuth`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ClientAuth {
+    /// A caller must show a trusted certificate.
+    Need,
+    /// A caller may show none, but one that it shows must be trusted.
+    Want,
+    /// Callers are not asked.
+    None,
+}
+
+impl Endpoint {
+    /// Fails unless a handshake can succeed with these stores and rules.
+    pub fn new(keys: Store, trusted: Option<Store>, rules: &Rules) -> Result<Self, Error> {
+        let own = certified_key(keys, &ring::default_provider())?;
+        let (provider, versions) = rules.for_key(own.key.algorithm())?;
+        let certificates = trusted.map(|store| store.certificates).unwrap_or_default();
+        let summaries = certificates.iter().map(summary).collect::<Result<_, _>>()?;
+        let trust =
+            |all| Trust::new(all, &provider, rules.client_auth == ClientAuth::Need).map(Arc::new);
+        let trust = Some(certificates)
+            .filter(|all| !all.is_empty())
+            .map(trust)
+            .transpose()?;
+        let own_summary = summary(&own.cert[0])?;
+        let own = Arc::new(SingleCertAndKey::from(own));
+
+        let server = ServerConfig::builder_with_provider(provider.clone())
+            .with_protocol_versions(&versions)
+            .map_err(|_| Error::NoSuite)?;
+        let server = match rules.client_auth {
+            ClientAuth::None => server.with_no_client_auth(),
+            ClientAuth::Need | ClientAuth::Want => server.with_client_cert_verifier(
+                trust
+                    .clone()
+                    .ok_or_else(|| Error::Trust("has no certificate".into()))?,
+            ),
+        };
+        let mut server = server.with_cert_resolver(own.clone());
+        server.session_storage = Arc::new(NoServerSessionStorage {});
+        server.send_tls13_tickets = 0;
+        // The supported suites begin with AES, which processors do fastest.
+        server.ignore_client_order = true;
+
+        let client = ClientConfig::builder_with_provider(provider)
+            .with_protocol_versions(&versions)
+            .map_err(|_| Error::NoSuite)?;
+        let client = trust.map(|trust| {
+            let mut client = client
+                .dangerous()
+                .with_custom_certificate_verifier(trust)
+                .with_client_cert_resolver(own);
+            client.resumption = Resumption::disabled();
+            Arc::new(client)
+        });
+        Ok(Self {
+            server: Arc::new(server),
+            client,
+            own: own_summary,
+            trusted: summaries,
+        })
+    }
+}
+
+impl Rules {
+    /// The allowed suites, and the versions that have one of them. Otherwise both sides might choose TLS 1.3 and find no suite for it.
+    fn for_key(
+        &self,
+        key: SignatureAlgorithm,
+    ) -> Result<(Arc<CryptoProvider>, Vec<&'static SupportedProtocolVersion>), Error> {
+        let mut provider = ring::default_provider();
+        let mut versions: Vec<_> = self.versions.iter().map(|it| it.in_rustls()).collect();
+        let is_named = |suite: &_| {
+            self.suites
+                .as_ref()
+                .is_none_or(|names| names.contains(&java_name(suite)))
+        };
+        let suites = &mut provider.cipher_suites;
+        suites.retain(|suite| versions.contains(&suite.version()) && is_named(suite));
+        if !suites
+            .iter()
+            .any(|suite| suite.usable_for_signature_algorithm(key))
+        {
+            return Err(Error::NoSuite);
+        }
+        versions.retain(|version| suites.iter().any(|suite| suite.version() == *version));
+        Ok((Arc::new(provider), versions))
+    }
+}
+
+impl Version {
+    fn in_rustls(self) -> &'static SupportedProtocolVersion {
+        match self {
+            Self::Tls12 => &TLS12,
+            Self::Tls13 => &TLS13,
+        }
+    }
+}
+
+/// True if the cipher suite with this Java name can be used.
+#[must_use]
+pub fn is_supported_suite(name: &str) -> bool {
+    ring::ALL_CIPHER_SUITES
+        .iter()
+        .any(|suite| java_name(suite) == name)
+}
+
+fn java_name(suite: &SupportedCipherSuite) -> String {
+    suite
+        .suite()
+        .as_str()
+        .unwrap_or_default()
+        .replace("TLS13_", "TLS_")
+}
+
+/// The first key of a store, with its certificate and that one's issuers. The store may hold them in any order, and others besides.
+fn certified_key(store: Store, provider: &CryptoProvider) -> Result<CertifiedKey, Error> {
+    let Store {
+        keys,
+        mut certificates,
+    } = store;
+    let key = keys.into_iter().next().ok_or(Error::NoKey)?;
+    let points = certificates
+        .iter()
+        .filter_map(parse)
+        .map(|it| it.public_key().subject_public_key.data.to_vec());
+    let mut forms = [key.clone_key()]
+        .into_iter()
+        .chain(points.filter_map(|point| with_point(&key, &point)));
+    let key = forms
+        .find_map(|key| provider.key_provider.load_private_key(key).ok())
+        .ok_or(Error::UnsupportedKey)?;
+    let public = key.public_key().ok_or(Error::UnsupportedKey)?;
+    let mut next = certificates
+        .iter()
+        .position(|it| parse(it).is_some_and(|it| it.public_key().raw == &*public));
+    let mut chain = Vec::new();
+    while let Some(at) = next {
+        let certificate = certificates.remove(at);
+        let issuer = parse(&certificate)
+            .filter(|it| it.issuer() != it.subject())
+            .map(|it| it.issuer().as_raw().to_vec());
+        next = issuer.and_then(|issuer| {
+            certificates
+                .iter()
+                .position(|it| parse(it).is_some_and(|it| it.subject().as_raw() == issuer))
+        });
+        chain.push(certificate);
+    }
+    match chain.is_empty() {
+        true => Err(Error::NoCertificate),
+        false => Ok(CertifiedKey::new(chain, key)),
+    }
+}
+
+fn summary(certificate: &CertificateDer<'_>) -> Result<Summary, Error> {
+    let both = subject(certificate).zip(parse(certificate));
+    let (subject, parsed) =
+        both.ok_or_else(|| Error::Malformed("a certificate is not X.509".into()))?;
+    Ok(Summary {
+        subject,
+        fingerprint: hex::encode(Sha256::digest(certificate)),
+        not_before_s: parsed.validity().not_before.timestamp(),
+        not_after_s: parsed.validity().not_after.timestamp(),
+    })
+}

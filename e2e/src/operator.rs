@@ -33,6 +33,8 @@ pub struct Manifest {
     pub observers: u32,
     /// Keys of `zoo.cfg`.
     pub config: BTreeMap<String, u32>,
+    /// The value of `spec.tls` in YAML. A status does not show it.
+    pub tls: Option<String>,
 }
 
 impl Manifest {
@@ -43,6 +45,7 @@ impl Manifest {
             voters,
             observers,
             config: BTreeMap::new(),
+            tls: None,
         }
     }
 
@@ -57,9 +60,11 @@ impl Manifest {
         } else {
             format!("  config:\n{config}")
         };
+        let tls = self.tls.iter().map(|tls| format!("  tls: {tls}\n"));
+        let tls: String = tls.collect();
         format!(
             "apiVersion: zookeeper.ensemble.dev/v1alpha1\nkind: ZooKeeperEnsemble\nmetadata:\n  name: {name}\nspec:\n  \
-             voters:\n    replicas: {}\n  observers:\n    replicas: {}\n{config}",
+             voters:\n    replicas: {}\n  observers:\n    replicas: {}\n{config}{tls}",
             self.voters, self.observers
         )
     }
@@ -89,6 +94,10 @@ pub struct Status {
     pub at_rest: bool,
     /// Summary of the current plan.
     pub summary: String,
+    /// The number of the edit that this status describes.
+    pub generation: u32,
+    /// `status.tls`.
+    pub tls: Value,
 }
 
 impl Status {
@@ -213,7 +222,11 @@ impl Operator {
                 return Ok(None);
             };
             look(&status);
-            Ok((status.at_rest && status.manifest == *manifest).then_some(status))
+            let shown = Manifest {
+                tls: None,
+                ..manifest.clone()
+            };
+            Ok((status.at_rest && status.manifest == shown).then_some(status))
         })
         .with_context(|| self.log())
     }
@@ -252,6 +265,12 @@ impl Operator {
             }
         }
         Ok(pids)
+    }
+
+    /// The folder with the members and the certificates.
+    #[must_use]
+    pub fn dir(&self) -> PathBuf {
+        self.home.join("state")
     }
 
     /// The port of a member's metrics. Returns `None` if the member has no `zoo.cfg` yet.
@@ -356,6 +375,7 @@ fn status(value: &Value) -> Result<Option<Status>> {
         config: config
             .map(|(key, value)| (text(key), number(value)))
             .collect(),
+        tls: None,
     };
     let member = |value: &Value| -> Result<Member> {
         let address = text(&value["clientAddress"]).replace("localhost", "127.0.0.1");
@@ -389,6 +409,8 @@ fn status(value: &Value) -> Result<Option<Status>> {
         members,
         at_rest: ready && current && summary == "At rest",
         summary,
+        generation: number(&status["observedGeneration"]),
+        tls: status["tls"].clone(),
     }))
 }
 

@@ -4,6 +4,7 @@ use std::future::Future;
 
 use thiserror::Error;
 
+use crate::certificates::MintError;
 use crate::crd::ZooKeeperEnsembleStatus;
 use crate::observed::Observed;
 use crate::plan::Step;
@@ -14,7 +15,10 @@ use crate::wanted::desired::Desired;
 /// Observes and changes an ensemble, and publishes its status.
 pub trait Backend {
     /// Reads everything that the planner needs.
-    fn observe(&mut self) -> impl Future<Output = Result<Observed, BackendError>>;
+    fn observe(
+        &mut self,
+        cluster: &Cluster,
+    ) -> impl Future<Output = Result<Observed, BackendError>>;
 
     /// Publishes the status. Does nothing if it has not changed.
     fn publish(
@@ -46,6 +50,9 @@ pub enum BackendError {
     /// The ensemble refused a reconfiguration, or did not answer.
     #[error(transparent)]
     Reconfig(#[from] ReconfigError),
+    /// A certificate could not be made.
+    #[error(transparent)]
+    Mint(#[from] MintError),
     /// A call failed, for example to the API server.
     #[error("{what}: {why}")]
     Call {
@@ -101,7 +108,7 @@ impl BackendError {
             Self::Reconfig(ReconfigError::Refused(_)) => Class::Refused,
             Self::Reconfig(_) => Class::Transport,
             Self::Contradiction(_) => Class::Contradiction,
-            Self::Io { .. } | Self::Refused(_) => Class::Refused,
+            Self::Io { .. } | Self::Mint(_) | Self::Refused(_) => Class::Refused,
         }
     }
 

@@ -5,10 +5,12 @@
 
 pub mod crd;
 pub mod membership;
+pub mod stage;
 
 pub mod observed;
 pub mod wanted;
 
+pub mod certificates;
 pub mod plan;
 pub mod status;
 
@@ -17,6 +19,7 @@ pub mod reconcile;
 
 pub mod monitor;
 
+pub mod contact;
 pub mod kubernetes;
 pub mod local;
 pub mod reconfigure;
@@ -28,10 +31,15 @@ use std::path::Path;
 
 /// The steps from one manifest to another, one per line. Errors have a line for each problem.
 pub fn plan_between(from: Option<&Path>, to: &Path) -> Result<String, Vec<String>> {
-    let to = read_manifest(to)?;
+    let mut to = read_manifest(to)?;
+    to.tls.resume(None, &[]);
     let mut world = observed::Observed::default();
+    let mut renewal: &[&str] = &[];
     if let Some(from) = from {
-        let from = read_manifest(from)?;
+        let mut from = read_manifest(from)?;
+        from.tls.resume(None, &[]);
+        to.tls.stage = from.tls.stage;
+        renewal = plan::renewal(&from.tls, &to.tls);
         plan::carry_out(&from, &wanted::desired::desired(&from), &mut world);
         for member in world.members.values_mut() {
             let [before, now] = [&from, &to].map(|it| it.role(member.role).tolerations());
@@ -41,6 +49,11 @@ pub fn plan_between(from: Option<&Path>, to: &Path) -> Result<String, Vec<String
         }
     }
     let steps = plan::carry_out(&to, &wanted::desired::desired(&to), &mut world);
+    let steps: Vec<String> = renewal
+        .iter()
+        .map(ToString::to_string)
+        .chain(steps.iter().map(ToString::to_string))
+        .collect();
     Ok(match steps.as_slice() {
         [] => "nothing to do\n".into(),
         steps => steps

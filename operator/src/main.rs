@@ -375,7 +375,7 @@ If nothing happens, kubectl describe zookeeperensemble NAME shows the plan, the 
 
 const LOCAL_HELP: &str = "\
 DIR holds status.yaml (the object with its status: members, leader, conditions, plan) and a folder member-N for each
-member with its zoo.cfg, its data, and its log in node.log.
+member with its zoo.cfg, its data, and its log in node.log. With spec.tls, clients find their certificates in tls/client.
 
 A manifest to start with:
   apiVersion: zookeeper.ensemble.dev/v1alpha1

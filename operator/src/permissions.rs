@@ -28,7 +28,12 @@ pub const ENSEMBLES: &[Rule] = &[
     rule("networking.k8s.io", "networkpolicies", OWN),
     rule("monitoring.coreos.com", "podmonitors", OWN),
     // Read by name and never listed, because other Secrets are none of its business.
-    rule("", "secrets", &["get", "create"]),
+    rule("", "secrets", &["get", "create", "update"]),
+    rule(
+        "cert-manager.io",
+        "certificates",
+        &["get", "list", "create", "patch", "delete"],
+    ),
     rule("events.k8s.io", "events", &["create"]),
 ];
 

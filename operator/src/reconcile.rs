@@ -31,7 +31,7 @@ pub async fn pass<B: Backend>(
     now: Now,
     say: &mut dyn FnMut(&Plan),
 ) -> Result<Outcome, BackendError> {
-    let mut observed = backend.observe().await?;
+    let mut observed = backend.observe(cluster).await?;
     observed.unwatched = vigil.is_broken(now);
     let desired = desired(cluster);
     let plan = plan(cluster, &desired, &observed);

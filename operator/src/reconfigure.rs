@@ -1,13 +1,13 @@
 //! Reconfigures the ensemble through a client session, as the superuser. Everything has a timeout.
 
 use std::fs::File;
-use std::io::Read as _;
+use std::io::{self, Read as _};
 use std::time::Duration;
 
 use thiserror::Error;
 use tokio::time::timeout;
-use zookeeper_client::{Client, EnsembleUpdate, Error};
 
+use crate::contact::{CallError, Contact, Record, Session};
 use crate::membership::ServerId;
 
 /// A change of the membership.
@@ -29,8 +29,8 @@ pub enum ReconfigError {
     Connect {
         /// The address of the member.
         address: String,
-        /// The error of the client.
-        error: Error,
+        /// The error of the connection.
+        error: io::Error,
     },
     /// Another change came first. The next observation will show it.
     #[error("the membership has changed since it was read")]
@@ -42,8 +42,8 @@ pub enum ReconfigError {
     #[error("another change of the membership is in progress")]
     InProgress,
     /// The ensemble refused the change.
-    #[error("the ensemble refused the change of its membership: {0}")]
-    Refused(Error),
+    #[error("the ensemble refused the change of its membership: {}", meaning(*.0))]
+    Refused(i32),
     /// No member serves.
     #[error("no member serves, so the membership cannot be changed")]
     Nobody,
@@ -55,19 +55,19 @@ pub enum ReconfigError {
     TimedOut(Duration),
 }
 
-/// Performs an incremental `reconfig` through the first of `addresses` that accepts a session and the password. If there
+/// Performs an incremental `reconfig` through the first of `contacts` that accepts a session and the password. If there
 /// is none, a refused password is reported first: it tells more than a member that cannot be reached.
 pub async fn reconfigure(
-    addresses: &[String],
+    contacts: &[Contact],
     super_password: &str,
     change: &Change,
 ) -> Result<(), ReconfigError> {
     let credentials = format!("super:{super_password}");
     let (mut denied, mut unreached) = (None, None);
     let attempt = async {
-        for address in addresses {
-            match reconfigure_at(address, &credentials, change).await {
-                Err(error @ ReconfigError::Refused(Error::NoAuth)) => denied = Some(error),
+        for contact in contacts {
+            match reconfigure_at(contact, &credentials, change).await {
+                Err(error @ ReconfigError::Refused(NO_AUTH)) => denied = Some(error),
                 Err(error @ ReconfigError::Connect { .. }) => unreached = Some(error),
                 outcome => return Some(outcome),
             }
@@ -83,57 +83,67 @@ pub async fn reconfigure(
 }
 
 async fn reconfigure_at(
-    address: &str,
+    contact: &Contact,
     credentials: &str,
     change: &Change,
 ) -> Result<(), ReconfigError> {
-    let connector = Client::connector()
-        .with_session_timeout(SESSION_TIMEOUT)
-        .with_connection_timeout(SESSION_TIMEOUT)
-        .with_auth("digest", credentials.as_bytes())
-        .with_fail_eagerly();
-    let address = address.to_owned();
-    let client = match connector.connect(&address).await {
-        Ok(client) => client,
-        Err(error) => return Err(ReconfigError::Connect { address, error }),
+    let open = async {
+        let mut session = Session::open(contact).await?;
+        session
+            .log_in(credentials)
+            .await
+            .map_err(io::Error::other)?;
+        Ok(session)
     };
+    let opened = timeout(CONNECT_TIMEOUT, open).await;
+    let opened = opened.unwrap_or_else(|elapsed| Err(io::Error::from(elapsed)));
+    let address = contact.address.clone();
+    let mut session = opened.map_err(|error| ReconfigError::Connect { address, error })?;
     let leaving: Vec<String> = change.leaving.iter().map(ToString::to_string).collect();
-    let update = EnsembleUpdate::Incremental {
-        joinings: change.joining.iter().map(String::as_str),
-        leavings: leaving.iter().map(String::as_str),
-    };
-    match client
-        .update_ensemble(update, i64::try_from(change.from_version).ok())
-        .await
-    {
+    let request = Record::default()
+        .text(&change.joining.join(","))
+        .text(&leaving.join(","));
+    let request = request.text("").long(change.from_version.cast_signed());
+    let answer = session.call(RECONFIG, request).await;
+    session.close().await;
+    match answer {
         Ok(_) => Ok(()),
-        Err(Error::BadVersion) => Err(ReconfigError::Outdated),
-        Err(error) if is_unanswered(&error) => Err(ReconfigError::Lost),
-        Err(Error::UnexpectedErrorCode(NEW_CONFIG_NO_QUORUM)) => Err(ReconfigError::NoQuorum),
-        Err(Error::UnexpectedErrorCode(RECONFIG_IN_PROGRESS)) => Err(ReconfigError::InProgress),
-        Err(error) => Err(ReconfigError::Refused(error)),
+        Err(CallError::Io(_) | CallError::Code(CONNECTION_LOSS | SESSION_EXPIRED)) => {
+            Err(ReconfigError::Lost)
+        }
+        Err(CallError::Code(BAD_VERSION)) => Err(ReconfigError::Outdated),
+        Err(CallError::Code(NEW_CONFIG_NO_QUORUM)) => Err(ReconfigError::NoQuorum),
+        Err(CallError::Code(RECONFIG_IN_PROGRESS)) => Err(ReconfigError::InProgress),
+        Err(CallError::Code(code)) => Err(ReconfigError::Refused(code)),
     }
 }
 
-/// True if the connection or the session ended before the answer. The client reports a reset, or a server that stays silent,
-/// as a custom error.
-fn is_unanswered(error: &Error) -> bool {
-    matches!(
-        error,
-        Error::ConnectionLoss | Error::SessionExpired | Error::ClientClosed | Error::Custom(_)
-    )
+/// An error code in words.
+fn meaning(code: i32) -> String {
+    match code {
+        NO_AUTH => "not authorized".into(),
+        -8 => "bad arguments".into(),
+        -123 => "reconfiguration is disabled".into(),
+        _ => format!("error {code}"),
+    }
 }
 
 /// Generates a random password for the superuser.
-pub fn new_password() -> std::io::Result<String> {
+pub fn new_password() -> io::Result<String> {
     let mut random = [0_u8; 24];
     File::open("/dev/urandom").and_then(|mut file| file.read_exact(&mut random))?;
     Ok(random.iter().map(|byte| format!("{byte:02x}")).collect())
 }
 
+/// The error code for a client that is not the superuser.
+pub const NO_AUTH: i32 = -102;
+const RECONFIG: i32 = 16;
+const BAD_VERSION: i32 = -103;
+const CONNECTION_LOSS: i32 = -4;
+const SESSION_EXPIRED: i32 = -112;
 const NEW_CONFIG_NO_QUORUM: i32 = -13;
 const RECONFIG_IN_PROGRESS: i32 = -14;
-const SESSION_TIMEOUT: Duration = Duration::from_secs(4);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(4);
 const RECONFIG_TIMEOUT: Duration = Duration::from_secs(8);
 
 #[cfg(test)]
@@ -176,7 +186,8 @@ mod tests {
     async fn a_refused_password_is_reported_though_another_member_cannot_be_reached() {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let gone = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let addresses = [&listener, &gone].map(|it| it.local_addr().unwrap().to_string());
+        let addresses =
+            [&listener, &gone].map(|it| Contact::plain(&it.local_addr().unwrap().to_string()));
         drop(gone);
         let change = Change {
             joining: Vec::new(),
@@ -187,7 +198,7 @@ mod tests {
             outcome = reconfigure(&addresses, "old", &change) => outcome,
             () = refuse(listener) => unreachable!("it waits for ever"),
         };
-        let denied = matches!(outcome, Err(ReconfigError::Refused(Error::NoAuth)));
+        let denied = matches!(outcome, Err(ReconfigError::Refused(NO_AUTH)));
         assert!(denied, "{outcome:?}");
     }
 }

@@ -56,6 +56,10 @@ fn rendered(key: &str, value: &str, dir: &Path) -> Option<String> {
         client_port: 2181,
         metrics_port: 7000,
         super_digest: &super_digest("secret"),
+        secrets_dir: None,
+        key_store: "keystore.pem",
+        trust_store: "ca.crt",
+        probes_from: "",
     };
     let source = MembershipSource::Servers(Membership {
         version: 0,

@@ -9,6 +9,7 @@ use expect_test::{Expect, expect};
 use node::status::Status;
 use node::status::VERSION;
 use node::storage::log_writer::DiskState;
+use operator::contact::Contact;
 use operator::membership::{Role, ServerId};
 use operator::observed::query::ask;
 use operator::observed::{Condemned, Instance, Member, Observed, State, Trouble, TroubleKind};
@@ -222,9 +223,9 @@ async fn serve(listener: TcpListener, srvr: &str, version: u64) {
 /// Makes a member give this answer to `srvr`.
 async fn answers(world: &mut Observed, id: u32, srvr: &str) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let address = listener.local_addr().unwrap().to_string();
+    let contact = Contact::plain(&listener.local_addr().unwrap().to_string());
     let report = tokio::select! {
-        report = ask(&address) => report,
+        report = ask(&contact) => report,
         () = serve(listener, srvr, world.committed.as_ref().unwrap().version) => None,
     };
     member(world, id).answer = report.map(|report| report.answer);

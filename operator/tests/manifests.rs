@@ -91,7 +91,7 @@ fn fields_that_do_not_exist() {
     check(
         &spec("{voters: {replica: 3}, observer: {replicas: 2}, colour: blue}"),
         expect![[r#"
-            spec.colour: unknown field; known fields: allowEvenVoters, config, image, imagePullPolicy, imagePullSecrets, networkPolicy, observers, pod, podDisruptionBudget, podMonitor, repair, resources, restartedAt, services, storage, updatePolicy, voters
+            spec.colour: unknown field; known fields: allowEvenVoters, config, image, imagePullPolicy, imagePullSecrets, networkPolicy, observers, pod, podDisruptionBudget, podMonitor, repair, resources, restartedAt, services, storage, tls, updatePolicy, voters
             spec.observer: unknown field; did you mean "observers"?
             spec.voters.replica: unknown field; did you mean "replicas"?
         "#]],
@@ -127,11 +127,22 @@ fn keys_that_the_operator_owns() {
 }
 
 #[test]
+fn lifetimes_that_leave_no_time_for_a_renewal() {
+    check(
+        &spec("{tls: {certificateLifetime: 10s, caLifetime: 20s}}"),
+        expect![[r#"
+        spec.tls.certificateLifetime: is too short: less than 20s leaves no time to renew a certificate
+        spec.tls.caLifetime: must be at least three times certificateLifetime, so that there is time to replace the CA
+    "#]],
+    );
+}
+
+#[test]
 fn a_key_cannot_hide_another_line() {
     check(
-        &spec(r#"{config: {"ssl.a=1\nserver.9": "b:2888:3888"}}"#),
+        &spec(r#"{config: {"a=1\nserver.9": "b:2888:3888"}}"#),
         expect![[r#"
-            spec.config.ssl.a=1
+            spec.config.a=1
             server.9: keys of zoo.cfg consist of letters, digits, ".", "_" and "-"
         "#]],
     );
@@ -206,7 +217,7 @@ fn another_kind_of_object() {
             apiVersion: is "apps/v1"; write "zookeeper.ensemble.dev/v1alpha1"
             kind: is "Deployment"; write "ZooKeeperEnsemble"
             metadata.name: "Demo_1" cannot be part of a host name; use lower-case letters, digits and "-", and start with a letter
-            spec.replicas: unknown field; known fields: allowEvenVoters, config, image, imagePullPolicy, imagePullSecrets, networkPolicy, observers, pod, podDisruptionBudget, podMonitor, repair, resources, restartedAt, services, storage, updatePolicy, voters
+            spec.replicas: unknown field; known fields: allowEvenVoters, config, image, imagePullPolicy, imagePullSecrets, networkPolicy, observers, pod, podDisruptionBudget, podMonitor, repair, resources, restartedAt, services, storage, tls, updatePolicy, voters
         "#]],
     );
 }

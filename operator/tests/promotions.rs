@@ -5,6 +5,7 @@
 
 mod demo;
 
+use operator::contact::Contact;
 use operator::membership::{Role, ServerId};
 use operator::observed::query::ask;
 use operator::observed::{Instance, Observed};
@@ -32,9 +33,9 @@ async fn hear(world: &mut Observed, id: u32, srvr: &str, conf: &str) {
     let srvr = format!("Zxid: 0x100000000\n{srvr}");
     let conf = format!("serverId={id}\n{conf}membership: \n{servers}\nversion={version:x}");
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let address = listener.local_addr().unwrap().to_string();
+    let contact = Contact::plain(&listener.local_addr().unwrap().to_string());
     let report = tokio::select! {
-        report = ask(&address) => report,
+        report = ask(&contact) => report,
         () = answer(listener, &srvr, &conf) => None,
     };
     world.members.get_mut(&ServerId(id)).unwrap().answer = Some(report.unwrap().answer);

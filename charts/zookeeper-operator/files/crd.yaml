@@ -1646,6 +1646,84 @@ spec:
                     - Retain
                     type: string
                 type: object
+              tls:
+                description: |-
+                  TLS between the servers and with clients; `{}` turns on both. Without this field clients connect without TLS, and the servers
+                  use it among themselves unless the ensemble is older than this feature.
+                nullable: true
+                properties:
+                  allowAnonymousClients:
+                    default: false
+                    description: Accept TLS clients that show no certificate.
+                    type: boolean
+                  caLifetime:
+                    description: Lifetime of the operator's CA, at least three times that of the certificates. Defaults to `87600h`, which is ten years.
+                    maxLength: 7
+                    nullable: true
+                    pattern: ^[0-9]+(s|m|h)$
+                    type: string
+                  caRenewedAt:
+                    description: Change this value to replace the operator's CA; the current time is a good value.
+                    maxLength: 64
+                    nullable: true
+                    type: string
+                  certificateLifetime:
+                    description: Lifetime of the certificates of members and clients. Defaults to `2160h`, which is 90 days.
+                    maxLength: 7
+                    nullable: true
+                    pattern: ^[0-9]+(s|m|h)$
+                    type: string
+                  certificatesRenewedAt:
+                    description: Change this value to have the operator's CA issue new certificates; the current time is a good value.
+                    maxLength: 64
+                    nullable: true
+                    type: string
+                  clientGracePeriod:
+                    description: Time that clients get to load their changed Secret, in each of two phases of a change of the CA. Defaults to `24h`.
+                    maxLength: 7
+                    nullable: true
+                    pattern: ^[0-9]+(s|m|h)$
+                    type: string
+                  clients:
+                    default: Required
+                    description: TLS with clients. `Optional` accepts both kinds on the same port, so that applications can move one by one.
+                    enum:
+                    - Required
+                    - Optional
+                    - Disabled
+                    type: string
+                  issuerRef:
+                    description: Get the certificates from this issuer of cert-manager. By default the operator has a CA for this ensemble alone.
+                    nullable: true
+                    properties:
+                      group:
+                        default: cert-manager.io
+                        description: API group of the issuer.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                      kind:
+                        default: Issuer
+                        description: '`Issuer`, `ClusterIssuer`, or the kind of an external issuer.'
+                        maxLength: 63
+                        minLength: 1
+                        type: string
+                      name:
+                        description: Name of the issuer.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                    required:
+                    - name
+                    type: object
+                  servers:
+                    default: Required
+                    description: TLS between the servers.
+                    enum:
+                    - Required
+                    - Disabled
+                    type: string
+                type: object
               updatePolicy:
                 default:
                   maxObserversAtOnce: 1
@@ -2803,6 +2881,54 @@ spec:
                 description: Number of voters that serve.
                 format: int32
                 type: integer
+              tls:
+                description: The state of TLS. Not set for an ensemble that is older than this feature and does not use it.
+                nullable: true
+                properties:
+                  byDefault:
+                    default: false
+                    description: True if the servers use TLS among themselves even without `spec.tls`. Decided when the ensemble is created.
+                    type: boolean
+                  caChange:
+                    description: 'The phase of a change of the CA: `TrustingBoth`, `ReplacingCertificates` or `DroppingOld`.'
+                    nullable: true
+                    type: string
+                  certManager:
+                    description: True while the ensemble has Certificates of cert-manager.
+                    type: boolean
+                  certificatesExpireAt:
+                    description: When the first of the certificates expires.
+                    format: date-time
+                    nullable: true
+                    type: string
+                  clients:
+                    default: Plain
+                    description: The connections of clients that members are started with.
+                    enum:
+                    - Plain
+                    - AcceptBoth
+                    - TlsOnly
+                    type: string
+                  servers:
+                    default: Plain
+                    description: The connections between servers that members are started with. Recorded before any of them is restarted.
+                    enum:
+                    - Plain
+                    - AcceptBoth
+                    - DialTls
+                    - TlsOnly
+                    type: string
+                  trusted:
+                    description: SHA-256 fingerprints of the trusted CAs.
+                    items:
+                      type: string
+                    type: array
+                  waitsForClientsUntil:
+                    description: The end of the time that clients get to load their Secret. The change of the CA continues then.
+                    format: date-time
+                    nullable: true
+                    type: string
+                type: object
               updating:
                 description: |-
                   True while members are being restarted for a new release of the operator. Other ensembles wait until all are

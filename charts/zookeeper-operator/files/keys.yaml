@@ -1,10 +1,10 @@
 families:
 - ssl.
+- metricsProvider.ssl.
 - quorum.auth.
 - authProvider.
 - X509AuthenticationProvider.
-- SASLAuthenticationProvider.
-- superUser
+- superUser.
 - kerberos.
 - sasl.
 - audit.
@@ -27,10 +27,14 @@ known:
 - DigestAuthenticationProvider.digestAlg
 - DigestAuthenticationProvider.enabled
 - DigestAuthenticationProvider.superDigest
+- DigestAuthenticationProvider.superDigestPath
+- SASLAuthenticationProvider.superPassword
+- X509AuthenticationProvider.superUser
 - admin.commandURL
 - admin.enableServer
 - admin.forceHttps
 - admin.needClientAuth
+- admin.portUnification
 - admin.rateLimiterIntervalInMS
 - admin.serverAddress
 - admin.serverPort
@@ -42,6 +46,7 @@ known:
 - autopurge.purgeInterval
 - autopurge.snapRetainCount
 - client.certReload
+- client.plainFrom
 - client.portUnification
 - clientMemoryLimitInMb
 - clientPort
@@ -79,8 +84,11 @@ known:
 - globalOutstandingLimit
 - initLimit
 - intBufferStartingSizeBytes
+- java.security.auth.login.config
 - jute.maxbuffer
 - jute.maxbuffer.extrasize
+- kerberos.removeHostFromPrincipal
+- kerberos.removeRealmFromPrincipal
 - largeRequestMaxBytes
 - largeRequestThreshold
 - leader.ackLoggingFrequency
@@ -90,6 +98,7 @@ known:
 - leader.nodelay
 - leaderConnectDelayDuringRetryMs
 - leaderServes
+- letAnySaslUserDoX
 - localSessionsEnabled
 - localSessionsUpgradingEnabled
 - maxBatchSize
@@ -104,6 +113,21 @@ known:
 - metricsProvider.exportJvmInfo
 - metricsProvider.httpHost
 - metricsProvider.httpPort
+- metricsProvider.httpsPort
+- metricsProvider.ssl.ciphersuites
+- metricsProvider.ssl.enabledProtocols
+- metricsProvider.ssl.keyStore.keyLocation
+- metricsProvider.ssl.keyStore.location
+- metricsProvider.ssl.keyStore.password
+- metricsProvider.ssl.keyStore.passwordPath
+- metricsProvider.ssl.keyStore.type
+- metricsProvider.ssl.need.client.auth
+- metricsProvider.ssl.protocol
+- metricsProvider.ssl.trustStore.location
+- metricsProvider.ssl.trustStore.password
+- metricsProvider.ssl.trustStore.passwordPath
+- metricsProvider.ssl.trustStore.type
+- metricsProvider.ssl.want.client.auth
 - minSessionTimeout
 - observer.election.DelayMs
 - observer.reconnectDelayMs
@@ -114,17 +138,26 @@ known:
 - portUnification
 - preAllocSize
 - quorum.allowFrom
+- quorum.auth.enableSasl
+- quorum.auth.kerberos.servicePrincipal
+- quorum.auth.learner.saslLoginContext
+- quorum.auth.learnerRequireSasl
+- quorum.auth.server.saslLoginContext
+- quorum.auth.serverRequireSasl
 - quorum.cnxn.threads.size
 - quorumCnxnTimeoutMs
 - quorumListenOnAllIPs
 - readonlymode.enabled
 - reconfigEnabled
+- sasl.serverconfig
 - secureClientPort
 - secureClientPortAddress
+- security.auth_to_local
 - serializeLastProcessedZxid.enabled
 - serverCnxnFactory
 - sessionRequireClientSASLAuth
 - sessionSecret
+- sessionSecretPath
 - skipACL
 - skipLearnerRequestToNextProcessor
 - snapCount
@@ -132,9 +165,52 @@ known:
 - snapshot.compression.method
 - snapshot.trust.empty
 - snapshotSizeFactor
+- ssl.allowReverseDnsLookup
+- ssl.authProvider
+- ssl.ciphersuites
+- ssl.clientAuth
+- ssl.clientHostnameVerification
+- ssl.context.supplier.class
+- ssl.crl
+- ssl.enabledProtocols
+- ssl.handshakeDetectionTimeoutMillis
+- ssl.hostnameVerification
+- ssl.keyStore.keyLocation
+- ssl.keyStore.location
+- ssl.keyStore.password
+- ssl.keyStore.passwordPath
+- ssl.keyStore.type
+- ssl.ocsp
+- ssl.protocol
+- ssl.quorum.allowReverseDnsLookup
+- ssl.quorum.ciphersuites
+- ssl.quorum.clientAuth
+- ssl.quorum.clientHostnameVerification
+- ssl.quorum.context.supplier.class
+- ssl.quorum.crl
+- ssl.quorum.enabledProtocols
+- ssl.quorum.handshakeDetectionTimeoutMillis
+- ssl.quorum.hostnameVerification
+- ssl.quorum.keyStore.keyLocation
+- ssl.quorum.keyStore.location
+- ssl.quorum.keyStore.password
+- ssl.quorum.keyStore.passwordPath
+- ssl.quorum.keyStore.type
+- ssl.quorum.ocsp
+- ssl.quorum.protocol
+- ssl.quorum.trustStore.location
+- ssl.quorum.trustStore.password
+- ssl.quorum.trustStore.passwordPath
+- ssl.quorum.trustStore.type
+- ssl.sslProvider
+- ssl.trustStore.location
+- ssl.trustStore.password
+- ssl.trustStore.passwordPath
+- ssl.trustStore.type
 - sslQuorum
 - sslQuorumReloadCertFiles
 - standaloneEnabled
+- superUser
 - syncEnabled
 - syncLimit
 - tcpKeepAlive
@@ -146,14 +222,23 @@ known:
 - znode.container.maxPerMinute
 missing:
   SASLAuthenticationProvider.: SASL
+  admin.forceHttps: TLS for the AdminServer
+  admin.needClientAuth: TLS for the AdminServer
+  admin.portUnification: TLS for the AdminServer
   authProvider.: authentication plugins
   enforce.auth.: enforced authentication
-  ssl.: TLS
+  java.security.auth.: SASL
+  metricsProvider.ssl.: TLS for the metrics
+  quorum.auth.: SASL
+  sessionRequireClientSASLAuth: SASL
 owned:
   DigestAuthenticationProvider.digestAlg: it reconfigures the ensemble as the superuser
   DigestAuthenticationProvider.enabled: it reconfigures the ensemble as the superuser
   DigestAuthenticationProvider.superDigest: it reconfigures the ensemble as the superuser
+  DigestAuthenticationProvider.superDigestPath: it reconfigures the ensemble as the superuser
   admin.serverPort: members on the same machine need different ports
+  client.plainFrom: spec.tls turns TLS on and off in safe steps
+  client.portUnification: spec.tls turns TLS on and off in safe steps
   clientPort: all members must have the same client port
   clientPortAddress: members must listen where their Service sends clients
   dataDir: each member's data lives on its own volume
@@ -167,12 +252,16 @@ owned:
   metricsProvider.httpPort: metrics are always served, for its alerts
   metricsProvider.httpsPort: metrics are always served, for its alerts
   peerType: voters come from spec.voters, observers from spec.observers
+  portUnification: spec.tls turns TLS on and off in safe steps
   quorumListenOnAllIPs: members must listen where the others connect
   reconfigEnabled: the membership changes by reconfiguration only
   secureClientPort: all members must have the same client port
   secureClientPortAddress: members must listen where their Service sends clients
   server.: members join and leave with spec.voters.replicas and spec.observers.replicas
   sessionSecret: it creates one for each ensemble
+  sessionSecretPath: it creates one for each ensemble
+  ssl.: spec.tls turns TLS on and off in safe steps
+  sslQuorum: spec.tls turns TLS on and off in safe steps
   standaloneEnabled: one voter is a quorum of one, so that it can grow
   testingonly.initialZxid: it is only for ZooKeeper's own tests
   weight.: the quorum is the majority of spec.voters.replicas

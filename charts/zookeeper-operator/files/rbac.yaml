@@ -112,6 +112,17 @@ ensembles:
   verbs:
   - get
   - create
+  - update
+- apiGroups:
+  - cert-manager.io
+  resources:
+  - certificates
+  verbs:
+  - get
+  - list
+  - create
+  - patch
+  - delete
 - apiGroups:
   - events.k8s.io
   resources:

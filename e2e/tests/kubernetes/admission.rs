@@ -63,7 +63,7 @@ const REFUSED: [(&str, &str); 18] = [
     ),
     (
         "config: {ssl.keyStore.location: x}",
-        "spec.config.ssl.keyStore.location: the servers do not support TLS yet",
+        "spec.config.ssl.keyStore.location: managed by the operator",
     ),
     (
         "voters: {config: {zookeeper.server.5: x}}",

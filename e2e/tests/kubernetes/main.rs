@@ -29,6 +29,7 @@ mod second_life;
 mod served;
 mod smoke;
 mod spec;
+mod tls;
 mod trouble;
 
 use std::sync::{Mutex, MutexGuard, PoisonError};

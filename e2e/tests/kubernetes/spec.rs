@@ -119,14 +119,14 @@ fn add_toleration(stage: &Stage, ensemble: &Ensemble<'_>) -> Result<()> {
 /// Checks that an unsupported setting restarts no member, because the operator knows all settings that the servers refuse.
 fn refuse_setting(stage: &Stage, ensemble: &Ensemble<'_>) -> Result<()> {
     let before = pods::look(stage.namespace(), "demo")?;
-    ensemble.patch(&json!({"config": {"quorum.auth.enableSasl": "true"}}))?;
+    ensemble.patch(&json!({"config": {"oraclePath": "/oracle"}}))?;
     let reported = ensemble.wait("the status to reject the setting", STATUS_TIMEOUT, |seen| {
         let stalled = seen.condition("Stalled")?;
         (stalled["status"] == "True" && stalled["reason"] == "InvalidSpec").then(|| stalled.clone())
     })?;
     let words = reported["message"].to_string();
     ensure!(
-        words.contains("spec.config.quorum.auth.enableSasl: the servers do not support it yet"),
+        words.contains("spec.config.oraclePath: the servers do not support it yet"),
         "{words}"
     );
     let touched = pods::reborn(&before, &pods::look(stage.namespace(), "demo")?);

@@ -7,6 +7,7 @@ mod kazoo;
 mod kill;
 mod mixed;
 mod operator;
+mod operator_tls;
 mod page;
 mod secure;
 mod slow_readers;

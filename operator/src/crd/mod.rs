@@ -15,6 +15,7 @@ mod schema;
 mod setting;
 pub mod spec;
 pub mod status;
+pub mod tls;
 
 use std::sync::OnceLock;
 

@@ -18,6 +18,7 @@ use super::rules::{same_class, same_log, same_log_class};
 use super::schema;
 use super::setting::Setting;
 use super::status::ZooKeeperEnsembleStatus;
+use super::tls::TlsSpec;
 use crate::membership::{SERVER_ID_MAX, ServerId};
 
 /// Maximum number of voters. More would only slow down every write.
@@ -149,6 +150,11 @@ pub struct ZooKeeperEnsembleSpec {
     /// The Services for clients.
     #[serde(default, skip_serializing_if = "ServicesSpec::is_empty")]
     pub services: ServicesSpec,
+
+    /// TLS between the servers and with clients; `{}` turns on both. Without this field clients connect without TLS, and the servers
+    /// use it among themselves unless the ensemble is older than this feature.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub tls: Option<TlsSpec>,
 
     /// Restrictions on who may connect to the members.
     #[serde(default)]

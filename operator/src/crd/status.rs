@@ -5,6 +5,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::leader_changes::LeaderChanges;
+use super::tls::TlsStatus;
 
 /// The last observed state of the ensemble, and the operator's next steps.
 #[derive(JsonSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -72,6 +73,10 @@ pub struct ZooKeeperEnsembleStatus {
     /// Connect string for clients: `host:port` of every member, separated by commas.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub connect_string: Option<String>,
+
+    /// The state of TLS. Not set for an ensemble that is older than this feature and does not use it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub tls: Option<TlsStatus>,
 
     /// True while members are being restarted for a new release of the operator. Other ensembles wait until all are
     /// back.

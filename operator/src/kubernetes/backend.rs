@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use k8s_openapi::api::core::v1::{ConfigMap, PersistentVolume, PersistentVolumeClaim, Pod};
-use kube::api::{ListParams, Patch, PatchParams};
+use kube::api::{ListParams, Patch, PatchParams, PostParams};
 use kube::core::NamespaceResourceScope;
 use kube::{Api, Resource, ResourceExt};
 use serde_json::{Value, json};
@@ -71,7 +71,7 @@ impl<M: Members> KubernetesBackend<'_, M> {
 
     /// Observes. If the objects contradict each other, the status says so.
     pub(super) async fn observe_or_halt(&mut self) -> Result<Observed, BackendError> {
-        let observed = self.observe().await;
+        let observed = self.observe(self.cluster).await;
         if let Err(BackendError::Contradiction(words)) = &observed {
             let before = self.ensemble.status.clone().unwrap_or_default();
             let generation = self.ensemble.metadata.generation;
@@ -123,6 +123,25 @@ impl<M: Members> KubernetesBackend<'_, M> {
         }
         let known = self.memory.volumes.values();
         self.seen.volumes = known.filter_map(|(_, volume)| volume.clone()).collect();
+    }
+
+    /// Queries all members at once, and notes which of them are silent.
+    async fn ask_members(&mut self) -> BTreeMap<ServerId, Report> {
+        let contacts = self.contacts();
+        let asked = contacts.iter().map(async |(id, ways)| {
+            for contact in ways {
+                if let Some(report) = self.ctx.members.ask(contact).await {
+                    return Some((*id, report));
+                }
+            }
+            None
+        });
+        let reports: BTreeMap<ServerId, Report> =
+            join_all(asked).await.into_iter().flatten().collect();
+        let silent = contacts.keys().filter(|id| !reports.contains_key(id));
+        let since = |id: &ServerId| *self.memory.silent.get(id).unwrap_or(&self.now);
+        self.memory.silent = silent.map(|id| (*id, since(id))).collect();
+        reports
     }
 
     /// Forgets that a pod has served if its server has not started for minutes. Its image or a Secret may be gone, and
@@ -228,7 +247,7 @@ impl<M: Members> KubernetesBackend<'_, M> {
 }
 
 impl<M: Members> Backend for KubernetesBackend<'_, M> {
-    async fn observe(&mut self) -> Result<Observed, BackendError> {
+    async fn observe(&mut self, _: &Cluster) -> Result<Observed, BackendError> {
         if let Some(observed) = &self.observed {
             return Ok(observed.clone());
         }
@@ -236,16 +255,8 @@ impl<M: Members> Backend for KubernetesBackend<'_, M> {
         self.seen.note_beginnings(self.now);
         self.memory.first_seen.clone_from(&self.seen.first_seen);
         self.find_volumes().await;
-        let addresses = seen::ask_at(&self.seen);
-        let asked = addresses.iter().map(async |(id, address)| {
-            let report = self.ctx.members.ask(address).await;
-            report.map(|report| (*id, report))
-        });
-        let reports: BTreeMap<ServerId, Report> =
-            join_all(asked).await.into_iter().flatten().collect();
-        let silent = addresses.keys().filter(|id| !reports.contains_key(id));
-        let since = |id: &ServerId| *self.memory.silent.get(id).unwrap_or(&self.now);
-        self.memory.silent = silent.map(|id| (*id, since(id))).collect();
+        Box::pin(self.read_certificates()).await?;
+        let reports = self.ask_members().await;
         let observed = seen::observed(
             &self.ensemble,
             self.cluster,
@@ -268,6 +279,7 @@ impl<M: Members> Backend for KubernetesBackend<'_, M> {
             }
         }
         self.note_unstarted(&mut observed);
+        self.note_lost_secret(&mut observed);
         if let Some(denied) = &self.memory.denied {
             for member in observed.members.values_mut() {
                 let pod = member.pod.uid.as_ref();
@@ -277,6 +289,17 @@ impl<M: Members> Backend for KubernetesBackend<'_, M> {
         let is_overdue = |since: Now| health::elapsed(since, self.now) >= PASSWORD_WAIT;
         observed.password_overdue = self.memory.denied_since.is_some_and(is_overdue);
         observed.volume_refused = self.memory.volume_refused;
+        let is_heard = |id: &ServerId| {
+            observed
+                .members
+                .get(id)
+                .is_some_and(|it| it.answer.is_some())
+        };
+        let heard = reports.into_iter().filter(|(id, _)| is_heard(id));
+        let loaded = heard
+            .map(|(id, report)| (id, report.certificates))
+            .collect();
+        observed.certificates = self.review_certificates(&observed, &loaded);
         observed.turn = self.ctx.turns.of(self.cluster, self.desired, &observed);
         self.observed = Some(observed.clone());
         Ok(observed)
@@ -314,10 +337,12 @@ impl<M: Members> Backend for KubernetesBackend<'_, M> {
     ) -> Result<(), BackendError> {
         self.tell_step(step).await;
         self.ctx.crash.before(step.kind());
-        let taken = self.take(observed, step).await;
+        // Without optimization, nested futures are large enough to overflow a stack.
+        let taken = Box::pin(self.take(observed, step)).await;
         let refused = |error: &BackendError| error.class() == Class::Refused;
         let is_refused = taken.as_ref().is_err_and(refused);
         self.memory.volume_refused = step.volume_request().filter(|_| is_refused);
+        self.memory.chore_failed = matches!(step, Step::Certify(_)) && taken.is_err();
         if matches!(step, Step::Restart { .. }) {
             // Even after an error the pod may be ending.
             self.memory.denied_since = None;
@@ -480,6 +505,13 @@ fn unlisted(
     let names = data.chain(with_log.map(|id| names::log_claim(&ensemble.name_any(), id)));
     let listed = |name: &String| found.iter().any(|claim| claim.name_any() == *name);
     names.filter(|name| !listed(name)).collect()
+}
+
+pub(super) fn post() -> PostParams {
+    PostParams {
+        field_manager: Some(names::FIELD_MANAGER.into()),
+        ..PostParams::default()
+    }
 }
 
 /// A valid manifest as text, for the status.

@@ -8,12 +8,12 @@ use kube::{Api, ResourceExt};
 use serde_json::{Value, json};
 
 use super::api::{ApiError, call};
-use super::backend::KubernetesBackend;
+use super::backend::{KubernetesBackend, post};
 use super::members::Members;
 use super::objects::claim::{self, claims_uid};
 use super::objects::names;
 use super::seen::adoption;
-use super::steps::{patch_params, post};
+use super::steps::patch_params;
 use crate::backend::{BackendError, Class};
 use crate::membership::{Role, ServerId};
 use crate::observed::{Condemned, Instance, Observed};

@@ -5,11 +5,14 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use k8s_openapi::api::core::v1::PersistentVolume;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::{Client, ResourceExt};
 
+use crate::certificates::{Shelf, Store};
 use crate::crd::ZooKeeperEnsemble;
 use crate::membership::ServerId;
 use crate::observed::{Instance, Member, TroubleKind, VolumeRequest};
+use crate::plan::Step;
 use crate::status::{Now, Vigil};
 
 use super::Settings;
@@ -102,6 +105,33 @@ pub struct Memory {
     pub(super) denied_since: Option<Now>,
     /// Since when the servers of these members have not run, though their nodes are reachable.
     pub(super) unstarted: BTreeMap<ServerId, Now>,
+    /// The certificates.
+    pub(super) vault: Vault,
+    /// True if the last step was a chore for the certificates, and failed.
+    pub(super) chore_failed: bool,
+}
+
+/// The Secrets with certificates, as they were last read or written.
+#[derive(Debug, Default)]
+pub(super) struct Vault {
+    pub(super) store: Store,
+    /// The metadata of those that exist.
+    pub(super) secrets: BTreeMap<Shelf, ObjectMeta>,
+    /// True if the Secret with the superuser's digest and the session secret is missing.
+    pub(super) lacks_servers_secret: bool,
+    /// When they were read; `None` if they have to be read again.
+    pub(super) read_at: Option<Now>,
+    /// The ensemble's generation and annotations at that time.
+    pub(super) edition: (Option<i64>, BTreeMap<String, String>),
+}
+
+impl Vault {
+    /// Has the Secrets read again if the coming step relies on them.
+    pub(super) fn prepare_for(&mut self, step: Option<&Step>) {
+        if step.is_some_and(Step::needs_certificates) {
+            self.read_at = None;
+        }
+    }
 }
 
 /// The members have rejected the superuser password. Members started later should know it, so one is restarted.

@@ -5,7 +5,6 @@
 
 use super::backend::KubernetesBackend;
 use super::members::Members;
-use super::seen;
 use crate::backend::BackendError;
 use crate::membership::{Role, ServerId};
 use crate::observed::{Instance, Member, Observed};
@@ -47,8 +46,10 @@ impl<M: Members> KubernetesBackend<'_, M> {
         change: &Change,
     ) -> Result<(), BackendError> {
         let password = self.super_password().await?;
-        let mut addresses = seen::ask_at(&self.seen);
-        let leader = observed.leader().and_then(|id| addresses.remove(&id));
+        let mut contacts = self.contacts();
+        let leader = observed
+            .leader()
+            .and_then(|id| contacts.remove(&id)?.into_iter().next());
         self.ctx.fence.check("changing the membership")?;
         let members = &self.ctx.members;
         Ok(members

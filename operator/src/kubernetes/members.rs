@@ -2,18 +2,19 @@
 
 use std::future::Future;
 
+use crate::contact::Contact;
 use crate::observed::query::{Report, ask};
 use crate::reconfigure::{Change, ReconfigError, reconfigure};
 
 /// Access to the members.
 pub trait Members {
-    /// Queries one member (`host:port`); `None` if it does not answer in time.
-    fn ask(&self, address: &str) -> impl Future<Output = Option<Report>>;
+    /// Queries one member; `None` if it does not answer in time.
+    fn ask(&self, contact: &Contact) -> impl Future<Output = Option<Report>>;
 
-    /// Changes the membership through the first of `addresses` that accepts a session.
+    /// Changes the membership through the first of `contacts` that accepts a session.
     fn reconfigure(
         &self,
-        addresses: &[String],
+        contacts: &[Contact],
         super_password: &str,
         change: &Change,
     ) -> impl Future<Output = Result<(), ReconfigError>>;
@@ -24,16 +25,16 @@ pub trait Members {
 pub struct Network;
 
 impl Members for Network {
-    async fn ask(&self, address: &str) -> Option<Report> {
-        ask(address).await
+    async fn ask(&self, contact: &Contact) -> Option<Report> {
+        ask(contact).await
     }
 
     async fn reconfigure(
         &self,
-        addresses: &[String],
+        contacts: &[Contact],
         super_password: &str,
         change: &Change,
     ) -> Result<(), ReconfigError> {
-        reconfigure(addresses, super_password, change).await
+        reconfigure(contacts, super_password, change).await
     }
 }

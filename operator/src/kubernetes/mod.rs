@@ -8,6 +8,7 @@
 pub mod api;
 mod backend;
 mod caches;
+mod certificates;
 mod claims;
 pub mod context;
 mod controller;
@@ -20,6 +21,7 @@ pub mod pass;
 pub mod queue;
 mod rivals;
 pub mod run;
+mod secrets;
 pub mod seen;
 pub mod shared;
 pub mod show;

@@ -24,6 +24,7 @@ use super::context::{Context, Memory, View};
 use super::members::Members;
 use super::owned::Owned;
 use super::queue::Key;
+use super::seen::{Seen, stages};
 use crate::kubernetes::api::events::Notice;
 
 /// The result of a pass.
@@ -124,7 +125,7 @@ async fn attempt<M: Members>(
     if !check_keeper(ctx, &ensemble, memory, now).await? {
         return Ok(Outcome::default());
     }
-    let wanted = wanted(ctx, &ensemble);
+    let wanted = wanted(ctx, &ensemble, &seen);
     let Some((cluster, desired)) = &wanted.manifest else {
         return halt(ctx, ensemble, memory, now, &wanted).await;
     };
@@ -162,10 +163,11 @@ async fn attempt<M: Members>(
     if !check_keeper(ctx, &live, memory, now).await? {
         return Ok(Outcome::default());
     }
-    let wanted = self::wanted(ctx, &live);
+    let wanted = self::wanted(ctx, &live, &seen);
     let Some((cluster, desired)) = &wanted.manifest else {
         return halt(ctx, live, memory, now, &wanted).await;
     };
+    memory.vault.prepare_for(plan.next.as_ref());
     let mut certain = KubernetesBackend {
         ctx,
         ensemble: live,
@@ -191,7 +193,7 @@ struct Wanted {
 }
 
 /// If the manifest is invalid the last valid one stays in force, so that its members are still looked after.
-fn wanted<M>(ctx: &Context<M>, ensemble: &ZooKeeperEnsemble) -> Wanted {
+fn wanted<M>(ctx: &Context<M>, ensemble: &ZooKeeperEnsemble, seen: &Seen) -> Wanted {
     let beyond = match ctx.settings.any_pod_overrides {
         true => Vec::new(),
         false => beyond_the_pod(&ensemble.spec),
@@ -212,7 +214,10 @@ fn wanted<M>(ctx: &Context<M>, ensemble: &ZooKeeperEnsemble) -> Wanted {
         }
     };
     let manifest = cluster.map(|cluster| {
-        let cluster = ctx.settings.complete(cluster);
+        let mut cluster = ctx.settings.complete(cluster);
+        cluster
+            .tls
+            .resume(ensemble.status.as_ref(), &stages::running(seen));
         let desired = desired(&cluster);
         (cluster, desired)
     });

@@ -6,9 +6,8 @@
 use std::fmt::Debug;
 use std::time::Duration;
 
-use k8s_openapi::ByteString;
-use k8s_openapi::api::core::v1::{ConfigMap, Pod, Secret};
-use kube::api::{DeleteParams, Patch, PatchParams, PostParams, Preconditions};
+use k8s_openapi::api::core::v1::{ConfigMap, Pod};
+use kube::api::{DeleteParams, Patch, PatchParams, Preconditions};
 use kube::core::NamespaceResourceScope;
 use kube::{Api, Resource, ResourceExt};
 use serde::Serialize;
@@ -16,24 +15,25 @@ use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
 use crate::backend::{BackendError, Class};
+use crate::contact::Contact;
 use crate::crd::spec::Retention;
 use crate::membership::{Role, ServerId};
 use crate::observed::Observed;
 use crate::plan::{Step, safety};
-use crate::reconfigure::{Change, ReconfigError, new_password};
+use crate::reconfigure::{Change, NO_AUTH, ReconfigError};
 use crate::wanted::cluster::Cluster;
-use crate::wanted::render::{super_digest, with_kept_session_secret};
+use crate::wanted::render::with_session_secret;
 
-use super::api::{ApiError, call};
-use super::backend::KubernetesBackend;
+use super::api::call;
+use super::backend::{KubernetesBackend, post};
 use super::context::{Denied, Refused};
 use super::members::Members;
 use super::objects;
-use super::seen;
+use super::secrets::ServerSecrets;
 use crate::kubernetes::api::events::Notice;
 use crate::kubernetes::objects::names;
 use crate::kubernetes::objects::pod;
-use crate::kubernetes::seen::adoption::{home, is_of_earlier_ensemble, role};
+use crate::kubernetes::seen::adoption::{home, role};
 
 impl<M: Members> KubernetesBackend<'_, M> {
     /// Publishes an event for a step, once.
@@ -101,10 +101,13 @@ impl<M: Members> KubernetesBackend<'_, M> {
                 true => self.evict_pod(*id).await,
                 false => self.delete_pod(*id).await,
             },
+            Step::Certify(chore) => self.certify(chore).await,
+            // The status that was just published is its record.
+            Step::Shift(_) => Ok(()),
             Step::Render { ids } => {
-                let digest = super_digest(&self.super_password().await?);
+                let secrets = self.prepare_secrets().await?;
                 for id in ids {
-                    self.render(observed, *id, &digest).await?;
+                    self.render(observed, *id, &secrets).await?;
                 }
                 Ok(())
             }
@@ -129,10 +132,10 @@ impl<M: Members> KubernetesBackend<'_, M> {
 
     /// Starts each member that can be started. A failure does not hold up the others.
     async fn start(&mut self, observed: &Observed, ids: &[ServerId]) -> Result<(), BackendError> {
-        let digest = super_digest(&self.super_password().await?);
+        let secrets = self.prepare_secrets().await?;
         let mut outcome = Ok(());
         for id in ids {
-            let started = self.start_one(observed, *id, &digest).await;
+            let started = self.start_one(observed, *id, &secrets).await;
             self.remember_refusal(observed, *id, &started);
             outcome = outcome.and(started);
         }
@@ -166,13 +169,13 @@ impl<M: Members> KubernetesBackend<'_, M> {
         &self,
         observed: &Observed,
         id: ServerId,
-        digest: &str,
+        secrets: &ServerSecrets,
     ) -> Result<(), BackendError> {
         if self.pod_seen(id).is_some() {
             // The pod has ended, or fails with an old template. The next pass creates a new one.
             return self.delete_pod(id).await;
         }
-        self.render(observed, id, digest).await?;
+        self.render(observed, id, secrets).await?;
         // Recorded before the start: a member that may have run must never be mistaken for a new one.
         self.note_started(id).await?;
         let member = observed.members.get(&id);
@@ -235,7 +238,7 @@ impl<M: Members> KubernetesBackend<'_, M> {
         &self,
         observed: &Observed,
         id: ServerId,
-        digest: &str,
+        secrets: &ServerSecrets,
     ) -> Result<(), BackendError> {
         let mut config = objects::member_config(
             &self.ensemble,
@@ -244,13 +247,11 @@ impl<M: Members> KubernetesBackend<'_, M> {
             &self.ctx.settings,
             observed,
             id,
-            digest,
+            &secrets.super_digest,
         );
         let data = config.data.as_mut();
         if let Some(file) = data.and_then(|data| data.get_mut(names::CONFIG_KEY)) {
-            let configs = self.seen.configs.iter();
-            let existing = configs.filter_map(|it| it.data.as_ref()?.get(names::CONFIG_KEY));
-            *file = with_kept_session_secret(file, existing);
+            *file = with_session_secret(file, secrets.session.as_deref());
         }
         let name = config.name_any();
         let mut seen = self.seen.configs.iter();
@@ -311,23 +312,23 @@ impl<M: Members> KubernetesBackend<'_, M> {
         self.check_pods_stay().await?;
         let password = self.super_password().await?;
         let leader = observed.leader();
-        // The pods' own addresses, since DNS may lag behind.
-        let addresses = seen::ask_at(&self.seen);
-        let healthy = addresses
+        let best = self
+            .contacts()
             .into_iter()
-            .filter(|(id, _)| observed.healthy(*id));
-        let mut serving: Vec<(ServerId, String)> = healthy.collect();
+            .filter_map(|(id, ways)| Some((id, ways.into_iter().next()?)));
+        let mut serving: Vec<(ServerId, Contact)> =
+            best.filter(|(id, _)| observed.healthy(*id)).collect();
         // Any member that serves can do it; the leader is tried first.
         serving.sort_by_key(|(id, _)| leader != Some(*id));
-        let addresses: Vec<String> = serving.into_iter().map(|(_, address)| address).collect();
+        let contacts: Vec<Contact> = serving.into_iter().map(|(_, contact)| contact).collect();
         self.ctx.fence.check("changing the membership")?;
         let outcome = self
             .ctx
             .members
-            .reconfigure(&addresses, &password, change)
+            .reconfigure(&contacts, &password, change)
             .await;
         match outcome {
-            Err(ReconfigError::Refused(zookeeper_client::Error::NoAuth)) => {
+            Err(ReconfigError::Refused(NO_AUTH)) => {
                 self.note_denied(observed, password);
                 if observed.password_overdue {
                     self.take_back(observed, &change.leaving).await?;
@@ -459,82 +460,6 @@ impl<M: Members> KubernetesBackend<'_, M> {
         Ok(())
     }
 
-    /// The superuser password, created if there is none yet.
-    pub(super) async fn super_password(&self) -> Result<String, BackendError> {
-        let name = names::super_secret(&self.cluster.name);
-        if let Some(password) = self.stored_password(&name).await? {
-            return Ok(password);
-        }
-        let api: Api<Secret> = self.api();
-        let password = new_password().map_err(BackendError::io("generating a password"))?;
-        let mut secret = Secret::default();
-        secret.metadata.name = Some(name.clone());
-        secret.metadata.labels = Some(names::labels(&self.cluster.name));
-        secret.metadata.owner_references = self
-            .ensemble
-            .controller_owner_ref(&())
-            .map(|owner| vec![owner]);
-        let bytes = ByteString(password.clone().into_bytes());
-        secret.data = Some([(names::PASSWORD_KEY.to_owned(), bytes)].into());
-        match self
-            .write(
-                format!("creating Secret {name}"),
-                api.create(&post(), &secret),
-            )
-            .await
-        {
-            Ok(_) => Ok(password),
-            Err(error) if error.class == Class::Outdated => self
-                .stored_password(&name)
-                .await?
-                .ok_or_else(|| error.into()),
-            Err(error) => Err(error.into()),
-        }
-    }
-
-    /// The password in this ensemble's Secret, if that exists. The data is requested only after the metadata has shown
-    /// whose Secret it is.
-    pub(super) async fn stored_password(&self, name: &str) -> Result<Option<String>, BackendError> {
-        let api: Api<Secret> = self.api();
-        let what = format!("reading Secret {name}");
-        let Some(metadata) = call(&what, api.get_metadata_opt(name)).await? else {
-            return Ok(None);
-        };
-        self.check_secret(&metadata)?;
-        let secret = call(what, api.get(name)).await?;
-        // It may have been replaced between the two requests.
-        self.check_secret(&secret)?;
-        Self::password_in(&secret).map(Some)
-    }
-
-    /// Refuses a foreign Secret that happens to have the name: the password is passed to the members, and whoever
-    /// creates an ensemble decides what runs there.
-    fn check_secret(&self, secret: &impl Resource) -> Result<(), BackendError> {
-        let name = secret.name_any();
-        if is_of_earlier_ensemble(&self.ensemble, secret) {
-            let why = "it belongs to an earlier ensemble and is being deleted";
-            return Err(ApiError::outdated(format!("reading Secret {name}"), why).into());
-        }
-        if !self.is_ours(secret) {
-            return Err(BackendError::Refused(format!(
-                "Secret {name} does not belong to this ensemble; delete or rename it, or give the ensemble another name"
-            )));
-        }
-        Ok(())
-    }
-
-    fn password_in(secret: &Secret) -> Result<String, BackendError> {
-        let (name, key) = (secret.name_any(), names::PASSWORD_KEY);
-        let data = secret.data.as_ref().and_then(|data| data.get(key));
-        let password = data.and_then(|data| String::from_utf8(data.0.clone()).ok());
-        let password = password.filter(|password| !password.is_empty());
-        password.ok_or_else(|| {
-            BackendError::Refused(format!(
-                "Secret {name} has no key {key:?}; restore it, or delete the Secret to have a new one created"
-            ))
-        })
-    }
-
     /// The member's pod, as last read.
     pub(super) fn pod_seen(&self, id: ServerId) -> Option<&Pod> {
         let name = names::member(&self.cluster.name, id);
@@ -580,13 +505,6 @@ fn exactly(object: &impl Resource) -> Preconditions {
     Preconditions {
         uid: metadata.uid.clone(),
         resource_version: metadata.resource_version.clone(),
-    }
-}
-
-pub(super) fn post() -> PostParams {
-    PostParams {
-        field_manager: Some(names::FIELD_MANAGER.into()),
-        ..PostParams::default()
     }
 }
 

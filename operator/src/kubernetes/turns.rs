@@ -89,6 +89,7 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
+    use crate::contact::Contact;
     use crate::crd::ZooKeeperEnsemble;
     use crate::kubernetes::context::{Context, Memory, View};
     use crate::kubernetes::controller::tell_unreadable;
@@ -182,13 +183,13 @@ mod tests {
     struct Members(Option<Report>);
 
     impl members::Members for Members {
-        async fn ask(&self, _: &str) -> Option<Report> {
+        async fn ask(&self, _: &Contact) -> Option<Report> {
             self.0.clone()
         }
 
         async fn reconfigure(
             &self,
-            _: &[String],
+            _: &[Contact],
             _: &str,
             _: &Change,
         ) -> Result<(), ReconfigError> {
@@ -238,12 +239,11 @@ mod tests {
         let file = "db.autocreate=false\nserver.1:a-1:2888:3888\n";
         let config = json!({"metadata": {"name": "a-1.zoo.cfg"}, "data": {"zoo.cfg": file}});
         let id = ServerId(1);
-        let server = Server {
-            role: Role::Voter,
-            address: names::address("a", "ns", "cluster.local", id),
-        };
+        let address = names::address("a", "ns", "cluster.local", id);
+        let role = Role::Voter;
         let report = Report {
             id: Some(id),
+            certificates: Vec::new(),
             answer: Answer {
                 state: State::Leader,
                 zxid: 1 << 32,
@@ -255,7 +255,7 @@ mod tests {
             },
             membership: Some(Membership {
                 version: 0,
-                servers: [(id, server)].into(),
+                servers: [(id, Server { role, address })].into(),
             }),
         };
         let mut view = View::default();

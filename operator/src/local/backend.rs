@@ -4,7 +4,10 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
+use futures::future::join_all;
+
 use crate::backend::{Backend, BackendError};
+use crate::contact::Contact;
 use crate::crd::spec::Retention;
 use crate::crd::{ZooKeeperEnsemble, ZooKeeperEnsembleStatus};
 use crate::membership::{Address, Membership, Role, Server, ServerId};
@@ -12,26 +15,27 @@ use crate::observed::query::{Report, ask};
 use crate::observed::{Instance, Member, Observed, PodFacts, State};
 use crate::plan::Step;
 use crate::reconfigure::{Change, reconfigure};
+use crate::stage::Stage;
 use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::Desired;
-use crate::wanted::render::{
-    MembershipSource, Place, peer_type, super_digest, with_kept_session_secret, zoo_cfg,
-};
+use crate::wanted::render::{kept_session_secret, peer_type, with_session_secret};
 
+use super::certificates::Folder;
+use super::files;
 use super::home::{
-    Dir, EnsembleRecord, Home, MemberRecord, read_yaml, write_atomically, write_status, write_yaml,
+    Dir, EnsembleRecord, MemberRecord, read_yaml, write_atomically, write_status, write_yaml,
 };
-use super::ports::{Ports, is_free};
+use super::ports::{Ports, chosen_port};
 use super::process::{End, Process, STOP_TIMEOUT};
 
 /// The members' processes and what is known about them.
-#[derive(Debug)]
 pub(super) struct LocalBackend {
     dir: Dir,
     name: String,
     base_port: Option<u16>,
     node: PathBuf,
     super_password: String,
+    certificates: Folder,
     record: Option<EnsembleRecord>,
     members: BTreeMap<ServerId, LocalMember>,
     /// The object that `status.yaml` shows.
@@ -45,6 +49,8 @@ pub(super) struct LocalBackend {
 struct LocalMember {
     record: MemberRecord,
     process: Process,
+    /// The stage of TLS that its process was started with.
+    stage: Stage,
     /// When it last reported that it serves.
     served: Option<Instant>,
 }
@@ -54,6 +60,7 @@ impl LocalMember {
         Self {
             record,
             process: Process::default(),
+            stage: Stage::default(),
             served: None,
         }
     }
@@ -100,6 +107,7 @@ impl LocalBackend {
         let members = found.map(|(id, record)| (id, LocalMember::new(record)));
         let mut backend = Self {
             super_password: dir.super_password()?,
+            certificates: Folder::new(dir.path()),
             dir,
             name: name.to_owned(),
             base_port,
@@ -326,6 +334,7 @@ impl LocalBackend {
         self.render(desired, observed, id)?;
         let member = self.member(id)?;
         member.record.started = true;
+        member.stage = desired.voter.stage;
         member.record.template_hash = Some(desired.template(member.record.role).hash.clone());
         // Recorded before the start: a member that may have run must never be mistaken for a new one.
         write_yaml(&home.record_file(), &member.record)?;
@@ -339,23 +348,21 @@ impl LocalBackend {
         observed: &Observed,
         id: ServerId,
     ) -> Result<(), BackendError> {
-        let home = self.dir.member(id);
-        let digest = super_digest(&self.super_password);
-        let record = &self.member(id)?.record;
-        let source = membership_source(&home, record, observed, id);
-        let data_dir = home.data_dir();
-        let place = Place {
-            data_dir: &data_dir.to_string_lossy(),
-            log_dir: None,
-            client_host: HOST,
-            client_port: record.address.client_port,
-            metrics_port: record.metrics_port,
-            super_digest: &digest,
+        let (home, record) = (self.dir.member(id), self.member(id)?.record.clone());
+        let ensemble = files::Ensemble {
+            desired,
+            observed,
+            certificates: &self.certificates,
+            super_password: &self.super_password,
         };
-        let text = zoo_cfg(desired.template(record.role), &place, record.role, &source);
+        let text = files::render(&ensemble, &home, id, &record);
         let homes = self.members.keys().map(|id| self.dir.member(*id));
         let existing = homes.filter_map(|home| std::fs::read_to_string(home.zoo_cfg()).ok());
-        write_atomically(&home.zoo_cfg(), &with_kept_session_secret(&text, existing))
+        let kept = kept_session_secret(existing);
+        write_atomically(
+            &home.zoo_cfg(),
+            &with_session_secret(&text, kept.as_deref()),
+        )
     }
 
     /// Adds members to the membership, or changes their roles in it.
@@ -385,12 +392,31 @@ impl LocalBackend {
             .filter(|id| observed.healthy(*id))
             .collect();
         serving.sort_by_key(|id| leader != Some(*id));
-        let addresses = serving
-            .iter()
-            .filter_map(|id| self.members.get(id))
-            .map(|member| member.record.address.client());
-        let addresses: Vec<String> = addresses.collect();
-        Ok(reconfigure(&addresses, &self.super_password, &change).await?)
+        let members = serving.iter().filter_map(|id| self.members.get(id));
+        let best = members.filter_map(|member| self.contacts(member).into_iter().next());
+        let contacts: Vec<Contact> = best.collect();
+        Ok(reconfigure(&contacts, &self.super_password, &change).await?)
+    }
+
+    fn contacts(&self, member: &LocalMember) -> Vec<Contact> {
+        self.certificates
+            .contacts(&member.record.address, member.stage)
+    }
+
+    /// Queries all members that run, at once.
+    async fn ask_members(&self) -> BTreeMap<ServerId, Report> {
+        let address_of = |id: ServerId| Some(self.members.get(&id)?.record.address.clone());
+        let members = self.members.iter();
+        let running = members.filter(|(_, it)| it.process.instance(true) == Instance::Running);
+        let asked = running.map(async |(id, member)| {
+            for contact in self.contacts(member) {
+                if let Some(report) = ask(&contact).await {
+                    return report.is_of(*id, address_of).then_some((*id, report));
+                }
+            }
+            None
+        });
+        join_all(asked).await.into_iter().flatten().collect()
     }
 
     fn spec(&self, id: ServerId, role: Role) -> Result<String, BackendError> {
@@ -422,26 +448,15 @@ impl LocalBackend {
 }
 
 impl Backend for LocalBackend {
-    async fn observe(&mut self) -> Result<Observed, BackendError> {
+    async fn observe(&mut self, cluster: &Cluster) -> Result<Observed, BackendError> {
         self.check_processes();
         self.forget_the_homeless();
-        let mut asked = tokio::task::JoinSet::new();
-        for (id, member) in &self.members {
-            if member.process.instance(true) == Instance::Running {
-                let (id, address) = (*id, member.record.address.client());
-                asked.spawn(async move { (id, ask(&address).await) });
-            }
-        }
-        let mut reports: BTreeMap<ServerId, Report> = BTreeMap::new();
-        while let Some(answer) = asked.join_next().await {
-            let Ok((id, Some(answer))) = answer else {
-                continue;
-            };
-            let address_of = |id: ServerId| Some(self.members.get(&id)?.record.address.clone());
-            if answer.is_of(id, address_of) {
-                reports.insert(id, answer);
-            }
-        }
+        self.certificates.read()?;
+        let mut reports = self.ask_members().await;
+        let loaded = reports
+            .iter()
+            .map(|(id, it)| (*id, it.certificates.clone()));
+        let loaded = loaded.collect();
         let initial = self.record.as_ref().map(|record| record.initial.clone());
         let mut observed = Observed {
             initial,
@@ -469,6 +484,7 @@ impl Backend for LocalBackend {
                 retired: *retired,
                 instance: member.process.instance(*started),
                 template_hash: template_hash.clone(),
+                stages: vec![member.stage],
                 stale_file: zoo_cfg.is_some_and(|file| peer_type(&file) != *role),
                 answer,
                 pod: PodFacts {
@@ -488,6 +504,7 @@ impl Backend for LocalBackend {
         let reported = leader.and_then(|report| report.membership);
         let address_of = |id| Some(self.members.get(&id)?.record.address.clone());
         observed.set_committed(reported, &external.unwrap_or_default(), address_of);
+        observed.certificates = self.certificates.review(cluster, &observed, &loaded);
         Ok(observed)
     }
 
@@ -510,7 +527,7 @@ impl Backend for LocalBackend {
 
     async fn execute(
         &mut self,
-        _: &Cluster,
+        cluster: &Cluster,
         desired: &Desired,
         observed: &Observed,
         step: &Step,
@@ -542,56 +559,14 @@ impl Backend for LocalBackend {
             // This backend never notices lost or damaged folders, and cannot limit their size. Members are reached by
             // ports here, so no host name can change.
             Step::Replace { .. } | Step::GrowVolume { .. } | Step::Rename { .. } => Ok(()),
+            Step::Certify(chore) => self.certificates.certify(cluster, chore),
+            // The status that was just published is its record.
+            Step::Shift(_) => Ok(()),
             Step::Render { ids } => ids
                 .iter()
                 .try_for_each(|id| self.render(desired, observed, *id)),
         }
     }
-}
-
-/// Where a member gets the membership from. The list that it wrote itself is kept, because with another one it might
-/// form a quorum unknown to the others. Two kinds of members cannot do that and get the committed membership: those
-/// that do not vote, and those that were promoted before they had written their own entry. No server starts without
-/// that entry, so it is added to its own list if the committed one is unknown.
-fn membership_source(
-    home: &Home,
-    record: &MemberRecord,
-    observed: &Observed,
-    id: ServerId,
-) -> MembershipSource {
-    let kept = home.kept_membership().filter(|_| record.started);
-    let mut membership = observed.known().cloned().unwrap_or_default();
-    if let Some((lines, kept)) = kept {
-        let committed = observed.committed.as_ref();
-        let votes = committed.is_none_or(|committed| committed.role(id) == Some(Role::Voter));
-        if votes && kept.role(id).is_some() {
-            return MembershipSource::Kept(lines);
-        }
-        if committed.is_none() {
-            membership = kept;
-        }
-    }
-    // A new member that is not in the membership yet begins as an observer.
-    let own = Server {
-        role: Role::Observer,
-        address: record.address.clone(),
-    };
-    membership.servers.entry(id).or_insert(own);
-    MembershipSource::Servers(membership)
-}
-
-/// The client port of a member, counted from the base port.
-fn chosen_port(base: u16, id: ServerId) -> Result<u16, BackendError> {
-    let port = u16::try_from(u32::from(base) + id.0);
-    let port = port.map_err(|_| {
-        BackendError::Refused(format!("--base-port {base} leaves no port for member {id}"))
-    })?;
-    if is_free(port) {
-        return Ok(port);
-    }
-    Err(BackendError::Refused(format!(
-        "port {port} of member {id} is in use; use another --base-port"
-    )))
 }
 
 const HOST: &str = "127.0.0.1";

@@ -1,11 +1,13 @@
 //! The ensemble as processes on this machine.
 //!
 //! `DIR` holds everything: `ensemble.yaml` (the first membership), `super-password`, `status.yaml` (the object with its
-//! status) and a folder `member-N` for each member (its record, its `zoo.cfg`, its data, its log). After a restart the
+//! status), `tls` (the certificates) and a folder `member-N` for each member (its record, its `zoo.cfg`, its data, its log). After a restart the
 //! operator reads its state from there. The processes never outlive the operator.
 
 mod backend;
+mod certificates;
 mod console;
+mod files;
 mod home;
 mod launch;
 mod manifest;
@@ -150,7 +152,9 @@ async fn turn(
         vigil,
         trouble,
     } = passes;
-    let cluster: &Cluster = manifest.cluster();
+    let mut cluster: Cluster = manifest.cluster().clone();
+    cluster.tls.resume(Some(backend.previous()), &[]);
+    let cluster = &cluster;
     backend.set_ensemble(manifest.ensemble());
     let previous = backend.previous().clone();
     let (begun, now) = (Instant::now(), Now::now());

@@ -6,6 +6,9 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::net::{Ipv4Addr, TcpListener};
 use std::path::Path;
 
+use crate::backend::BackendError;
+use crate::membership::ServerId;
+
 /// Chooses ports, each only once.
 #[derive(Debug)]
 pub(super) struct Ports {
@@ -41,8 +44,22 @@ impl Ports {
     }
 }
 
+/// The client port of a member, counted from the base port.
+pub(super) fn chosen_port(base: u16, id: ServerId) -> Result<u16, BackendError> {
+    let port = u16::try_from(u32::from(base) + id.0);
+    let port = port.map_err(|_| {
+        BackendError::Refused(format!("--base-port {base} leaves no port for member {id}"))
+    })?;
+    if is_free(port) {
+        return Ok(port);
+    }
+    Err(BackendError::Refused(format!(
+        "port {port} of member {id} is in use; use another --base-port"
+    )))
+}
+
 /// True if nobody listens on a port of this machine.
-pub(super) fn is_free(port: u16) -> bool {
+fn is_free(port: u16) -> bool {
     TcpListener::bind((Ipv4Addr::LOCALHOST, port)).is_ok()
 }
 

@@ -1,11 +1,15 @@
 //! Everything that the planner needs to know, read in one go.
 
+pub mod certificates;
 pub mod query;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use crate::membership::{Address, Membership, Role, Server, ServerId};
+use crate::stage::Stage;
+
+use self::certificates::Certificates;
 
 /// The observations of one pass over an ensemble.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -30,6 +34,8 @@ pub struct Observed {
     pub password_overdue: bool,
     /// True if leaders may have come and gone since the last status, because no operator was watching.
     pub unwatched: bool,
+    /// The state of the certificates.
+    pub certificates: Certificates,
 }
 
 /// An ensemble's turn to be updated to the operator's new release.
@@ -75,6 +81,8 @@ pub struct Member {
     pub template_hash: Option<String>,
     /// The part of that hash that depends on the manifest alone, if known. Empty if a toleration was taken away.
     pub manifest_hash: Option<String>,
+    /// The stage of TLS that it was started with, and that of its `zoo.cfg` if it differs. Empty if it has no pod or process.
+    pub stages: Vec<Stage>,
     /// The pod's restart count when it was first seen serving with the current template still pending. If set, that
     /// template was not meant as a fix for this pod.
     pub served_outdated_at: Option<i32>,
@@ -440,6 +448,7 @@ impl Member {
             instance: Instance::New,
             template_hash: None,
             manifest_hash: None,
+            stages: Vec::new(),
             served_outdated_at: None,
             stale_file: false,
             old_password: false,
@@ -452,6 +461,11 @@ impl Member {
             disruption: None,
             undersized: false,
         }
+    }
+
+    /// True if it runs, or may come to run without being started anew.
+    pub fn may_run(&self) -> bool {
+        !matches!(self.instance, Instance::New | Instance::Stopped)
     }
 
     /// True if its volume is gone, so that starting it would be pointless.

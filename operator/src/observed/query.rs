@@ -1,16 +1,18 @@
 //! Queries the members with four-letter words: state, last zxid and membership.
 
+use std::io::ErrorKind;
 use std::pin::pin;
 use std::time::Duration;
 
 use futures::FutureExt;
 use futures::future::select_ok;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpStream;
 use tokio::time::timeout;
-use zoo::answers::{Conf, Mode, Srvr};
+use zoo::answers::{CLIENT_TLS, Conf, Mode, QUORUM_TLS, Srvr};
 
+use crate::contact::Contact;
 use crate::membership::{Address, Membership, Server, ServerId};
+use crate::observed::certificates::Loaded;
 use crate::observed::{Answer, Load, State};
 
 /// A member's answers.
@@ -22,6 +24,8 @@ pub struct Report {
     pub answer: Answer,
     /// The membership that it has.
     pub membership: Option<Membership>,
+    /// The certificates that it uses, for each kind of connections that has TLS.
+    pub certificates: Vec<Loaded>,
 }
 
 impl Report {
@@ -39,10 +43,10 @@ impl Report {
 }
 
 /// Queries one member. `None` if it does not answer in time and in full.
-pub async fn ask(address: &str) -> Option<Report> {
+pub async fn ask(contact: &Contact) -> Option<Report> {
     let (srvr, conf) = tokio::join!(
-        four_letter_word(address, "srvr"),
-        four_letter_word(address, "conf")
+        four_letter_word(contact, "srvr"),
+        four_letter_word(contact, "conf")
     );
     let membership = conf.as_deref().and_then(membership_in);
     let srvr = srvr?;
@@ -69,17 +73,18 @@ pub async fn ask(address: &str) -> Option<Report> {
             load: load_in(&srvr),
         },
         membership,
+        certificates: conf.as_deref().map(certificates_in).unwrap_or_default(),
     })
 }
 
 /// Sends a four-letter word, and sends it once more if the answer takes long. A lost packet says nothing about the
 /// member, but the system only retransmits it after a second. The first answer still counts if it arrives.
-async fn four_letter_word(address: &str, word: &str) -> Option<String> {
-    let mut first = pin!(exchange(address, word));
+async fn four_letter_word(contact: &Contact, word: &str) -> Option<String> {
+    let mut first = pin!(exchange(contact, word));
     let answer = match timeout(ASK_AGAIN_AFTER, &mut first).await {
         Ok(answer) => answer.ok()?,
         Err(_) => {
-            let either = select_ok([first.boxed(), exchange(address, word).boxed()]);
+            let either = select_ok([first.boxed(), exchange(contact, word).boxed()]);
             let left = ANSWER_TIMEOUT - ASK_AGAIN_AFTER;
             timeout(left, either).await.ok()?.ok()?.0
         }
@@ -90,12 +95,16 @@ async fn four_letter_word(address: &str, word: &str) -> Option<String> {
 }
 
 /// Sends a four-letter word and reads the whole answer.
-async fn exchange(address: &str, word: &str) -> std::io::Result<Vec<u8>> {
-    let mut stream = TcpStream::connect(address).await?;
+async fn exchange(contact: &Contact, word: &str) -> std::io::Result<Vec<u8>> {
+    let mut stream = contact.connect().await?;
     stream.write_all(word.as_bytes()).await?;
+    stream.flush().await?;
     let mut answer = Vec::new();
-    stream.take(ANSWER_MAX).read_to_end(&mut answer).await?;
-    Ok(answer)
+    match stream.take(ANSWER_MAX).read_to_end(&mut answer).await {
+        // A server may close without ending TLS first. The parsers notice an answer that is cut short.
+        Err(error) if error.kind() != ErrorKind::UnexpectedEof => Err(error),
+        _ => Ok(answer),
+    }
 }
 
 /// Mode and zxid of an answer to `srvr`. A member only counts as not serving if it says so explicitly.
@@ -126,6 +135,20 @@ fn load_in(srvr: &str) -> Option<Load> {
         connections: number("Connections:")?,
         znodes: number("Node count:")?,
     })
+}
+
+fn certificates_in(answer: &str) -> Vec<Loaded> {
+    let loaded = |family| {
+        let found = Conf(answer).certificates(family)?;
+        Some(Loaded {
+            own: found.own.to_owned(),
+            trusted: found.trusted.into_iter().map(str::to_owned).collect(),
+        })
+    };
+    [QUORUM_TLS, CLIENT_TLS]
+        .into_iter()
+        .filter_map(loaded)
+        .collect()
 }
 
 fn id_in(answer: &str) -> Option<ServerId> {
@@ -159,7 +182,7 @@ mod tests {
     #[tokio::test]
     async fn who_does_not_answer_the_first_time_is_asked_again() {
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let address = listener.local_addr().unwrap().to_string();
+        let contact = Contact::plain(&listener.local_addr().unwrap().to_string());
         let member = async {
             // Nothing comes back on the first connection, as if a packet had been lost.
             let _lost = listener.accept().await.unwrap();
@@ -170,7 +193,7 @@ mod tests {
             std::future::pending::<()>().await
         };
         tokio::select! {
-            answer = four_letter_word(&address, "ruok") => assert_eq!(answer.as_deref(), Some("imok")),
+            answer = four_letter_word(&contact, "ruok") => assert_eq!(answer.as_deref(), Some("imok")),
             () = member => {}
         }
     }

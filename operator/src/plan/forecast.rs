@@ -4,36 +4,55 @@
 use super::{Step, next};
 use crate::crd::spec::Retention;
 use crate::membership::{Address, Membership, Role, Server, ServerId};
+use crate::observed::certificates::Certificates;
 use crate::observed::{Answer, Instance, Member, Observed, State};
 use crate::wanted::cluster::Cluster;
-use crate::wanted::desired::Desired;
+use crate::wanted::desired::{Desired, desired};
 
-/// The next steps, at most [`FORECAST_MAX`] of them.
-pub(super) fn forecast(cluster: &Cluster, desired: &Desired, mut world: Observed) -> Vec<Step> {
+/// The steps that follow `first`, at most [`FORECAST_MAX`] of them.
+pub(super) fn forecast(
+    mut cluster: Cluster,
+    desired: &Desired,
+    mut world: Observed,
+    first: Option<&Step>,
+) -> Vec<Step> {
+    let mut desired = desired.clone();
+    if let Some(step) = first {
+        take(&mut cluster, &mut desired, &mut world, step);
+    }
     run(cluster, desired, &mut world, FORECAST_MAX)
 }
 
 /// Carries out all steps on `world` until nothing is left to do.
 pub fn carry_out(cluster: &Cluster, desired: &Desired, world: &mut Observed) -> Vec<Step> {
-    run(cluster, desired, world, STEPS_MAX)
+    run(cluster.clone(), desired.clone(), world, STEPS_MAX)
 }
 
-fn run(cluster: &Cluster, desired: &Desired, world: &mut Observed, max: usize) -> Vec<Step> {
+fn run(mut cluster: Cluster, mut desired: Desired, world: &mut Observed, max: usize) -> Vec<Step> {
     settle(world);
     let mut steps = Vec::new();
     while steps.len() < max {
-        let Some(step) = next(cluster, desired, world).next else {
+        let Some(step) = next(&cluster, &desired, world).next else {
             break;
         };
-        after(world, desired, &step);
+        take(&mut cluster, &mut desired, world, &step);
         settle(world);
         steps.push(step);
     }
     steps
 }
 
+/// Takes a step. A new stage of TLS changes the templates, and all other steps change the world.
+fn take(cluster: &mut Cluster, templates: &mut Desired, world: &mut Observed, step: &Step) {
+    if let Step::Shift(stage) = step {
+        cluster.tls.stage = *stage;
+        *templates = desired(cluster);
+    }
+    after(world, templates, step);
+}
+
 /// Applies what a step changes by itself when it succeeds.
-pub(super) fn after(world: &mut Observed, desired: &Desired, step: &Step) {
+fn after(world: &mut Observed, desired: &Desired, step: &Step) {
     match step {
         Step::Bootstrap { voters, observers } => bootstrap(world, voters, observers),
         Step::Start { ids } => {
@@ -43,6 +62,7 @@ pub(super) fn after(world: &mut Observed, desired: &Desired, step: &Step) {
                     let template = desired.template(member.role);
                     member.template_hash = Some(template.hash.clone());
                     member.manifest_hash = Some(template.manifest_hash.clone());
+                    member.stages = vec![template.stage];
                     member.stale_file = false;
                     member.old_password = false;
                 }
@@ -85,6 +105,8 @@ pub(super) fn after(world: &mut Observed, desired: &Desired, step: &Step) {
                 .into_iter()
                 .for_each(|member| member.undersized = false);
         }
+        Step::Certify(_) => world.certificates = Certificates::default(),
+        Step::Shift(_) => {}
         Step::Render { ids } => {
             for id in ids {
                 let member = world.members.get_mut(id);
@@ -118,6 +140,8 @@ fn server(id: ServerId, role: Role) -> Server {
 /// Lets time pass until every member that can serve does: the running voters elect a leader, the others follow.
 fn settle(world: &mut Observed) {
     let leader = world.leader();
+    world.certificates.waits_for = None;
+    world.certificates.lacking.clear();
     if world.committed.is_none() {
         world.committed = world.initial.clone();
     }

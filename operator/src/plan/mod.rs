@@ -4,19 +4,20 @@
 //! search ends at the first that does not pass, so a later concern never overtakes an earlier one.
 //!
 //! 1. the ensemble has never been started: decide its first members
-//! 2. members are down: start them (without waiting for a quorum, since only starting them can restore it), and
+//! 2. `tls`: certificates must be made or changed, or all members are ready for the next stage of TLS
+//! 3. members are down: start them (without waiting for a quorum, since only starting them can restore it), and
 //!    delete pods that wait for a node but must not run
-//! 3. members serve nobody: give them the new template, which may be the cure
-//! 4. disks may be full: expand the volumes if the manifest says so, since everything else may wait for these members
-//! 5. there is no leader: wait
-//! 6. a `zoo.cfg` would not lead its member to the current voters: rewrite it
-//! 7. `repair`: replace members whose data is lost
-//! 8. `password`: no member knows the current superuser password: restart one
-//! 9. `membership`: leave, promote, join, create; while that waits, members that lag get the new template
-//! 10. `rollout`: restart members that run with an old template
-//! 11. discard the data of replaced members, grow volumes
-//! 12. all members are up: done; otherwise wait for the rest
-//! 13. restarts that only a new operator release requires, when it is this ensemble's turn
+//! 4. members serve nobody: give them the new template, which may be the cure
+//! 5. disks may be full: expand the volumes if the manifest says so, since everything else may wait for these members
+//! 6. there is no leader: wait
+//! 7. a `zoo.cfg` would not lead its member to the current voters: rewrite it
+//! 8. `repair`: replace members whose data is lost
+//! 9. `password`: no member knows the current superuser password: restart one
+//! 10. `membership`: leave, promote, join, create; while that waits, members that lag get the new template
+//! 11. `rollout`: restart members that run with an old template
+//! 12. discard the data of replaced members, grow volumes
+//! 13. all members are up: done; otherwise wait for the rest
+//! 14. restarts that only a new operator release requires, when it is this ensemble's turn
 //!
 //! Several voters become one only when that one is ready with the current template. Until then all concerns aim at three.
 //!
@@ -29,21 +30,24 @@ mod password;
 mod repair;
 mod rollout;
 pub mod safety;
+mod tls;
 mod words;
 
 use crate::crd::spec::Retention;
 use crate::membership::{Membership, Role, ServerId};
+use crate::observed::certificates::{Awaited, Chore};
 use crate::observed::{Condemned, Instance, Member, Observed, Turn};
 use crate::plan::safety::Unsafe;
+use crate::stage::Stage;
 use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::Desired;
 
-use forecast::{after, forecast};
+use forecast::forecast;
 
 pub use forecast::carry_out;
 pub use repair::Hindrance;
 pub use rollout::is_for_release;
-pub use words::are;
+pub use words::{are, renewal};
 
 /// The next step, or the reason why there is none.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -147,6 +151,10 @@ pub enum Step {
         /// The members.
         ids: Vec<ServerId>,
     },
+    /// Change the stored certificates. Members load them without a restart.
+    Certify(Chore),
+    /// Record the next stage of TLS in the status. The members are then restarted with it.
+    Shift(Stage),
 }
 
 /// Why a plan has no step.
@@ -182,6 +190,8 @@ pub enum Reason {
         /// Why it cannot be replaced.
         hindrance: Hindrance,
     },
+    /// The certificates wait for others.
+    Certificates(Awaited),
     /// The data of every member is gone.
     AllLost,
     /// The manifest says to pause; this would be the next step.
@@ -211,18 +221,20 @@ enum Verdict {
 pub fn plan(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Plan {
     let mut plan = next(cluster, desired, observed);
     let mut world = observed.clone();
-    if let Some(step) = &plan.next {
-        after(&mut world, desired, step);
-    }
     let mut going_on = cluster.clone();
     going_on.paused = false;
     (world.turn, world.volume_refused) = (Turn::NotNeeded, None);
-    plan.upcoming = forecast(&going_on, desired, world)
+    plan.upcoming = forecast(going_on, desired, world, plan.next.as_ref())
         .iter()
         .map(ToString::to_string)
         .collect();
     if plan.next.is_some() || plan.waiting.is_some() {
         plan.blocked_by = words::troubles(observed);
+        if let Some(awaited @ Awaited::CertManager(_)) = &observed.certificates.waits_for {
+            let reason = Reason::Certificates(awaited.clone());
+            plan.blocked_by
+                .extend((plan.waiting.as_ref() != Some(&reason)).then(|| reason.to_string()));
+        }
         if rollout::keeps_three_voters(cluster, desired, observed) {
             plan.blocked_by.push(words::KEEPS_THREE_VOTERS.into());
         }
@@ -239,6 +251,8 @@ pub fn next(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Plan {
     }
     let concerns = [
         bootstrap,
+        tls::chore,
+        tls::shift,
         start,
         stop_unscheduled,
         rollout::cure,
@@ -253,6 +267,7 @@ pub fn next(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Plan {
         grow,
         rest,
         repair::rest,
+        tls::rest,
         rollout::turn,
     ];
     let mut plan = Plan::default();
@@ -260,6 +275,11 @@ pub fn next(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Plan {
     for concern in concerns {
         match concern(cluster, desired, observed) {
             Verdict::Pass => {}
+            Verdict::Do(Step::Restart { id }) if tls::lacks_certificate(desired, observed, id) => {
+                let (step, why) = (Step::Restart { id }.to_string(), Unsafe::NoCertificate);
+                plan.waiting = Some(Reason::Unsafe { step, why });
+                break;
+            }
             Verdict::Do(step) if cluster.paused => {
                 plan.waiting = Some(Reason::Paused(step.to_string()));
                 break;
@@ -280,7 +300,12 @@ pub fn next(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Plan {
     // A cluster that expands no volume may still create one, and the other way round.
     let postponed = postponed.into_iter();
     let postponed = postponed.min_by_key(|step| step.volume_request() == refused);
-    if let (None, Some(step)) = (&plan.next, postponed) {
+    let chore = observed
+        .certificates
+        .chore
+        .clone()
+        .filter(|_| !cluster.paused);
+    if let (None, Some(step)) = (&plan.next, chore.map(Step::Certify).or(postponed)) {
         (plan.next, plan.waiting) = (Some(step), None);
     }
     plan
@@ -374,6 +399,7 @@ fn start(_: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
     let has_crashed = |member: &Member| member.pod.restarts > 0;
     let may_start = |(id, member): &(&ServerId, &Member)| match member.instance {
         _ if member.retired || member.lost_its_volume() => false,
+        _ if tls::lacks_certificate(desired, observed, **id) => false,
         Instance::New => belongs(**id) || (member.founder && founds(**id)),
         Instance::Stopped if member.restored => {
             !observed.is_copy_of_voter(**id) && belongs(**id) && safety::confirmed(observed).is_ok()

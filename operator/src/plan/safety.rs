@@ -17,6 +17,8 @@ pub enum Unsafe {
     NotServing(Vec<ServerId>),
     /// A membership is proposed, whose quorum may need this member.
     Reconfiguring,
+    /// The member could not start again, because it has no valid certificate.
+    NoCertificate,
     /// Without this member too few voters would be healthy.
     NoSpare {
         /// Number of voters that are healthy now.
@@ -273,6 +275,7 @@ impl fmt::Display for Unsafe {
         match self {
             Self::NoLeader => f.write_str("no leader is known"),
             Self::NotServing(ids) => write!(f, "{} not serving", crate::plan::are(ids)),
+            Self::NoCertificate => f.write_str("it has no valid certificate"),
             Self::Reconfiguring => f.write_str("a change of the membership is in flight"),
             Self::NoSpare { healthy, quorum } => {
                 let are = if *healthy == 1 {

@@ -5,7 +5,9 @@ use std::fmt;
 use super::{Hindrance, Plan, Reason, Step};
 use crate::crd::spec::Retention;
 use crate::membership::{Role, ServerId};
+use crate::observed::certificates::{Awaited, Chore, Holder};
 use crate::observed::{Member, Observed, VolumeRequest};
+use crate::wanted::tls::Tls;
 
 /// `member 3`, `members 3 and 4`, `members 3, 4 and 5`.
 pub(crate) fn members(ids: &[ServerId]) -> String {
@@ -36,7 +38,7 @@ pub fn are(ids: &[ServerId]) -> String {
 
 impl Step {
     /// All results of [`Self::kind`].
-    pub const KINDS: [&str; 14] = [
+    pub const KINDS: [&str; 16] = [
         "Bootstrap",
         "StartMembers",
         "CreateMember",
@@ -51,6 +53,8 @@ impl Step {
         "ReplaceMember",
         "GrowVolume",
         "RenderConfig",
+        "UpdateCertificates",
+        "ShiftTls",
     ];
 
     /// The step's name, for status, events and metrics.
@@ -70,6 +74,8 @@ impl Step {
             Self::Replace { .. } => "ReplaceMember",
             Self::GrowVolume { .. } => "GrowVolume",
             Self::Render { .. } => "RenderConfig",
+            Self::Certify(_) => "UpdateCertificates",
+            Self::Shift(_) => "ShiftTls",
         }
     }
 
@@ -91,7 +97,9 @@ impl Step {
                 [id] => Some(*id),
                 _ => None,
             },
-            Self::Bootstrap { .. } | Self::Rename { .. } => None,
+            Self::Bootstrap { .. } | Self::Rename { .. } | Self::Certify(_) | Self::Shift(_) => {
+                None
+            }
         }
     }
 
@@ -102,6 +110,14 @@ impl Step {
             Self::GrowVolume { .. } => Some(VolumeRequest::Expand),
             _ => None,
         }
+    }
+
+    /// True if this step relies on the stored certificates, so that they must be read again first.
+    pub(crate) fn needs_certificates(&self) -> bool {
+        matches!(
+            self,
+            Self::Certify(_) | Self::Shift(_) | Self::Start { .. } | Self::Restart { .. }
+        )
     }
 
     /// True if this step may cause a change of leader.
@@ -120,7 +136,9 @@ impl Step {
             | Self::Retire { .. }
             | Self::Replace { .. }
             | Self::GrowVolume { .. }
-            | Self::Render { .. } => false,
+            | Self::Render { .. }
+            | Self::Certify(_)
+            | Self::Shift(_) => false,
         }
     }
 }
@@ -167,7 +185,61 @@ impl fmt::Display for Step {
             Self::Replace { id, why } => write!(f, "replace member {id}: {why}"),
             Self::GrowVolume { id } => write!(f, "grow the volume of member {id}"),
             Self::Render { ids } => write!(f, "rewrite the configuration of {}", members(ids)),
+            Self::Certify(chore) => f.write_str(&chore_words(chore)),
+            Self::Shift(stage) => write!(f, "switch to: {stage}"),
         }
+    }
+}
+
+fn chore_words(chore: &Chore) -> String {
+    match chore {
+        Chore::MakeCa => "make a CA and trust it".into(),
+        Chore::Trust(_) => "update the trusted CAs".into(),
+        Chore::Issue(orders) => format!("give new certificates to {}", holders(orders.keys())),
+        Chore::Distrust(_) => "stop trusting the old CA".into(),
+        Chore::Forget(gone) => format!("delete the certificates of {}", holders(gone)),
+        Chore::Request(wanted) => format!(
+            "ask cert-manager for certificates for {}",
+            holders(wanted.keys())
+        ),
+        Chore::Cancel(gone) => format!(
+            "stop asking cert-manager for certificates for {}",
+            holders(gone)
+        ),
+    }
+}
+
+/// `members 1 and 2, the operator, the clients`.
+fn holders<'a>(all: impl IntoIterator<Item = &'a Holder>) -> String {
+    let (mut ids, mut others) = (Vec::new(), Vec::new());
+    for holder in all {
+        match holder {
+            Holder::Member(id) => ids.push(*id),
+            Holder::Operator => others.push("the operator".to_owned()),
+            Holder::Client => others.push("the clients".to_owned()),
+        }
+    }
+    let ids = (!ids.is_empty()).then(|| members(&ids));
+    ids.into_iter().chain(others).collect::<Vec<_>>().join(", ")
+}
+
+/// The replacement of certificates that a change of the manifest asks for. A forecast cannot tell, because it has no certificates.
+pub fn renewal(from: &Tls, to: &Tls) -> &'static [&'static str] {
+    let asks = |before: &Option<String>, now: &Option<String>| {
+        to.issuer.is_none() && now.is_some() && now != before
+    };
+    if !from.is_used() || !to.target().has_tls() {
+        &[]
+    } else if from.issuer != to.issuer || asks(&from.ca_renewed_at, &to.ca_renewed_at) {
+        &[
+            "trust the new CA beside the old one",
+            "replace all certificates",
+            "stop trusting the old CA",
+        ]
+    } else if asks(&from.certificates_renewed_at, &to.certificates_renewed_at) {
+        &["replace all certificates"]
+    } else {
+        &[]
     }
 }
 
@@ -188,6 +260,7 @@ impl Reason {
             Self::Unsafe { .. } => "MemberNotReady",
             Self::NoFreeId => "NoFreeServerId",
             Self::Condemned { .. } => "MemberLost",
+            Self::Certificates(_) => "WaitsForCertificates",
             Self::AllLost => "AllDataLost",
             Self::Paused(_) => "Paused",
             Self::Turn(_) => "WaitsForTurn",
@@ -215,6 +288,16 @@ impl fmt::Display for Reason {
             Self::Condemned { id, why, hindrance } => {
                 write!(f, "member {id} needs help: {why}, and {hindrance}")
             }
+            Self::Certificates(Awaited::Members(ids)) => write!(
+                f,
+                "waiting for {} to load the current certificates",
+                members(ids)
+            ),
+            Self::Certificates(Awaited::CertManager(late)) => write!(
+                f,
+                "waiting for cert-manager to issue certificates for {}, each with its CA in ca.crt",
+                holders(late)
+            ),
             Self::AllLost => f.write_str(
                 "the data of every member is gone; delete the ensemble, create it again, \
                  and restore a backup",

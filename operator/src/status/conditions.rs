@@ -141,6 +141,9 @@ fn reason_of_step(step: &Step, observed: &Observed) -> &'static str {
         | Step::Remove { .. }
         | Step::Stop { .. }
         | Step::Retire { .. } => "Scaling",
+        Step::Certify(_) if !observed.was_led() => "Bootstrapping",
+        Step::Certify(_) => "UpdatingCertificates",
+        Step::Shift(_) => "Restarting",
         Step::Replace { .. } => "Replacing",
         Step::GrowVolume { .. } => "GrowingVolumes",
     }
@@ -203,7 +206,9 @@ fn scale_allowed(plan: &Plan, observed: &Observed) -> Fact {
     let no = |reason: &'static str, words: String| ("ScaleAllowed", false, reason, words);
     match safety::may_grow(observed) {
         Err(why @ Unsafe::NoLeader) => no("NoQuorum", why.to_string()),
-        Err(why @ Unsafe::NotServing(_)) => no("MemberNotSynced", why.to_string()),
+        Err(why @ (Unsafe::NotServing(_) | Unsafe::NoCertificate)) => {
+            no("MemberNotSynced", why.to_string())
+        }
         Err(why @ Unsafe::Reconfiguring) => no("OperationInFlight", why.to_string()),
         Err(why @ Unsafe::NoSpare { .. }) => no("SlackTooSmall", why.to_string()),
         Ok(()) if matches!(plan.waiting, Some(Reason::Paused(_))) => no("Paused", plan.to_string()),

@@ -10,6 +10,7 @@ use crate::crd::ZooKeeperEnsembleStatus;
 use crate::crd::status::{
     MemberStatus, MembershipStatus, OperationStatus, PendingUpdate, PlanStatus,
 };
+use crate::crd::tls::TlsStatus;
 use crate::membership::{Membership, Role, ServerId};
 use crate::observed::{Instance, Member, Observed, State, Turn, epoch};
 use crate::plan::{Plan, Step};
@@ -74,6 +75,7 @@ pub fn compute(
             cluster.name
         )),
         connect_string: connect_string(observed),
+        tls: tls(cluster, observed, plan),
         updating: observed.turn == Turn::Ours,
         keeper: previous.keeper.clone(),
         operation,
@@ -158,6 +160,26 @@ fn initial(
     };
     let decided = decided.or_else(|| previous.initial.clone());
     decided.or_else(|| observed.initial.as_ref().map(recorded))
+}
+
+/// The state of TLS. The next stage is recorded here before any member is started with it.
+fn tls(cluster: &Cluster, observed: &Observed, plan: &Plan) -> Option<TlsStatus> {
+    let (tls, certificates) = (&cluster.tls, &observed.certificates);
+    let stage = match plan.next {
+        Some(Step::Shift(next)) => next,
+        _ => tls.stage,
+    };
+    let status = TlsStatus {
+        servers: stage.servers,
+        clients: stage.clients,
+        by_default: tls.by_default,
+        cert_manager: certificates.uses_cert_manager,
+        ca_change: certificates.phase.map(|phase| phase.name().into()),
+        waits_for_clients_until: certificates.grace_ends.map(Time),
+        certificates_expire_at: certificates.expiry.map(Time),
+        trusted: certificates.trusted.clone(),
+    };
+    Some(status).filter(|status| *status != TlsStatus::default())
 }
 
 /// A membership by server ids.

@@ -12,6 +12,7 @@ use crate::crd::access::PodMonitorSettings;
 use crate::crd::pod::PodSettings;
 use crate::crd::spec::StorageSpec;
 use crate::membership::{Role, ServerId};
+use crate::wanted::tls::Tls;
 
 /// The target state, as the manifest describes it.
 ///
@@ -54,6 +55,9 @@ pub struct Cluster {
     /// The ensemble's own PodMonitor.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pod_monitor: Option<PodMonitorSettings>,
+    /// TLS, and how far the ensemble has come with it.
+    #[serde(default, skip_serializing_if = "Tls::is_unset")]
+    pub tls: Tls,
 }
 
 /// The target state of one role, with the ensemble-wide settings merged in.

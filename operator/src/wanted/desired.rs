@@ -11,6 +11,7 @@ use serde::Serialize;
 use sha1::{Digest, Sha1};
 
 use crate::membership::Role;
+use crate::stage::Stage;
 use crate::wanted::cluster::Cluster;
 
 /// The templates of both roles.
@@ -27,6 +28,8 @@ pub struct Desired {
 pub struct Template {
     /// Settings of `zoo.cfg`.
     pub keys: BTreeMap<String, String>,
+    /// The stage of TLS that the keys are for.
+    pub stage: Stage,
     /// Changes if a member has to restart to follow the template.
     pub hash: String,
     /// Changes if a restart is needed because of the manifest. Other restarts come from the operator's release.
@@ -84,6 +87,12 @@ fn template(cluster: &Cluster, role: Role) -> Template {
         keys.remove("observer.syncEnabled");
     }
     add_own_words(&mut keys);
+    let (stage, tls_keys) = (cluster.tls.stage, cluster.tls.keys());
+    keys.extend(
+        tls_keys
+            .iter()
+            .map(|(key, value)| ((*key).into(), (*value).into())),
+    );
     // Labels, annotations and tolerations are updated on running pods.
     let mut pod = spec.pod.clone();
     pod.labels.clear();
@@ -106,10 +115,19 @@ fn template(cluster: &Cluster, role: Role) -> Template {
         &pod,
         &spec.overrides,
     );
+    // Without TLS both hashes are those of releases that had none, so that an upgrade restarts nobody.
+    let (hash, manifest_hash) = match stage.has_tls() {
+        true => (
+            hash_of(&(restart, stage)),
+            hash_of(&(manifest, stage, tls_keys)),
+        ),
+        false => (hash_of(&restart), hash_of(&manifest)),
+    };
     Template {
-        hash: hash_of(&restart),
-        manifest_hash: hash_of(&manifest),
         keys,
+        stage,
+        hash,
+        manifest_hash,
     }
 }
 

@@ -3,4 +3,5 @@
 pub mod cluster;
 pub mod desired;
 pub mod render;
+pub mod tls;
 pub mod validate;

@@ -5,8 +5,10 @@ use std::fmt::Write as _;
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use sha1::{Digest, Sha1};
+use zoo::answers::{CLIENT_TLS, QUORUM_TLS};
 
 use crate::membership::{Membership, Role};
+use crate::stage::{Clients, Servers, Stage};
 use crate::wanted::desired::Template;
 
 /// The settings in a `zoo.cfg` that are a member's own.
@@ -24,6 +26,14 @@ pub struct Place<'a> {
     pub metrics_port: u16,
     /// `super:…`, made by [`super_digest`].
     pub super_digest: &'a str,
+    /// Folder from which it reads that digest and the session secret; `None` if they are to stand in `zoo.cfg`.
+    pub secrets_dir: Option<&'a str>,
+    /// File with its key and certificate.
+    pub key_store: &'a str,
+    /// File with the trusted CAs.
+    pub trust_store: &'a str,
+    /// Addresses of its probes, which need no TLS even if all clients do.
+    pub probes_from: &'a str,
 }
 
 /// Where a member gets the membership from when it starts.
@@ -48,16 +58,7 @@ pub fn zoo_cfg(
     for (key, value) in &template.keys {
         line(&mut text, key, value);
     }
-    line(
-        &mut text,
-        "DigestAuthenticationProvider.superDigest",
-        place.super_digest,
-    );
-    line(
-        &mut text,
-        "sessionSecret",
-        &session_secret(place.super_digest),
-    );
+    secret_lines(&mut text, place);
     line(&mut text, "clientPort", &place.client_port.to_string());
     line(&mut text, "clientPortAddress", place.client_host);
     line(&mut text, "dataDir", place.data_dir);
@@ -71,6 +72,7 @@ pub fn zoo_cfg(
         "metricsProvider.httpPort",
         &place.metrics_port.to_string(),
     );
+    tls_lines(&mut text, template.stage, place);
     if role == Role::Observer {
         line(&mut text, "peerType", "observer");
     }
@@ -85,19 +87,23 @@ pub fn zoo_cfg(
     text
 }
 
-/// A new `zoo.cfg` with the session secret of the ensemble's `existing` files, if there are any. It must outlast the superuser's
-/// password: a member with another secret tells each client that comes back that its session has expired.
-pub fn with_kept_session_secret(
-    zoo_cfg: &str,
-    mut existing: impl Iterator<Item = impl AsRef<str>>,
-) -> String {
-    let secret_line = |file: &str| {
-        let found = file.lines().find(|line| line.starts_with("sessionSecret="));
-        found.map(str::to_owned)
-    };
-    let kept = existing.find_map(|file| secret_line(file.as_ref()));
-    match secret_line(zoo_cfg).zip(kept) {
-        Some((new, kept)) => zoo_cfg.replace(new.as_str(), &kept),
+/// The session secret in the ensemble's `existing` files, if one has it. It must outlast the superuser's password: a member with
+/// another secret tells each client that comes back that its session has expired.
+pub fn kept_session_secret(mut existing: impl Iterator<Item = impl AsRef<str>>) -> Option<String> {
+    existing.find_map(|file| {
+        let mut pairs = file
+            .as_ref()
+            .lines()
+            .filter_map(|line| line.split_once('='));
+        let found = pairs.find(|(key, _)| *key == SESSION_SECRET);
+        found.map(|(_, secret)| secret.to_owned())
+    })
+}
+
+/// A new `zoo.cfg` with the `kept` session secret in place of its own, if there are both.
+pub fn with_session_secret(zoo_cfg: &str, kept: Option<&str>) -> String {
+    match kept_session_secret([zoo_cfg].iter()).zip(kept) {
+        Some((own, kept)) => zoo_cfg.replace(&own, kept),
         None => zoo_cfg.to_owned(),
     }
 }
@@ -132,10 +138,40 @@ pub fn super_digest(password: &str) -> String {
 
 /// The secret from which the passwords of a new ensemble's sessions are derived. Anyone who may know the digest may know
 /// it too.
-fn session_secret(super_digest: &str) -> String {
+pub fn session_secret(super_digest: &str) -> String {
     BASE64_STANDARD.encode(Sha1::digest(
         format!("sessions of {super_digest}").as_bytes(),
     ))
+}
+
+fn secret_lines(text: &mut String, place: &Place<'_>) {
+    let Some(dir) = place.secrets_dir else {
+        line(text, SUPER_DIGEST, place.super_digest);
+        return line(text, SESSION_SECRET, &session_secret(place.super_digest));
+    };
+    for key in [SUPER_DIGEST, SESSION_SECRET] {
+        line(text, &format!("{key}Path"), &format!("{dir}/{key}"));
+    }
+}
+
+/// The keys for TLS that depend on where a member runs.
+fn tls_lines(text: &mut String, stage: Stage, place: &Place<'_>) {
+    let families = [
+        (stage.servers != Servers::Plain).then_some(QUORUM_TLS),
+        (stage.clients != Clients::Plain).then_some(CLIENT_TLS),
+    ];
+    for family in families.into_iter().flatten() {
+        for (store, file) in [
+            ("keyStore", place.key_store),
+            ("trustStore", place.trust_store),
+        ] {
+            line(text, &format!("{family}{store}.location"), file);
+            line(text, &format!("{family}{store}.type"), "PEM");
+        }
+    }
+    if stage.clients == Clients::TlsOnly {
+        line(text, "client.plainFrom", place.probes_from);
+    }
 }
 
 /// One line, with backslashes escaped as a properties file requires.
@@ -146,6 +182,11 @@ fn line(text: &mut String, key: &str, value: &str) {
 
 /// The setting that keeps a server with an empty disk from beginning a history, even if no voter has one.
 pub const NO_NEW_HISTORY: (&str, &str) = ("db.autocreate", "false");
+
+/// The key of the superuser's digest, and the name of its file in [`Place::secrets_dir`].
+pub const SUPER_DIGEST: &str = "DigestAuthenticationProvider.superDigest";
+/// The same for the session secret.
+pub const SESSION_SECRET: &str = "sessionSecret";
 
 const PROMETHEUS: &str = "org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider";
 const MEMBERSHIP_KEYS: [&str; 4] = ["server.", "group.", "weight.", "dynamicConfigFile"];

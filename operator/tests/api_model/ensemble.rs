@@ -6,9 +6,10 @@ use std::collections::BTreeMap;
 use operator::membership::{Membership, Role, Server as Listed, ServerId};
 use operator::observed::query::Report;
 use operator::observed::{Answer, State};
-use operator::reconfigure::{Change, ReconfigError};
+use operator::reconfigure::{Change, NO_AUTH, ReconfigError};
 use operator::wanted::render::super_digest;
 
+use super::tls::Tls;
 use super::world::{Volume, World};
 
 /// The content of a member's disk.
@@ -38,6 +39,7 @@ pub struct Server {
     pub may_begin: bool,
     /// The digest of the superuser password that it was started with.
     pub super_digest: String,
+    pub tls: Tls,
     pub mode: Mode,
     /// Moments for which it does not answer queries from outside the ensemble.
     pub silent: u32,
@@ -145,6 +147,10 @@ impl World {
         let never = file.lines().any(|line| line == "db.autocreate=false");
         if is_alone && never && disk.zxid == 0 {
             return Err(EXIT_DAMAGED);
+        }
+        server.tls.stage = super::tls::stage_in(file);
+        if server.tls.stage.has_tls() && server.tls.loaded.is_none() {
+            return Err(EXIT_CONFIG);
         }
         server.may_begin = !never;
         if disk.zxid == 0 && self.ensemble.epoch > 0 {
@@ -257,6 +263,7 @@ impl World {
         self.begin_anew();
         self.write();
         self.check_data();
+        self.check_tls();
     }
 
     /// The pods of the servers that are in sync with the leader, including its own.
@@ -351,6 +358,7 @@ impl World {
         };
         Some(Report {
             id: Some(ServerId(server.id)),
+            certificates: server.tls.report(),
             answer,
             membership: Some(server.view.clone()),
         })
@@ -381,7 +389,7 @@ impl World {
             return Err(ReconfigError::Nobody);
         }
         if !knows.contains(&true) {
-            return Err(ReconfigError::Refused(zookeeper_client::Error::NoAuth));
+            return Err(ReconfigError::Refused(NO_AUTH));
         }
         let committed = self.ensemble.committed.clone().unwrap_or_default();
         if change.from_version != committed.version {

@@ -2,10 +2,14 @@
 
 use std::sync::Arc;
 
+use base64::Engine;
+use base64::prelude::BASE64_STANDARD;
+use operator::wanted::render::SUPER_DIGEST;
 use serde_json::Value;
 
 use super::ensemble::{Mode, Server};
 use super::store::Key;
+use super::tls::{Mounted, Tls};
 use super::world::World;
 
 /// The kubelet's state of a pod.
@@ -19,6 +23,8 @@ pub struct Run {
     /// The mounted file, and the moments until a change of it becomes visible.
     pub mounted: Option<String>,
     pub refresh: u32,
+    /// The mounted certificates. They change together with the file.
+    pub certificates: Option<Arc<Mounted>>,
     /// Moments for which its probe has failed.
     pub unready: u32,
     /// The pod's status as the kubelet last wrote it.
@@ -109,6 +115,7 @@ impl World {
             last_exit: None,
             mounted: None,
             refresh: 0,
+            certificates: None,
             unready: 0,
             reported: None,
         });
@@ -139,6 +146,10 @@ impl World {
         };
         if run.refresh == 0 {
             run.mounted = self.file_of(key, pod).or(run.mounted);
+            run.certificates = self.certificates_of(key, pod, run.certificates.take());
+            if let Some(server) = self.ensemble.servers.get_mut(&uid) {
+                server.tls.loaded.clone_from(&run.certificates);
+            }
             run.refresh = REFRESH_TICKS;
         }
         run.refresh -= 1;
@@ -148,6 +159,7 @@ impl World {
     /// Mounts a pod's volumes and files. They must all be there before the image is pulled.
     fn prepare(&mut self, key: &Key, pod: &Value, run: &mut Run) -> Stage {
         run.mounted = self.file_of(key, pod);
+        run.certificates = self.certificates_of(key, pod, None);
         let uid = self.home_of(key, pod);
         let busy = self
             .ensemble
@@ -185,6 +197,10 @@ impl World {
             view: Default::default(),
             may_begin: true,
             super_digest: String::new(),
+            tls: Tls {
+                loaded: run.certificates.clone(),
+                ..Tls::default()
+            },
             mode: Mode::Starting(2),
             silent: 0,
             cut: 0,
@@ -193,6 +209,7 @@ impl World {
         };
         super::safety::before_start(self, pod, &server);
         let file = run.mounted.clone().unwrap_or_default();
+        let file = file + &self.digest_line(&key, pod);
         match self.start_server(uid, server, &file) {
             Ok(()) => Stage::Running,
             Err(code) => {
@@ -233,6 +250,25 @@ impl World {
         map["data"]["zoo.cfg"].as_str().map(str::to_owned)
     }
 
+    /// The superuser's digest in the mounted Secret, as a line of `zoo.cfg`. Empty if there is none.
+    fn digest_line(&self, key: &Key, pod: &Value) -> String {
+        let read = || {
+            let name =
+                volume_at(pod, "/etc/zookeeper-secrets")?["secret"]["secretName"].as_str()?;
+            let secret = self
+                .store
+                .find(&Key::new("secrets", &key.namespace, name))?;
+            let digest = BASE64_STANDARD
+                .decode(secret["data"][SUPER_DIGEST].as_str()?)
+                .ok()?;
+            Some(format!(
+                "{SUPER_DIGEST}={}\n",
+                String::from_utf8(digest).ok()?
+            ))
+        };
+        read().unwrap_or_default()
+    }
+
     /// The volume under `/data`.
     fn home_of(&self, key: &Key, pod: &Value) -> Option<String> {
         let volume = volume_at(pod, "/data")?;
@@ -246,16 +282,20 @@ impl World {
 
     fn secrets_there(&self, key: &Key, pod: &Value) -> bool {
         let volumes = pod["spec"]["volumes"].as_array().into_iter().flatten();
-        let mut names = volumes.filter_map(|volume| volume["secret"]["secretName"].as_str());
-        names.all(|name| {
-            self.store
-                .find(&Key::new("secrets", &key.namespace, name))
-                .is_some()
+        volumes.map(|volume| &volume["secret"]).all(|source| {
+            let Some(name) = source["secretName"].as_str() else {
+                return true;
+            };
+            let mut items = source["items"].as_array().into_iter().flatten();
+            let secret = self.store.find(&Key::new("secrets", &key.namespace, name));
+            secret.is_some_and(|it| {
+                items.all(|item| it["data"][item["key"].as_str().unwrap()].is_string())
+            })
         })
     }
 }
 
-fn volume_at<'a>(pod: &'a Value, path: &str) -> Option<&'a Value> {
+pub fn volume_at<'a>(pod: &'a Value, path: &str) -> Option<&'a Value> {
     let mounts = pod["spec"]["containers"][0]["volumeMounts"].as_array()?;
     let mount = mounts.iter().find(|mount| mount["mountPath"] == path)?;
     let volumes = pod["spec"]["volumes"].as_array()?;

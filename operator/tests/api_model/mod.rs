@@ -6,6 +6,7 @@
 
 mod apply;
 mod cache;
+mod cert_manager;
 mod claims;
 mod defaults;
 mod election;
@@ -18,6 +19,7 @@ mod report;
 mod safety;
 mod scheduler;
 mod store;
+mod tls;
 mod world;
 
 pub use cache::Cache;

@@ -46,6 +46,10 @@ pub struct World {
     pub drain_beside: bool,
     /// Members that a drain tries to evict just before the operator next writes a budget.
     pub drain_before_budget: Vec<u32>,
+    /// True if cert-manager issues nothing.
+    pub cert_manager_is_down: bool,
+    /// True if servers may fail to understand each other, because their certificates were lost or have expired.
+    pub tls_may_break: bool,
     pub requests: u64,
     pub writes: u64,
     /// Verbs and resources that were called.
@@ -117,6 +121,8 @@ impl World {
             claims_quota: None,
             drain_beside: false,
             drain_before_budget: Vec::new(),
+            cert_manager_is_down: false,
+            tls_may_break: false,
             requests: 0,
             writes: 0,
             calls: BTreeSet::new(),
@@ -134,6 +140,7 @@ impl World {
     pub fn tick(&mut self) {
         self.store.now += SignedDuration::from_secs(TICK_SECONDS);
         self.store.collect_garbage();
+        self.tick_cert_manager();
         self.tick_kubernetes();
         self.tick_ensemble();
         self.report();

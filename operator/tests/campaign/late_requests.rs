@@ -4,6 +4,7 @@ use std::io::{Read, Write};
 use std::net::TcpListener;
 use std::thread;
 
+use operator::contact::Contact;
 use operator::plan::Step;
 use operator::reconfigure::{Change, ReconfigError, reconfigure};
 use serde_json::{Value, json};
@@ -68,7 +69,7 @@ fn set_secret(world: &mut World, data: Value) {
 /// The error of the real client if its connection is reset during the request.
 fn error_of_a_reset() -> ReconfigError {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let addresses = [listener.local_addr().unwrap().to_string()];
+    let addresses = [Contact::plain(&listener.local_addr().unwrap().to_string())];
     thread::spawn(move || reset_at_reconfig(&listener));
     let client = thread::spawn(move || {
         let change = Change {

@@ -1,5 +1,6 @@
 //! Passes a member's answer through real sockets, so that the operator's own query meets a lost packet.
 
+use operator::contact::Contact;
 use operator::observed::query::{Report, ask};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpListener;
@@ -7,11 +8,11 @@ use tokio::net::TcpListener;
 /// Queries a leader that would give this report, and whose first answer to `srvr` does not arrive.
 pub async fn ask_leader(report: &Report) -> Option<Report> {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let address = listener.local_addr().unwrap().to_string();
+    let contact = Contact::plain(&listener.local_addr().unwrap().to_string());
     tokio::select! {
         biased;
         () = answer(&listener, report) => unreachable!("a member does not stop answering"),
-        heard = ask(&address) => heard,
+        heard = ask(&contact) => heard,
     }
 }
 

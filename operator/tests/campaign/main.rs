@@ -28,3 +28,4 @@ mod sim;
 mod specs;
 mod stories;
 mod tally;
+mod tls;

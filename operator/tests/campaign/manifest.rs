@@ -164,6 +164,9 @@ fn known(path: &str, random: &mut Random) -> Option<Value> {
         ),
         ("spec.observers.replicas", _) => Some(json!(random.below(4))),
         ("spec.image", _) => one(random, &[json!("node:1"), json!("node:2"), json!("node:3")]),
+        (_, "certificateLifetime") => one(random, &[json!("24h"), json!("1000h")]),
+        (_, "caLifetime") => one(random, &[json!("10000h"), json!("90000h")]),
+        (_, "clientGracePeriod") => one(random, &[json!("10s"), json!("1h")]),
         (_, "config") => Some(config(random)),
         (_, "size") => one(
             random,

@@ -12,6 +12,7 @@ use k8s_openapi::jiff::SignedDuration;
 use kube::core::PartialObjectMeta;
 use kube::{Client, Resource, ResourceExt};
 use operator::backend::BackendError;
+use operator::contact::Contact;
 use operator::crd::ZooKeeperEnsemble;
 use operator::kubernetes::context::{Context, Memory, View};
 use operator::kubernetes::members::Members;
@@ -55,8 +56,8 @@ pub struct Operator {
 pub struct Reached(Life);
 
 impl Members for Reached {
-    async fn ask(&self, address: &str) -> Option<Report> {
-        let report = self.0.question(|world| world.ask(address)).await?;
+    async fn ask(&self, contact: &Contact) -> Option<Report> {
+        let report = self.0.question(|world| world.answer(contact)).await?;
         let leads = report.answer.state == State::Leader;
         if leads && std::mem::take(&mut self.0.world.lock().loses_packet) {
             return super::lossy::ask_leader(&report).await;
@@ -66,7 +67,7 @@ impl Members for Reached {
 
     async fn reconfigure(
         &self,
-        addresses: &[String],
+        contacts: &[Contact],
         password: &str,
         change: &Change,
     ) -> Result<(), ReconfigError> {
@@ -77,7 +78,9 @@ impl Members for Reached {
         let answer = self
             .0
             .request(&what, |world| {
-                world.reconfigure(addresses, password, change)
+                let open = contacts.iter().filter(|it| world.answer(it).is_some());
+                let addresses: Vec<String> = open.map(|it| it.address.clone()).collect();
+                world.reconfigure(&addresses, password, change)
             })
             .await;
         answer.unwrap_or(Err(ReconfigError::Lost))

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 
 use super::api_model::{Key, World};
 use super::sim::ensemble_key;
-use super::{losses, nodes, second_lives, second_thoughts, specs};
+use super::{losses, nodes, second_lives, second_thoughts, specs, tls};
 
 /// A scenario.
 #[derive(Clone)]
@@ -75,6 +75,7 @@ pub fn all() -> Vec<Scenario> {
         lives(),
         second_thoughts::all(),
         second_lives::all(),
+        tls::all(),
     ]
     .concat()
 }

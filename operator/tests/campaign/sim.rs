@@ -341,7 +341,14 @@ pub fn settled(world: &World) -> Result<(), String> {
 }
 
 fn settled_objects(world: &World, cluster: &Cluster, committed: &Membership) -> Result<(), String> {
-    let complete = world.settings.complete(cluster.clone());
+    let mut complete = world.settings.complete(cluster.clone());
+    let status = world.ensemble_object().map(|it| it["status"].clone());
+    let status =
+        serde_json::from_value(status.unwrap_or_default()).map_err(|error| error.to_string())?;
+    complete.tls.resume(Some(&status), &[]);
+    if complete.tls.stage != complete.tls.target() {
+        return Err(format!("TLS has stopped at: {}", complete.tls.stage));
+    }
     let desired = operator::wanted::desired::desired(&complete);
     for (id, server) in &committed.servers {
         let pod = world

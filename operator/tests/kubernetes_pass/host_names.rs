@@ -2,6 +2,7 @@
 
 use std::sync::Mutex;
 
+use operator::contact::Contact;
 use operator::kubernetes::context::{Context, Memory};
 use operator::kubernetes::members::Members;
 use operator::membership::{Membership, ServerId};
@@ -34,7 +35,7 @@ async fn a_restart_that_fails_is_tried_again() {
 pub(super) struct Alone(Mutex<Vec<Change>>);
 
 impl Members for Alone {
-    async fn ask(&self, _: &str) -> Option<Report> {
+    async fn ask(&self, _: &Contact) -> Option<Report> {
         let host = "demo-1.demo-headless.ns.svc.wrong.domain";
         let text = format!("server.1={host}:2888:3888:participant\nversion=100000000");
         let answer = Answer {
@@ -48,12 +49,13 @@ impl Members for Alone {
         };
         Some(Report {
             id: Some(ServerId(1)),
+            certificates: Vec::new(),
             answer,
             membership: Membership::parse(&text).ok(),
         })
     }
 
-    async fn reconfigure(&self, _: &[String], _: &str, it: &Change) -> Result<(), ReconfigError> {
+    async fn reconfigure(&self, _: &[Contact], _: &str, it: &Change) -> Result<(), ReconfigError> {
         self.0.lock().unwrap().push(it.clone());
         Ok(())
     }

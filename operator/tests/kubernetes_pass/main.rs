@@ -4,6 +4,7 @@
 #![allow(clippy::unwrap_used, reason = "tests may panic")]
 
 mod api;
+mod certificates;
 mod homes;
 mod host_names;
 mod late_caches;
@@ -15,6 +16,7 @@ mod volumes;
 
 use k8s_openapi::jiff::Timestamp;
 use operator::backend::{BackendError, Class};
+use operator::contact::Contact;
 use operator::kubernetes::Settings;
 use operator::kubernetes::context::{Context, Memory};
 use operator::kubernetes::members::Members;
@@ -29,13 +31,18 @@ use api::{Api, ENSEMBLE};
 struct Silent;
 
 impl Members for Silent {
-    async fn ask(&self, _: &str) -> Option<Report> {
+    async fn ask(&self, _: &Contact) -> Option<Report> {
         None
     }
 
-    async fn reconfigure(&self, _: &[String], _: &str, _: &Change) -> Result<(), ReconfigError> {
+    async fn reconfigure(&self, _: &[Contact], _: &str, _: &Change) -> Result<(), ReconfigError> {
         Err(ReconfigError::Nobody)
     }
+}
+
+/// `spec.tls` of these tests. Certificates would only add passes, and the campaign covers them.
+fn plain() -> serde_json::Value {
+    json!({"servers": "Disabled", "clients": "Disabled"})
 }
 
 fn begin() -> (Api, Context<Silent>) {
@@ -46,7 +53,7 @@ fn begin() -> (Api, Context<Silent>) {
             "apiVersion": "zookeeper.ensemble.dev/v1alpha1",
             "kind": "ZooKeeperEnsemble",
             "metadata": {"name": "demo", "namespace": "ns", "uid": "u-1", "generation": 1},
-            "spec": {"voters": {"replicas": 1}},
+            "spec": {"voters": {"replicas": 1}, "tls": plain()},
         }),
     );
     let settings = Settings {

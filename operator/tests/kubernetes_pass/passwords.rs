@@ -4,6 +4,7 @@ use std::cell::Cell;
 
 use k8s_openapi::api::core::v1::Secret;
 use k8s_openapi::jiff::Timestamp;
+use operator::contact::Contact;
 use operator::kubernetes::context::{Context, Memory};
 use operator::kubernetes::members::Members;
 use operator::kubernetes::pass::pass;
@@ -11,7 +12,7 @@ use operator::membership::{Membership, Role, ServerId};
 use operator::observed::query::Report;
 use operator::observed::{Answer, State};
 use operator::plan::Step;
-use operator::reconfigure::{Change, ReconfigError};
+use operator::reconfigure::{Change, NO_AUTH, ReconfigError};
 use serde_json::json;
 
 use super::api::{Api, ENSEMBLE};
@@ -21,8 +22,8 @@ use super::{begin, step, turn};
 pub(super) struct Denying;
 
 impl Members for Denying {
-    async fn ask(&self, address: &str) -> Option<Report> {
-        let id = (1..=3).find(|id| address == format!("10.0.0.{id}:2181"))?;
+    async fn ask(&self, contact: &Contact) -> Option<Report> {
+        let id = (1..=3).find(|id| contact.address == format!("10.0.0.{id}:2181"))?;
         let line = |id: u32| {
             let role = if id == 4 { "observer" } else { "participant" };
             let host = format!("demo-{id}.demo-headless.ns.svc.cluster.local");
@@ -31,6 +32,7 @@ impl Members for Denying {
         let lines = (1..=4).map(line).collect::<String>() + "version=100000000";
         Some(Report {
             id: Some(ServerId(id)),
+            certificates: Vec::new(),
             answer: Answer {
                 state: if id == 3 {
                     State::Leader
@@ -48,8 +50,8 @@ impl Members for Denying {
         })
     }
 
-    async fn reconfigure(&self, _: &[String], _: &str, _: &Change) -> Result<(), ReconfigError> {
-        Err(ReconfigError::Refused(zookeeper_client::Error::NoAuth))
+    async fn reconfigure(&self, _: &[Contact], _: &str, _: &Change) -> Result<(), ReconfigError> {
+        Err(ReconfigError::Refused(NO_AUTH))
     }
 }
 
@@ -57,7 +59,8 @@ impl Members for Denying {
 async fn rejected() -> (Api, Context<Denying>, Memory, Option<Step>) {
     let (api, ctx) = begin();
     api.edit(ENSEMBLE, |it| {
-        it["spec"] = json!({"voters": {"replicas": 3}, "observers": {"replicas": 1}});
+        it["spec"] =
+            json!({"voters": {"replicas": 3}, "observers": {"replicas": 1}, "tls": super::plain()});
     });
     let mut memory = Memory::default();
     step(&api, &ctx, &mut memory).await;
@@ -158,8 +161,8 @@ struct Single {
 }
 
 impl Members for Single {
-    async fn ask(&self, address: &str) -> Option<Report> {
-        let mut report = Denying.ask(address).await?;
+    async fn ask(&self, contact: &Contact) -> Option<Report> {
+        let mut report = Denying.ask(contact).await?;
         report.answer.state = State::Leader;
         let servers = &mut report.membership.as_mut()?.servers;
         servers.get_mut(&ServerId(2))?.role = Role::Observer;
@@ -169,12 +172,12 @@ impl Members for Single {
 
     async fn reconfigure(
         &self,
-        _: &[String],
+        _: &[Contact],
         password: &str,
         change: &Change,
     ) -> Result<(), ReconfigError> {
         if password.as_bytes() != self.password.as_slice() {
-            return Err(ReconfigError::Refused(zookeeper_client::Error::NoAuth));
+            return Err(ReconfigError::Refused(NO_AUTH));
         }
         self.has_observer.set(change.leaving.is_empty());
         Ok(())

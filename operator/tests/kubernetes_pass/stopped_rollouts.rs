@@ -1,6 +1,7 @@
 //! A wrong template has stopped the rollout. Later the voters lose their leader for a while.
 
 use k8s_openapi::jiff::Timestamp;
+use operator::contact::Contact;
 use operator::kubernetes::context::{Context, Memory};
 use operator::kubernetes::members::Members;
 use operator::kubernetes::pass::pass;
@@ -19,9 +20,10 @@ use super::{begin, step, turn};
 struct Looking;
 
 impl Members for Looking {
-    async fn ask(&self, _: &str) -> Option<Report> {
+    async fn ask(&self, _: &Contact) -> Option<Report> {
         Some(Report {
             id: None,
+            certificates: Vec::new(),
             answer: Answer {
                 state: State::NotServing,
                 zxid: 0,
@@ -35,7 +37,7 @@ impl Members for Looking {
         })
     }
 
-    async fn reconfigure(&self, _: &[String], _: &str, _: &Change) -> Result<(), ReconfigError> {
+    async fn reconfigure(&self, _: &[Contact], _: &str, _: &Change) -> Result<(), ReconfigError> {
         Err(ReconfigError::Nobody)
     }
 }
@@ -63,13 +65,17 @@ async fn step_after(
 async fn rollout(spec: Value, first: u32, status: Value) -> (Api, Context<Denying>, Memory) {
     let (api, ctx) = begin();
     api.edit(ENSEMBLE, |it| {
-        it["spec"] = json!({"voters": {"replicas": 3}, "observers": {"replicas": 1}});
+        it["spec"] =
+            json!({"voters": {"replicas": 3}, "observers": {"replicas": 1}, "tls": super::plain()});
     });
     let mut memory = Memory::default();
     step(&api, &ctx, &mut memory).await;
     step(&api, &ctx, &mut memory).await;
     set_others_ready(&api, first, "True");
-    api.edit(ENSEMBLE, |it| it["spec"] = spec);
+    api.edit(ENSEMBLE, |it| {
+        it["spec"] = spec;
+        it["spec"]["tls"] = super::plain();
+    });
     let pod = format!("pods/demo-{first}");
     api.lose(&pod);
     let led = Context::new(api.client(), Denying, ctx.settings.clone());
@@ -174,7 +180,10 @@ async fn pods_that_wait_for_their_files_are_no_stopped_rollout() {
 #[tokio::test]
 async fn a_template_that_is_written_during_the_outage_reaches_the_voters() {
     let next = step_after(with_cpu("2"), 4, unschedulable(), |api, _| {
-        api.edit(ENSEMBLE, |it| it["spec"] = with_cpu("3"));
+        api.edit(ENSEMBLE, |it| {
+            it["spec"] = with_cpu("3");
+            it["spec"]["tls"] = super::plain();
+        });
     });
     assert_eq!(next.await, Some(Step::Restart { id: ServerId(1) }));
 }
@@ -208,13 +217,13 @@ async fn pods_that_cannot_start_any_more_get_the_template() {
 struct OneDiskFull;
 
 impl Members for OneDiskFull {
-    async fn ask(&self, address: &str) -> Option<Report> {
-        let mut report = Denying.ask(address).await?;
+    async fn ask(&self, contact: &Contact) -> Option<Report> {
+        let mut report = Denying.ask(contact).await?;
         report.answer.disk_blocked = report.id == Some(ServerId(2));
         Some(report)
     }
 
-    async fn reconfigure(&self, _: &[String], _: &str, _: &Change) -> Result<(), ReconfigError> {
+    async fn reconfigure(&self, _: &[Contact], _: &str, _: &Change) -> Result<(), ReconfigError> {
         Err(ReconfigError::Nobody)
     }
 }

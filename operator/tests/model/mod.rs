@@ -219,6 +219,7 @@ impl World {
                 (node.retired, node.replaced) = (true, true);
             }
             Step::GrowVolume { id } => self.members.get_mut(id).unwrap().undersized = false,
+            Step::Certify(_) | Step::Shift(_) => unreachable!("this model has no TLS"),
             Step::Render { ids } => ids.iter().for_each(|id| {
                 let voters = self.committed.voters().collect();
                 self.members.get_mut(id).unwrap().voters_in_file = voters;

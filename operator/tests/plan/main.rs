@@ -8,6 +8,7 @@ mod never_ready;
 mod replacements;
 mod restarts;
 mod sizes;
+mod tls;
 mod unheard;
 
 use expect_test::{Expect, expect};

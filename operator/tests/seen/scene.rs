@@ -160,6 +160,7 @@ impl Scene {
         let lines = (1..=3).map(server).collect::<String>() + "version=100000000";
         let report = Report {
             id: Some(ServerId(said)),
+            certificates: Vec::new(),
             answer: Answer {
                 state,
                 zxid: 1 << 32,

@@ -1,6 +1,7 @@
 //! The objects that an ensemble has beside its members: Services, budgets, a network policy and configuration. They are
 //! applied on every pass, and no change of them restarts a member.
 
+pub(super) mod certificate;
 pub mod claim;
 pub(super) mod given;
 pub mod monitor;
@@ -19,11 +20,12 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{LabelSelector, ObjectMeta};
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use kube::Resource;
 
+use crate::certificates::TRUST_FILE;
 use crate::crd::ZooKeeperEnsemble;
 use crate::crd::access::{ServiceKind, ServiceSettings};
 use crate::kubernetes::Settings;
 use crate::kubernetes::objects::monitor::PodMonitor;
-use crate::kubernetes::objects::pod::{DATA, LOG};
+use crate::kubernetes::objects::pod::{DATA, KEY_STORE, LOG, SECRETS, TLS};
 use crate::membership::{Membership, Role, Server, ServerId};
 use crate::observed::Observed;
 use crate::plan::safety::lacks_third_voter;
@@ -182,6 +184,10 @@ pub fn member_config(
         client_port: names::CLIENT_PORT,
         metrics_port: names::METRICS_PORT,
         super_digest,
+        secrets_dir: desired.voter.stage.has_tls().then_some(SECRETS),
+        key_store: &format!("{TLS}/{KEY_STORE}"),
+        trust_store: &format!("{TLS}/{TRUST_FILE}"),
+        probes_from: "127.0.0.1,::1",
     };
     let source = MembershipSource::Servers(membership);
     let mut template = desired.template(meant).clone();
@@ -201,10 +207,9 @@ pub fn member_config(
     let scope = Scope { ensemble, cluster };
     let mut metadata = scope.metadata(names::member_config(&cluster.name, id));
     metadata.labels = Some(names::member_labels(&cluster.name, id, meant));
-    metadata.annotations = Some(BTreeMap::from([(
-        names::TEMPLATE_HASH.into(),
-        template.hash,
-    )]));
+    let annotations = metadata.annotations.get_or_insert_default();
+    annotations.insert(names::TEMPLATE_HASH.into(), template.hash);
+    names::record_stage(annotations, template.stage);
     ConfigMap {
         metadata,
         data: Some(BTreeMap::from([(names::CONFIG_KEY.into(), text)])),

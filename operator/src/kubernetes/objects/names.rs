@@ -8,7 +8,9 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{LabelSelector, LabelSelecto
 
 pub use crate::crd::pod::CONTAINER;
 
+use crate::certificates::Shelf;
 use crate::membership::{Address, Role, ServerId};
+use crate::stage::Stage;
 
 /// Field manager of everything that the operator writes.
 pub const FIELD_MANAGER: &str = "zookeeper-operator";
@@ -51,6 +53,10 @@ pub const MANIFEST_HASH: &str = "zookeeper.ensemble.dev/manifest-hash";
 pub const GIVEN: &str = "zookeeper.ensemble.dev/given";
 /// Annotation of pods: hash of everything that the pod was created with, including what does not justify a restart.
 pub const POD_HASH: &str = "zookeeper.ensemble.dev/pod-hash";
+/// Annotation of a member's pod and ConfigMap: the stage of TLS that it was made for, as JSON. Missing without TLS.
+pub const TLS_STAGE: &str = "zookeeper.ensemble.dev/tls-stage";
+/// Annotation of pods: changes together with their certificates, so that the kubelet looks at them.
+pub const CERTIFICATES: &str = "zookeeper.ensemble.dev/certificates";
 
 /// Port for clients.
 pub const CLIENT_PORT: u16 = 2181;
@@ -104,6 +110,47 @@ pub fn voters(ensemble: &str) -> String {
 /// The Secret with the superuser's password.
 pub fn super_secret(ensemble: &str) -> String {
     format!("{ensemble}-super")
+}
+
+/// The Secret with the superuser's digest and the session secret.
+pub fn servers_secret(ensemble: &str) -> String {
+    format!("{ensemble}-servers")
+}
+
+/// The Secret with a shelf of certificates.
+pub fn tls_secret(ensemble: &str, shelf: Shelf) -> String {
+    format!("{ensemble}-tls-{}", shelf.name())
+}
+
+/// The Certificate that asks cert-manager on behalf of a holder, and the Secret with the answer.
+pub fn certificate(ensemble: &str, holder: impl Display) -> String {
+    format!("{ensemble}.tls-{holder}")
+}
+
+/// The host names of an ensemble's Services, with and without namespace and domain.
+pub fn service_hosts(ensemble: &str, namespace: &str, domain: &str) -> Vec<String> {
+    let services = [
+        client_service(ensemble),
+        observers(ensemble),
+        headless_service(ensemble),
+    ];
+    let forms = |name: String| {
+        let (near, far) = (
+            format!("{name}.{namespace}"),
+            format!("{name}.{namespace}.svc"),
+        );
+        [format!("{far}.{domain}"), far, near, name]
+    };
+    services.into_iter().flat_map(forms).collect()
+}
+
+/// Writes [`TLS_STAGE`] into annotations.
+pub(super) fn record_stage(annotations: &mut BTreeMap<String, String>, stage: Stage) {
+    let text = serde_json::to_string(&stage).expect("a stage is plain data");
+    match stage.has_tls() {
+        true => annotations.insert(TLS_STAGE.into(), text),
+        false => annotations.remove(TLS_STAGE),
+    };
 }
 
 /// The host name of a member.

@@ -2,19 +2,21 @@
 
 use k8s_openapi::DeepMerge;
 use k8s_openapi::api::core::v1::{
-    Affinity, Capabilities, ConfigMapVolumeSource, Container, ContainerPort, ExecAction,
+    Affinity, Capabilities, ConfigMapVolumeSource, Container, ContainerPort, ExecAction, KeyToPath,
     LocalObjectReference, PersistentVolumeClaimVolumeSource, Pod, PodAffinityTerm, PodAntiAffinity,
-    PodSecurityContext, PodSpec, PodTemplateSpec, Probe, SeccompProfile, SecurityContext,
-    TopologySpreadConstraint, Volume, VolumeMount, WeightedPodAffinityTerm,
+    PodSecurityContext, PodSpec, PodTemplateSpec, Probe, SeccompProfile, SecretVolumeSource,
+    SecurityContext, TopologySpreadConstraint, Volume, VolumeMount, WeightedPodAffinityTerm,
 };
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::Resource;
 
+use crate::certificates::{Shelf, TRUST_FILE, key_file};
 use crate::crd::ZooKeeperEnsemble;
 use crate::kubernetes::Settings;
 use crate::kubernetes::objects::given::Given;
 use crate::kubernetes::objects::names;
 use crate::membership::{Role, ServerId};
+use crate::observed::certificates::Holder;
 use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::{Desired, hash_of};
 
@@ -47,6 +49,7 @@ pub fn pod(
     let annotations = metadata.annotations.get_or_insert_default();
     annotations.insert(names::TEMPLATE_HASH.into(), wanted.hash.clone());
     annotations.insert(names::MANIFEST_HASH.into(), wanted.manifest_hash.clone());
+    names::record_stage(annotations, wanted.stage);
     metadata.name = Some(names::member(&cluster.name, id));
     metadata.namespace = Some(cluster.namespace.clone());
     metadata.owner_references = ensemble.controller_owner_ref(&()).map(|owner| vec![owner]);
@@ -116,6 +119,13 @@ fn server(
     }
     if let Some(config) = mounts.first_mut() {
         config.read_only = Some(true);
+    }
+    if cluster.tls.stage.has_tls() {
+        let read_only = |(name, path)| VolumeMount {
+            read_only: Some(true),
+            ..mount(name, path)
+        };
+        mounts.extend([(TLS_VOLUME, TLS), (SECRETS_VOLUME, SECRETS)].map(read_only));
     }
     let pull = ensemble.spec.image_pull_policy;
     Container {
@@ -187,7 +197,45 @@ fn volumes(cluster: &Cluster, id: ServerId, role: Role) -> Vec<Volume> {
     if cluster.role(role).storage.log.is_some() {
         volumes.push(claim("log", names::log_claim(&cluster.name, id)));
     }
+    if cluster.tls.stage.has_tls() {
+        volumes.push(certificates(&cluster.name, id));
+        volumes.push(secret(
+            SECRETS_VOLUME,
+            names::servers_secret(&cluster.name),
+            None,
+        ));
+    }
     volumes
+}
+
+/// The trusted CAs and the member's own key. The keys of the others are in the same Secret, but are not mounted.
+fn certificates(ensemble: &str, id: ServerId) -> Volume {
+    let item = |key: String, path: &str| KeyToPath {
+        key,
+        path: path.into(),
+        ..KeyToPath::default()
+    };
+    let items = vec![
+        item(key_file(Holder::Member(id)), KEY_STORE),
+        item(TRUST_FILE.into(), TRUST_FILE),
+    ];
+    secret(
+        TLS_VOLUME,
+        names::tls_secret(ensemble, Shelf::Members),
+        Some(items),
+    )
+}
+
+fn secret(name: &str, secret_name: String, items: Option<Vec<KeyToPath>>) -> Volume {
+    Volume {
+        name: name.into(),
+        secret: Some(SecretVolumeSource {
+            secret_name: Some(secret_name),
+            items,
+            ..SecretVolumeSource::default()
+        }),
+        ..Volume::default()
+    }
 }
 
 /// The settings that the restricted Pod Security Standard requires of a container.
@@ -275,6 +323,15 @@ const CONFIG_FILE: &str = "/etc/zookeeper/zoo.cfg";
 pub(crate) const DATA: &str = "/data";
 /// Folder of a member's log, if it has its own volume.
 pub(crate) const LOG: &str = "/log";
+/// Folder of a member's certificates.
+pub(super) const TLS: &str = "/etc/zookeeper-tls";
+/// The file in it with the member's key and chain.
+pub(super) const KEY_STORE: &str = "keystore.pem";
+/// Folder with the superuser's digest and the session secret. Only members with TLS have it: older servers cannot read such files,
+/// and older pods would have to restart for it.
+pub(super) const SECRETS: &str = "/etc/zookeeper-secrets";
+const SECRETS_VOLUME: &str = "zookeeper-secrets";
+const TLS_VOLUME: &str = "zookeeper-tls";
 const PORTS: [(&str, u16); 4] = [
     ("tcp-client", names::CLIENT_PORT),
     ("tcp-quorum", names::QUORUM_PORT),

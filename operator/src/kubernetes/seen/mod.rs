@@ -7,6 +7,7 @@
 pub(super) mod adoption;
 pub(super) mod condition;
 pub(super) mod health;
+pub(super) mod stages;
 pub(super) mod trouble;
 pub(super) mod volume;
 
@@ -143,10 +144,9 @@ pub fn observed(
     for (id, parts) in parts.iter().filter(|(_, parts)| finished(parts)) {
         let address = settings.address(cluster, *id);
         let mut member = health::member(cluster, desired, parts, seen, address, now);
-        member.answer = parts
-            .pod
-            .and_then(|_| reports.get(id))
-            .map(|report| report.answer.clone());
+        member.stages = stages::of_member(&cluster.name, *id, seen);
+        let report = parts.pod.and_then(|_| reports.get(id));
+        member.answer = report.map(|report| report.answer.clone());
         if member.instance == Instance::Failed && member.answer.is_some() {
             // The container runs again, but the kubelet has not reported it yet.
             member.instance = Instance::Running;

@@ -103,7 +103,9 @@ fn problem_of(key: &str, value: &str) -> Option<String> {
         return Some("a value must be a single line".into());
     }
     if let Some((_, what)) = MISSING.iter().find(|(family, _)| key.starts_with(family)) {
-        return Some(format!("the servers do not support {what} yet; remove it"));
+        return Some(format!(
+            "the operator does not support {what} yet; remove it"
+        ));
     }
     let lacks = || Some("the servers do not support it yet; remove it".to_owned());
     match (keys::find(key), keys::find_family(key)) {
@@ -139,7 +141,12 @@ fn is_owned(key: &str, owned: &str) -> bool {
 }
 
 /// Keys that the operator manages, and why. A name that ends in `.` stands for all keys that begin with it.
-const OWNED: [(&str, &str); 26] = [
+const OWNED: [(&str, &str); 33] = [
+    ("ssl.", TLS),
+    ("sslQuorum", TLS),
+    ("portUnification", TLS),
+    ("client.portUnification", TLS),
+    ("client.plainFrom", TLS),
     ("clientPort", "all members must have the same client port"),
     (
         "clientPortAddress",
@@ -195,7 +202,12 @@ const OWNED: [(&str, &str); 26] = [
         "DigestAuthenticationProvider.superDigest",
         "it reconfigures the ensemble as the superuser",
     ),
+    (
+        "DigestAuthenticationProvider.superDigestPath",
+        "it reconfigures the ensemble as the superuser",
+    ),
     ("sessionSecret", "it creates one for each ensemble"),
+    ("sessionSecretPath", "it creates one for each ensemble"),
     (
         "DigestAuthenticationProvider.enabled",
         "it reconfigures the ensemble as the superuser",
@@ -234,11 +246,19 @@ const OWNED: [(&str, &str); 26] = [
     ),
 ];
 
-/// Key families that Apache's servers support and ours do not. Ignoring them would leave users with a false sense of
-/// security.
-const MISSING: [(&str, &str); 4] = [
-    ("ssl.", "TLS"),
+const TLS: &str = "spec.tls turns TLS on and off in safe steps";
+
+/// Keys and families that need files which a manifest cannot supply, or that could lock the operator out. Ignoring them would leave
+/// users with a false sense of security.
+const MISSING: [(&str, &str); 10] = [
     ("enforce.auth.", "enforced authentication"),
     ("authProvider.", "authentication plugins"),
     ("SASLAuthenticationProvider.", "SASL"),
+    ("java.security.auth.", "SASL"),
+    ("quorum.auth.", "SASL"),
+    ("sessionRequireClientSASLAuth", "SASL"),
+    ("metricsProvider.ssl.", "TLS for the metrics"),
+    ("admin.forceHttps", "TLS for the AdminServer"),
+    ("admin.portUnification", "TLS for the AdminServer"),
+    ("admin.needClientAuth", "TLS for the AdminServer"),
 ];

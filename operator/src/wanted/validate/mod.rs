@@ -8,6 +8,7 @@ mod pod;
 mod reach;
 mod schema;
 mod storage;
+mod tls;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -91,6 +92,7 @@ pub fn validate(ensemble: &ZooKeeperEnsemble) -> Result<Cluster, Vec<Problem>> {
         spec.repair.after_node_lost.as_deref(),
         &mut problems,
     );
+    let tls = tls::check(spec.tls.as_ref(), &mut problems);
     if !problems.is_empty() {
         problems.dedup();
         return Err(problems);
@@ -116,6 +118,7 @@ pub fn validate(ensemble: &ZooKeeperEnsemble) -> Result<Cluster, Vec<Problem>> {
         replace_damaged: spec.repair.replace_damaged,
         after_node_lost,
         pod_monitor: spec.pod_monitor.clone(),
+        tls,
     })
 }
 

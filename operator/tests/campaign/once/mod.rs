@@ -1,6 +1,7 @@
 //! Stories that are played once, without crashes. Each checks something that a user sees: an object, the status, an
 //! event or a metric.
 
+mod certificates;
 mod foreign_servers;
 mod neighbours;
 mod releases;

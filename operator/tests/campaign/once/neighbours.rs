@@ -33,6 +33,11 @@ fn a_foreign_secret_is_neither_read_nor_taken_over() {
     play(async || is_left_alone("secrets", "demo-super").await);
 }
 
+#[test]
+fn nor_is_one_with_the_name_of_the_members_certificates() {
+    play(async || is_left_alone("secrets", "demo-tls-members").await);
+}
+
 async fn is_left_alone(resource: &str, name: &str) -> Result<(), String> {
     let mut sim = applied(spec(1, 0), |_| {});
     let theirs = sim.create(

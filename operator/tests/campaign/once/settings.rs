@@ -98,13 +98,16 @@ fn keys_that_the_servers_know_reach_them() {
 }
 
 #[test]
-fn keys_for_protection_that_the_servers_lack_are_refused() {
+fn keys_for_protection_that_a_manifest_cannot_set_are_refused() {
     play(async || {
         let mut sim = running(spec(3, 0)).await;
         let pods = sim.each("pods", "/metadata/uid");
-        for key in ["ssl.hostnameVerification", "enforce.auth.enabled"] {
+        for (key, why) in [
+            ("ssl.hostnameVerification", "managed by the operator"),
+            ("enforce.auth.enabled", "the operator does not support"),
+        ] {
             sim.edit(|spec| spec["config"] = json!({key: true}));
-            let words = format!("{key}: the servers do not support");
+            let words = format!("{key}: {why}");
             let is_said = |sim: &Sim| sim.status().to_string().contains(&words);
             sim.until("the key is refused", is_said).await?;
             sim.steps(10).await?;

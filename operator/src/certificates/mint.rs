@@ -1,0 +1,142 @@
+//! Makes keys, certificates and the stores for Java. Keys are ECDSA P-256, and each certificate gets a new one.
+
+use std::time::Duration;
+
+use k8s_openapi::jiff::Timestamp;
+use p12_keystore::{KeyStore, KeyStoreEntry, PrivateKey, PrivateKeyChain};
+use rcgen::{
+    BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa,
+    Issuer, KeyPair, KeyUsagePurpose,
+};
+use sha2::{Digest, Sha256};
+use thiserror::Error;
+use time::OffsetDateTime;
+
+use super::pem::{Certificate, Credential};
+use crate::observed::certificates::Holder;
+use crate::wanted::cluster::Cluster;
+
+/// Why a certificate or a store could not be made.
+#[derive(Debug, Error)]
+pub enum MintError {
+    /// Making or signing failed.
+    #[error("cannot make a certificate: {0}")]
+    Certificate(#[from] rcgen::Error),
+    /// The lifetime is too long.
+    #[error("cannot make a certificate that lasts so long: {0}")]
+    Lifetime(#[from] time::error::ComponentRange),
+    /// Encoding a store failed.
+    #[error("cannot make a PKCS12 store: {0}")]
+    Store(#[from] p12_keystore::error::Error),
+    /// The system gave no random bytes.
+    #[error("cannot generate a password: {0}")]
+    Password(#[from] std::io::Error),
+    /// The CA or the certificate that a chore names is no longer stored.
+    #[error("the stored certificates have changed since they were read")]
+    Outdated,
+}
+
+/// Makes a CA. Its name is unique, because some clients find an issuer by its name alone.
+pub(super) fn ca(cluster: &Cluster, now: Timestamp) -> Result<Credential, MintError> {
+    let key = KeyPair::generate()?;
+    let mark = hex::encode(&Sha256::digest(key.public_key_raw())[..6]);
+    let name = format!("{} CA {mark}", cluster.name);
+    let mut params = params(cluster, &name, Vec::new(), cluster.tls.ca_lifetime, now)?;
+    params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
+    params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
+    Ok(credential(&key, &params.self_signed(&key)?))
+}
+
+/// Makes a holder's certificate. Only that of a member is good for a server.
+pub(super) fn leaf(
+    cluster: &Cluster,
+    ca: &Credential,
+    holder: Holder,
+    names: &[String],
+    now: Timestamp,
+) -> Result<Credential, MintError> {
+    let (name, lifetime) = (
+        common_name(cluster, holder),
+        cluster.tls.certificate_lifetime,
+    );
+    let mut params = params(cluster, &name, names.to_vec(), lifetime, now)?;
+    params.is_ca = IsCa::ExplicitNoCa;
+    params.use_authority_key_identifier_extension = true;
+    params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
+    params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
+    if holder.id().is_some() {
+        params
+            .extended_key_usages
+            .push(ExtendedKeyUsagePurpose::ServerAuth);
+    }
+    let issuer =
+        Issuer::from_ca_cert_der(&ca.certificate.der, KeyPair::try_from(ca.key.as_slice())?)?;
+    let key = KeyPair::generate()?;
+    Ok(credential(&key, &params.signed_by(&key, &issuer)?))
+}
+
+/// The common name in a holder's certificate. The organization beside it is the namespace.
+pub fn common_name(cluster: &Cluster, holder: Holder) -> String {
+    format!("{}-{holder}", cluster.name)
+}
+
+/// A PKCS12 store with a key and its chain.
+pub(super) fn key_store(leaf: &Credential, password: &str) -> Result<Vec<u8>, MintError> {
+    let chain = leaf
+        .chain()
+        .map(|it| p12_keystore::Certificate::from_der(&it.der));
+    let chain: Vec<_> = chain.collect::<Result<_, _>>()?;
+    let id = leaf.certificate.fingerprint.as_bytes().to_vec();
+    let entry = PrivateKeyChain::new(id, PrivateKey::from_der(&leaf.key)?, chain);
+    let mut store = KeyStore::new();
+    store.add_entry("client", KeyStoreEntry::PrivateKeyChain(entry));
+    sealed(&store, password)
+}
+
+/// A PKCS12 store with CAs that Java trusts.
+pub(super) fn trust_store(trust: &[Certificate], password: &str) -> Result<Vec<u8>, MintError> {
+    let mut store = KeyStore::new();
+    for ca in trust {
+        let entry = p12_keystore::Certificate::from_der(&ca.der)?;
+        store.add_entry(&ca.fingerprint, KeyStoreEntry::Certificate(entry));
+    }
+    sealed(&store, password)
+}
+
+/// The password is long and random, and lies beside the store. More rounds would protect nothing.
+fn sealed(store: &KeyStore, password: &str) -> Result<Vec<u8>, MintError> {
+    let writer = store
+        .writer(password)
+        .encryption_iterations(1)
+        .mac_iterations(1);
+    Ok(writer.write()?)
+}
+
+fn params(
+    cluster: &Cluster,
+    common_name: &str,
+    names: Vec<String>,
+    lifetime: Duration,
+    now: Timestamp,
+) -> Result<CertificateParams, MintError> {
+    let mut params = CertificateParams::new(names)?;
+    params.distinguished_name = DistinguishedName::new();
+    params
+        .distinguished_name
+        .push(DnType::OrganizationName, &cluster.namespace);
+    params
+        .distinguished_name
+        .push(DnType::CommonName, common_name);
+    let end = now.as_second().saturating_add_unsigned(lifetime.as_secs());
+    params.not_before = OffsetDateTime::from_unix_timestamp(now.as_second() - CLOCKS_DIFFER_S)?;
+    params.not_after = OffsetDateTime::from_unix_timestamp(end)?;
+    Ok(params)
+}
+
+fn credential(key: &KeyPair, certificate: &rcgen::Certificate) -> Credential {
+    let pem = key.serialize_pem() + &certificate.pem();
+    Credential::parse(pem.as_bytes()).expect("a certificate that was just made has its key")
+}
+
+/// Certificates are valid from this long ago, for machines whose clocks are behind.
+const CLOCKS_DIFFER_S: i64 = 3600;

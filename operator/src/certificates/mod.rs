@@ -1,0 +1,260 @@
+//! An ensemble's certificates: how they are stored, when they change, and how they are made. No I/O: a backend keeps the files of
+//! each [`Shelf`], in a Secret or in a folder.
+//!
+//! Members always load what is on their shelf, also if cert-manager has issued it. So a change of the issuer is a change of the CA
+//! like any other, and needs no restart. `review` decides on the next chore, and [`Store::after`] carries it out.
+
+mod mint;
+mod pem;
+mod review;
+mod shelves;
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::sync::Arc;
+
+use k8s_openapi::jiff::Timestamp;
+use rustls::{ClientConfig, RootCertStore};
+
+use crate::contact::{Contact, Tls};
+use crate::crd::tls::IssuerRef;
+use crate::observed::certificates::{Chore, Holder, Source};
+use crate::reconfigure::new_password;
+use crate::stage::{Clients, Stage};
+use crate::wanted::cluster::Cluster;
+
+use pem::Credential;
+use shelves::{CaShelf, ClientShelf, MembersShelf};
+
+pub use mint::{MintError, common_name};
+pub use pem::Certificate;
+pub use review::{Reports, review};
+pub use shelves::{Files, Shelf, TRUST_FILE, key_file};
+
+/// Everything that is stored, as it was last read.
+#[derive(Clone, Default)]
+pub struct Store {
+    ca: CaShelf,
+    members: MembersShelf,
+    client: ClientShelf,
+    /// The certificates that cert-manager is asked for.
+    pub requests: BTreeMap<Holder, Request>,
+    /// The certificates that it has issued.
+    pub offers: BTreeMap<Holder, Offer>,
+    /// The operator's side of TLS, made from the members' shelf.
+    identity: Option<Arc<ClientConfig>>,
+}
+
+/// The variable parts of a Certificate of cert-manager.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Request {
+    /// The issuer.
+    pub issuer: IssuerRef,
+    /// The host names.
+    pub names: Vec<String>,
+    /// The lifetime in seconds.
+    pub lifetime_s: u64,
+}
+
+/// A certificate that cert-manager has issued, with the CAs that came with it.
+#[derive(Clone)]
+pub struct Offer {
+    leaf: Credential,
+    trust: Vec<Certificate>,
+}
+
+impl Store {
+    /// Takes the content of a shelf.
+    pub fn load(&mut self, shelf: Shelf, files: &Files) {
+        match shelf {
+            Shelf::Ca => self.ca = CaShelf::read(files),
+            Shelf::Client => self.client = ClientShelf::read(files),
+            Shelf::Members => {
+                self.members = MembersShelf::read(files);
+                self.identity = identity(&self.members).map(Arc::new);
+            }
+        }
+    }
+
+    /// The shelves that a chore changes, each with all its files. Write them in this order. A chore that is interrupted between
+    /// two of them is continued by the next one.
+    pub fn after(
+        &self,
+        cluster: &Cluster,
+        chore: &Chore,
+        now: Timestamp,
+    ) -> Result<Vec<(Shelf, Files)>, MintError> {
+        let mut next = self.clone();
+        next.change(cluster, chore, now)?;
+        let mut changed = Vec::new();
+        if next.ca != self.ca {
+            changed.push((Shelf::Ca, next.ca.files()));
+        }
+        if next.members != self.members {
+            changed.push((Shelf::Members, next.members.files()));
+        }
+        if cluster.tls.is_used_by_clients() && next.client.leaf.is_some() {
+            next.client.follow(&next.members.trust, now.as_second());
+            if next.client.password.is_empty() {
+                next.client.password = new_password()?;
+            }
+            if next.client != self.client {
+                changed.push((Shelf::Client, next.client.files()?));
+            }
+        }
+        Ok(changed)
+    }
+
+    /// The ways to a member that may be at any of these stages, the best one first. Send secrets by the first one only.
+    pub fn contacts(&self, address: &str, host: &str, stages: &[Stage]) -> Vec<Contact> {
+        let secure = self.identity.clone().map(|config| Contact {
+            address: address.to_owned(),
+            tls: Some(Tls {
+                config,
+                host: host.to_owned(),
+            }),
+        });
+        let plain = Some(Contact::plain(address));
+        let ways = stages.iter().flat_map(|stage| match stage.clients {
+            Clients::Plain => [plain.clone(), None],
+            Clients::AcceptBoth => [secure.clone(), plain.clone()],
+            Clients::TlsOnly => [secure.clone(), None],
+        });
+        let mut ways: Vec<Contact> = ways.flatten().collect();
+        ways.dedup_by_key(|way| way.tls.is_some());
+        ways.truncate(2);
+        ways
+    }
+
+    fn change(
+        &mut self,
+        cluster: &Cluster,
+        chore: &Chore,
+        now: Timestamp,
+    ) -> Result<(), MintError> {
+        match chore {
+            Chore::MakeCa => {
+                let ca = mint::ca(cluster, now)?;
+                self.members.trust.push(ca.certificate.clone());
+                self.ca.all.push(ca);
+                self.ca.renewed_at.clone_from(&cluster.tls.ca_renewed_at);
+            }
+            Chore::Trust(cas) => {
+                for fingerprint in cas {
+                    let own = self.ca.all.iter().map(|it| &it.certificate);
+                    let mut known = own.chain(self.offers.values().flat_map(|it| &it.trust));
+                    let ca = known.find(|it| it.fingerprint == *fingerprint);
+                    self.members
+                        .trust
+                        .push(ca.ok_or(MintError::Outdated)?.clone());
+                }
+            }
+            Chore::Issue(orders) => {
+                for (holder, source) in orders {
+                    self.issue(cluster, *holder, source, now)?;
+                }
+            }
+            Chore::Distrust(cas) => {
+                self.ca
+                    .all
+                    .retain(|it| !cas.contains(&it.certificate.fingerprint));
+                self.members
+                    .trust
+                    .retain(|it| !cas.contains(&it.fingerprint));
+            }
+            Chore::Forget(holders) => self.members.leaves.retain(|it, _| !holders.contains(it)),
+            Chore::Request(_) | Chore::Cancel(_) => {}
+        }
+        Ok(())
+    }
+
+    fn issue(
+        &mut self,
+        cluster: &Cluster,
+        holder: Holder,
+        source: &Source,
+        now: Timestamp,
+    ) -> Result<(), MintError> {
+        let leaf = match source {
+            Source::Own { ca, names } => {
+                let ca = self
+                    .ca
+                    .all
+                    .iter()
+                    .find(|it| it.certificate.fingerprint == *ca);
+                mint::leaf(cluster, ca.ok_or(MintError::Outdated)?, holder, names, now)?
+            }
+            Source::CertManager => self
+                .offers
+                .get(&holder)
+                .ok_or(MintError::Outdated)?
+                .leaf
+                .clone(),
+        };
+        let renewed_at = cluster.tls.certificates_renewed_at.clone();
+        if holder != Holder::Client {
+            self.members.leaves.insert(holder, leaf);
+            self.members.renewed_at = renewed_at;
+            return Ok(());
+        }
+        let before = self.client.leaf.as_ref();
+        if !before.is_some_and(|before| self.have_same_ca(before, &leaf)) {
+            self.client.moved_at = now.as_second();
+        }
+        (self.client.leaf, self.client.renewed_at) = (Some(leaf), renewed_at);
+        Ok(())
+    }
+
+    fn leaf(&self, holder: Holder) -> Option<&Credential> {
+        match holder {
+            Holder::Client => self.client.leaf.as_ref(),
+            Holder::Member(_) | Holder::Operator => self.members.leaves.get(&holder),
+        }
+    }
+
+    fn have_same_ca(&self, one: &Credential, other: &Credential) -> bool {
+        let mut trust = self.members.trust.iter();
+        trust.any(|ca| one.is_from(ca) && other.is_from(ca))
+    }
+}
+
+/// Shows nothing, because it holds keys.
+impl fmt::Debug for Store {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Store").finish_non_exhaustive()
+    }
+}
+
+impl Request {
+    /// The request that a manifest makes for these names; `None` if it names no issuer.
+    pub fn of(cluster: &Cluster, names: &[String]) -> Option<Self> {
+        Some(Self {
+            issuer: cluster.tls.issuer.clone()?,
+            names: names.to_vec(),
+            lifetime_s: cluster.tls.certificate_lifetime.as_secs(),
+        })
+    }
+}
+
+impl Offer {
+    /// Reads a Secret of cert-manager. `None` until it has a key, a certificate and the CA of that certificate.
+    pub fn read(files: &Files) -> Option<Self> {
+        let (leaf, trust) = (shelves::pair(files)?, shelves::trust(files));
+        let is_whole = trust.iter().any(|ca| leaf.is_from(ca));
+        is_whole.then_some(Self { leaf, trust })
+    }
+}
+
+/// `None` while the operator has no certificate.
+fn identity(members: &MembersShelf) -> Option<ClientConfig> {
+    let (chain, key) = members.leaves.get(&Holder::Operator)?.der();
+    let mut roots = RootCertStore::empty();
+    roots.add_parsable_certificates(members.trust.iter().map(|it| it.der.clone()));
+    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let config = ClientConfig::builder_with_provider(provider)
+        .with_safe_default_protocol_versions()
+        .expect("ring supports the default versions")
+        .with_root_certificates(roots)
+        .with_client_auth_cert(chain, key);
+    Some(config.expect("key and certificate were compared when they were read"))
+}

@@ -1,0 +1,158 @@
+//! Certificates and keys as they are stored. Anything that cannot be read counts as missing, and is made again.
+
+use std::net::IpAddr;
+
+use base64::Engine;
+use base64::prelude::BASE64_STANDARD;
+use rustls::pki_types::pem::PemObject;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer};
+use rustls::sign::CertifiedKey;
+use sha2::{Digest, Sha256};
+use x509_parser::extensions::{GeneralName, ParsedExtension};
+
+/// A certificate. Times are in seconds since 1970.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Certificate {
+    /// SHA-256 of its DER form in hex, as members report it.
+    pub fingerprint: String,
+    /// Its host names and IP addresses.
+    pub names: Vec<String>,
+    /// The end of its validity.
+    pub not_after: i64,
+    pub(super) not_before: i64,
+    pub(super) der: CertificateDer<'static>,
+    subject: Party,
+    issuer: Party,
+}
+
+/// The subject or the issuer of a certificate.
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct Party {
+    name: Vec<u8>,
+    key_id: Option<Vec<u8>>,
+}
+
+/// A private key with its certificate, and those of intermediate CAs.
+#[derive(Clone, PartialEq, Eq)]
+pub(super) struct Credential {
+    /// In PKCS #8.
+    pub(super) key: Vec<u8>,
+    pub(super) certificate: Certificate,
+    intermediates: Vec<Certificate>,
+}
+
+impl Certificate {
+    /// All certificates that can be read in a PEM text.
+    pub fn all_in(pem: &[u8]) -> Vec<Self> {
+        let blocks = CertificateDer::pem_slice_iter(pem).map_while(Result::ok);
+        blocks.filter_map(Self::parse).collect()
+    }
+
+    /// True if it names `ca` as its issuer. The signature is left to those who rely on it.
+    pub fn is_from(&self, ca: &Self) -> bool {
+        let ids = self.issuer.key_id.as_ref().zip(ca.subject.key_id.as_ref());
+        self.issuer.name == ca.subject.name && ids.is_none_or(|(named, own)| named == own)
+    }
+
+    fn parse(der: CertificateDer<'static>) -> Option<Self> {
+        let (_, parsed) = x509_parser::parse_x509_certificate(&der).ok()?;
+        let party = |name: &[u8]| Party {
+            name: name.to_vec(),
+            key_id: None,
+        };
+        let (mut subject, mut issuer) = (
+            party(parsed.subject().as_raw()),
+            party(parsed.issuer().as_raw()),
+        );
+        let mut names = Vec::new();
+        for extension in parsed.extensions() {
+            match extension.parsed_extension() {
+                ParsedExtension::SubjectKeyIdentifier(id) => subject.key_id = Some(id.0.to_vec()),
+                ParsedExtension::AuthorityKeyIdentifier(it) => {
+                    issuer.key_id = it.key_identifier.as_ref().map(|id| id.0.to_vec());
+                }
+                ParsedExtension::SubjectAlternativeName(it) => {
+                    names.extend(it.general_names.iter().filter_map(host));
+                }
+                _ => {}
+            }
+        }
+        Some(Self {
+            fingerprint: hex::encode(Sha256::digest(&der)),
+            names,
+            not_after: parsed.validity().not_after.timestamp(),
+            not_before: parsed.validity().not_before.timestamp(),
+            der: der.clone(),
+            subject,
+            issuer,
+        })
+    }
+}
+
+impl Credential {
+    /// Reads a key and a chain from one PEM text. `None` unless they belong together.
+    pub(super) fn parse(pem: &[u8]) -> Option<Self> {
+        let key = PrivatePkcs8KeyDer::from_pem_slice(pem).ok()?;
+        let mut chain = Certificate::all_in(pem).into_iter();
+        let credential = Self {
+            key: key.secret_pkcs8_der().to_vec(),
+            certificate: chain.next()?,
+            intermediates: chain.collect(),
+        };
+        let provider = rustls::crypto::ring::default_provider();
+        let (chain, key) = credential.der();
+        let matches = CertifiedKey::from_der(chain, key, &provider).is_ok();
+        matches.then_some(credential)
+    }
+
+    pub(super) fn chain(&self) -> impl Iterator<Item = &Certificate> {
+        std::iter::once(&self.certificate).chain(&self.intermediates)
+    }
+
+    /// True if its chain leads to `ca`.
+    pub(super) fn is_from(&self, ca: &Certificate) -> bool {
+        self.chain().any(|it| it.is_from(ca))
+    }
+
+    pub(super) fn der(&self) -> (Vec<CertificateDer<'static>>, PrivateKeyDer<'static>) {
+        let chain = self.chain().map(|it| it.der.clone()).collect();
+        (chain, PrivateKeyDer::Pkcs8(self.key.clone().into()))
+    }
+
+    pub(super) fn key_pem(&self) -> Vec<u8> {
+        block("PRIVATE KEY", &self.key)
+    }
+
+    /// Key and chain in one text, so that nobody ever reads a key beside the wrong certificate.
+    pub(super) fn pem(&self) -> Vec<u8> {
+        [self.key_pem(), bundle(self.chain())].concat()
+    }
+}
+
+/// Certificates as one PEM text.
+pub(super) fn bundle<'a>(certificates: impl IntoIterator<Item = &'a Certificate>) -> Vec<u8> {
+    let certificates = certificates.into_iter();
+    certificates
+        .flat_map(|it| block("CERTIFICATE", &it.der))
+        .collect()
+}
+
+fn block(label: &str, der: &[u8]) -> Vec<u8> {
+    let lines = der
+        .chunks(48)
+        .map(|line| BASE64_STANDARD.encode(line) + "\n");
+    let lines: String = lines.collect();
+    format!("-----BEGIN {label}-----\n{lines}-----END {label}-----\n").into_bytes()
+}
+
+fn host(name: &GeneralName<'_>) -> Option<String> {
+    match name {
+        GeneralName::DNSName(name) => Some((*name).to_owned()),
+        GeneralName::IPAddress(bytes) => {
+            let v4 = <[u8; 4]>::try_from(*bytes).map(IpAddr::from);
+            let either = v4.or_else(|_| <[u8; 16]>::try_from(*bytes).map(IpAddr::from));
+            either.ok().map(|address| address.to_string())
+        }
+        _ => None,
+    }
+}

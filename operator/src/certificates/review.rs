@@ -1,0 +1,408 @@
+//! Decides what to do for the certificates. Pure: the time is an argument, in seconds since 1970.
+//!
+//! ```text
+//! a new CA ─► TrustingBoth ─► ReplacingCertificates ─► DroppingOld ─► done
+//!                          ▲                        ▲
+//!        all members report that they trust it    all members report their new certificates
+//!        and the clients have had their time      and the clients have had their time
+//! ```
+//!
+//! The phase is not recorded anywhere. It follows from what is stored and what the members report, so neither a restart of the
+//! operator nor a lost Secret can confuse it. A silent member holds a change up, and the old CA renews certificates meanwhile. Only a
+//! certificate that is about to expire, and that the old CA cannot renew, does not wait.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use k8s_openapi::jiff::Timestamp;
+
+use super::pem::{Certificate, Credential};
+use super::{Offer, Request, Store};
+use crate::membership::{Address, ServerId};
+use crate::observed::certificates::{Awaited, Certificates, Chore, Holder, Loaded, Phase, Source};
+use crate::observed::{Member, Observed};
+use crate::stage::Clients;
+use crate::wanted::cluster::Cluster;
+
+/// The certificates that each member has reported, for each kind of connections that has TLS.
+pub type Reports = BTreeMap<ServerId, Vec<Loaded>>;
+
+/// Compares the store with what is needed. `services` are further host names for all members, in which `{id}` stands for the id.
+pub fn review(
+    cluster: &Cluster,
+    store: &Store,
+    observed: &Observed,
+    reports: &Reports,
+    services: &[String],
+    now: Timestamp,
+) -> Certificates {
+    let uses_tls =
+        |it: &Member| !it.retired && it.may_run() && it.stages.iter().any(|it| it.has_tls());
+    let users = observed.members.iter().filter(|(_, it)| uses_tls(it));
+    let report = |id: &ServerId| reports.get(id).map_or(&[][..], Vec::as_slice);
+    let cx = Review {
+        cluster,
+        store,
+        holders: holders(cluster, store, observed, services),
+        users: users.map(|(id, _)| (*id, report(id))).collect(),
+        now: now.as_second(),
+    };
+    if !cluster.tls.is_used() {
+        return Certificates {
+            chore: cx.cancel(),
+            uses_cert_manager: !store.requests.is_empty(),
+            ..Certificates::default()
+        };
+    }
+    let chores = [
+        Review::make_ca,
+        Review::trust,
+        Review::issue,
+        Review::distrust,
+        Review::forget,
+        Review::request,
+        Review::cancel,
+    ];
+    let (phase, time) = (cx.phase(), |second| Timestamp::from_second(second).ok());
+    let lacking = cx.holders.keys().filter(|it| cx.valid_leaf(**it).is_none());
+    Certificates {
+        chore: chores.iter().find_map(|chore| chore(&cx)),
+        has_failed: false,
+        waits_for: cx.waits_for(phase),
+        lacking: lacking.filter_map(|it| it.id()).collect(),
+        phase,
+        grace_ends: phase.and_then(|it| cx.grace_ends(it)).and_then(time),
+        expiry: cx
+            .leaves()
+            .map(|it| it.certificate.not_after)
+            .min()
+            .and_then(time),
+        trusted: fingerprints(&store.members.trust),
+        uses_cert_manager: cluster.tls.issuer.is_some() || !store.requests.is_empty(),
+    }
+}
+
+struct Review<'a> {
+    cluster: &'a Cluster,
+    store: &'a Store,
+    /// The holders that need a certificate, with its host names.
+    holders: BTreeMap<Holder, Vec<String>>,
+    /// The members that may have certificates loaded, with their reports. That of a silent member is empty.
+    users: BTreeMap<ServerId, &'a [Loaded]>,
+    now: i64,
+}
+
+impl Review<'_> {
+    fn make_ca(&self) -> Option<Chore> {
+        let (tls, shelf) = (&self.cluster.tls, &self.store.ca);
+        let is_due = shelf
+            .all
+            .last()
+            .is_none_or(|it| self.is_due(it, tls.ca_lifetime));
+        let is_asked = tls.ca_renewed_at.is_some() && tls.ca_renewed_at != shelf.renewed_at;
+        (tls.issuer.is_none() && (is_due || is_asked)).then_some(Chore::MakeCa)
+    }
+
+    fn trust(&self) -> Option<Chore> {
+        let (trust, client) = (&self.store.members.trust, &self.store.client);
+        let own = self.store.ca.all.iter().map(|it| &it.certificate);
+        let missing = own
+            .chain(self.wanted_cas())
+            .filter(|ca| !trust.contains(ca));
+        let missing = fingerprints(missing);
+        let has_client = self.holders.contains_key(&Holder::Client) && client.leaf.is_some();
+        let differs = has_client && (client.trust != *trust || !client.is_whole);
+        (differs || !missing.is_empty()).then_some(Chore::Trust(missing))
+    }
+
+    fn issue(&self) -> Option<Chore> {
+        let order = |holder: &Holder| Some((*holder, self.source(*holder)?));
+        let orders: BTreeMap<Holder, Source> = self.holders.keys().filter_map(order).collect();
+        (!orders.is_empty()).then_some(Chore::Issue(orders))
+    }
+
+    fn distrust(&self) -> Option<Chore> {
+        let is_unused = self.phase() == Some(Phase::DroppingOld);
+        let old = self
+            .old_cas()
+            .filter(|ca| is_unused || ca.not_after <= self.now);
+        let old = fingerprints(old);
+        (!old.is_empty()).then_some(Chore::Distrust(old))
+    }
+
+    fn forget(&self) -> Option<Chore> {
+        let gone = self.store.members.leaves.keys().copied();
+        let gone: Vec<Holder> = gone.filter(|it| !self.holders.contains_key(it)).collect();
+        (!gone.is_empty()).then_some(Chore::Forget(gone))
+    }
+
+    fn request(&self) -> Option<Chore> {
+        let mut new = self.holders.clone();
+        new.retain(|holder, names| {
+            Request::of(self.cluster, names)
+                .is_some_and(|it| self.store.requests.get(holder) != Some(&it))
+        });
+        (!new.is_empty()).then_some(Chore::Request(new))
+    }
+
+    fn cancel(&self) -> Option<Chore> {
+        let is_wanted =
+            |it: &Holder| self.cluster.tls.issuer.is_some() && self.holders.contains_key(it);
+        let requests = self.store.requests.keys().copied();
+        let unwanted: Vec<Holder> = requests.filter(|it| !is_wanted(it)).collect();
+        (!unwanted.is_empty()).then_some(Chore::Cancel(unwanted))
+    }
+
+    /// The origin of a holder's next certificate, if it is to get one now.
+    fn source(&self, holder: Holder) -> Option<Source> {
+        let leaf = self.valid_leaf(holder);
+        let is_due = leaf.is_none_or(|it| self.needs_renewal(holder, it));
+        let own = |ca: &Credential| Source::Own {
+            ca: ca.certificate.fingerprint.clone(),
+            names: self.holders[&holder].clone(),
+        };
+        // The certificate that the manifest asks for, and true if nobody can be surprised by it.
+        let wanted = match &self.cluster.tls.issuer {
+            None => self.store.ca.all.last().and_then(|ca| {
+                let stays = leaf.is_some_and(|it| it.is_from(&ca.certificate));
+                (is_due || !stays).then(|| (own(ca), stays || self.is_known(&ca.certificate)))
+            }),
+            Some(_) => self
+                .offer(holder)
+                .filter(|it| Some(&it.leaf) != leaf)
+                .map(|offer| {
+                    let stays = leaf.is_some_and(|it| self.store.have_same_ca(it, &offer.leaf));
+                    let is_known = |ca: &Certificate| offer.leaf.is_from(ca) && self.is_known(ca);
+                    (
+                        Source::CertManager,
+                        stays || offer.trust.iter().any(is_known),
+                    )
+                }),
+        };
+        let is_urgent = leaf.is_none_or(|it| self.left(it) < self.lifetime_of(it) / 4);
+        match (wanted, self.ca_in_use(leaf).filter(|_| is_due)) {
+            (Some((source, true)), _) => Some(source),
+            (_, Some(ca)) => Some(own(ca)),
+            (Some((source, false)), None) if is_urgent => Some(source),
+            (_, None) => None,
+        }
+    }
+
+    /// The operator's CA that can stand in while the wanted one is not known to all: that of `leaf`, or of any other certificate,
+    /// or the oldest if all are lost. It must outlast what it signs.
+    fn ca_in_use(&self, leaf: Option<&Credential>) -> Option<&Credential> {
+        let example = leaf.or_else(|| self.leaves().next());
+        let mut own = self.store.ca.all.iter();
+        own.find(|ca| {
+            example.is_none_or(|it| it.is_from(&ca.certificate))
+                && self.left(ca) >= seconds(self.cluster.tls.certificate_lifetime)
+        })
+    }
+
+    fn needs_renewal(&self, holder: Holder, leaf: &Credential) -> bool {
+        let tls = &self.cluster.tls;
+        let done = match holder {
+            Holder::Client => &self.store.client.renewed_at,
+            Holder::Member(_) | Holder::Operator => &self.store.members.renewed_at,
+        };
+        let is_asked =
+            tls.certificates_renewed_at.is_some() && tls.certificates_renewed_at != *done;
+        is_asked || self.is_due(leaf, tls.certificate_lifetime)
+    }
+
+    /// True if half of the lifetime is over, or if the manifest has shortened it a lot.
+    fn is_due(&self, credential: &Credential, lifetime: Duration) -> bool {
+        let lifetime = seconds(lifetime);
+        !(lifetime / 2..=lifetime * 2).contains(&self.left(credential))
+    }
+
+    /// True if all members have reported that they trust a CA, and the clients have had their time to do so.
+    fn is_known(&self, ca: &Certificate) -> bool {
+        let trusts = |_, loaded: &Loaded| loaded.trusted.contains(&ca.fingerprint);
+        self.unconfirmed(trusts).is_empty() && self.grace_ends(Phase::TrustingBoth).is_none()
+    }
+
+    fn phase(&self) -> Option<Phase> {
+        let wanted = self.wanted_cas();
+        let has_moved = |leaf: &Credential| wanted.iter().any(|ca| leaf.is_from(ca));
+        let trust = fingerprints(&self.store.members.trust);
+        if wanted.is_empty() {
+            None
+        } else if self.old_cas().next().is_none() {
+            let mut loaded = self
+                .users
+                .values()
+                .flat_map(|it| *it)
+                .flat_map(|it| &it.trusted);
+            loaded
+                .any(|ca| !trust.contains(ca))
+                .then_some(Phase::DroppingOld)
+        } else if !self.leaves().all(has_moved) {
+            Some(Phase::TrustingBoth)
+        } else if self
+            .unconfirmed(|id, it| self.is_current(id, it))
+            .is_empty()
+            && self.grace_ends(Phase::ReplacingCertificates).is_none()
+        {
+            Some(Phase::DroppingOld)
+        } else {
+            Some(Phase::ReplacingCertificates)
+        }
+    }
+
+    fn waits_for(&self, phase: Option<Phase>) -> Option<Awaited> {
+        // cert-manager renews a certificate when a third of its life is left.
+        let is_fresh = |it: &Offer| self.left(&it.leaf) > span(&it.leaf) / 3;
+        let late = self.holders.keys().copied();
+        let late: Vec<Holder> = late
+            .filter(|it| !self.offer(*it).is_some_and(is_fresh))
+            .collect();
+        if self.cluster.tls.issuer.is_some() && !late.is_empty() {
+            return Some(Awaited::CertManager(late));
+        }
+        let mut behind = self.unconfirmed(|id, it| self.is_current(id, it));
+        // Silence only matters to a change of the CA. Apache's servers never report their certificates.
+        behind.retain(|id| phase.is_some() || !self.users[id].is_empty());
+        (!behind.is_empty()).then_some(Awaited::Members(behind))
+    }
+
+    /// The end of the time that clients get in a phase; `None` if it is over, or if no client can be using TLS.
+    fn grace_ends(&self, phase: Phase) -> Option<i64> {
+        let (tls, client) = (&self.cluster.tls, &self.store.client);
+        let since = match phase {
+            Phase::TrustingBoth => client.trusted_at,
+            Phase::ReplacingCertificates => client.moved_at,
+            Phase::DroppingOld => return None,
+        };
+        let end = since.saturating_add(seconds(tls.client_grace));
+        (tls.stage.clients != Clients::Plain && end > self.now).then_some(end)
+    }
+
+    /// The members that have not reported something.
+    fn unconfirmed(&self, holds: impl Fn(ServerId, &Loaded) -> bool) -> Vec<ServerId> {
+        let confirms = |id: ServerId, report: &[Loaded]| {
+            !report.is_empty() && report.iter().all(|it| holds(id, it))
+        };
+        let others = self
+            .users
+            .iter()
+            .filter(|(id, report)| !confirms(**id, report));
+        others.map(|(id, _)| *id).collect()
+    }
+
+    /// True if a member uses exactly what is stored for it.
+    fn is_current(&self, id: ServerId, loaded: &Loaded) -> bool {
+        let leaf = self.store.leaf(Holder::Member(id));
+        leaf.is_some_and(|it| it.certificate.fingerprint == loaded.own)
+            && loaded
+                .trusted
+                .iter()
+                .eq(&fingerprints(&self.store.members.trust))
+    }
+
+    /// The CAs that certificates are to come from. Empty until cert-manager has issued one.
+    fn wanted_cas(&self) -> Vec<&Certificate> {
+        if self.cluster.tls.issuer.is_none() {
+            return Vec::from_iter(self.store.ca.all.last().map(|it| &it.certificate));
+        }
+        let offers = self.holders.keys().filter_map(|it| self.offer(*it));
+        offers.flat_map(|it| &it.trust).collect()
+    }
+
+    fn old_cas(&self) -> impl Iterator<Item = &Certificate> {
+        let wanted = self.wanted_cas();
+        let trust = self.store.members.trust.iter();
+        trust.filter(move |ca| !wanted.is_empty() && !wanted.contains(ca))
+    }
+
+    fn leaves(&self) -> impl Iterator<Item = &Credential> {
+        self.holders.keys().filter_map(|it| self.store.leaf(*it))
+    }
+
+    fn valid_leaf(&self, holder: Holder) -> Option<&Credential> {
+        let leaf = self.store.leaf(holder).filter(|it| self.fits(holder, it))?;
+        let mut trust = self.store.members.trust.iter();
+        trust.any(|ca| leaf.is_from(ca)).then_some(leaf)
+    }
+
+    fn offer(&self, holder: Holder) -> Option<&Offer> {
+        self.store
+            .offers
+            .get(&holder)
+            .filter(|it| self.fits(holder, &it.leaf))
+    }
+
+    /// True if a certificate has not expired, has its holder's names, and could not pass for another member.
+    fn fits(&self, holder: Holder, leaf: &Credential) -> bool {
+        let (names, own) = (&leaf.certificate.names, &self.holders[&holder]);
+        let is_anothers = |name: &String| {
+            !own.contains(name) && self.holders.values().any(|it| it.first() == Some(name))
+        };
+        self.left(leaf) > 0
+            && own.iter().all(|it| names.contains(it))
+            && !names.iter().any(is_anothers)
+    }
+
+    fn left(&self, credential: &Credential) -> i64 {
+        credential.certificate.not_after - self.now
+    }
+
+    /// An issuer may grant less than the manifest asks for.
+    fn lifetime_of(&self, leaf: &Credential) -> i64 {
+        span(leaf).min(seconds(self.cluster.tls.certificate_lifetime))
+    }
+}
+
+/// The holders that need a certificate. A member's names begin with its own host. Clients get none.
+fn holders(
+    cluster: &Cluster,
+    store: &Store,
+    observed: &Observed,
+    services: &[String],
+) -> BTreeMap<Holder, Vec<String>> {
+    let mut holders = BTreeMap::new();
+    let needs_one = |it: &Member| cluster.tls.is_used() && (!it.retired || it.may_run());
+    for (id, member) in observed.members.iter().filter(|(_, it)| needs_one(it)) {
+        let (holder, own) = (Holder::Member(*id), &member.address);
+        // If the cluster's domain has changed, the others know it by its old name until the membership is updated.
+        let known: Vec<&String> = match &observed.committed {
+            Some(committed) => Vec::from_iter(committed.servers.get(id).map(|it| &it.address.host)),
+            None => store
+                .leaf(holder)
+                .into_iter()
+                .flat_map(|it| &it.certificate.names)
+                .collect(),
+        };
+        let is_alias = |host: &&String| {
+            let host = (*host).clone();
+            host != own.host
+                && own.is_same_place(&Address {
+                    host,
+                    ..own.clone()
+                })
+        };
+        let names = std::iter::once(&own.host).chain(known.into_iter().filter(is_alias));
+        let services = services
+            .iter()
+            .map(|it| it.replace(zoo::network::ID, &id.to_string()));
+        holders.insert(holder, names.cloned().chain(services).collect());
+    }
+    if cluster.tls.is_used_by_clients() {
+        holders.extend([Holder::Operator, Holder::Client].map(|it| (it, Vec::new())));
+    }
+    holders
+}
+
+/// Sorted, and each once.
+fn fingerprints<'a>(cas: impl IntoIterator<Item = &'a Certificate>) -> Vec<String> {
+    let all: BTreeSet<&String> = cas.into_iter().map(|it| &it.fingerprint).collect();
+    all.into_iter().cloned().collect()
+}
+
+fn span(leaf: &Credential) -> i64 {
+    leaf.certificate.not_after - leaf.certificate.not_before
+}
+
+fn seconds(duration: Duration) -> i64 {
+    duration.as_secs().cast_signed()
+}

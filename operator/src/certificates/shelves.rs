@@ -1,0 +1,189 @@
+//! The files of each shelf. Times are in seconds since 1970.
+
+use std::collections::BTreeMap;
+
+use super::mint::{self, MintError};
+use super::pem::{Certificate, Credential, bundle};
+use crate::observed::certificates::Holder;
+
+/// A set of files for one audience.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Shelf {
+    /// The keys of the operator's CAs. Only the operator reads them.
+    Ca,
+    /// The trusted CAs, and a key for each member and for the operator. A member gets only its own.
+    Members,
+    /// Everything that an application needs.
+    Client,
+}
+
+/// Contents by name.
+pub type Files = BTreeMap<String, Vec<u8>>;
+
+#[derive(Clone, Default, PartialEq)]
+pub(super) struct CaShelf {
+    /// The oldest comes first.
+    pub(super) all: Vec<Credential>,
+    /// The `caRenewedAt` for which the newest was made.
+    pub(super) renewed_at: Option<String>,
+}
+
+#[derive(Clone, Default, PartialEq)]
+pub(super) struct MembersShelf {
+    pub(super) trust: Vec<Certificate>,
+    pub(super) leaves: BTreeMap<Holder, Credential>,
+    /// The `certificatesRenewedAt` that was last followed.
+    pub(super) renewed_at: Option<String>,
+}
+
+#[derive(Clone, Default, PartialEq)]
+pub(super) struct ClientShelf {
+    pub(super) trust: Vec<Certificate>,
+    pub(super) leaf: Option<Credential>,
+    /// For both stores. It never changes, because applications read it only once.
+    pub(super) password: String,
+    /// The `certificatesRenewedAt` that was last followed.
+    pub(super) renewed_at: Option<String>,
+    /// When a CA was last added.
+    pub(super) trusted_at: i64,
+    /// When the certificate last came from another CA than before.
+    pub(super) moved_at: i64,
+    /// True if no file is missing.
+    pub(super) is_whole: bool,
+}
+
+impl Shelf {
+    /// The shelves that an ensemble needs, with or without TLS for clients.
+    pub fn needed(by_clients: bool) -> impl Iterator<Item = Self> {
+        let client = by_clients.then_some(Self::Client);
+        [Self::Ca, Self::Members].into_iter().chain(client)
+    }
+
+    /// Its part in the name of a Secret or a folder.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Ca => "ca",
+            Self::Members => "members",
+            Self::Client => "client",
+        }
+    }
+}
+
+impl CaShelf {
+    pub(super) fn read(files: &Files) -> Self {
+        let all = files.iter().filter(|(name, _)| name.starts_with("ca-"));
+        Self {
+            all: all.filter_map(|(_, pem)| Credential::parse(pem)).collect(),
+            renewed_at: text(files, RENEWED_AT),
+        }
+    }
+
+    pub(super) fn files(&self) -> Files {
+        let all = self.all.iter().enumerate();
+        let all = all.map(|(at, ca)| (format!("ca-{at:03}.pem"), ca.pem()));
+        all.chain(renewal(self.renewed_at.as_ref())).collect()
+    }
+}
+
+impl MembersShelf {
+    pub(super) fn read(files: &Files) -> Self {
+        let leaf = |(name, pem): (&String, &Vec<u8>)| {
+            let holder = Holder::named(name.strip_suffix(".pem")?)?;
+            Some((holder, Credential::parse(pem)?))
+        };
+        Self {
+            trust: trust(files),
+            leaves: files.iter().filter_map(leaf).collect(),
+            renewed_at: text(files, RENEWED_AT),
+        }
+    }
+
+    pub(super) fn files(&self) -> Files {
+        let leaves = self.leaves.iter();
+        let mut files: Files = leaves
+            .map(|(holder, it)| (key_file(*holder), it.pem()))
+            .collect();
+        files.insert(TRUST_FILE.into(), bundle(&self.trust));
+        files.extend(renewal(self.renewed_at.as_ref()));
+        files
+    }
+}
+
+impl ClientShelf {
+    pub(super) fn read(files: &Files) -> Self {
+        let time = |name| text(files, name).and_then(|it| it.parse().ok());
+        let derived = [BOTH, KEY_STORE, TRUST_STORE, PASSWORD];
+        let is_there = |name: &&str| files.get(*name).is_some_and(|it| !it.is_empty());
+        Self {
+            trust: trust(files),
+            leaf: pair(files),
+            password: text(files, PASSWORD).unwrap_or_default(),
+            renewed_at: text(files, RENEWED_AT),
+            trusted_at: time(TRUSTED_AT).unwrap_or_default(),
+            moved_at: time(MOVED_AT).unwrap_or_default(),
+            is_whole: derived.iter().all(is_there),
+        }
+    }
+
+    /// Trusts what the members trust.
+    pub(super) fn follow(&mut self, trust: &[Certificate], now: i64) {
+        if trust.iter().any(|ca| !self.trust.contains(ca)) {
+            self.trusted_at = now;
+        }
+        (self.trust, self.is_whole) = (trust.to_vec(), true);
+    }
+
+    pub(super) fn files(&self) -> Result<Files, MintError> {
+        let leaf = self.leaf.as_ref().ok_or(MintError::Outdated)?;
+        let files = [
+            (TRUST_FILE, bundle(&self.trust)),
+            (CHAIN, bundle(leaf.chain())),
+            (KEY, leaf.key_pem()),
+            (BOTH, leaf.pem()),
+            (KEY_STORE, mint::key_store(leaf, &self.password)?),
+            (TRUST_STORE, mint::trust_store(&self.trust, &self.password)?),
+            (PASSWORD, self.password.clone().into_bytes()),
+            (TRUSTED_AT, self.trusted_at.to_string().into_bytes()),
+            (MOVED_AT, self.moved_at.to_string().into_bytes()),
+        ];
+        let files = files
+            .into_iter()
+            .map(|(name, content)| (name.to_owned(), content));
+        Ok(files.chain(renewal(self.renewed_at.as_ref())).collect())
+    }
+}
+
+/// The file on the members' shelf with a holder's key and chain.
+pub fn key_file(holder: Holder) -> String {
+    format!("{holder}.pem")
+}
+
+/// Key and chain from two files, as Kubernetes names them.
+pub(super) fn pair(files: &Files) -> Option<Credential> {
+    Credential::parse(&[files.get(KEY)?.as_slice(), b"\n", files.get(CHAIN)?].concat())
+}
+
+pub(super) fn trust(files: &Files) -> Vec<Certificate> {
+    let file = files.get(TRUST_FILE);
+    file.map(|pem| Certificate::all_in(pem)).unwrap_or_default()
+}
+
+fn text(files: &Files, name: &str) -> Option<String> {
+    Some(String::from_utf8_lossy(files.get(name)?).into_owned())
+}
+
+fn renewal(renewed_at: Option<&String>) -> Option<(String, Vec<u8>)> {
+    renewed_at.map(|it| (RENEWED_AT.to_owned(), it.clone().into_bytes()))
+}
+
+/// The file with the trusted CAs.
+pub const TRUST_FILE: &str = "ca.crt";
+const CHAIN: &str = "tls.crt";
+const KEY: &str = "tls.key";
+const BOTH: &str = "keystore.pem";
+const KEY_STORE: &str = "keystore.p12";
+const TRUST_STORE: &str = "truststore.p12";
+const PASSWORD: &str = "password";
+const RENEWED_AT: &str = "renewed-at";
+const TRUSTED_AT: &str = "trusted-at";
+const MOVED_AT: &str = "moved-at";

@@ -1,0 +1,275 @@
+//! Keeps an ensemble's certificates in Secrets, and asks cert-manager for them.
+//!
+//! Secrets are not watched, because that takes the right to read all of them. They are read once, and again only before a step that
+//! relies on them, when the ensemble's object was edited, and now and then while the ensemble is not ready.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use k8s_openapi::api::core::v1::{Pod, Secret};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
+use kube::api::{ListParams, Patch, PatchParams};
+use kube::{Api, ResourceExt};
+use serde_json::json;
+
+use super::api::call;
+use super::backend::KubernetesBackend;
+use super::context::Vault;
+use super::members::Members;
+use super::objects::certificate::Certificate;
+use super::objects::names;
+use super::secrets::files;
+use super::seen::{self, health};
+use crate::backend::{BackendError, Class};
+use crate::certificates::{Files, Offer, Reports, Request, Shelf, review};
+use crate::contact::Contact;
+use crate::membership::ServerId;
+use crate::observed::Observed;
+use crate::observed::certificates::{Certificates, Chore, Holder};
+
+impl<M: Members> KubernetesBackend<'_, M> {
+    /// Reads the Secrets and Certificates, unless they are known well enough.
+    pub(super) async fn read_certificates(&mut self) -> Result<(), BackendError> {
+        let (tls, status) = (&self.cluster.tls, self.ensemble.status.as_ref());
+        let had_requests = status
+            .and_then(|it| it.tls.as_ref())
+            .is_some_and(|it| it.cert_manager);
+        let mut conditions = status.into_iter().flat_map(|it| &it.conditions);
+        let is_ready = conditions.any(|it| it.type_ == "Ready" && it.status == "True");
+        let edition = (
+            self.ensemble.metadata.generation,
+            self.ensemble.annotations().clone(),
+        );
+        let is_recent = |at| is_ready || health::elapsed(at, self.now) < READ_AGAIN_AFTER;
+        let vault = &self.memory.vault;
+        if vault.edition == edition && vault.read_at.is_some_and(is_recent) {
+            return Ok(());
+        }
+        self.memory.vault.read_at = None;
+        if !tls.is_used() && !had_requests {
+            // A status that caches have not shown yet may say otherwise, so this is not remembered.
+            self.memory.vault = Vault::default();
+            return Ok(());
+        }
+        for shelf in Shelf::needed(tls.is_used_by_clients()) {
+            self.read_shelf(shelf).await?;
+        }
+        let name = names::servers_secret(&self.cluster.name);
+        let found = self.secret_metadata(&name).await.map_err(in_the_way)?;
+        self.memory.vault.lacks_servers_secret = found.is_none();
+        if tls.issuer.is_some() || had_requests {
+            self.read_requests().await?;
+        }
+        let vault = &mut self.memory.vault;
+        (vault.read_at, vault.edition) = (Some(self.now), edition);
+        Ok(())
+    }
+
+    /// Compares the certificates with what the members need and report.
+    pub(super) fn review_certificates(
+        &self,
+        observed: &Observed,
+        reports: &Reports,
+    ) -> Certificates {
+        let (cluster, vault) = (self.cluster, &self.memory.vault);
+        let domain = &self.ctx.settings.cluster_domain;
+        let services = names::service_hosts(&cluster.name, &cluster.namespace, domain);
+        Certificates {
+            has_failed: self.memory.chore_failed,
+            ..review(
+                cluster,
+                &vault.store,
+                observed,
+                reports,
+                &services,
+                self.now,
+            )
+        }
+    }
+
+    /// The ways to each member, the best one first. They lead to the pods' own addresses, since DNS may lag behind.
+    pub(super) fn contacts(&self) -> BTreeMap<ServerId, Vec<Contact>> {
+        let ways = |(id, address): (ServerId, String)| {
+            // Every certificate of a member has this name, whatever the cluster's domain was when it was issued.
+            let host = names::client_service(&self.cluster.name);
+            let stages = seen::stages::of_member(&self.cluster.name, id, &self.seen);
+            let host = format!("{host}.{}.svc", self.cluster.namespace);
+            (
+                id,
+                self.memory.vault.store.contacts(&address, &host, &stages),
+            )
+        };
+        seen::ask_at(&self.seen).into_iter().map(ways).collect()
+    }
+
+    /// Carries out a chore. Each write fails if its Secret has changed since it was read.
+    pub(super) async fn certify(&mut self, chore: &Chore) -> Result<(), BackendError> {
+        self.memory.vault.read_at = None;
+        match chore {
+            Chore::Request(wanted) => return self.request(wanted).await,
+            Chore::Cancel(holders) => return self.cancel(holders).await,
+            Chore::MakeCa
+            | Chore::Trust(_)
+            | Chore::Issue(_)
+            | Chore::Distrust(_)
+            | Chore::Forget(_) => {}
+        }
+        let changed = self
+            .memory
+            .vault
+            .store
+            .after(self.cluster, chore, self.now)?;
+        let concerns_members = changed.iter().any(|(shelf, _)| *shelf == Shelf::Members);
+        for (shelf, files) in changed {
+            self.write_shelf(shelf, files).await?;
+        }
+        let has_news = |id: &ServerId| match chore {
+            Chore::Issue(orders) => orders.contains_key(&Holder::Member(*id)),
+            Chore::Forget(_) => false,
+            _ => concerns_members,
+        };
+        for id in seen::ask_at(&self.seen).into_keys().filter(has_news) {
+            self.wake_kubelet(id).await?;
+        }
+        Ok(())
+    }
+
+    async fn read_shelf(&mut self, shelf: Shelf) -> Result<(), BackendError> {
+        let name = names::tls_secret(&self.cluster.name, shelf);
+        let there = self.secret_metadata(&name).await.map_err(in_the_way)?;
+        let known = self.memory.vault.secrets.get(&shelf);
+        if there.as_ref().map(version) == known.map(version) {
+            return Ok(());
+        }
+        let secret = match there {
+            Some(_) => Some(self.secret(&name).await.map_err(in_the_way)?),
+            None => None,
+        };
+        self.remember(shelf, secret);
+        Ok(())
+    }
+
+    async fn write_shelf(&mut self, shelf: Shelf, files: Files) -> Result<(), BackendError> {
+        let name = names::tls_secret(&self.cluster.name, shelf);
+        let before = self.memory.vault.secrets.get(&shelf);
+        let written = self.write_secret(&name, before, files).await?;
+        self.remember(shelf, Some(written));
+        Ok(())
+    }
+
+    fn remember(&mut self, shelf: Shelf, secret: Option<Secret>) {
+        let vault = &mut self.memory.vault;
+        vault
+            .store
+            .load(shelf, &secret.as_ref().map(files).unwrap_or_default());
+        match secret {
+            Some(secret) => vault.secrets.insert(shelf, secret.metadata),
+            None => vault.secrets.remove(&shelf),
+        };
+    }
+
+    /// Changes an annotation of a pod. Its kubelet then updates the mounted Secret at once, instead of within a minute or two.
+    async fn wake_kubelet(&self, id: ServerId) -> Result<(), BackendError> {
+        let Some(pod) = self.pod_seen(id).filter(|pod| self.owns(*pod)) else {
+            return Ok(());
+        };
+        let secret = self.memory.vault.secrets.get(&Shelf::Members);
+        let version = secret.and_then(|it| it.resource_version.as_ref());
+        let patch =
+            json!({"metadata": {"uid": pod.uid(), "annotations": {names::CERTIFICATES: version}}});
+        let (name, api): (String, Api<Pod>) = (pod.name_any(), self.api());
+        let (params, patch) = (PatchParams::default(), Patch::Merge(&patch));
+        self.write(
+            format!("updating pod {name}"),
+            api.patch(&name, &params, &patch),
+        )
+        .await?;
+        Ok(())
+    }
+
+    async fn read_requests(&mut self) -> Result<(), BackendError> {
+        let (mut requests, mut offers) = (BTreeMap::new(), BTreeMap::new());
+        for (holder, certificate) in self.list_certificates().await? {
+            requests.extend(certificate.request().map(|it| (holder, it)));
+            let name = certificate.name_any();
+            let issuer = self.cluster.tls.issuer.as_ref().map(|it| &it.name);
+            // Until cert-manager has answered a changed request, the Secret holds a certificate of the previous issuer.
+            let is_answer =
+                |it: ObjectMeta| it.annotations.unwrap_or_default().get(ISSUER_NAME) == issuer;
+            if self
+                .secret_metadata(&name)
+                .await
+                .map_err(in_the_way)?
+                .is_some_and(is_answer)
+            {
+                let secret = self.secret(&name).await.map_err(in_the_way)?;
+                offers.extend(Offer::read(&files(&secret)).map(|it| (holder, it)));
+            }
+        }
+        let store = &mut self.memory.vault.store;
+        (store.requests, store.offers) = (requests, offers);
+        Ok(())
+    }
+
+    /// The ensemble's Certificates. A cluster that lacks the kind has none.
+    async fn list_certificates(&self) -> Result<Vec<(Holder, Certificate)>, BackendError> {
+        let name = &self.cluster.name;
+        let select = ListParams::default().labels(&names::named(name));
+        let what = format!("listing the Certificates of {name}");
+        let found = match call(what, self.api::<Certificate>().list(&select)).await {
+            Ok(list) => list.items,
+            Err(error) if error.class == Class::Outdated => Vec::new(),
+            Err(error) => return Err(error.into()),
+        };
+        let prefix = names::certificate(name, "");
+        let held =
+            |it: Certificate| Some((Holder::named(it.name_any().strip_prefix(&prefix)?)?, it));
+        Ok(found.into_iter().filter_map(held).collect())
+    }
+
+    async fn request(&self, wanted: &BTreeMap<Holder, Vec<String>>) -> Result<(), BackendError> {
+        let request = |(holder, names): (&Holder, &Vec<String>)| {
+            Some((*holder, Request::of(self.cluster, names)?))
+        };
+        for (holder, request) in wanted.iter().filter_map(request) {
+            let certificate = Certificate::new(&self.ensemble, self.cluster, holder, &request);
+            let name = certificate.name_any();
+            // cert-manager would overwrite a foreign Secret of this name.
+            self.secret_metadata(&name).await?;
+            self.check_not_anothers::<Certificate>(&name).await?;
+            let applied = self.apply::<Certificate>(&name, &certificate).await;
+            applied.map_err(|error| match error.class() {
+                Class::Outdated => BackendError::Refused(NO_CERT_MANAGER.into()),
+                _ => error,
+            })?;
+        }
+        Ok(())
+    }
+
+    async fn cancel(&self, holders: &[Holder]) -> Result<(), BackendError> {
+        for (holder, certificate) in self.list_certificates().await? {
+            if holders.contains(&holder) {
+                self.delete(&certificate).await?;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// No step is safe without these Secrets: a new pod would mount whatever has the name.
+fn in_the_way(error: BackendError) -> BackendError {
+    match error {
+        BackendError::Refused(words) => BackendError::Contradiction(words),
+        other => other,
+    }
+}
+
+fn version(metadata: &ObjectMeta) -> (&Option<String>, &Option<String>) {
+    (&metadata.uid, &metadata.resource_version)
+}
+
+const READ_AGAIN_AFTER: Duration = Duration::from_secs(10);
+/// Annotation that cert-manager gives its Secrets.
+const ISSUER_NAME: &str = "cert-manager.io/issuer-name";
+const NO_CERT_MANAGER: &str =
+    "the cluster does not know Certificates; install cert-manager, or remove spec.tls.issuerRef";

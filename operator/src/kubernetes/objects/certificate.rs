@@ -1,0 +1,81 @@
+//! The Certificates that ask cert-manager to issue. cert-manager defines that kind, so a cluster may lack it.
+
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
+use k8s_openapi::jiff::SignedDuration;
+use k8s_openapi::{Metadata, NamespaceResourceScope, Resource};
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use super::{Scope, names};
+use crate::certificates::{Request, common_name};
+use crate::crd::ZooKeeperEnsemble;
+use crate::observed::certificates::Holder;
+use crate::wanted::cluster::Cluster;
+
+/// Asks for the certificate of one holder, in a Secret of the same name.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Certificate {
+    metadata: ObjectMeta,
+    spec: Value,
+}
+
+impl Certificate {
+    pub(crate) fn new(
+        ensemble: &ZooKeeperEnsemble,
+        cluster: &Cluster,
+        holder: Holder,
+        request: &Request,
+    ) -> Self {
+        let name = names::certificate(&cluster.name, holder);
+        let mut usages = vec!["digital signature", "client auth"];
+        usages.extend(holder.id().map(|_| "server auth"));
+        let mut spec = json!({
+            "secretName": name,
+            "secretTemplate": {"labels": names::labels(&cluster.name)},
+            "issuerRef": request.issuer,
+            "commonName": common_name(cluster, holder),
+            "subject": {"organizations": [cluster.namespace]},
+            "duration": format!("{}s", request.lifetime_s),
+            "usages": usages,
+            "privateKey": {"algorithm": "ECDSA", "size": 256, "encoding": "PKCS8", "rotationPolicy": "Always"},
+        });
+        if !request.names.is_empty() {
+            spec["dnsNames"] = json!(request.names);
+        }
+        let metadata = Scope { ensemble, cluster }.metadata(name);
+        Self { metadata, spec }
+    }
+
+    /// The request that it makes; `None` if somebody has removed a part of it.
+    pub(crate) fn request(&self) -> Option<Request> {
+        let names = self.spec["dnsNames"].as_array().into_iter().flatten();
+        // cert-manager may write a duration back as `2160h0m0s`.
+        let lifetime: SignedDuration = self.spec["duration"].as_str()?.parse().ok()?;
+        Some(Request {
+            issuer: serde_json::from_value(self.spec["issuerRef"].clone()).ok()?,
+            names: names.filter_map(Value::as_str).map(str::to_owned).collect(),
+            lifetime_s: lifetime.as_secs().unsigned_abs(),
+        })
+    }
+}
+
+impl Resource for Certificate {
+    const API_VERSION: &'static str = "cert-manager.io/v1";
+    const GROUP: &'static str = "cert-manager.io";
+    const KIND: &'static str = "Certificate";
+    const VERSION: &'static str = "v1";
+    const URL_PATH_SEGMENT: &'static str = "certificates";
+    type Scope = NamespaceResourceScope;
+}
+
+impl Metadata for Certificate {
+    type Ty = ObjectMeta;
+
+    fn metadata(&self) -> &ObjectMeta {
+        &self.metadata
+    }
+
+    fn metadata_mut(&mut self) -> &mut ObjectMeta {
+        &mut self.metadata
+    }
+}

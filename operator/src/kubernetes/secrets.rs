@@ -1,0 +1,197 @@
+//! Reads Secrets that belong to an ensemble, and keeps the superuser's password and the servers' secrets in them.
+
+use k8s_openapi::ByteString;
+use k8s_openapi::api::core::v1::Secret;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
+use kube::{Api, Resource, ResourceExt};
+
+use super::api::{ApiError, call};
+use super::backend::{KubernetesBackend, post};
+use super::members::Members;
+use super::objects::names;
+use super::seen::adoption::is_of_earlier_ensemble;
+use crate::backend::{BackendError, Class};
+use crate::certificates::Files;
+use crate::observed::Observed;
+use crate::reconfigure::new_password;
+use crate::wanted::render::{
+    SESSION_SECRET, SUPER_DIGEST, kept_session_secret, session_secret, super_digest,
+};
+
+/// The secrets that a server reads when it starts.
+pub(super) struct ServerSecrets {
+    pub(super) super_digest: String,
+    /// The session secret that the ensemble has had so far.
+    pub(super) session: Option<String>,
+}
+
+impl<M: Members> KubernetesBackend<'_, M> {
+    /// Finds the servers' secrets before a `zoo.cfg` is written. Members with TLS read them from a Secret, which this keeps up to
+    /// date. The session secret moves between that and the ConfigMaps when TLS comes or goes.
+    pub(super) async fn prepare_secrets(&mut self) -> Result<ServerSecrets, BackendError> {
+        let super_digest = super_digest(&self.super_password().await?);
+        let configs = self.seen.configs.iter();
+        let existing = configs.filter_map(|it| it.data.as_ref()?.get(names::CONFIG_KEY));
+        let session = kept_session_secret(existing);
+        let has_tls = self.cluster.tls.stage.has_tls();
+        if session.is_some() && !has_tls {
+            return Ok(ServerSecrets {
+                super_digest,
+                session,
+            });
+        }
+        let name = names::servers_secret(&self.cluster.name);
+        let before = match self.secret_metadata(&name).await? {
+            Some(_) => Some(self.secret(&name).await?),
+            None => None,
+        };
+        let stored = before.as_ref().map(files).unwrap_or_default();
+        let kept = stored.get(SESSION_SECRET).filter(|it| !it.is_empty());
+        let session = session.or(kept.map(|it| String::from_utf8_lossy(it).into_owned()));
+        let chosen = session
+            .clone()
+            .unwrap_or_else(|| session_secret(&super_digest));
+        let wanted = [
+            (SUPER_DIGEST, super_digest.clone()),
+            (SESSION_SECRET, chosen),
+        ];
+        let wanted = Files::from(wanted.map(|(key, value)| (key.to_owned(), value.into_bytes())));
+        if has_tls && wanted != stored {
+            self.write_secret(&name, before.as_ref().map(|it| &it.metadata), wanted)
+                .await?;
+        }
+        self.memory.vault.lacks_servers_secret &= !has_tls;
+        Ok(ServerSecrets {
+            super_digest,
+            session,
+        })
+    }
+
+    /// Marks the files of members as stale if the Secret that they name is gone. A pod survives that only until its machine restarts.
+    pub(super) fn note_lost_secret(&self, observed: &mut Observed) {
+        let is_lost = self.memory.vault.lacks_servers_secret && self.cluster.tls.stage.has_tls();
+        for member in observed.members.values_mut() {
+            member.stale_file |= is_lost && member.stages.iter().any(|it| it.has_tls());
+        }
+    }
+
+    /// Creates a Secret, or replaces the one that was read `before`. It fails if somebody else has written in between.
+    pub(super) async fn write_secret(
+        &self,
+        name: &str,
+        before: Option<&ObjectMeta>,
+        files: Files,
+    ) -> Result<Secret, BackendError> {
+        let data = files.into_iter().map(|(name, it)| (name, ByteString(it)));
+        let mut secret = Secret {
+            metadata: before.cloned().unwrap_or_default(),
+            data: Some(data.collect()),
+            ..Secret::default()
+        };
+        secret.metadata.name = Some(name.to_owned());
+        secret
+            .labels_mut()
+            .extend(names::labels(&self.cluster.name));
+        if secret.owner_references().is_empty() {
+            secret
+                .owner_references_mut()
+                .extend(self.ensemble.controller_owner_ref(&()));
+        }
+        let (api, what): (Api<Secret>, _) = (self.api(), format!("writing Secret {name}"));
+        let written = match before {
+            Some(_) => {
+                self.write(what, api.replace(name, &post(), &secret))
+                    .await?
+            }
+            None => self.write(what, api.create(&post(), &secret)).await?,
+        };
+        Ok(written)
+    }
+
+    /// The superuser password, created if there is none yet.
+    pub(super) async fn super_password(&self) -> Result<String, BackendError> {
+        let name = names::super_secret(&self.cluster.name);
+        if let Some(password) = self.stored_password(&name).await? {
+            return Ok(password);
+        }
+        let password = new_password().map_err(BackendError::io("generating a password"))?;
+        let files = [(
+            names::PASSWORD_KEY.to_owned(),
+            password.clone().into_bytes(),
+        )];
+        match self.write_secret(&name, None, files.into()).await {
+            Ok(_) => Ok(password),
+            Err(error) if error.class() == Class::Outdated => {
+                self.stored_password(&name).await?.ok_or(error)
+            }
+            Err(error) => Err(error),
+        }
+    }
+
+    /// The password in this ensemble's Secret, if that exists.
+    pub(super) async fn stored_password(&self, name: &str) -> Result<Option<String>, BackendError> {
+        if self.secret_metadata(name).await?.is_none() {
+            return Ok(None);
+        }
+        Self::password_in(&self.secret(name).await?).map(Some)
+    }
+
+    /// The metadata of one of this ensemble's Secrets, if it exists.
+    pub(super) async fn secret_metadata(
+        &self,
+        name: &str,
+    ) -> Result<Option<ObjectMeta>, BackendError> {
+        let api: Api<Secret> = self.api();
+        let Some(found) =
+            call(format!("reading Secret {name}"), api.get_metadata_opt(name)).await?
+        else {
+            return Ok(None);
+        };
+        self.check_secret(&found)?;
+        Ok(Some(found.metadata))
+    }
+
+    /// A Secret with its data. Ask only after [`Self::secret_metadata`] has shown whose it is.
+    pub(super) async fn secret(&self, name: &str) -> Result<Secret, BackendError> {
+        let api: Api<Secret> = self.api();
+        let secret = call(format!("reading Secret {name}"), api.get(name)).await?;
+        // It may have been replaced between the two requests.
+        self.check_secret(&secret)?;
+        Ok(secret)
+    }
+
+    /// Refuses a foreign Secret that happens to have the name: its content is passed to the members, and whoever
+    /// creates an ensemble decides what runs there.
+    fn check_secret(&self, secret: &impl Resource) -> Result<(), BackendError> {
+        let name = secret.name_any();
+        if is_of_earlier_ensemble(&self.ensemble, secret) {
+            let why = "it belongs to an earlier ensemble and is being deleted";
+            return Err(ApiError::outdated(format!("reading Secret {name}"), why).into());
+        }
+        if !self.is_ours(secret) {
+            return Err(BackendError::Refused(format!(
+                "Secret {name} does not belong to this ensemble; delete or rename it, or give the ensemble another name"
+            )));
+        }
+        Ok(())
+    }
+
+    fn password_in(secret: &Secret) -> Result<String, BackendError> {
+        let (name, key) = (secret.name_any(), names::PASSWORD_KEY);
+        let data = secret.data.as_ref().and_then(|data| data.get(key));
+        let password = data.and_then(|data| String::from_utf8(data.0.clone()).ok());
+        let password = password.filter(|password| !password.is_empty());
+        password.ok_or_else(|| {
+            BackendError::Refused(format!(
+                "Secret {name} has no key {key:?}; restore it, or delete the Secret to have a new one created"
+            ))
+        })
+    }
+}
+
+/// The content of a Secret.
+pub(super) fn files(secret: &Secret) -> Files {
+    let data = secret.data.iter().flatten();
+    data.map(|(name, it)| (name.clone(), it.0.clone()))
+        .collect()
+}

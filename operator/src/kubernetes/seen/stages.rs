@@ -1,0 +1,42 @@
+//! The stages of TLS that pods and their ConfigMaps record. Pure.
+
+use kube::{Resource, ResourceExt};
+
+use super::condition::{has_ended, is_terminating};
+use super::{Seen, config_of};
+use crate::kubernetes::objects::names;
+use crate::membership::ServerId;
+use crate::stage::Stage;
+
+/// The stages that a member may be at: that of its pod, and that of its file, which a container reads when it restarts.
+pub(crate) fn of_member(ensemble: &str, id: ServerId, seen: &Seen) -> Vec<Stage> {
+    let name = names::member(ensemble, id);
+    let Some(pod) = seen
+        .pods
+        .iter()
+        .find(|pod| pod.metadata.name.as_ref() == Some(&name))
+    else {
+        return Vec::new();
+    };
+    let config = config_of(&names::member_config(ensemble, id), seen);
+    let mut stages = vec![recorded(&**pod)];
+    stages.extend(config.map(recorded));
+    stages.dedup();
+    stages
+}
+
+/// The stages of the members' pods that stay.
+pub(crate) fn running(seen: &Seen) -> Vec<Stage> {
+    let pods = seen
+        .pods
+        .iter()
+        .filter(|pod| super::id_of(pod.labels()).is_some());
+    let pods = pods.filter(|pod| !has_ended(pod) && !is_terminating(pod));
+    pods.map(|pod| recorded(&**pod)).collect()
+}
+
+fn recorded(object: &impl Resource) -> Stage {
+    let text = object.annotations().get(names::TLS_STAGE);
+    text.and_then(|text| serde_json::from_str(text).ok())
+        .unwrap_or_default()
+}

@@ -1,0 +1,141 @@
+//! Keeps an ensemble's certificates in `DIR/tls`, with a folder for each shelf. Only their owner may read the files.
+
+use std::collections::BTreeMap;
+use std::fs::{self, DirBuilder, OpenOptions};
+use std::io::{self, ErrorKind, Write as _};
+use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
+use std::path::{Path, PathBuf};
+
+use crate::backend::BackendError;
+use crate::certificates::{Files, Reports, Shelf, Store, review};
+use crate::contact::Contact;
+use crate::membership::Address;
+use crate::observed::Observed;
+use crate::observed::certificates::{Certificates, Chore};
+use crate::stage::Stage;
+use crate::status::Now;
+use crate::wanted::cluster::Cluster;
+
+/// The folder, and its content as last read.
+pub(super) struct Folder {
+    path: PathBuf,
+    read: BTreeMap<Shelf, Files>,
+    store: Store,
+    chore_failed: bool,
+}
+
+impl Folder {
+    pub(super) fn new(dir: &Path) -> Self {
+        Self {
+            path: dir.join("tls"),
+            read: BTreeMap::new(),
+            store: Store::default(),
+            chore_failed: false,
+        }
+    }
+
+    pub(super) fn shelf(&self, shelf: Shelf) -> PathBuf {
+        self.path.join(shelf.name())
+    }
+
+    /// Reads the files, and parses those of a shelf if they have changed.
+    pub(super) fn read(&mut self) -> Result<(), BackendError> {
+        for shelf in Shelf::needed(true) {
+            let path = self.shelf(shelf);
+            let files =
+                read_all(&path).map_err(BackendError::io(format!("reading {}", path.display())))?;
+            if self.read.get(&shelf) != Some(&files) {
+                self.store.load(shelf, &files);
+                self.read.insert(shelf, files);
+            }
+        }
+        Ok(())
+    }
+
+    /// Compares the certificates with what the members need and report. A chore that has failed gives way once.
+    pub(super) fn review(
+        &mut self,
+        cluster: &Cluster,
+        observed: &Observed,
+        reports: &Reports,
+    ) -> Certificates {
+        let services = ["localhost", MEMBER_NAME].map(str::to_owned);
+        Certificates {
+            has_failed: std::mem::take(&mut self.chore_failed),
+            ..review(
+                cluster,
+                &self.store,
+                observed,
+                reports,
+                &services,
+                Now::now(),
+            )
+        }
+    }
+
+    /// The ways to a member, the best one first.
+    pub(super) fn contacts(&self, address: &Address, stage: Stage) -> Vec<Contact> {
+        self.store
+            .contacts(&address.client(), &address.host, &[stage])
+    }
+
+    pub(super) fn certify(&mut self, cluster: &Cluster, chore: &Chore) -> Result<(), BackendError> {
+        self.chore_failed = true;
+        if matches!(chore, Chore::Request(_)) {
+            let words = "cert-manager only exists on Kubernetes; remove spec.tls.issuerRef";
+            return Err(BackendError::Refused(words.into()));
+        }
+        for (shelf, files) in self.store.after(cluster, chore, Now::now())? {
+            let path = self.shelf(shelf);
+            write_all(&path, &files)
+                .map_err(BackendError::io(format!("writing {}", path.display())))?;
+        }
+        self.chore_failed = false;
+        Ok(())
+    }
+}
+
+fn read_all(folder: &Path) -> io::Result<Files> {
+    let entries = match fs::read_dir(folder) {
+        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Files::new()),
+        entries => entries?,
+    };
+    let mut files = Files::new();
+    for entry in entries {
+        let entry = entry?;
+        if entry.file_type()?.is_file() {
+            let name = entry.file_name().to_string_lossy().into_owned();
+            files.insert(name, fs::read(entry.path())?);
+        }
+    }
+    Ok(files)
+}
+
+/// Replaces each file that differs atomically, and removes all others.
+fn write_all(folder: &Path, files: &Files) -> io::Result<()> {
+    DirBuilder::new()
+        .recursive(true)
+        .mode(0o700)
+        .create(folder)?;
+    let (before, temporary) = (read_all(folder)?, folder.with_extension("tmp"));
+    for (name, content) in files
+        .iter()
+        .filter(|(name, it)| before.get(*name) != Some(it))
+    {
+        let mut options = OpenOptions::new();
+        let mut file = options
+            .write(true)
+            .create(true)
+            .truncate(true)
+            .mode(0o600)
+            .open(&temporary)?;
+        file.write_all(content)?;
+        file.sync_all()?;
+        fs::rename(&temporary, folder.join(name))?;
+    }
+    let mut others = before.keys().filter(|name| !files.contains_key(*name));
+    others.try_for_each(|name| fs::remove_file(folder.join(name)))
+}
+
+/// The name in a member's certificate that tells its id.
+pub(super) const MEMBER_NAME: &str = "member-{id}.localhost";

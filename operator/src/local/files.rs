@@ -1,0 +1,82 @@
+//! Writes a member's `zoo.cfg`.
+
+use super::certificates::{Folder, MEMBER_NAME};
+use super::home::{Home, MemberRecord};
+use crate::certificates::{Shelf, TRUST_FILE, key_file};
+use crate::membership::{Role, Server, ServerId};
+use crate::observed::Observed;
+use crate::observed::certificates::Holder;
+use crate::wanted::desired::Desired;
+use crate::wanted::render::{MembershipSource, Place, super_digest, zoo_cfg};
+
+/// The parts of the ensemble that a member's file refers to.
+pub(super) struct Ensemble<'a> {
+    pub(super) desired: &'a Desired,
+    pub(super) observed: &'a Observed,
+    pub(super) certificates: &'a Folder,
+    pub(super) super_password: &'a str,
+}
+
+/// The text of a member's `zoo.cfg`.
+pub(super) fn render(
+    ensemble: &Ensemble<'_>,
+    home: &Home,
+    id: ServerId,
+    record: &MemberRecord,
+) -> String {
+    let source = membership_source(home, record, ensemble.observed, id);
+    let (data_dir, shelf) = (home.data_dir(), ensemble.certificates.shelf(Shelf::Members));
+    let (key_store, trust_store) = (
+        shelf.join(key_file(Holder::Member(id))),
+        shelf.join(TRUST_FILE),
+    );
+    let place = Place {
+        data_dir: &data_dir.to_string_lossy(),
+        log_dir: None,
+        client_host: &record.address.host,
+        client_port: record.address.client_port,
+        metrics_port: record.metrics_port,
+        super_digest: &super_digest(ensemble.super_password),
+        secrets_dir: None,
+        key_store: &key_store.to_string_lossy(),
+        trust_store: &trust_store.to_string_lossy(),
+        probes_from: "",
+    };
+    let mut template = ensemble.desired.template(record.role).clone();
+    if template.stage.has_tls() {
+        // From one voter to three, the new members follow before the membership has them. Only a name lets them in then.
+        template.allow_from(MEMBER_NAME);
+    }
+    zoo_cfg(&template, &place, record.role, &source)
+}
+
+/// Where a member gets the membership from. The list that it wrote itself is kept, because with another one it might
+/// form a quorum unknown to the others. Two kinds of members cannot do that and get the committed membership: those
+/// that do not vote, and those that were promoted before they had written their own entry. No server starts without
+/// that entry, so it is added to its own list if the committed one is unknown.
+fn membership_source(
+    home: &Home,
+    record: &MemberRecord,
+    observed: &Observed,
+    id: ServerId,
+) -> MembershipSource {
+    let kept = home.kept_membership().filter(|_| record.started);
+    let mut membership = observed.known().cloned().unwrap_or_default();
+    if let Some((lines, kept)) = kept {
+        let committed = observed.committed.as_ref();
+        let votes = committed.is_none_or(|committed| committed.role(id) == Some(Role::Voter));
+        if votes && kept.role(id).is_some() {
+            return MembershipSource::Kept(lines);
+        }
+        if committed.is_none() {
+            membership = kept;
+        }
+    }
+    // A new member that is not in the membership yet begins as an observer.
+    let own = Server {
+        role: Role::Observer,
+        address: record.address.clone(),
+    };
+    membership.servers.entry(id).or_insert(own);
+    MembershipSource::Servers(membership)
+}

@@ -1,0 +1,84 @@
+//! cert-manager, with a CA for each issuer's name. It answers new and changed Certificates, and renews when a third of the
+//! lifetime is left.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
+
+use base64::Engine;
+use base64::prelude::BASE64_STANDARD;
+use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
+use serde_json::{Value, json};
+use time::OffsetDateTime;
+
+use super::store::Key;
+use super::world::World;
+
+impl World {
+    pub fn tick_cert_manager(&mut self) {
+        let all = self
+            .store
+            .all("certificates")
+            .filter(|_| !self.cert_manager_is_down);
+        let all: Vec<(Key, Arc<Value>)> = all.map(|(key, it)| (key.clone(), it.clone())).collect();
+        let now = self.store.now.as_second();
+        for (key, certificate) in all {
+            let spec = &certificate["spec"];
+            let key = Key::new(
+                "secrets",
+                &key.namespace,
+                spec["secretName"].as_str().unwrap(),
+            );
+            let is_current = |secret: &Arc<Value>| {
+                let notes = &secret["metadata"]["annotations"];
+                notes["answers"].as_str() == Some(&spec.to_string())
+                    && now < notes["renew-at"].as_str().unwrap().parse().unwrap()
+            };
+            if !self.store.find(&key).is_some_and(is_current) {
+                self.store.remove(&key);
+                self.store.create(&key, answer(spec, now)).unwrap();
+            }
+        }
+    }
+}
+
+fn answer(spec: &Value, now: i64) -> Value {
+    let names: Option<Vec<String>> = serde_json::from_value(spec["dnsNames"].clone()).unwrap();
+    let lifetime: i64 = spec["duration"]
+        .as_str()
+        .unwrap()
+        .trim_end_matches('s')
+        .parse()
+        .unwrap();
+    let mut params = CertificateParams::new(names.unwrap_or_default()).unwrap();
+    params.not_before = OffsetDateTime::from_unix_timestamp(now).unwrap();
+    params.not_after = OffsetDateTime::from_unix_timestamp(now + lifetime).unwrap();
+    let issuer = spec["issuerRef"]["name"].as_str().unwrap();
+    let (key, ca) = (KeyPair::generate().unwrap(), ca_of(issuer));
+    let certificate = params.signed_by(&key, &ca).unwrap();
+    let notes = json!({
+        "cert-manager.io/issuer-name": issuer, "answers": spec.to_string(), "renew-at": (now + lifetime * 2 / 3).to_string(),
+    });
+    let encode = |pem: String| BASE64_STANDARD.encode(pem);
+    json!({
+        "apiVersion": "v1", "kind": "Secret",
+        "metadata": {"labels": spec["secretTemplate"]["labels"], "annotations": notes},
+        "data": {"tls.key": encode(key.serialize_pem()), "tls.crt": encode(certificate.pem()), "ca.crt": encode(ca.pem())},
+    })
+}
+
+type Ca = Arc<CertifiedIssuer<'static, KeyPair>>;
+
+fn ca_of(issuer: &str) -> Ca {
+    static ALL: Mutex<BTreeMap<String, Ca>> = Mutex::new(BTreeMap::new());
+    let make = || {
+        let mut params = CertificateParams::default();
+        params.distinguished_name.push(DnType::CommonName, issuer);
+        params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+        Arc::new(CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap())
+    };
+    ALL.lock()
+        .unwrap()
+        .entry(issuer.to_owned())
+        .or_insert_with(make)
+        .clone()
+}

@@ -1,0 +1,281 @@
+//! Certificates over time: renewals, the phases of a change of the CA, and what ensembles get by default.
+
+use base64::Engine;
+use base64::prelude::BASE64_STANDARD;
+use k8s_openapi::jiff::SignedDuration;
+use p12_keystore::{KeyStore, Pkcs12ImportPolicy};
+use serde_json::{Value, json};
+
+use super::{applied, play, running};
+use crate::api_model::{Key, World};
+use crate::process::Watch;
+use crate::scenarios::{delete, observers, spec, voters};
+use crate::sim::{Sim, ensemble_key};
+use crate::tls::{plain, with_tls};
+
+impl Sim {
+    fn tls(&self) -> Value {
+        self.status()["tls"].take()
+    }
+
+    fn starts(&self) -> u64 {
+        self.world.lock().ensemble.starts.values().sum()
+    }
+
+    /// Runs until the status has this stage for the servers. The operator dies after every third pass, and its caches have gaps.
+    async fn stumble_to(&mut self, servers: &str) -> Result<(), String> {
+        for _ in 0..100 {
+            self.restart(Watch::Gappy);
+            self.steps(3).await?;
+            if self.tls()["servers"] == servers {
+                return Ok(());
+            }
+        }
+        Err(format!("no {servers}: {}", self.status()["plan"]))
+    }
+
+    fn sleep(&self, hours: i64) {
+        self.world.lock().store.now += SignedDuration::from_hours(hours);
+    }
+
+    fn silence(&self, id: u32, moments: u32) {
+        let mut world = self.world.lock();
+        let mut servers = world.ensemble.servers.values_mut();
+        servers.find(|it| it.id == id).unwrap().silent = moments;
+    }
+}
+
+#[test]
+fn a_new_ensemble_has_tls_between_its_servers_and_rests_without_a_request() {
+    play(async || {
+        let mut sim = running(spec(3, 0)).await;
+        sim.world.lock().ensemble.load = false;
+        assert_eq!(sim.tls()["servers"], "TlsOnly");
+        assert_eq!(sim.tls()["clients"], "Plain");
+        assert!(sim.object("secrets", "demo-tls-client").is_null());
+        sim.rest().await?;
+        let before = sim.world.lock().calls.len();
+        sim.world.lock().calls.clear();
+        sim.steps(30).await?;
+        assert!(before > 0 && sim.world.lock().calls.is_empty());
+        Ok(())
+    });
+}
+
+#[test]
+fn an_ensemble_of_an_earlier_release_stays_plain_and_is_not_restarted() {
+    play(async || {
+        let mut sim = running(with_tls(plain())).await;
+        let starts = sim.starts();
+        sim.world.lock().store.edit(&ensemble_key(), |it| {
+            it["spec"].as_object_mut().unwrap().remove("tls");
+            it["status"].as_object_mut().unwrap().remove("tls");
+        });
+        sim.restart(Watch::Fresh);
+        sim.converge().await?;
+        assert_eq!((sim.tls(), sim.starts()), (Value::Null, starts));
+        assert_eq!(sim.each("secrets", "/metadata/name"), ["demo-super"]);
+        Ok(())
+    });
+}
+
+#[test]
+fn tls_comes_and_goes_though_the_operator_keeps_dying() {
+    play(async || {
+        let mut sim = running(with_tls(plain())).await;
+        for (tls, servers) in [(json!({}), "TlsOnly"), (plain(), "Plain")] {
+            sim.edit(|spec| spec["tls"] = tls);
+            sim.stumble_to(servers).await?;
+            sim.converge().await?;
+        }
+        Ok(())
+    });
+}
+
+#[test]
+fn the_manifest_may_turn_round_halfway_while_the_ensemble_grows() {
+    play(async || {
+        let mut sim = running(with_tls(plain())).await;
+        sim.edit(|spec| spec["tls"] = json!({}));
+        sim.stumble_to("DialTls").await?;
+        observers(&mut sim.world.lock(), 1);
+        sim.steps(25).await?;
+        sim.edit(|spec| spec["tls"] = plain());
+        voters(&mut sim.world.lock(), 5);
+        sim.stumble_to("Plain").await?;
+        sim.edit(|spec| spec["tls"] = json!({}));
+        sim.converge().await
+    });
+}
+
+#[test]
+fn the_secret_that_servers_read_at_their_start_is_made_again() {
+    play(async || {
+        let mut sim = running(spec(3, 0)).await;
+        let before = (
+            sim.object("secrets", "demo-servers")["data"].take(),
+            sim.starts(),
+        );
+        delete(
+            &mut sim.world.lock(),
+            &Key::new("secrets", "ns", "demo-servers"),
+        );
+        sim.restart(Watch::Fresh);
+        sim.converge().await?;
+        assert_eq!(
+            (
+                sim.object("secrets", "demo-servers")["data"].take(),
+                sim.starts()
+            ),
+            before
+        );
+        Ok(())
+    });
+}
+
+#[test]
+fn a_lost_status_changes_nothing_about_tls() {
+    play(async || {
+        let mut sim = running(spec(3, 0)).await;
+        let before = (sim.tls(), sim.starts());
+        sim.world
+            .lock()
+            .store
+            .edit(&ensemble_key(), |it| it["status"] = json!({}));
+        sim.converge().await?;
+        assert_eq!((sim.tls(), sim.starts()), before);
+        Ok(())
+    });
+}
+
+#[test]
+fn clients_get_all_they_need_and_no_name_of_a_member() {
+    play(async || {
+        let sim = running(with_tls(json!({}))).await;
+        let secret = sim.object("secrets", "demo-tls-client");
+        assert_eq!(World::certificates_in(&secret, "tls.crt")[0].names, [""; 0]);
+        let file = |key: &str| {
+            BASE64_STANDARD
+                .decode(secret["data"][key].as_str().unwrap())
+                .unwrap()
+        };
+        let password = String::from_utf8(file("password")).unwrap();
+        let open = |key| {
+            KeyStore::from_pkcs12(&file(key), &password, Pkcs12ImportPolicy::default()).unwrap()
+        };
+        assert!(open("keystore.p12").private_key_chain().is_some());
+        assert_eq!(open("truststore.p12").entries_len(), 1);
+        let public = format!(
+            "{:?}",
+            [
+                sim.each("configmaps", ""),
+                sim.each("events", ""),
+                vec![sim.ensemble()]
+            ]
+        );
+        assert!(!public.contains("PRIVATE KEY") && !public.contains(&password));
+        Ok(())
+    });
+}
+
+#[test]
+fn certificates_and_cas_are_replaced_in_time_without_a_restart() {
+    play(async || {
+        let tls =
+            json!({"certificateLifetime": "2m", "caLifetime": "8m", "clientGracePeriod": "20s"});
+        let mut sim = running(with_tls(tls)).await;
+        let (starts, first) = (sim.starts(), sim.tls()["trusted"][0].clone());
+        let mut phases = Vec::new();
+        for _ in 0..200 {
+            sim.step().await?;
+            phases.push(sim.tls()["caChange"].as_str().unwrap_or("none").to_owned());
+        }
+        phases.dedup();
+        assert_eq!(
+            phases,
+            [
+                "none",
+                "TrustingBoth",
+                "ReplacingCertificates",
+                "DroppingOld",
+                "none"
+            ]
+        );
+        assert_ne!(sim.tls()["trusted"], json!([first]));
+        assert_eq!(sim.starts(), starts);
+        Ok(())
+    });
+}
+
+#[test]
+fn a_change_of_the_ca_waits_for_a_silent_member_and_for_the_clients() {
+    play(async || {
+        let mut sim = running(with_tls(json!({"certificateLifetime": "2m"}))).await;
+        sim.silence(1, u32::MAX);
+        sim.edit(|spec| spec["tls"]["caRenewedAt"] = json!("now"));
+        sim.edit(|spec| spec["tls"]["clientGracePeriod"] = json!("1s"));
+        // Longer than a certificate lasts, so the old CA has to renew them.
+        sim.steps(90).await?;
+        assert_eq!(sim.tls()["caChange"], "TrustingBoth");
+        sim.edit(|spec| spec["tls"]["clientGracePeriod"] = json!("5m"));
+        sim.silence(1, 0);
+        sim.steps(30).await?;
+        assert_eq!(sim.tls()["caChange"], "TrustingBoth");
+        assert!(sim.tls()["waitsForClientsUntil"].is_string());
+        let moves = |sim: &Sim| sim.tls()["caChange"] == "ReplacingCertificates";
+        sim.until("certificates are replaced", moves).await
+    });
+}
+
+#[test]
+fn an_ensemble_recovers_after_everything_has_expired() {
+    play(async || {
+        let mut sim = running(with_tls(json!({}))).await;
+        let first = sim.tls()["trusted"].clone();
+        sim.world.lock().tls_may_break = true;
+        sim.sleep(100_000);
+        sim.restart(Watch::Fresh);
+        sim.steps(20).await?;
+        sim.world.lock().tls_may_break = false;
+        sim.converge().await?;
+        let now = sim.tls()["trusted"].clone();
+        assert!(now != first && now[1].is_null(), "{now}");
+        Ok(())
+    });
+}
+
+#[test]
+fn cert_manager_is_waited_for_and_its_renewals_are_taken_up() {
+    play(async || {
+        let tls = json!({"issuerRef": {"name": "corporate"}, "certificateLifetime": "30h"});
+        let mut sim = applied(with_tls(tls), |world| world.cert_manager_is_down = true);
+        sim.until_said("waiting for cert-manager to issue certificates for members 1, 2 and 3")
+            .await?;
+        assert!(sim.each("pods", "").is_empty());
+        sim.world.lock().cert_manager_is_down = false;
+        sim.converge().await?;
+        assert!(sim.object("secrets", "demo-tls-ca").is_null());
+        let expiry = sim.tls()["certificatesExpireAt"].clone();
+        sim.sleep(21);
+        sim.until("they are renewed", |sim| {
+            sim.tls()["certificatesExpireAt"] != expiry
+        })
+        .await?;
+        sim.converge().await
+    });
+}
+
+#[test]
+fn an_issuer_that_never_answers_holds_up_nothing_else() {
+    play(async || {
+        let mut sim = running(with_tls(json!({}))).await;
+        sim.world.lock().cert_manager_is_down = true;
+        sim.edit(|spec| spec["tls"]["issuerRef"] = json!({"name": "mistyped"}));
+        observers(&mut sim.world.lock(), 1);
+        sim.until("the observer serves", |sim| {
+            sim.status()["readyObservers"] == 1
+        })
+        .await?;
+        sim.until_said("waiting for cert-manager").await
+    });
+}

@@ -1,0 +1,61 @@
+//! Passes over ensembles with TLS: a cluster without cert-manager, and the secrets that members read from files.
+
+use operator::backend::Class;
+use operator::kubernetes::context::Memory;
+use serde_json::json;
+
+use super::api::{Api, ENSEMBLE};
+use super::{Silent, begin, plain, step, turn};
+
+#[tokio::test]
+async fn a_cluster_without_cert_manager_is_told_so() {
+    let (api, ctx) = begin();
+    let mut memory = Memory::default();
+    api.edit(ENSEMBLE, |it| {
+        it["spec"]["tls"] = json!({"issuerRef": {"name": "corporate"}})
+    });
+    api.refuse("PATCH certificates/demo.tls-1", 404);
+    step(&api, &ctx, &mut memory).await;
+    let outcome = turn(&api, &ctx, &mut memory).await.unwrap();
+    let error = outcome.done.unwrap().unwrap_err();
+    assert_eq!(error.class(), Class::Refused);
+    assert!(
+        error.to_string().contains("install cert-manager"),
+        "{error}"
+    );
+}
+
+/// Takes steps until the only member has a pod, and returns its `zoo.cfg`.
+async fn started(api: &Api, ctx: &super::Context<Silent>) -> String {
+    let mut memory = Memory::default();
+    while !api.take_requests().contains(&"POST pods".into()) {
+        step(api, ctx, &mut memory).await;
+    }
+    let config = api.object("configmaps/demo-1.zoo.cfg");
+    config["data"]["zoo.cfg"].as_str().unwrap().to_owned()
+}
+
+#[tokio::test]
+async fn with_tls_no_config_map_has_a_secret_and_sessions_outlast_the_way_there_and_back() {
+    let (api, ctx) = begin();
+    let session = |file: &str| {
+        file.lines()
+            .find(|it| it.starts_with("sessionSecret="))
+            .map(str::to_owned)
+    };
+    let first = session(&started(&api, &ctx).await).unwrap();
+    let mut files = Vec::new();
+    for tls in [json!({}), plain()] {
+        api.edit(ENSEMBLE, |it| it["spec"]["tls"] = tls);
+        // A new password would lead to another session secret.
+        api.lose("secrets/demo-super");
+        api.lose("pods/demo-1");
+        files.push(started(&api, &ctx).await);
+    }
+    assert!(
+        session(&files[0]).is_none() && !files[0].contains("superDigest="),
+        "{}",
+        files[0]
+    );
+    assert_eq!(session(&files[1]), Some(first));
+}

@@ -1,11 +1,13 @@
 //! The certificates that a server uses at this moment. They follow their files; connections that are open keep what they began with.
 
 use std::io::Read;
+use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 use std::sync::Arc;
 
 use node_core::limits;
 use parking_lot::Mutex;
+use rustix::fs::OFlags;
 use sasl::Password;
 use tls::{Endpoint, Store};
 
@@ -186,9 +188,12 @@ impl Content {
 
 fn read(path: &Path) -> Result<Vec<u8>, Problem> {
     let mut bytes = Vec::new();
-    match std::fs::File::open(path)
-        .and_then(|file| file.take(limits::STORE_BYTES + 1).read_to_end(&mut bytes))
-    {
+    // Otherwise a pipe in place of a store would hold up all others for ever.
+    let file = std::fs::File::options()
+        .read(true)
+        .custom_flags(OFlags::NONBLOCK.bits().cast_signed())
+        .open(path);
+    match file.and_then(|file| file.take(limits::STORE_BYTES + 1).read_to_end(&mut bytes)) {
         Ok(len) if len as u64 > limits::STORE_BYTES => {
             Err(problem(path, &"it is too long for a store"))
         }

@@ -126,6 +126,9 @@ impl Limit {
 /// How long to wait before logging the same limit again.
 pub const LOG_AGAIN_AFTER: Duration = Duration::from_secs(10);
 
+/// The most characters about the caller in such a line.
+pub const LOGGED_CHARACTERS: usize = 500;
+
 /// File descriptors reserved for logs, snapshots, other servers and metrics when only the system limits client
 /// connections (`maxCnxns=0`).
 pub const FILES_KEPT_BACK: u32 = 256;

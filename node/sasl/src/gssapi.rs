@@ -6,7 +6,7 @@
 use libgssapi::context::{ClientCtx, CtxFlags, SecurityContext, ServerCtx};
 use libgssapi::credential::{Cred, CredUsage};
 use libgssapi::name::Name;
-use libgssapi::oid::{GSS_MECH_KRB5, GSS_NT_KRB5_PRINCIPAL};
+use libgssapi::oid::{GSS_MECH_KRB5, GSS_NT_KRB5_PRINCIPAL, OidSet};
 
 use crate::{Exchange, Failure, Keytab, OVER, Step};
 
@@ -34,12 +34,9 @@ impl Keytab {
     }
 
     fn credential(&self, usage: CredUsage) -> Result<Cred, Failure> {
-        Ok(Cred::acquire(
-            Some(&name(&self.principal)?),
-            None,
-            usage,
-            None,
-        )?)
+        // By default it would accept SPNEGO, too, whose tokens cost a tenth of a second without any ticket.
+        let (own, mechanisms) = (name(&self.principal)?, OidSet::singleton(GSS_MECH_KRB5)?);
+        Ok(Cred::acquire(Some(&own), None, usage, Some(&mechanisms))?)
     }
 }
 

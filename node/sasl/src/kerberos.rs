@@ -48,12 +48,18 @@ impl Keytab {
         }
     }
 
-    /// The host in the principal of another server. `None` if there is none, or if the realm is not this server's.
+    /// The host in `principal`, if that differs from this one only in its host.
     #[must_use]
     pub fn host_of<'a>(&self, principal: &'a str) -> Option<&'a str> {
-        let (name, realm) = principal.rsplit_once('@')?;
-        let (_, host) = name.split_once('/')?;
-        (self.principal.rsplit_once('@')?.1 == realm).then_some(host)
+        let ((service, _), (_, realm)) = self
+            .principal
+            .split_once('/')
+            .zip(self.principal.rsplit_once('@'))?;
+        principal
+            .strip_prefix(service)?
+            .strip_prefix('/')?
+            .strip_suffix(realm)?
+            .strip_suffix('@')
     }
 }
 
@@ -94,7 +100,7 @@ mod tests {
         assert_eq!(identity("hbase/b@OTHER", true, true), "hbase/b@OTHER");
         assert_eq!(identity(r"hbase\@HOME", true, true), r"hbase\@HOME");
         assert_eq!(
-            ["zk/b@HOME", "zk@HOME", "zk/b@OTHER"].map(|it| own.host_of(it)),
+            ["zookeeper/b@HOME", "HTTP/b@HOME", "zookeeper/b@OTHER"].map(|it| own.host_of(it)),
             [Some("b"), None, None]
         );
     }

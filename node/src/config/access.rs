@@ -100,6 +100,22 @@ impl Sasl {
         accepting.into_iter().chain(initiating).collect()
     }
 
+    /// The host in another server's principal. `None` unless its service and realm are those of one of this server's own two.
+    #[must_use]
+    pub fn host_of<'a>(&self, principal: &'a str) -> Option<&'a str> {
+        let as_learner = match &self.learner {
+            Some(Initiator::Kerberos(keytab)) => Some(keytab),
+            Some(Initiator::Digest(..)) | None => None,
+        };
+        let mut own = self
+            .servers
+            .as_ref()?
+            .keytab()
+            .into_iter()
+            .chain(as_learner);
+        own.find_map(|keytab| keytab.host_of(principal))
+    }
+
     /// Fails if a keytab lacks the key of its principal. Needs the [`environment`](Self::environment).
     pub fn check_keytabs(&self) -> Result<(), ConfigError> {
         for acceptor in self.clients.iter().chain(&self.servers) {

@@ -21,7 +21,7 @@ use zoo::server_list::is_member_key;
 use super::ConfigError;
 use super::properties::{Entry, line_of};
 use super::values::{parse, read_bytes, read_file};
-use crate::storage::{StorageError, marks, replace_file};
+use crate::storage::{StorageError, marks, replace_file, replace_file_like};
 
 /// The version in a dynamic file's name, `….HEX`; zero if it has none.
 #[must_use]
@@ -133,7 +133,7 @@ pub fn back_up(zoo_cfg: &Path) -> Result<(), ConfigError> {
     // Nothing is written if nothing has changed, so that a server also starts on a full disk.
     match fs::read(&copy) {
         Ok(old) if old == text => Ok(()),
-        _ => write(&copy, &text),
+        _ => Ok(replace_file_like(zoo_cfg, &copy, &text)?),
     }
 }
 
@@ -200,7 +200,7 @@ pub fn activate(
     {
         rewritten.extend(line_of(&entry.key, &entry.value));
     }
-    write(zoo_cfg, &rewritten)?;
+    replace_file_like(zoo_cfg, zoo_cfg, &rewritten)?;
     remove_next(zoo_cfg)?;
     Ok(dynamic)
 }

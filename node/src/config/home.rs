@@ -20,7 +20,7 @@ use super::values::{read_bytes, read_file};
 use super::{ConfigError, Place, Problem, dynamic};
 use crate::storage::dirs::VERSION_DIR;
 use crate::storage::files::Lock;
-use crate::storage::{StorageError, lock_dir, marks, replace_file, sync_dir};
+use crate::storage::{StorageError, lock_dir, marks, replace_file, replace_file_like, sync_dir};
 
 /// Path of the copy below `DIR`.
 const COPY: &str = "conf/zoo.cfg";
@@ -59,7 +59,7 @@ impl Home {
         text.extend(last_line);
         // Nothing is written if nothing has changed, so that a server also starts on a full disk.
         if fs::read(&copy).ok().as_ref() != Some(&text) {
-            replace_file(&copy, &text)?;
+            replace_file_like(zoo_cfg, &copy, &text)?;
         }
         Ok(Self {
             zoo_cfg: copy,

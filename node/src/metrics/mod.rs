@@ -87,6 +87,12 @@ impl Metrics {
         let is_recent = |at: &Instant| at.elapsed() < limits::LOG_AGAIN_AFTER;
         if !last_logged.get(&limit).is_some_and(is_recent) {
             last_logged.insert(limit, Instant::now());
+            // It may quote a certificate.
+            let who: String = who
+                .to_string()
+                .chars()
+                .take(limits::LOGGED_CHARACTERS)
+                .collect();
             tracing::warn!(limit = limit.name(), client = %who, "{}", limit.meaning());
         }
     }

@@ -209,26 +209,25 @@ impl Gate {
         input: &mut BytesMut,
         from: SocketAddr,
     ) -> Option<()> {
-        let keytab = self
-            .shared
-            .config
-            .sasl
+        let sasl = &self.shared.config.sasl;
+        let checked = login::check(&self.shared, &self.steps, wire, input, G::IS_BEFORE_SASL);
+        let is_kerberos = sasl
             .servers
             .as_ref()
-            .and_then(|it| it.keytab());
-        let why = match (
-            login::check(&self.shared, &self.steps, wire, input, G::IS_BEFORE_SASL).await,
-            keytab,
-        ) {
-            (Ok(Some(principal)), Some(keytab))
-                if !keytab
-                    .host_of(&principal)
-                    .is_some_and(|host| self.is_listed(host)) =>
+            .is_some_and(|it| it.keytab().is_some());
+        let why = match checked.await {
+            Ok(Some(principal))
+                if is_kerberos
+                    && !sasl
+                        .host_of(&principal)
+                        .is_some_and(|it| self.is_listed(it)) =>
             {
-                format!("the principal {principal:?} does not name the host of a server")
+                format!(
+                    "the principal {principal:?} is not that of this service on the host of a server"
+                )
             }
-            (Ok(_), _) => return Some(()),
-            (Err(why), _) => why.0,
+            Ok(_) => return Some(()),
+            Err(why) => why.0,
         };
         self.report(Limit::Authentication, &format!("{from}: {why}"))
     }

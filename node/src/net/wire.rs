@@ -45,9 +45,8 @@ impl Wire {
             };
         }
         stream.set_nodelay(true)?;
-        let stream = TlsAcceptor::from(certificates.current().server.clone())
-            .accept(stream)
-            .await?;
+        let acceptor = TlsAcceptor::from(certificates.current().server.clone());
+        let stream = web::in_turn(acceptor.accept(stream)).await?;
         Ok(Self::Tls(Box::new(stream.into())))
     }
 

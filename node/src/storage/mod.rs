@@ -42,7 +42,7 @@ mod atomic;
 mod body;
 mod xerial;
 
-pub(crate) use atomic::{lock_dir, replace_file, sync_dir};
+pub(crate) use atomic::{lock_dir, replace_file, replace_file_like, sync_dir};
 
 /// Any error of a consumer that storage feeds: a snapshot's parser, or the replay of transactions.
 pub type ConsumerError = Box<dyn std::error::Error + Send + Sync>;

@@ -80,7 +80,7 @@ impl Endpoint {
     pub fn new(keys: Store, trusted: Option<Store>, rules: &Rules) -> Result<Self, Error> {
         let own = certified_key(keys, &ring::default_provider())?;
         let (provider, versions) = rules.for_key(own.key.algorithm())?;
-        let certificates = trusted.map(|store| store.certificates).unwrap_or_default();
+        let certificates = trusted.map(|store| store.trusted).unwrap_or_default();
         let summaries = certificates.iter().map(summary).collect::<Result<_, _>>()?;
         let trust =
             |all| Trust::new(all, &provider, rules.client_auth == ClientAuth::Need).map(Arc::new);
@@ -184,6 +184,7 @@ fn certified_key(store: Store, provider: &CryptoProvider) -> Result<CertifiedKey
     let Store {
         keys,
         mut certificates,
+        ..
     } = store;
     let key = keys.into_iter().next().ok_or(Error::NoKey)?;
     let points = certificates
@@ -220,11 +221,10 @@ fn certified_key(store: Store, provider: &CryptoProvider) -> Result<CertifiedKey
 }
 
 fn summary(certificate: &CertificateDer<'_>) -> Result<Summary, Error> {
-    let both = subject(certificate).zip(parse(certificate));
-    let (subject, parsed) =
-        both.ok_or_else(|| Error::Malformed("a certificate is not X.509".into()))?;
+    let parsed =
+        parse(certificate).ok_or_else(|| Error::Malformed("a certificate is not X.509".into()))?;
     Ok(Summary {
-        subject,
+        subject: subject(certificate).unwrap_or_default(),
         fingerprint: hex::encode(Sha256::digest(certificate)),
         not_before_s: parsed.validity().not_before.timestamp(),
         not_after_s: parsed.validity().not_after.timestamp(),

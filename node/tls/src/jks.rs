@@ -28,9 +28,9 @@ pub(crate) fn read(bytes: &[u8], password: &str) -> Result<Store, Error> {
             TRUSTED_ENTRY => 1,
             _ => return Err(damaged()),
         };
-        for _ in 0..certificates {
+        for at in 0..certificates {
             let (_type, certificate) = (input.sized(2)?, input.sized(4)?);
-            store.certificates.push(certificate.to_vec().into());
+            store.add_certificate(certificate, at == 0);
         }
     }
     Ok(store)

@@ -8,7 +8,7 @@ use x509_parser::oid_registry::OID_X509_EXT_SUBJECT_ALT_NAME;
 use x509_parser::prelude::{AttributeTypeAndValue, FromDer, X509Certificate};
 
 /// The subject as Java prints it (RFC 2253), for example `CN=solr,O=Shop\, Inc.,C=US`. ACLs compare it letter by letter, so it must
-/// be the same text as on Apache's servers. `None` if the certificate cannot be read.
+/// be the same text as on Apache's servers. `None` if it is empty: all certificates with only alternative names would share that.
 #[must_use]
 pub fn subject(certificate: &CertificateDer<'_>) -> Option<String> {
     let parsed = parse(certificate)?;
@@ -18,21 +18,19 @@ pub fn subject(certificate: &CertificateDer<'_>) -> Option<String> {
     });
     let mut parts: Vec<String> = parts.collect::<Option<_>>()?;
     parts.reverse();
-    Some(parts.join(","))
+    Some(parts.join(",")).filter(|subject| !subject.is_empty())
 }
 
 /// A text that two certificates have in common if they are for the same holder: the subject or, if that is empty, the alternative names.
 #[must_use]
 pub fn holder(certificate: &CertificateDer<'_>) -> Option<String> {
-    subject(certificate)
-        .filter(|subject| !subject.is_empty())
-        .or_else(|| {
-            let names = parse(certificate)?
-                .get_extension_unique(&OID_X509_EXT_SUBJECT_ALT_NAME)
-                .ok()??
-                .value;
-            Some(hex::encode(names))
-        })
+    subject(certificate).or_else(|| {
+        let names = parse(certificate)?
+            .get_extension_unique(&OID_X509_EXT_SUBJECT_ALT_NAME)
+            .ok()??
+            .value;
+        Some(hex::encode(names))
+    })
 }
 
 /// True if this host name or address is among the certificate's subject alternative names. Its common name does not count.

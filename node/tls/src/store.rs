@@ -13,6 +13,8 @@ use crate::{Error, jks, keys};
 pub struct Store {
     pub(crate) keys: Vec<PrivateKeyDer<'static>>,
     pub(crate) certificates: Vec<CertificateDer<'static>>,
+    /// Those that count if this is a trust store. As in Java, the issuers that only come with a key do not.
+    pub(crate) trusted: Vec<CertificateDer<'static>>,
 }
 
 impl Store {
@@ -38,6 +40,11 @@ impl Store {
         }
     }
 
+    pub(crate) fn add_certificate(&mut self, der: &[u8], is_trusted: bool) {
+        self.certificates.push(der.to_vec().into());
+        self.trusted.extend(is_trusted.then(|| der.to_vec().into()));
+    }
+
     pub(crate) fn add_key(&mut self, pkcs8: Vec<u8>) {
         self.keys.push(PrivatePkcs8KeyDer::from(pkcs8).into());
     }
@@ -53,12 +60,11 @@ fn pkcs12(bytes: &[u8], password: &str) -> Result<Store, Error> {
         .keys
         .iter()
         .for_each(|bag| store.add_key(bag.key.as_der().to_vec()));
-    store.certificates.extend(
-        archive
-            .certs
-            .iter()
-            .map(|bag| bag.cert.as_der().to_vec().into()),
-    );
+    for bag in &archive.certs {
+        // OpenSSL marks no certificate as trusted.
+        let is_trusted = bag.trusted || bag.local_key_id.is_some() || archive.keys.is_empty();
+        store.add_certificate(bag.cert.as_der(), is_trusted);
+    }
     Ok(store)
 }
 
@@ -70,14 +76,13 @@ fn pem(text: &str, password: &str) -> Result<Store, Error> {
     }
     // The parser's own message may quote a line of the key.
     let broken = |_| Error::Malformed("one of its PEM sections is damaged or cut short".into());
-    let mut store = Store {
-        keys: PrivateKeyDer::pem_slice_iter(text.as_bytes())
-            .collect::<Result<_, _>>()
-            .map_err(broken)?,
-        certificates: CertificateDer::pem_slice_iter(text.as_bytes())
-            .collect::<Result<_, _>>()
-            .map_err(broken)?,
-    };
+    let mut store = Store::default();
+    for key in PrivateKeyDer::pem_slice_iter(text.as_bytes()) {
+        store.keys.push(key.map_err(broken)?);
+    }
+    for certificate in CertificateDer::pem_slice_iter(text.as_bytes()) {
+        store.add_certificate(&certificate.map_err(broken)?, true);
+    }
     if let Some((_, rest)) = text.split_once("-----BEGIN ENCRYPTED PRIVATE KEY-----") {
         let section: String = rest
             .split('-')
@@ -94,4 +99,29 @@ fn pem(text: &str, password: &str) -> Result<Store, Error> {
         );
     }
     Ok(store)
+}
+
+#[cfg(test)]
+mod tests {
+    use p12_keystore::{Certificate, KeyStore, KeyStoreEntry, PrivateKey, PrivateKeyChain};
+
+    use super::*;
+
+    #[test]
+    fn the_issuer_of_a_key_is_not_trusted_for_being_in_its_store() {
+        let [own, issuer, listed] = ["own", "issuer", "listed"]
+            .map(|name| rcgen::generate_simple_self_signed([name.into()]).unwrap());
+        let certificate =
+            |it: &rcgen::CertifiedKey<_>| Certificate::from_der(it.cert.der()).unwrap();
+        let key = PrivateKey::from_der(&own.signing_key.serialize_der()).unwrap();
+        let chain = PrivateKeyChain::new(vec![1], key, [&own, &issuer].map(certificate));
+        let mut file = KeyStore::new();
+        file.add_entry("a", KeyStoreEntry::PrivateKeyChain(chain));
+        file.add_entry("b", KeyStoreEntry::Certificate(certificate(&listed)));
+        let store = Store::read(&file.writer("pw").write().unwrap(), "pw").unwrap();
+        assert_eq!(
+            [own, issuer, listed].map(|it| store.trusted.contains(it.cert.der())),
+            [true, false, true]
+        );
+    }
 }

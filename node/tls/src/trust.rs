@@ -20,7 +20,7 @@ use rustls::server::{ParsedCertificate, WebPkiClientVerifier};
 use rustls::{
     CertificateError, DigitallySignedStruct, DistinguishedName, RootCertStore, SignatureScheme,
 };
-use x509_parser::prelude::{X509Certificate, X509Version};
+use x509_parser::prelude::{KeyUsage, X509Certificate, X509Version};
 
 use crate::Error;
 use crate::names::parse;
@@ -84,7 +84,7 @@ impl Trust {
         })
     }
 
-    /// Judges the two kinds that the module describes. `None` for any other certificate.
+    /// Judges the two kinds that the module describes. `None` for any other certificate that may sign a handshake.
     fn without_chain(
         &self,
         certificate: &CertificateDer<'_>,
@@ -93,7 +93,8 @@ impl Trust {
         let parsed = parse(certificate)?;
         let is_listed = self.all.contains(certificate);
         if !is_listed && parsed.version() != X509Version::V1 {
-            return None;
+            return (!allows(&parsed, KeyUsage::digital_signature))
+                .then_some(Err(CertificateError::InvalidPurpose));
         }
         let now = i64::try_from(now.as_secs()).unwrap_or(i64::MAX);
         Some(match parsed.validity() {
@@ -178,6 +179,7 @@ impl ClientCertVerifier for Trust {
         chain: &[CertificateDer<'_>],
         now: UnixTime,
     ) -> Result<ClientCertVerified, rustls::Error> {
+        let chain = without_forks(chain)?;
         if let Some(verdict) = self.without_chain(own, now) {
             return Ok(verdict.map(|()| ClientCertVerified::assertion())?);
         }
@@ -185,7 +187,7 @@ impl ClientCertVerifier for Trust {
             .client_chains
             .as_ref()
             .ok_or(CertificateError::UnknownIssuer)?;
-        chains.verify_client_cert(own, &without_forks(chain), now)
+        chains.verify_client_cert(own, &chain, now)
     }
 
     fn verify_tls12_signature(
@@ -220,13 +222,13 @@ impl ServerCertVerifier for Trust {
         _ocsp: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, rustls::Error> {
-        let parsed = ParsedCertificate::try_from(own)?;
+        let (parsed, chain) = (ParsedCertificate::try_from(own)?, without_forks(chain)?);
         match self.without_chain(own, now) {
             Some(verdict) => verdict?,
             None => verify_server_cert_signed_by_trust_anchor(
                 &parsed,
                 &self.authorities,
-                &without_forks(chain),
+                &chain,
                 now,
                 self.algorithms.all,
             )?,
@@ -259,17 +261,28 @@ impl ServerCertVerifier for Trust {
 
 /// The first certificate of each subject, so that there is only one path to try. With six layers of eight certificates that share their
 /// name, anybody could have rustls search for seconds.
-fn without_forks<'a>(chain: &[CertificateDer<'a>]) -> Vec<CertificateDer<'a>> {
+///
+/// A long chain is refused, because rustls would keep it for as long as the connection.
+fn without_forks<'a>(
+    chain: &[CertificateDer<'a>],
+) -> Result<Vec<CertificateDer<'a>>, CertificateError> {
     let mut subjects = BTreeSet::new();
     let is_first = |it: &&CertificateDer<'_>| {
-        parse(it).is_some_and(|it| subjects.insert(it.subject().as_raw().to_vec()))
+        parse(it).is_some_and(|it| {
+            allows(&it, KeyUsage::key_cert_sign) && subjects.insert(it.subject().as_raw().to_vec())
+        })
     };
-    chain
-        .iter()
-        .take(CHAIN_MAX)
-        .filter(is_first)
-        .cloned()
-        .collect()
+    match chain.len() {
+        0..=CHAIN_MAX => Ok(chain.iter().filter(is_first).cloned().collect()),
+        _ => Err(CertificateError::UnknownIssuer),
+    }
+}
+
+/// True unless the certificate lists the uses of its key, and this one is not among them. rustls does not check that.
+fn allows(certificate: &X509Certificate<'_>, usage: fn(&KeyUsage) -> bool) -> bool {
+    certificate
+        .key_usage()
+        .is_ok_and(|listed| listed.is_none_or(|it| usage(it.value)))
 }
 
 /// A certificate of version 1 cannot say that it is a CA. As in Java, it is one if it is its own issuer.
@@ -306,7 +319,10 @@ mod tests {
     fn issue(name: &str, issuer: Option<&Issued>) -> Issued {
         let (mut params, key) = (CertificateParams::default(), KeyPair::generate().unwrap());
         params.distinguished_name.push(DnType::CommonName, name);
-        if name != "leaf" {
+        if name.ends_with("for lists") {
+            params.key_usages = vec![rcgen::KeyUsagePurpose::CrlSign];
+        }
+        if !name.starts_with("leaf") {
             params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         }
         match issuer {
@@ -336,6 +352,26 @@ mod tests {
         trust
             .verify_client_cert(leaf.der(), &chain, UnixTime::now())
             .map(drop)
+    }
+
+    #[test]
+    fn a_key_must_be_meant_for_its_use() {
+        let root = issue("root", None);
+        let trust = Trust::new(
+            vec![root.der().clone()],
+            &Arc::new(default_provider()),
+            true,
+        )
+        .unwrap();
+        let is_trusted = |middle, leaf| {
+            let middle = issue(middle, Some(&root));
+            let (leaf, chain) = (issue(leaf, Some(&middle)), [middle.der().clone()]);
+            trust
+                .verify_client_cert(leaf.der(), &chain, UnixTime::now())
+                .is_ok()
+        };
+        assert!(is_trusted("middle", "leaf"));
+        assert!(!is_trusted("middle for lists", "leaf") && !is_trusted("middle", "leaf for lists"));
     }
 
     /// A search through all paths would end with the error that its budget is used up, after minutes.

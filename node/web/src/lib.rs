@@ -5,10 +5,13 @@
 
 use std::collections::VecDeque;
 use std::convert::Infallible;
+use std::future::poll_fn;
 use std::io;
 use std::net::SocketAddr;
+use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::task::Poll;
 use std::time::Duration;
 
 use axum::Router;
@@ -43,8 +46,10 @@ pub struct Tls {
     /// True if callers may do without TLS.
     pub allows_plain: bool,
     /// Is told of each caller that is refused.
-    pub refused: Box<dyn Fn(SocketAddr, &io::Error) + Send + Sync>,
+    pub refused: Refused,
 }
+
+type Refused = Box<dyn Fn(SocketAddr, &io::Error) + Send + Sync>;
 
 /// An extension of each request: the caller's certificate, if it has shown one.
 #[derive(Clone, Debug)]
@@ -56,6 +61,28 @@ pub async fn begins_with_tls(stream: &TcpStream) -> io::Result<bool> {
     match stream.peek(&mut first).await? {
         0 => Err(io::ErrorKind::UnexpectedEof.into()),
         _ => Ok(first == [0x16]),
+    }
+}
+
+/// Runs a stranger's TLS handshake, and lets all other tasks of the thread run after each of its steps. A step can take milliseconds, and
+/// dozens of callers can be ready at once.
+pub async fn in_turn<T>(handshake: impl Future<Output = T>) -> T {
+    thread_local! {
+        static LINE: Arc<tokio::sync::Mutex<()>> = Arc::default();
+    }
+    let mut handshake = pin!(handshake);
+    loop {
+        let first = LINE.with(Arc::clone).lock_owned().await;
+        tokio::task::yield_now().await;
+        let mut first = Some(first);
+        // Tries once, leaves the line, and returns when the handshake can go on.
+        let step = poll_fn(|cx| match first.take() {
+            Some(_first) => handshake.as_mut().poll(cx).map(Some),
+            None => Poll::Ready(None),
+        });
+        if let Some(done) = step.await {
+            return done;
+        }
     }
 }
 
@@ -126,7 +153,11 @@ async fn admit(
         Ok(Ok(false)) => return (tls.refused)(from, &io::Error::other("it does not use TLS")),
         Ok(Err(_)) | Err(_) => return,
     }
-    let accepted = timeout_at(until, TlsAcceptor::from((tls.config)()).accept(stream)).await;
+    let accepted = timeout_at(
+        until,
+        in_turn(TlsAcceptor::from((tls.config)()).accept(stream)),
+    )
+    .await;
     match accepted {
         Ok(Ok(stream)) => {
             let certificate = stream

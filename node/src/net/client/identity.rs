@@ -98,8 +98,7 @@ impl Task {
                 "its certificate does not name its address, which ssl.clientHostnameVerification demands",
             );
         }
-        let subject = tls::subject(&certificate).filter(|subject| !subject.is_empty());
-        // A certificate may have only alternative names. All such clients would share one identity.
+        let subject = tls::subject(&certificate);
         match subject.is_none_or(|subject| self.add_identity("x509", subject)) {
             true => Ok(()),
             false => refuse("the subject of its certificate is too long"),

@@ -325,7 +325,7 @@ impl Task {
                     if waits {
                         listen_again.as_mut().reset(after(LISTEN_PAUSE));
                     }
-                    self.has_left |= !is_open || !self.receive();
+                    self.listen(is_open).await;
                     self.count_large_input(&unsent);
                     // A client that leaves during the handshake also gives up the requests behind it.
                     if self.has_left && (has_all || self.state == State::Connecting) {
@@ -354,7 +354,7 @@ impl Task {
             turn.wait(pin!(woken)).await
         };
         if let Some(is_open) = ready {
-            self.has_left |= !is_open || !self.receive();
+            self.listen(is_open).await;
             self.count_large_input(&Unsent::default());
         }
     }
@@ -498,6 +498,14 @@ impl Task {
             }
         }
         true
+    }
+
+    /// Reads a socket that is ready. Decrypting is work, even if the records carry no request, so it counts towards the round.
+    async fn listen(&mut self, is_open: bool) {
+        if self.socket.is_tls() {
+            Box::pin(threads::join_round()).await;
+        }
+        self.has_left |= !is_open || !self.receive();
     }
 
     /// Reads what has arrived. Returns false if the client has closed the connection.

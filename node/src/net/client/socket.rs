@@ -246,6 +246,10 @@ impl Write for Eager<'_> {
     }
 
     fn write_vectored(&mut self, pieces: &[IoSlice<'_>]) -> io::Result<usize> {
+        // For a single record, the plainer system call is cheaper.
+        if let [only] = pieces {
+            return self.write(only);
+        }
         match self.0.try_write_vectored(pieces) {
             Err(error) if error.kind() == ErrorKind::WouldBlock => {
                 Ok(rustix::io::writev(self.0, pieces)?)

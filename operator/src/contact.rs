@@ -20,6 +20,8 @@ pub struct Contact {
     pub address: String,
     /// `None` for a plain connection.
     pub tls: Option<Tls>,
+    /// True if it is plain although the member has TLS. It is good for questions, but not for a password.
+    pub is_fallback: bool,
 }
 
 /// The means for mutual TLS with one member.
@@ -40,7 +42,11 @@ impl Contact {
     /// The way to a member without TLS.
     pub fn plain(address: &str) -> Self {
         let address = address.to_owned();
-        Self { address, tls: None }
+        Self {
+            address,
+            tls: None,
+            is_fallback: false,
+        }
     }
 
     pub(crate) async fn connect(&self) -> io::Result<Box<dyn Stream>> {

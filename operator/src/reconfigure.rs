@@ -65,7 +65,7 @@ pub async fn reconfigure(
     let credentials = format!("super:{super_password}");
     let (mut denied, mut unreached) = (None, None);
     let attempt = async {
-        for contact in contacts {
+        for contact in contacts.iter().filter(|it| !it.is_fallback) {
             match reconfigure_at(contact, &credentials, change).await {
                 Err(error @ ReconfigError::Refused(NO_AUTH)) => denied = Some(error),
                 Err(error @ ReconfigError::Connect { .. }) => unreached = Some(error),
@@ -180,6 +180,21 @@ mod tests {
             send(&mut stream, &answer).await;
         }
         std::future::pending().await
+    }
+
+    #[tokio::test]
+    async fn the_password_is_not_sent_in_clear_to_a_member_that_has_tls() {
+        let plain = Contact {
+            is_fallback: true,
+            ..Contact::plain("127.0.0.1:1")
+        };
+        let change = Change {
+            joining: Vec::new(),
+            leaving: vec![ServerId(4)],
+            from_version: 1,
+        };
+        let outcome = reconfigure(&[plain], "secret", &change).await;
+        assert!(matches!(outcome, Err(ReconfigError::Nobody)), "{outcome:?}");
     }
 
     #[tokio::test]

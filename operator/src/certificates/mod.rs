@@ -86,6 +86,7 @@ impl Store {
     ) -> Result<Vec<(Shelf, Files)>, MintError> {
         let mut next = self.clone();
         next.change(cluster, chore, now)?;
+        next.members.is_damaged = false;
         let mut changed = Vec::new();
         if next.ca != self.ca {
             changed.push((Shelf::Ca, next.ca.files()));
@@ -105,19 +106,24 @@ impl Store {
         Ok(changed)
     }
 
-    /// The ways to a member that may be at any of these stages, the best one first. Send secrets by the first one only.
+    /// The ways to a member that may be at any of these stages, the best one first.
     pub fn contacts(&self, address: &str, host: &str, stages: &[Stage]) -> Vec<Contact> {
         let secure = self.identity.clone().map(|config| Contact {
             address: address.to_owned(),
+            is_fallback: false,
             tls: Some(Tls {
                 config,
                 host: host.to_owned(),
             }),
         });
         let plain = Some(Contact::plain(address));
+        let fallback = Some(Contact {
+            is_fallback: true,
+            ..Contact::plain(address)
+        });
         let ways = stages.iter().flat_map(|stage| match stage.clients {
             Clients::Plain => [plain.clone(), None],
-            Clients::AcceptBoth => [secure.clone(), plain.clone()],
+            Clients::AcceptBoth => [secure.clone(), fallback.clone()],
             Clients::TlsOnly => [secure.clone(), None],
         });
         let mut ways: Vec<Contact> = ways.flatten().collect();
@@ -137,6 +143,7 @@ impl Store {
                 let ca = mint::ca(cluster, now)?;
                 self.members.trust.push(ca.certificate.clone());
                 self.ca.all.push(ca);
+                self.ca.lacks_newest = false;
                 self.ca.renewed_at.clone_from(&cluster.tls.ca_renewed_at);
             }
             Chore::Trust(cas) => {
@@ -199,7 +206,7 @@ impl Store {
         }
         let before = self.client.leaf.as_ref();
         if !before.is_some_and(|before| self.have_same_ca(before, &leaf)) {
-            self.client.moved_at = now.as_second();
+            self.client.moved_at = Some(now.as_second());
         }
         (self.client.leaf, self.client.renewed_at) = (Some(leaf), renewed_at);
         Ok(())

@@ -8,6 +8,7 @@ use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer};
 use rustls::sign::CertifiedKey;
 use sha2::{Digest, Sha256};
+use x509_parser::error::X509Error;
 use x509_parser::extensions::{GeneralName, ParsedExtension};
 
 /// A certificate. Times are in seconds since 1970.
@@ -112,6 +113,22 @@ impl Credential {
     /// True if its chain leads to `ca`.
     pub(super) fn is_from(&self, ca: &Certificate) -> bool {
         self.chain().any(|it| it.is_from(ca))
+    }
+
+    /// True if it names one of these CAs as its issuer, but lacks that one's signature. Asked only when a shelf is read, since it is slow.
+    pub(super) fn is_forged(&self, trust: &[Certificate]) -> bool {
+        let lacks_signature = |ca: &Certificate| {
+            let [own, ca] =
+                [&self.certificate, ca].map(|it| x509_parser::parse_x509_certificate(&it.der));
+            // The CA of an issuer may use an algorithm that cannot be checked here.
+            matches!((own, ca), (Ok((_, own)), Ok((_, ca))) if own.verify_signature(Some(ca.public_key())) == Err(X509Error::SignatureVerificationError))
+        };
+        trust
+            .iter()
+            .filter(|ca| self.certificate.is_from(ca))
+            .map(lacks_signature)
+            .reduce(|a, b| a && b)
+            .unwrap_or(false)
     }
 
     pub(super) fn der(&self) -> (Vec<CertificateDer<'static>>, PrivateKeyDer<'static>) {

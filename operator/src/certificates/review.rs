@@ -100,7 +100,8 @@ impl Review<'_> {
             .last()
             .is_none_or(|it| self.is_due(it, tls.ca_lifetime));
         let is_asked = tls.ca_renewed_at.is_some() && tls.ca_renewed_at != shelf.renewed_at;
-        (tls.issuer.is_none() && (is_due || is_asked)).then_some(Chore::MakeCa)
+        (tls.issuer.is_none() && (is_due || is_asked || shelf.lacks_newest))
+            .then_some(Chore::MakeCa)
     }
 
     fn trust(&self) -> Option<Chore> {
@@ -112,6 +113,7 @@ impl Review<'_> {
         let missing = fingerprints(missing);
         let has_client = self.holders.contains_key(&Holder::Client) && client.leaf.is_some();
         let differs = has_client && (client.trust != *trust || !client.is_whole);
+        let differs = differs || self.store.members.is_damaged;
         (differs || !missing.is_empty()).then_some(Chore::Trust(missing))
     }
 
@@ -274,7 +276,9 @@ impl Review<'_> {
             Phase::ReplacingCertificates => client.moved_at,
             Phase::DroppingOld => return None,
         };
-        let end = since.saturating_add(seconds(tls.client_grace));
+        let end = since
+            .unwrap_or(self.now)
+            .saturating_add(seconds(tls.client_grace));
         (tls.stage.clients != Clients::Plain && end > self.now).then_some(end)
     }
 

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use p12_keystore::Pkcs12Archive;
+
 use super::mint::{self, MintError};
 use super::pem::{Certificate, Credential, bundle};
 use crate::observed::certificates::Holder;
@@ -26,12 +28,16 @@ pub(super) struct CaShelf {
     pub(super) all: Vec<Credential>,
     /// The `caRenewedAt` for which the newest was made.
     pub(super) renewed_at: Option<String>,
+    /// True if the newest is lost or damaged. The one before must not take its place, because its key may have leaked.
+    pub(super) lacks_newest: bool,
 }
 
 #[derive(Clone, Default, PartialEq)]
 pub(super) struct MembersShelf {
     pub(super) trust: Vec<Certificate>,
     pub(super) leaves: BTreeMap<Holder, Credential>,
+    /// True if the file with the CAs has more in it than was read. A server would refuse it.
+    pub(super) is_damaged: bool,
     /// The `certificatesRenewedAt` that was last followed.
     pub(super) renewed_at: Option<String>,
 }
@@ -44,11 +50,11 @@ pub(super) struct ClientShelf {
     pub(super) password: String,
     /// The `certificatesRenewedAt` that was last followed.
     pub(super) renewed_at: Option<String>,
-    /// When a CA was last added.
-    pub(super) trusted_at: i64,
+    /// When a CA was last added; `None` if that is lost.
+    pub(super) trusted_at: Option<i64>,
     /// When the certificate last came from another CA than before.
-    pub(super) moved_at: i64,
-    /// True if no file is missing.
+    pub(super) moved_at: Option<i64>,
+    /// True if no file is missing or damaged.
     pub(super) is_whole: bool,
 }
 
@@ -72,8 +78,11 @@ impl Shelf {
 impl CaShelf {
     pub(super) fn read(files: &Files) -> Self {
         let all = files.iter().filter(|(name, _)| name.starts_with("ca-"));
+        let all: Vec<_> = all.filter_map(|(_, pem)| Credential::parse(pem)).collect();
         Self {
-            all: all.filter_map(|(_, pem)| Credential::parse(pem)).collect(),
+            lacks_newest: all.last().map(|it| &it.certificate.fingerprint)
+                != text(files, NEWEST).as_ref(),
+            all,
             renewed_at: text(files, RENEWED_AT),
         }
     }
@@ -81,19 +90,34 @@ impl CaShelf {
     pub(super) fn files(&self) -> Files {
         let all = self.all.iter().enumerate();
         let all = all.map(|(at, ca)| (format!("ca-{at:03}.pem"), ca.pem()));
-        all.chain(renewal(self.renewed_at.as_ref())).collect()
+        let newest = self.all.last().filter(|_| !self.lacks_newest);
+        let newest = newest.map(|it| {
+            (
+                NEWEST.to_owned(),
+                it.certificate.fingerprint.clone().into_bytes(),
+            )
+        });
+        all.chain(newest)
+            .chain(renewal(self.renewed_at.as_ref()))
+            .collect()
     }
 }
 
 impl MembersShelf {
     pub(super) fn read(files: &Files) -> Self {
+        let trust = trust(files);
         let leaf = |(name, pem): (&String, &Vec<u8>)| {
             let holder = Holder::named(name.strip_suffix(".pem")?)?;
-            Some((holder, Credential::parse(pem)?))
+            let leaf =
+                Credential::parse(pem).filter(|it| it.pem() == *pem && !it.is_forged(&trust));
+            Some((holder, leaf?))
         };
         Self {
-            trust: trust(files),
+            is_damaged: files
+                .get(TRUST_FILE)
+                .is_some_and(|file| *file != bundle(&trust)),
             leaves: files.iter().filter_map(leaf).collect(),
+            trust,
             renewed_at: text(files, RENEWED_AT),
         }
     }
@@ -112,24 +136,32 @@ impl MembersShelf {
 impl ClientShelf {
     pub(super) fn read(files: &Files) -> Self {
         let time = |name| text(files, name).and_then(|it| it.parse().ok());
-        let derived = [BOTH, KEY_STORE, TRUST_STORE, PASSWORD];
-        let is_there = |name: &&str| files.get(*name).is_some_and(|it| !it.is_empty());
-        Self {
-            trust: trust(files),
-            leaf: pair(files),
+        let trust = trust(files);
+        let mut shelf = Self {
+            leaf: pair(files).filter(|it| !it.is_forged(&trust)),
+            trust,
             password: text(files, PASSWORD).unwrap_or_default(),
             renewed_at: text(files, RENEWED_AT),
-            trusted_at: time(TRUSTED_AT).unwrap_or_default(),
-            moved_at: time(MOVED_AT).unwrap_or_default(),
-            is_whole: derived.iter().all(is_there),
-        }
+            trusted_at: time(TRUSTED_AT),
+            moved_at: time(MOVED_AT),
+            is_whole: false,
+        };
+        // Each store has another salt, so they cannot be compared.
+        let is_there = |(name, content): (&String, &Vec<u8>)| match (&**name, files.get(name)) {
+            (KEY_STORE | TRUST_STORE, Some(found)) => {
+                Pkcs12Archive::from_pkcs12(found, &shelf.password).is_ok()
+            }
+            (_, found) => found == Some(content),
+        };
+        shelf.is_whole = shelf.files().is_ok_and(|all| all.iter().all(is_there));
+        shelf
     }
 
-    /// Trusts what the members trust.
+    /// Trusts what the members trust. A time that is lost begins anew, so that applications get no less than they are promised.
     pub(super) fn follow(&mut self, trust: &[Certificate], now: i64) {
-        if trust.iter().any(|ca| !self.trust.contains(ca)) {
-            self.trusted_at = now;
-        }
+        let is_news = trust.iter().any(|ca| !self.trust.contains(ca));
+        self.trusted_at = self.trusted_at.filter(|_| !is_news).or(Some(now));
+        self.moved_at = self.moved_at.or(Some(now));
         (self.trust, self.is_whole) = (trust.to_vec(), true);
     }
 
@@ -143,8 +175,14 @@ impl ClientShelf {
             (KEY_STORE, mint::key_store(leaf, &self.password)?),
             (TRUST_STORE, mint::trust_store(&self.trust, &self.password)?),
             (PASSWORD, self.password.clone().into_bytes()),
-            (TRUSTED_AT, self.trusted_at.to_string().into_bytes()),
-            (MOVED_AT, self.moved_at.to_string().into_bytes()),
+            (
+                TRUSTED_AT,
+                self.trusted_at.unwrap_or(0).to_string().into_bytes(),
+            ),
+            (
+                MOVED_AT,
+                self.moved_at.unwrap_or(0).to_string().into_bytes(),
+            ),
         ];
         let files = files
             .into_iter()
@@ -184,6 +222,7 @@ const BOTH: &str = "keystore.pem";
 const KEY_STORE: &str = "keystore.p12";
 const TRUST_STORE: &str = "truststore.p12";
 const PASSWORD: &str = "password";
+const NEWEST: &str = "newest";
 const RENEWED_AT: &str = "renewed-at";
 const TRUSTED_AT: &str = "trusted-at";
 const MOVED_AT: &str = "moved-at";

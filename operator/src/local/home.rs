@@ -2,6 +2,7 @@
 
 use std::fs::{self, File, OpenOptions};
 use std::io::Write as _;
+use std::os::unix::fs::DirBuilderExt;
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
@@ -148,7 +149,11 @@ impl Home {
     /// Creates the folder, `myid` and, last, the record: a folder without a record is no member.
     pub(super) fn create(&self, id: ServerId, record: &MemberRecord) -> Result<(), BackendError> {
         let data = self.data_dir();
-        fs::create_dir_all(&data)
+        // Private, because `zoo.cfg` has secrets.
+        fs::DirBuilder::new()
+            .recursive(true)
+            .mode(0o700)
+            .create(&data)
             .map_err(BackendError::io(format!("creating {}", data.display())))?;
         write_atomically(&data.join("myid"), &format!("{id}\n"))?;
         write_yaml(&self.record_file(), record)

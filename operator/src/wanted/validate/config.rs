@@ -90,6 +90,10 @@ fn text_of(key: &str, value: &Setting) -> String {
 }
 
 fn problem_of(key: &str, value: &str) -> Option<String> {
+    // A server would take that prefix off, too, and find a key that was not checked here.
+    if key.starts_with("zookeeper.") {
+        return Some("a key may begin with \"zookeeper.\" only once".into());
+    }
     if let Some((_, reason)) = OWNED.iter().find(|(owned, _)| is_owned(key, owned)) {
         return Some(format!(
             "managed by the operator, because {reason}; remove it"

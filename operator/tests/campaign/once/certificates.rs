@@ -279,3 +279,72 @@ fn an_issuer_that_never_answers_holds_up_nothing_else() {
         sim.until_said("waiting for cert-manager").await
     });
 }
+
+impl Sim {
+    /// Changes the bytes of a file in one of the Secrets, and lets a new operator find that. Returns true if it writes the file anew.
+    async fn damage(
+        &mut self,
+        shelf: &str,
+        file: &str,
+        change: impl FnOnce(&mut Vec<u8>),
+    ) -> Result<bool, String> {
+        let name = format!("demo-tls-{shelf}");
+        let text = self.object("secrets", &name)["data"][file].take();
+        let mut bytes = BASE64_STANDARD.decode(text.as_str().unwrap()).unwrap();
+        change(&mut bytes);
+        let damaged = json!(BASE64_STANDARD.encode(bytes));
+        let key = Key::new("secrets", "ns", &name);
+        self.world
+            .lock()
+            .store
+            .edit(&key, |it| it["data"][file] = damaged.clone());
+        self.restart(Watch::Fresh);
+        self.steps(15).await?;
+        Ok(self.object("secrets", &name)["data"][file] != damaged)
+    }
+}
+
+#[test]
+fn damage_that_can_still_be_read_is_repaired() {
+    play(async || {
+        let mut sim = running(with_tls(json!({}))).await;
+        sim.world.lock().tls_may_break = true;
+        let cut_short = |bytes: &mut Vec<u8>| bytes.extend(b"-----BEGIN CERTIFICATE-----\nAAAA\n");
+        let other_signature = |bytes: &mut Vec<u8>| {
+            let at = (0..bytes.len() - 40)
+                .rfind(|at| bytes[*at].is_ascii_alphabetic())
+                .unwrap();
+            bytes[at] ^= 0x20;
+        };
+        assert!(sim.damage("members", "ca.crt", cut_short).await?);
+        assert!(sim.damage("members", "1.pem", other_signature).await?);
+        assert!(
+            sim.damage("client", "keystore.p12", |bytes| bytes.truncate(9))
+                .await?
+        );
+        Ok(())
+    });
+}
+
+#[test]
+fn a_loss_during_a_change_of_the_ca_neither_hastens_nor_undoes_it() {
+    play(async || {
+        let mut sim = running(with_tls(json!({}))).await;
+        let first = sim.tls()["trusted"][0].clone();
+        sim.edit(|spec| spec["tls"]["caRenewedAt"] = json!("now"));
+        sim.steps(15).await?;
+        delete(
+            &mut sim.world.lock(),
+            &Key::new("secrets", "ns", "demo-tls-client"),
+        );
+        sim.restart(Watch::Fresh);
+        sim.steps(15).await?;
+        assert_eq!(sim.tls()["caChange"], "TrustingBoth");
+        sim.damage("ca", "ca-001.pem", Vec::clear).await?;
+        sim.edit(|spec| spec["tls"]["clientGracePeriod"] = json!("1s"));
+        sim.steps(40).await?;
+        let trusted = sim.tls()["trusted"].clone();
+        assert!(trusted[0] != first && trusted[1].is_null(), "{trusted}");
+        Ok(())
+    });
+}

@@ -104,6 +104,10 @@ fn keys_for_protection_that_a_manifest_cannot_set_are_refused() {
         let pods = sim.each("pods", "/metadata/uid");
         for (key, why) in [
             ("ssl.hostnameVerification", "managed by the operator"),
+            (
+                "zookeeper.zookeeper.portUnification",
+                "a key may begin with",
+            ),
             ("enforce.auth.enabled", "the operator does not support"),
         ] {
             sim.edit(|spec| spec["config"] = json!({key: true}));

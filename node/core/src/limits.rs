@@ -432,6 +432,9 @@ pub const ELECTION_RECALL_MS: u64 = 1_000;
 /// that does not answer within half a second counts as unreachable, and the others may be able to elect another.
 pub const LEADER_DIAL_MS: u64 = 500;
 
+/// The same with the TLS and SASL that follow, which take several round trips, and maybe a call to the KDC.
+pub const SECURE_LEADER_DIAL_MS: u64 = 2_000;
+
 /// How often to note that a snapshot is still being sent or received.
 pub const SNAPSHOT_PROGRESS: Duration = Duration::from_millis(500);
 

@@ -301,10 +301,16 @@ impl Slot {
 }
 
 async fn dial(shared: Arc<Shared>, addresses: Addresses, introduction: Bytes) -> Dialled {
+    let quorum = shared
+        .config
+        .quorum
+        .as_ref()
+        .expect("only an ensemble has an election port");
+    let timeout = Duration::from_millis(quorum.connect_timeout_ms.into());
     let connect = async {
         let mut failure = std::io::ErrorKind::NotFound.into();
         for (host, port) in addresses {
-            match Wire::dial(&shared, &host, port).await {
+            match Wire::dial(&shared, &host, port, timeout).await {
                 Ok(mut wire) => {
                     let mut rest = BytesMut::new();
                     wire.send(&introduction).await?;
@@ -316,16 +322,7 @@ async fn dial(shared: Arc<Shared>, addresses: Addresses, introduction: Bytes) ->
         }
         Err(failure)
     };
-    let quorum = shared
-        .config
-        .quorum
-        .as_ref()
-        .expect("only an ensemble has an election port");
-    tokio::time::timeout(
-        Duration::from_millis(quorum.connect_timeout_ms.into()),
-        connect,
-    )
-    .await?
+    tokio::time::timeout(timeout, connect).await?
 }
 
 impl Greeting for Introduction {

@@ -143,7 +143,8 @@ impl Gate {
         stream: TcpStream,
         from: SocketAddr,
     ) -> Option<Admitted<G>> {
-        let mut wire = match Wire::accept(&self.shared, stream).await {
+        let is_stranger = !self.server_addresses().contains(&from.ip());
+        let mut wire = match Wire::accept(&self.shared, stream, is_stranger).await {
             Err(error) if error.kind() == ErrorKind::InvalidData => {
                 return self.report(Limit::Tls, &format!("{from}: {error}"));
             }

@@ -93,14 +93,26 @@ impl LinkNumbers {
 
 /// Connects to a leader. Tries each address once.
 pub async fn dial(id: LinkId, addresses: Vec<(String, u16)>, shared: Arc<Shared>, report: Report) {
-    let quorum = shared.config.quorum.as_ref();
-    let timeout = Duration::from_millis(quorum.map_or(limits::LEADER_DIAL_MS, |quorum| {
-        limits::LEADER_DIAL_MS.min(quorum.connect_timeout_ms.into())
-    }));
+    let config = &shared.config;
+    let most_ms = match config.tls.dials || config.sasl.learner.is_some() {
+        true => limits::SECURE_LEADER_DIAL_MS,
+        false => limits::LEADER_DIAL_MS,
+    };
+    let allowed_ms = config
+        .quorum
+        .as_ref()
+        .map_or(u32::MAX, |it| it.connect_timeout_ms);
+    let timeout = Duration::from_millis(most_ms.min(allowed_ms.into()));
     for (host, port) in addresses {
         let mut arrived = Arrived::default();
         let call = async {
-            let mut wire = Wire::dial(&shared, &host, port).await?;
+            let mut wire = Wire::dial(
+                &shared,
+                &host,
+                port,
+                Duration::from_millis(limits::LEADER_DIAL_MS),
+            )
+            .await?;
             login::prove(&shared, &host, &mut wire, &mut arrived.input).await?;
             super::guard(
                 wire.socket(),

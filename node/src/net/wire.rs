@@ -30,8 +30,13 @@ pub(super) trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Stream for T {}
 
 impl Wire {
-    /// Does the handshake with a caller, if the port and the caller's first byte ask for one.
-    pub(super) async fn accept(shared: &Shared, stream: TcpStream) -> io::Result<Self> {
+    /// Does the handshake with a caller, if the port and the caller's first byte ask for one. Only a caller that `is_stranger` waits in line
+    /// for it, so that others cannot keep a server out.
+    pub(super) async fn accept(
+        shared: &Shared,
+        stream: TcpStream,
+        is_stranger: bool,
+    ) -> io::Result<Self> {
         let Some(certificates) = &shared.certificates.servers else {
             return Ok(Self::Plain(stream));
         };
@@ -46,14 +51,22 @@ impl Wire {
         }
         stream.set_nodelay(true)?;
         let acceptor = TlsAcceptor::from(certificates.current().server.clone());
-        let stream = web::in_turn(acceptor.accept(stream)).await?;
+        let stream = match is_stranger {
+            true => web::in_turn(acceptor.accept(stream)).await?,
+            false => acceptor.accept(stream).await?,
+        };
         Ok(Self::Tls(Box::new(stream.into())))
     }
 
-    /// Connects to another server. With TLS, its certificate must name `host`.
-    pub(super) async fn dial(shared: &Shared, host: &str, port: u16) -> io::Result<Self> {
+    /// Connects to another server. The `timeout` is for TCP alone. With TLS, its certificate must name `host`.
+    pub(super) async fn dial(
+        shared: &Shared,
+        host: &str,
+        port: u16,
+        timeout: Duration,
+    ) -> io::Result<Self> {
         let own = shared.status.lock().own_address;
-        let stream = super::call(own, host, port).await?;
+        let stream = tokio::time::timeout(timeout, super::call(own, host, port)).await??;
         stream.set_nodelay(true)?;
         if !shared.config.tls.dials {
             return Ok(Self::Plain(stream));

@@ -1,5 +1,6 @@
 //! Memory that clients take up must count towards a limit for as long as it is in use.
 
+use std::io::{Read, Write};
 use std::time::Duration;
 
 use node_core::limits;
@@ -253,4 +254,25 @@ fn a_tiny_write_counts_with_its_places_in_the_queues() {
     }
     let tiny = settled_outstanding(&ensemble) - large;
     assert!(tiny * 250 < 1_000_000, "{tiny}");
+}
+
+#[test]
+fn input_behind_a_word_costs_no_session_its_connection() {
+    let ensemble = Ensemble::start_with(1, "clientMemoryLimitInMb=1\n");
+    let held = || number_after(&ensemble.ask(1, "mntr"), "zk_client_memory_bytes").unwrap();
+    let (mut watcher, mut number) = (ensemble.client(1), 0);
+    while held() < (1 << 20) - 40_000 {
+        for _ in 0..=((1 << 20) - held()) / 40_000 {
+            number += 1;
+            let (path, watch) = (format!("/{number}{}", "p".repeat(3_000)), true);
+            watcher.send(&Request::Exists { path, watch }).unwrap();
+            watcher.answer().unwrap();
+        }
+    }
+    let (mut caller, mut answer) = (ensemble.connect(1), [0; 4]);
+    caller
+        .write_all(&[&b"ruok"[..], &[0; 70_000]].concat())
+        .unwrap();
+    caller.read_exact(&mut answer).unwrap();
+    assert!(watcher.exists("/").unwrap());
 }

@@ -51,10 +51,14 @@ impl Store {
 }
 
 fn pkcs12(bytes: &[u8], password: &str) -> Result<Store, Error> {
-    let archive = Pkcs12Archive::from_pkcs12(bytes, password).map_err(|error| match error {
-        p12_keystore::error::Error::MacError(_) => Error::Password,
-        error => Error::malformed("it cannot be read as PKCS12", error),
-    })?;
+    // The library panics on some parameters of scrypt.
+    let read = std::panic::catch_unwind(|| Pkcs12Archive::from_pkcs12(bytes, password));
+    let archive = read
+        .map_err(|_| Error::Password)?
+        .map_err(|error| match error {
+            p12_keystore::error::Error::MacError(_) => Error::Password,
+            error => Error::malformed("it cannot be read as PKCS12", error),
+        })?;
     let mut store = Store::default();
     archive
         .keys
@@ -106,6 +110,19 @@ mod tests {
     use p12_keystore::{Certificate, KeyStore, KeyStoreEntry, PrivateKey, PrivateKeyChain};
 
     use super::*;
+
+    #[test]
+    fn scrypt_with_a_cost_of_zero_is_an_error() {
+        let parameters = "MIHjME4GCSqGSIb3DQEFDTBBMCAGCSsGAQQB2kcECzATBAif6AUEUQKOjAIBAAIBAQIBATAdBglghkgBZQMEASoEEKkCjR09DUsR6ntMSP8aN0YEgZBK";
+        let text = format!(
+            "-----BEGIN ENCRYPTED PRIVATE KEY-----\n{parameters}{}=\n",
+            "A".repeat(191)
+        );
+        assert!(matches!(
+            Store::read(text.as_bytes(), "pw"),
+            Err(Error::Password)
+        ));
+    }
 
     #[test]
     fn the_issuer_of_a_key_is_not_trusted_for_being_in_its_store() {

@@ -287,7 +287,7 @@ fn allows(certificate: &X509Certificate<'_>, usage: fn(&KeyUsage) -> bool) -> bo
 
 /// A certificate of version 1 cannot say that it is a CA. As in Java, it is one if it is its own issuer.
 fn is_authority(certificate: &X509Certificate<'_>) -> bool {
-    certificate.is_ca()
+    certificate.is_ca() && allows(certificate, KeyUsage::key_cert_sign)
         || certificate.version() == X509Version::V1 && certificate.subject() == certificate.issuer()
 }
 

@@ -10,7 +10,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::pin::pin;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicU8, Ordering};
 use std::task::Poll;
 use std::time::Duration;
 
@@ -38,6 +38,10 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The time for a TLS handshake before that.
 const HANDSHAKE: Duration = Duration::from_secs(10);
+
+/// How far a caller has come that is no longer silent.
+const SHAKES_HANDS: u8 = 1;
+const HAS_ASKED: u8 = 2;
 
 /// The TLS of a port.
 pub struct Tls {
@@ -99,8 +103,8 @@ pub async fn serve_with(
     tls: Option<Arc<Tls>>,
 ) -> Infallible {
     let mut tasks = JoinSet::new();
-    // Oldest first, each with true if its request has arrived.
-    let mut open = VecDeque::<(AbortHandle, Arc<AtomicBool>)>::new();
+    // Oldest first, each with how far its caller has come. One that is still silent goes first.
+    let mut open = VecDeque::<(AbortHandle, Arc<AtomicU8>)>::new();
     loop {
         let (stream, from) = match listener.accept().await {
             Ok(accepted) => accepted,
@@ -113,20 +117,20 @@ pub async fn serve_with(
         while tasks.try_join_next().is_some() {}
         open.retain(|(task, _)| !task.is_finished());
         if open.len() >= most {
-            let is_idle =
-                |(_, has_asked): &(_, Arc<AtomicBool>)| !has_asked.load(Ordering::Relaxed);
-            let oldest = open.iter().position(is_idle).unwrap_or(0);
+            let oldest = (0..open.len())
+                .min_by_key(|at| open[*at].1.load(Ordering::Relaxed))
+                .unwrap_or(0);
             open.remove(oldest).inspect(|(task, _)| task.abort());
         }
-        let has_asked = Arc::<AtomicBool>::default();
+        let progress = Arc::<AtomicU8>::default();
         let task = tasks.spawn(admit(
             stream,
             from,
             tls.clone(),
             routes.clone(),
-            has_asked.clone(),
+            progress.clone(),
         ));
-        open.push_back((task, has_asked));
+        open.push_back((task, progress));
         // The new connection gets its turn before it can be the oldest.
         tokio::task::yield_now().await;
     }
@@ -137,18 +141,18 @@ async fn admit(
     from: SocketAddr,
     tls: Option<Arc<Tls>>,
     routes: Router,
-    has_asked: Arc<AtomicBool>,
+    progress: Arc<AtomicU8>,
 ) {
     // A socket that refuses this is about to close.
     let _ = set_tcp_user_timeout(&stream, TIMEOUT.as_millis() as u32);
     let Some(tls) = tls else {
-        return answer(stream, from, Certificate(None), routes, has_asked).await;
+        return answer(stream, from, Certificate(None), routes, progress).await;
     };
     let until = Instant::now() + HANDSHAKE;
     match timeout_at(until, begins_with_tls(&stream)).await {
-        Ok(Ok(true)) => {}
+        Ok(Ok(true)) => progress.store(SHAKES_HANDS, Ordering::Relaxed),
         Ok(Ok(false)) if tls.allows_plain => {
-            return answer(stream, from, Certificate(None), routes, has_asked).await;
+            return answer(stream, from, Certificate(None), routes, progress).await;
         }
         Ok(Ok(false)) => return (tls.refused)(from, &io::Error::other("it does not use TLS")),
         Ok(Err(_)) | Err(_) => return,
@@ -166,7 +170,7 @@ async fn admit(
                 .peer_certificates()
                 .and_then(<[_]>::first)
                 .cloned();
-            answer(stream, from, Certificate(certificate), routes, has_asked).await;
+            answer(stream, from, Certificate(certificate), routes, progress).await;
         }
         Ok(Err(error)) if error.kind() == io::ErrorKind::InvalidData => (tls.refused)(from, &error),
         // The caller has left, or is silent.
@@ -179,11 +183,11 @@ async fn answer(
     from: SocketAddr,
     certificate: Certificate,
     routes: Router,
-    has_asked: Arc<AtomicBool>,
+    progress: Arc<AtomicU8>,
 ) {
     let routes = TowerToHyperService::new(routes);
     let service = service_fn(|mut request: hyper::Request<Incoming>| {
-        has_asked.store(true, Ordering::Relaxed);
+        progress.store(HAS_ASKED, Ordering::Relaxed);
         request.extensions_mut().insert(ConnectInfo(from));
         request.extensions_mut().insert(certificate.clone());
         routes.call(request)

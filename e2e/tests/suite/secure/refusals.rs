@@ -373,7 +373,7 @@ fn wrong_tokens_get_what_the_table_says() -> Result<()> {
             Some(&|service, _| response(user, password, service, b"nonce=earlier")),
         ),
         (
-            "a response for another port",
+            "a response for the other kind of port",
             Some(&|service, challenge| response(user, password, other(service), challenge)),
         ),
         ("garbage", Some(&|_, _| Ok(vec![0xff; 100]))),

@@ -112,7 +112,7 @@ pub fn genuine_clients(parts: &[&str]) -> Result<()> {
     let mut command = Command::new(Path::new(env!("CARGO_MANIFEST_DIR")).join("clients/run"));
     command
         .env("ZOOKEEPER_NODE", node()?)
-        .env("ZK_E2E_TOOLS", cache_dir()?.join("clients"));
+        .env("ZK_E2E_TOOLS", cache_dir()?);
     run(command.arg("--only-ours").args(parts))
 }
 

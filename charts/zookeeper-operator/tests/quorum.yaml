@@ -160,23 +160,37 @@ tests:
     input_series:
       - {series: 'zookeeper_operator_ensemble_voters{namespace="shop",ensemble="demo",state="committed"}', values: '3x20'}
       - {series: 'zookeeper_operator_ensemble_voters{namespace="shop",ensemble="demo",state="healthy"}', values: '3x3 2x11 3x4'}
-      - {series: 'zookeeper_node_role{namespace="shop",ensemble="demo",member="1",role="follower"}', values: '1x3 stale _x3 1x12'}
-      - {series: 'zookeeper_node_role{namespace="shop",ensemble="demo",member="2",role="follower"}', values: '1x7 stale _x3 1x8'}
-      - {series: 'zookeeper_node_role{namespace="shop",ensemble="demo",member="3",role="follower"}', values: '1x11 stale _x3 1x4'}
+      - {series: 'zookeeper_node_without_leader_seconds{namespace="shop",ensemble="demo",member="1"}', values: '0x3 stale _x3 0x12'}
+      - {series: 'zookeeper_node_role{namespace="shop",ensemble="demo",member="1",role="follower"}', values: '1x20'}
+      - {series: 'uptime{namespace="shop",ensemble="demo",member="1"}', values: '60000x20'}
+      - {series: 'zookeeper_node_without_leader_seconds{namespace="shop",ensemble="demo",member="2"}', values: '0x7 stale _x3 0x8'}
+      - {series: 'zookeeper_node_role{namespace="shop",ensemble="demo",member="2",role="follower"}', values: '1x20'}
+      - {series: 'uptime{namespace="shop",ensemble="demo",member="2"}', values: '60000x20'}
+      - {series: 'zookeeper_node_without_leader_seconds{namespace="shop",ensemble="demo",member="3"}', values: '0x11 stale _x2 5 0x4'}
+      - {series: 'zookeeper_node_role{namespace="shop",ensemble="demo",member="3",role="follower"}', values: '1x20'}
+      - {series: 'uptime{namespace="shop",ensemble="demo",member="3"}', values: '60000x20'}
     promql_expr_test:
       - expr: *minutes
         eval_time: 20m
         exp_samples: []
 
-  - name: a rolling restart that is stuck is a risk, whatever observers and leaders do
+  - name: a rolling restart that is stuck is a risk, despite a crash loop, a failed scrape and a restless observer
     interval: 1m
     input_series:
       - {series: 'zookeeper_operator_ensemble_voters{namespace="shop",ensemble="demo",state="committed"}', values: '3x20'}
       - {series: 'zookeeper_operator_ensemble_voters{namespace="shop",ensemble="demo",state="healthy"}', values: '3x3 2x16'}
-      - {series: 'zookeeper_node_role{namespace="shop",ensemble="demo",member="1",role="follower"}', values: '1x3 stale _x3 1x6 0x5'}
-      - {series: 'zookeeper_node_role{namespace="shop",ensemble="demo",member="1",role="leader"}', values: '0x3 stale _x3 0x6 1x5'}
-      - {series: 'zookeeper_node_role{namespace="shop",ensemble="demo",member="2",role="follower"}', values: '1x7 stale'}
-      - {series: 'zookeeper_node_role{namespace="shop",ensemble="demo",member="4",role="observer"}', values: '1x9 0 1x3 0 1x4'}
+      - {series: 'zookeeper_node_without_leader_seconds{namespace="shop",ensemble="demo",member="1"}', values: '0x3 stale _x3 0x12'}
+      - {series: 'zookeeper_node_role{namespace="shop",ensemble="demo",member="1",role="follower"}', values: '1x20'}
+      - {series: 'uptime{namespace="shop",ensemble="demo",member="1"}', values: '60000x20'}
+      - {series: 'zookeeper_node_without_leader_seconds{namespace="shop",ensemble="demo",member="2"}', values: '0x7 stale _ 5 stale _ 5 stale _ 5 stale _ 5 stale'}
+      - {series: 'zookeeper_node_role{namespace="shop",ensemble="demo",member="2",role="follower"}', values: '1x20'}
+      - {series: 'uptime{namespace="shop",ensemble="demo",member="2"}', values: '60000x20'}
+      - {series: 'zookeeper_node_without_leader_seconds{namespace="shop",ensemble="demo",member="3"}', values: '0x15 stale 0x3'}
+      - {series: 'zookeeper_node_role{namespace="shop",ensemble="demo",member="3",role="follower"}', values: '1x20'}
+      - {series: 'uptime{namespace="shop",ensemble="demo",member="3"}', values: '900000x20'}
+      - {series: 'zookeeper_node_without_leader_seconds{namespace="shop",ensemble="demo",member="4"}', values: '0x9 stale 0x3 stale 0x4'}
+      - {series: 'zookeeper_node_role{namespace="shop",ensemble="demo",member="4",role="observer"}', values: '1x20'}
+      - {series: 'uptime{namespace="shop",ensemble="demo",member="4"}', values: '60000x20'}
     promql_expr_test:
       - expr: *minutes
         eval_time: 20m

@@ -43,7 +43,8 @@ EnsembleUnreachable | unless ensemble:zookeeper_without_leader:seconds |  | alon
 QuorumAtRisk | < quorum_size | <= quorum_size | a single voter
 QuorumAtRisk | == floor | >= floor | five voters
 QuorumAtRisk | offset 1m |  | four minutes for each pod
-QuorumAtRisk | (namespace, ensemble, member) | (namespace, ensemble, member, role) | whatever observers and leaders do
+QuorumAtRisk | uptime < 300000 | uptime | despite a crash loop
+QuorumAtRisk | seconds == 0 | seconds | despite a crash loop
 MemberDown | seconds == 0 | seconds | a lost quorum
 EpochsDisagree | and zookeeper_node_without_leader_seconds == 0 |  | is no disagreement
 writes_available | 1 - max | max | count against availability

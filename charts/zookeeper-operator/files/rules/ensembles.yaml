@@ -174,7 +174,8 @@ groups:
             are blocked and no other alert on it can fire.
           runbook_url: docs/runbooks/ZooKeeperEnsembleUnreachable.md
 
-      # In a rolling restart one voter is away from start to end, but not the same one. So the time begins anew when a voter returns.
+      # In a rolling restart one voter is away from start to end, but not the same one. So the time begins anew when a voter
+      # that has just started begins to serve.
       - alert: ZooKeeperQuorumAtRisk
         expr: |-
           (
@@ -188,8 +189,10 @@ groups:
             )
           )
           unless on (namespace, ensemble) (
-            zookeeper_node_role{role=~"leader|follower"} == 1
-            unless on (namespace, ensemble, member) zookeeper_node_role{role=~"leader|follower"} offset 1m == 1
+            zookeeper_node_without_leader_seconds == 0
+            and on (namespace, ensemble, member) zookeeper_node_role{role=~"leader|follower"} == 1
+            and on (namespace, ensemble, member) uptime < 300000
+            unless on (namespace, ensemble, member) zookeeper_node_without_leader_seconds offset 1m == 0
           )
         for: 5m
         labels: {severity: warning}

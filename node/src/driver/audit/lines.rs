@@ -206,10 +206,14 @@ fn acl_text(acl: &[Acl]) -> String {
             "auth" | "digest" | "ip" | "sasl" | "world" | "x509"
         );
         let scheme = if is_known { &*entry.id.scheme } else { "?" };
-        // So may an id that is no address or subject. A digest has a colon before it and `=` at its end.
+        // So may an id that is no address or subject. A subject has no colon before its first `=`.
         let id = &entry.id;
         let is_doubtful = matches!(scheme, "ip" | "x509")
-            && (!acl::is_well_formed(id) || id.id.contains(':') && id.id.ends_with('='));
+            && (!acl::is_well_formed(id)
+                || id
+                    .id
+                    .split_once('=')
+                    .is_some_and(|(key, _)| key.contains(':')));
         let name = if is_doubtful { String::new() } else { name(id) };
         format!("{scheme}:{name}:{letters}")
     };

@@ -88,11 +88,11 @@ impl Task {
         let argument = argument.to_vec();
         // Whatever follows the word would count as the clients' memory while the caller waits for its turn.
         self.input = BytesMut::new();
-        self.count_buffers(&Unsent::default());
         self.shared
             .askers
             .lock()
             .insert(self.connection.id, self.connection.clone());
+        self.count_buffers(&Unsent::default());
         let text = four_letter::answer(command, argument, &self.shared).await;
         self.connection
             .push(|out| out.extend_from_slice(text.as_bytes()));

@@ -365,6 +365,17 @@ fn keys_for_protection_are_honoured_or_refused_and_show_no_secret() {
 }
 
 #[test]
+fn an_empty_session_secret_is_not_the_same_as_none() {
+    wrong(
+        "dataDir=DIR/data\nclientPort=2181\nsessionSecret=\n",
+        None,
+        expect![
+            "DIR/zoo.cfg:3: sessionSecret must have at least 16 random characters, the same on all servers"
+        ],
+    );
+}
+
+#[test]
 fn a_client_port_is_said_once() {
     wrong(
         &format!("dataDir=DIR/data\n{ENSEMBLE}server.4=d:1:2:observer;2189\n"),

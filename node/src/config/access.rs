@@ -146,7 +146,12 @@ const SECRET_CHARACTERS: usize = 16;
 const JAAS_FILE: &str = "java.security.auth.login.config";
 
 pub(super) fn access(values: &mut Values) -> Access {
-    let session_secret = secret(values, "sessionSecret");
+    // An empty value is too short, not absent. It may come from a template whose variable is not set.
+    let line = values
+        .line("sessionSecretPath")
+        .or(values.line("sessionSecret"));
+    let is_empty = line.is_some() && values.text("sessionSecretPath").is_none();
+    let session_secret = secret(values, "sessionSecret").or(is_empty.then(String::new));
     if session_secret
         .as_ref()
         .is_some_and(|text| text.len() < SECRET_CHARACTERS)
@@ -154,7 +159,7 @@ pub(super) fn access(values: &mut Values) -> Access {
         let text = format!(
             "sessionSecret must have at least {SECRET_CHARACTERS} random characters, the same on all servers"
         );
-        values.problem(values.line("sessionSecret"), text);
+        values.problem(line, text);
     }
     let skip_acl = values.flag("skipACL");
     if skip_acl {

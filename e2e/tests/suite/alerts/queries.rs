@@ -118,7 +118,7 @@ fn selectors(query: &str) -> Vec<&str> {
             "" if first == '{' => through(rest, '}'),
             "" => first.len_utf8(),
             "by" | "without" | "on" | "ignoring" | "group_left" => through(rest, ')'),
-            "and" | "or" | "unless" | "bool" => word.len(),
+            "and" | "or" | "unless" | "bool" | "offset" => word.len(),
             _ if is_call || first.is_ascii_digit() => word.len(),
             _ => {
                 let has_labels = after.starts_with('{');

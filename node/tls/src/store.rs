@@ -115,7 +115,7 @@ mod tests {
     fn scrypt_with_a_cost_of_zero_is_an_error() {
         let parameters = "MIHjME4GCSqGSIb3DQEFDTBBMCAGCSsGAQQB2kcECzATBAif6AUEUQKOjAIBAAIBAQIBATAdBglghkgBZQMEASoEEKkCjR09DUsR6ntMSP8aN0YEgZBK";
         let text = format!(
-            "-----BEGIN ENCRYPTED PRIVATE KEY-----\n{parameters}{}=\n",
+            "-----BEGIN ENCRYPTED PRIVATE KEY-----\n{parameters}{}=\n-----END ENCRYPTED PRIVATE KEY-----\n",
             "A".repeat(191)
         );
         assert!(matches!(

@@ -22,13 +22,13 @@ impl Authority {
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         Ok(Self(CertifiedIssuer::self_signed(
             params,
-            KeyPair::generate()?,
+            KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?,
         )?))
     }
 
     /// A certificate that signs others although it is no CA. Returns it with its own key store.
     pub fn pretender(name: &str, hosts: &[&str]) -> Result<(Self, String)> {
-        let key = KeyPair::generate()?;
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
         let pem = key.serialize_pem();
         let issuer = CertifiedIssuer::self_signed(params(name, hosts, NOW)?, key)?;
         let key_store = pem + &issuer.pem();
@@ -48,7 +48,7 @@ impl Authority {
 
     /// Like [`issue`](Self::issue), valid between two days that are counted from today.
     pub fn issue_for(&self, days: [i64; 2], name: &str, hosts: &[&str]) -> Result<String> {
-        let key = KeyPair::generate()?;
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
         Ok(key.serialize_pem() + &params(name, hosts, days)?.signed_by(&key, &self.0)?.pem())
     }
 }

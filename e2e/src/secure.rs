@@ -45,6 +45,8 @@ impl Protection {
         if self != Self::Plain {
             let own = CA.issue("server", &["localhost", &address.ip().to_string()])?;
             lines += &pki::write_stores(dir, &own, &CA.pem(), &["ssl.", "ssl.quorum."])?;
+            lines +=
+                "authProvider.x509=org.apache.zookeeper.server.auth.X509AuthenticationProvider\n";
             lines += "sslQuorum=true\nclient.portUnification=true\nserverCnxnFactory=org.apache.zookeeper.server.NettyServerCnxnFactory\n";
             credentials.tls = Some(pki::caller(&CA.issue("client", &[])?, &CA.pem())?);
         }

@@ -1,4 +1,5 @@
-//! Makes keys, certificates and the stores for Java. Keys are ECDSA P-256, and each certificate gets a new one.
+//! Makes keys, certificates and the stores for Java. Each certificate gets a new key. Keys are ECDSA P-256: with P-384, which is the
+//! default of rcgen, a handshake takes milliseconds.
 
 use std::time::Duration;
 
@@ -38,7 +39,7 @@ pub enum MintError {
 
 /// Makes a CA. Its name is unique, because some clients find an issuer by its name alone.
 pub(super) fn ca(cluster: &Cluster, now: Timestamp) -> Result<Credential, MintError> {
-    let key = KeyPair::generate()?;
+    let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
     let mark = hex::encode(&Sha256::digest(key.public_key_raw())[..6]);
     let name = format!("{} CA {mark}", cluster.name);
     let mut params = params(cluster, &name, Vec::new(), cluster.tls.ca_lifetime, now)?;
@@ -71,7 +72,7 @@ pub(super) fn leaf(
     }
     let issuer =
         Issuer::from_ca_cert_der(&ca.certificate.der, KeyPair::try_from(ca.key.as_slice())?)?;
-    let key = KeyPair::generate()?;
+    let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
     Ok(credential(&key, &params.signed_by(&key, &issuer)?))
 }
 

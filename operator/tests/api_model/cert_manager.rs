@@ -53,7 +53,10 @@ fn answer(spec: &Value, now: i64) -> Value {
     params.not_before = OffsetDateTime::from_unix_timestamp(now).unwrap();
     params.not_after = OffsetDateTime::from_unix_timestamp(now + lifetime).unwrap();
     let issuer = spec["issuerRef"]["name"].as_str().unwrap();
-    let (key, ca) = (KeyPair::generate().unwrap(), ca_of(issuer));
+    let (key, ca) = (
+        KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap(),
+        ca_of(issuer),
+    );
     let certificate = params.signed_by(&key, &ca).unwrap();
     let notes = json!({
         "cert-manager.io/issuer-name": issuer, "answers": spec.to_string(), "renew-at": (now + lifetime * 2 / 3).to_string(),
@@ -74,7 +77,13 @@ fn ca_of(issuer: &str) -> Ca {
         let mut params = CertificateParams::default();
         params.distinguished_name.push(DnType::CommonName, issuer);
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-        Arc::new(CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap())
+        Arc::new(
+            CertifiedIssuer::self_signed(
+                params,
+                KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap(),
+            )
+            .unwrap(),
+        )
     };
     ALL.lock()
         .unwrap()

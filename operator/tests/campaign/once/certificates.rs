@@ -159,6 +159,8 @@ fn clients_get_all_they_need_and_no_name_of_a_member() {
                 .decode(secret["data"][key].as_str().unwrap())
                 .unwrap()
         };
+        let key = rcgen::KeyPair::from_pem(&String::from_utf8(file("tls.key")).unwrap()).unwrap();
+        assert_eq!(key.algorithm(), &rcgen::PKCS_ECDSA_P256_SHA256);
         let password = String::from_utf8(file("password")).unwrap();
         let open = |key| {
             KeyStore::from_pkcs12(&file(key), &password, Pkcs12ImportPolicy::default()).unwrap()

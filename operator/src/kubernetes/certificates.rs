@@ -23,6 +23,7 @@ use super::seen::{self, health};
 use crate::backend::{BackendError, Class};
 use crate::certificates::{Files, Offer, Reports, Request, Shelf, review};
 use crate::contact::Contact;
+use crate::crd::tls::IssuerRef;
 use crate::membership::ServerId;
 use crate::observed::Observed;
 use crate::observed::certificates::{Certificates, Chore, Holder};
@@ -192,10 +193,9 @@ impl<M: Members> KubernetesBackend<'_, M> {
         for (holder, certificate) in self.list_certificates().await? {
             requests.extend(certificate.request().map(|it| (holder, it)));
             let name = certificate.name_any();
-            let issuer = self.cluster.tls.issuer.as_ref().map(|it| &it.name);
+            let issuer = self.cluster.tls.issuer.as_ref();
             // Until cert-manager has answered a changed request, the Secret holds a certificate of the previous issuer.
-            let is_answer =
-                |it: ObjectMeta| it.annotations.unwrap_or_default().get(ISSUER_NAME) == issuer;
+            let is_answer = |it: ObjectMeta| issuer.is_some_and(|issuer| is_issued_by(&it, issuer));
             if self
                 .secret_metadata(&name)
                 .await
@@ -264,12 +264,18 @@ fn in_the_way(error: BackendError) -> BackendError {
     }
 }
 
+/// True if cert-manager has noted this issuer on a Secret. An Issuer and a ClusterIssuer may have the same name.
+fn is_issued_by(secret: &ObjectMeta, issuer: &IssuerRef) -> bool {
+    let noted = |key: &str| secret.annotations.as_ref()?.get(key);
+    noted("cert-manager.io/issuer-name") == Some(&issuer.name)
+        && noted("cert-manager.io/issuer-kind") == Some(&issuer.kind)
+        && noted("cert-manager.io/issuer-group") == Some(&issuer.group)
+}
+
 fn version(metadata: &ObjectMeta) -> (&Option<String>, &Option<String>) {
     (&metadata.uid, &metadata.resource_version)
 }
 
 const READ_AGAIN_AFTER: Duration = Duration::from_secs(10);
-/// Annotation that cert-manager gives its Secrets.
-const ISSUER_NAME: &str = "cert-manager.io/issuer-name";
 const NO_CERT_MANAGER: &str =
     "the cluster does not know Certificates; install cert-manager, or remove spec.tls.issuerRef";

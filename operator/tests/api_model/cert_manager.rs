@@ -1,4 +1,4 @@
-//! cert-manager, with a CA for each issuer's name. It answers new and changed Certificates, and renews when a third of the
+//! cert-manager, with a CA for each issuer. It answers new and changed Certificates, and renews when a third of the
 //! lifetime is left.
 
 use std::collections::BTreeMap;
@@ -52,14 +52,16 @@ fn answer(spec: &Value, now: i64) -> Value {
     let mut params = CertificateParams::new(names.unwrap_or_default()).unwrap();
     params.not_before = OffsetDateTime::from_unix_timestamp(now).unwrap();
     params.not_after = OffsetDateTime::from_unix_timestamp(now + lifetime).unwrap();
-    let issuer = spec["issuerRef"]["name"].as_str().unwrap();
+    let issuer = &spec["issuerRef"];
     let (key, ca) = (
         KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap(),
-        ca_of(issuer),
+        ca_of(&issuer.to_string()),
     );
     let certificate = params.signed_by(&key, &ca).unwrap();
     let notes = json!({
-        "cert-manager.io/issuer-name": issuer, "answers": spec.to_string(), "renew-at": (now + lifetime * 2 / 3).to_string(),
+        "cert-manager.io/issuer-name": issuer["name"], "cert-manager.io/issuer-kind": issuer["kind"],
+        "cert-manager.io/issuer-group": issuer["group"],
+        "answers": spec.to_string(), "renew-at": (now + lifetime * 2 / 3).to_string(),
     });
     let encode = |pem: String| BASE64_STANDARD.encode(pem);
     json!({

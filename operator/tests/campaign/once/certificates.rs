@@ -268,6 +268,22 @@ fn cert_manager_is_waited_for_and_its_renewals_are_taken_up() {
 }
 
 #[test]
+fn an_issuer_of_the_same_name_is_another_issuer() {
+    play(async || {
+        let tls = json!({"issuerRef": {"name": "corporate"}, "clientGracePeriod": "5s"});
+        let mut sim = running(with_tls(tls)).await;
+        for (field, value) in [("kind", "ClusterIssuer"), ("group", "example.com")] {
+            let before = sim.tls()["trusted"].clone();
+            sim.edit_before_cert_manager_answers(|tls| tls["issuerRef"][field] = json!(value))
+                .await?;
+            let after = sim.tls()["trusted"].clone();
+            assert!(after != before && after[1].is_null(), "{field}: {after}");
+        }
+        Ok(())
+    });
+}
+
+#[test]
 fn an_issuer_that_never_answers_holds_up_nothing_else() {
     play(async || {
         let mut sim = running(with_tls(json!({}))).await;
@@ -283,6 +299,18 @@ fn an_issuer_that_never_answers_holds_up_nothing_else() {
 }
 
 impl Sim {
+    /// Edits `spec.tls`, and runs until all is done. The operator reads cert-manager's Secrets while they are still the old ones.
+    async fn edit_before_cert_manager_answers(
+        &mut self,
+        change: impl FnOnce(&mut Value),
+    ) -> Result<(), String> {
+        self.world.lock().cert_manager_is_down = true;
+        self.edit(|spec| change(&mut spec["tls"]));
+        self.steps(10).await?;
+        self.world.lock().cert_manager_is_down = false;
+        self.converge().await
+    }
+
     /// Changes the bytes of a file in one of the Secrets, and lets a new operator find that. Returns true if it writes the file anew.
     async fn damage(
         &mut self,

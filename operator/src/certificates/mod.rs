@@ -9,7 +9,7 @@ mod pem;
 mod review;
 mod shelves;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
 
@@ -41,6 +41,8 @@ pub struct Store {
     pub requests: BTreeMap<Holder, Request>,
     /// The certificates that it has issued.
     pub offers: BTreeMap<Holder, Offer>,
+    /// The holders whose current request it has not answered. Their offers are older ones, which serve until then.
+    pub unanswered: BTreeSet<Holder>,
     /// The operator's side of TLS, made from the members' shelf.
     identity: Option<Arc<ClientConfig>>,
 }

@@ -257,7 +257,9 @@ impl Review<'_> {
         let is_fresh = |it: &Offer| self.left(&it.leaf) > span(&it.leaf) / 3;
         let late = self.holders.keys().copied();
         let late: Vec<Holder> = late
-            .filter(|it| !self.offer(*it).is_some_and(is_fresh))
+            .filter(|it| {
+                self.store.unanswered.contains(it) || !self.offer(*it).is_some_and(is_fresh)
+            })
             .collect();
         if self.cluster.tls.issuer.is_some() && !late.is_empty() {
             return Some(Awaited::CertManager(late));

@@ -3,7 +3,7 @@
 //! Secrets are not watched, because that takes the right to read all of them. They are read once, and again only before a step that
 //! relies on them, when the ensemble's object was edited, and now and then while the ensemble is not ready.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use k8s_openapi::api::core::v1::{Pod, Secret};
@@ -190,7 +190,10 @@ impl<M: Members> KubernetesBackend<'_, M> {
 
     async fn read_requests(&mut self) -> Result<(), BackendError> {
         let (mut requests, mut offers) = (BTreeMap::new(), BTreeMap::new());
+        let mut unanswered = BTreeSet::new();
+        // Certificates are read before their Secrets, so the Secret of one that is ready holds the answer.
         for (holder, certificate) in self.list_certificates().await? {
+            unanswered.extend((!certificate.is_ready()).then_some(holder));
             requests.extend(certificate.request().map(|it| (holder, it)));
             let name = certificate.name_any();
             let issuer = self.cluster.tls.issuer.as_ref();
@@ -207,7 +210,7 @@ impl<M: Members> KubernetesBackend<'_, M> {
             }
         }
         let store = &mut self.memory.vault.store;
-        (store.requests, store.offers) = (requests, offers);
+        (store.requests, store.offers, store.unanswered) = (requests, offers, unanswered);
         Ok(())
     }
 

@@ -22,6 +22,11 @@ impl World {
         let all: Vec<(Key, Arc<Value>)> = all.map(|(key, it)| (key.clone(), it.clone())).collect();
         let now = self.store.now.as_second();
         for (key, certificate) in all {
+            let generation = &certificate["metadata"]["generation"];
+            let ready =
+                json!({"type": "Ready", "status": "True", "observedGeneration": generation});
+            self.store
+                .edit(&key, |it| it["status"] = json!({"conditions": [ready]}));
             let spec = &certificate["spec"];
             let key = Key::new(
                 "secrets",

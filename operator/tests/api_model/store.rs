@@ -488,14 +488,25 @@ fn record_key(key: &Key, subresource: Option<&str>) -> Key {
 fn has_generation(resource: &str) -> bool {
     matches!(
         resource,
-        CUSTOM | "pods" | "poddisruptionbudgets" | "networkpolicies" | "deployments"
+        CUSTOM
+            | "pods"
+            | "poddisruptionbudgets"
+            | "networkpolicies"
+            | "deployments"
+            | "certificates"
     )
 }
 
 fn has_status(resource: &str) -> bool {
     matches!(
         resource,
-        CUSTOM | "pods" | "poddisruptionbudgets" | "persistentvolumeclaims" | "services" | "nodes"
+        CUSTOM
+            | "pods"
+            | "poddisruptionbudgets"
+            | "persistentvolumeclaims"
+            | "services"
+            | "nodes"
+            | "certificates"
     )
 }
 

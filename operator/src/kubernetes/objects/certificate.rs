@@ -17,6 +17,8 @@ use crate::wanted::cluster::Cluster;
 pub(crate) struct Certificate {
     metadata: ObjectMeta,
     spec: Value,
+    #[serde(default, skip_serializing)]
+    status: Value,
 }
 
 impl Certificate {
@@ -43,7 +45,21 @@ impl Certificate {
             spec["dnsNames"] = json!(request.names);
         }
         let metadata = Scope { ensemble, cluster }.metadata(name);
-        Self { metadata, spec }
+        Self {
+            metadata,
+            spec,
+            status: Value::Null,
+        }
+    }
+
+    /// True if cert-manager has seen the current spec, and says that the Secret matches it.
+    pub(crate) fn is_ready(&self) -> bool {
+        let mut conditions = self.status["conditions"].as_array().into_iter().flatten();
+        conditions.any(|it| {
+            it["type"] == "Ready"
+                && it["status"] == "True"
+                && it["observedGeneration"].as_i64() == self.metadata.generation
+        })
     }
 
     /// The request that it makes; `None` if somebody has removed a part of it.

@@ -284,6 +284,18 @@ fn an_issuer_of_the_same_name_is_another_issuer() {
 }
 
 #[test]
+fn a_shorter_lifetime_is_taken_up_when_cert_manager_has_answered() {
+    play(async || {
+        let mut sim = running(with_tls(json!({"issuerRef": {"name": "corporate"}}))).await;
+        let before = sim.tls()["certificatesExpireAt"].clone();
+        sim.edit_before_cert_manager_answers(|tls| tls["certificateLifetime"] = json!("30h"))
+            .await?;
+        assert!(sim.tls()["certificatesExpireAt"].as_str() < before.as_str());
+        Ok(())
+    });
+}
+
+#[test]
 fn an_issuer_that_never_answers_holds_up_nothing_else() {
     play(async || {
         let mut sim = running(with_tls(json!({}))).await;

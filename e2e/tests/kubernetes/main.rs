@@ -11,6 +11,7 @@
 
 mod admission;
 mod alerts;
+mod cert_manager;
 mod crash;
 mod drain;
 mod install;

@@ -90,12 +90,17 @@ fn an_ensemble_that_accepts_only_tls_is_ready_and_grows() -> Result<()> {
     stage.passed()
 }
 
-fn tls(seen: &Seen) -> &Value {
+pub(crate) fn tls(seen: &Seen) -> &Value {
     &seen.0["status"]["tls"]
 }
 
 /// Patches `spec.tls` under load, checks the pause of writes, and returns `status.tls` once all is done.
-fn change(ensemble: &Ensemble<'_>, load: &Load<'_>, name: &str, patch: &Value) -> Result<Value> {
+pub(crate) fn change(
+    ensemble: &Ensemble<'_>,
+    load: &Load<'_>,
+    name: &str,
+    patch: &Value,
+) -> Result<Value> {
     let (from, begin) = (load.now_ms()?, Instant::now());
     ensemble.patch(&json!({ "tls": patch }))?;
     let done = |seen: &Seen| {

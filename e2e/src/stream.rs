@@ -1,6 +1,5 @@
 //! A client's socket, with or without TLS. It may be blocking or not.
 
-use std::collections::VecDeque;
 use std::io::{self, ErrorKind, Read, Write};
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -18,11 +17,8 @@ pub struct Stream<S> {
 #[derive(Debug)]
 struct Tls {
     connection: ClientConnection,
-    /// For reading the socket. rustls would read 4 kB at a time.
-    records: Vec<u8>,
-    /// True if the last read has filled `records`.
+    /// True if the last read of the socket has filled the buffer.
     was_full: bool,
-    plain: VecDeque<u8>,
     /// The plain bytes that are encrypted, but not yet taken by the socket.
     sealed: usize,
 }
@@ -39,9 +35,7 @@ impl<S: Read + Write> Stream<S> {
         }
         let tls = Tls {
             connection,
-            records: vec![0; 16 << 10],
             was_full: false,
-            plain: VecDeque::new(),
             sealed: 0,
         };
         Ok(Self {
@@ -62,7 +56,7 @@ impl<S: Read + Write> Stream<S> {
     pub(crate) fn may_have_more(&self) -> bool {
         self.tls
             .as_ref()
-            .is_some_and(|tls| tls.was_full || !tls.plain.is_empty())
+            .is_some_and(|tls| tls.was_full || !tls.connection.wants_read())
     }
 }
 
@@ -71,26 +65,16 @@ impl<S: Read> Read for Stream<S> {
         let Some(tls) = &mut self.tls else {
             return self.socket.read(buffer);
         };
-        while tls.plain.is_empty() {
-            let len = self.socket.read(&mut tls.records)?;
-            if len == 0 {
+        while tls.connection.wants_read() {
+            let mut socket = Plainly(&mut self.socket, &mut tls.was_full);
+            if tls.connection.read_tls(&mut socket)? == 0 {
                 return Ok(0);
             }
-            tls.was_full = len == tls.records.len();
-            let mut records = &tls.records[..len];
-            while !records.is_empty() && tls.connection.read_tls(&mut records)? > 0 {
-                let state = tls
-                    .connection
-                    .process_new_packets()
-                    .map_err(|error| io::Error::new(ErrorKind::InvalidData, error))?;
-                let mut arrived = tls
-                    .connection
-                    .reader()
-                    .take(state.plaintext_bytes_to_read() as u64);
-                io::copy(&mut arrived, &mut tls.plain)?;
-            }
+            tls.connection
+                .process_new_packets()
+                .map_err(|error| io::Error::new(ErrorKind::InvalidData, error))?;
         }
-        tls.plain.read(buffer)
+        tls.connection.reader().read(buffer)
     }
 }
 
@@ -104,12 +88,34 @@ impl<S: Write> Write for Stream<S> {
             tls.sealed = tls.connection.writer().write(bytes)?;
         }
         while tls.connection.wants_write() {
-            tls.connection.write_tls(&mut self.socket)?;
+            tls.connection
+                .write_tls(&mut Plainly(&mut self.socket, &mut tls.was_full))?;
         }
         Ok(std::mem::take(&mut tls.sealed))
     }
 
     fn flush(&mut self) -> io::Result<()> {
         self.socket.flush()
+    }
+}
+
+/// Lets rustls use a socket with the same system calls as a plain load, and notes if a read fills the buffer.
+struct Plainly<'a, S>(&'a mut S, &'a mut bool);
+
+impl<S: Read> Read for Plainly<'_, S> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        self.0
+            .read(buffer)
+            .inspect(|len| *self.1 = *len == buffer.len())
+    }
+}
+
+impl<S: Write> Write for Plainly<'_, S> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.0.write(bytes)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.0.flush()
     }
 }

@@ -17,6 +17,8 @@ use crate::mix::{Frames, Mix, OwnNode};
 use crate::stream::Stream;
 
 const SESSION_TIMEOUT: Duration = Duration::from_secs(30);
+/// The steps in which replies are counted.
+pub const SLICE: Duration = Duration::from_millis(100);
 const READ_SIZE: usize = 16 << 10;
 
 /// A load: the requests and the number of connections.
@@ -39,6 +41,8 @@ pub struct Measured {
     pub rate: f64,
     /// Number of replies in the worst second.
     pub worst_second: u64,
+    /// Number of replies in each [`SLICE`].
+    pub slices: Vec<u64>,
     /// Latencies of all replies.
     pub latency: Histogram,
     /// Number of replies.
@@ -219,8 +223,8 @@ struct Run {
     end: u64,
     outstanding: usize,
     latency: Histogram,
-    /// Number of replies in each second of the measurement.
-    seconds: Vec<u64>,
+    /// Number of replies in each [`SLICE`] of the measurement.
+    slices: Vec<u64>,
 }
 
 impl Run {
@@ -242,7 +246,7 @@ impl Run {
             end: 0,
             outstanding: load.connections * load.depth,
             latency: Histogram::default(),
-            seconds: Vec::new(),
+            slices: Vec::new(),
         };
         for connection in &mut run.connections {
             let now = run.start.elapsed().as_nanos() as u64;
@@ -268,11 +272,11 @@ impl Run {
             match self.phase {
                 Phase::WarmUp => {}
                 Phase::Measure => {
-                    let second = ((now - self.begin) / 1_000_000_000) as usize;
-                    if self.seconds.len() <= second {
-                        self.seconds.resize(second + 1, 0);
+                    let slice = ((now - self.begin) / SLICE.as_nanos() as u64) as usize;
+                    if self.slices.len() <= slice {
+                        self.slices.resize(slice + 1, 0);
                     }
-                    self.seconds[second] += count;
+                    self.slices[slice] += count;
                 }
                 Phase::Drain => self.outstanding -= count as usize,
             }
@@ -288,12 +292,18 @@ impl Run {
         }
         let operations = self.latency.total();
         let rate = operations as f64 / ((self.end - self.begin) as f64 / 1e9);
-        // A stall at the end leaves seconds without an entry.
-        self.seconds.resize(time.as_secs().max(1) as usize, 0);
-        let worst_second = self.seconds.iter().min().copied().unwrap_or_default();
+        // A stall at the end leaves slices without an entry.
+        let per_second = 1000 / SLICE.as_millis() as usize;
+        self.slices
+            .resize(per_second * time.as_secs().max(1) as usize, 0);
+        let seconds = self
+            .slices
+            .chunks(per_second)
+            .map(|second| second.iter().sum());
         Ok(Measured {
             rate,
-            worst_second,
+            worst_second: seconds.min().unwrap_or_default(),
+            slices: self.slices,
             operations,
             latency: self.latency,
         })

@@ -1,13 +1,17 @@
-//! The cost of metrics for Prometheus. Throughput varies by more than scrapes cost, so their CPU time is measured, too.
+//! The cost of metrics for Prometheus.
+//!
+//! Two runs of a load differ by far more than scrapes cost. So this scrapes in random slices of one long run, and compares them with
+//! the other slices. Their difference is the number of replies that one scrape of all servers costs.
 
 use std::io::{Read, Write};
 use std::net::TcpStream;
-use std::sync::mpsc::{self, RecvTimeoutError};
-use std::time::Duration;
+use std::sync::OnceLock;
+use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
 
 use e2e::config::{free_port, loopback};
+use e2e::load::{self, SLICE};
 use e2e::mix;
 use e2e::servers::Ensemble;
 
@@ -31,38 +35,70 @@ pub(crate) fn measure(args: &Args) -> Result<Sample> {
     }
     ensemble.start_all()?;
     setup::fill(&ensemble, 0)?;
-    let rate = || {
-        Ok::<_, anyhow::Error>(
-            loads::measure(args, &ensemble, &MODERATE, &mix::keys(), args.seconds)?[0].1,
-        )
-    };
     let scrape_all = || ports.into_iter().try_for_each(scrape);
-    let before = rate()?;
-    let (stop, stopped) = mpsc::channel::<()>();
-    let scraped = std::thread::scope(|scope| {
-        let scraper = scope.spawn(move || {
-            while stopped.recv_timeout(Duration::from_secs(1)) == Err(RecvTimeoutError::Timeout) {
+    let (warm_up, time) = (
+        Duration::from_secs(args.warm_up),
+        Duration::from_secs(10 * args.seconds),
+    );
+    let is_scraped: Vec<bool> = (0..time.div_duration_f64(SLICE) as usize)
+        .map(|_| fastrand::bool())
+        .collect();
+    let (addresses, began) = (setup::followers_first(&ensemble)?, OnceLock::new());
+    let measured = std::thread::scope(|scope| {
+        let scraper = scope.spawn(|| {
+            let began: &Instant = began.wait();
+            for (slice, _) in (0..).zip(&is_scraped).filter(|(_, is)| **is) {
+                std::thread::sleep(
+                    (*began + slice * SLICE).saturating_duration_since(Instant::now()),
+                );
                 scrape_all()?;
             }
             anyhow::Ok(())
         });
-        let rate = rate();
-        drop(stop);
-        scraper.join().expect("scraping does not panic").and(rate)
+        let begin = || began.get_or_init(Instant::now);
+        let measured = load::run(&MODERATE, &mix::keys(), &addresses, warm_up, time, || {
+            begin();
+            Ok(())
+        });
+        // If the load has failed early, the scraper still waits.
+        begin();
+        scraper
+            .join()
+            .expect("scraping does not panic")
+            .and(measured)
     })?;
-    let after = rate()?;
+    let [(with, with_variance), (without, without_variance)] = [true, false].map(|wanted| {
+        let slices = measured
+            .slices
+            .iter()
+            .zip(&is_scraped)
+            .filter(|(_, is)| **is == wanted);
+        mean(&slices.map(|(count, _)| *count as f64).collect::<Vec<_>>())
+    });
+    let percent_of_second = |replies: f64| 100.0 * replies * SLICE.as_secs_f64() / without;
     let cpu_before = loads::cpu_us(&ensemble)?;
     (0..SCRAPES).try_for_each(|_| scrape_all())?;
     let cpu_us = (loads::cpu_us(&ensemble)? - cpu_before) / SCRAPES as f64;
     ensemble.passed()?;
     Ok(vec![
         (
-            "ops/s, scraped to not, %",
-            200.0 * scraped / (before + after),
+            "ops/s lost to a scrape each second, %",
+            percent_of_second(without - with),
         ),
-        ("ops/s, last to first without, %", 100.0 * after / before),
+        (
+            "its standard error, %",
+            percent_of_second((with_variance + without_variance).sqrt()),
+        ),
         ("CPU µs to scrape all three", cpu_us),
     ])
+}
+
+/// The mean, and the variance of that mean.
+fn mean(values: &[f64]) -> (f64, f64) {
+    let count = values.len() as f64;
+    let mean = values.iter().sum::<f64>() / count;
+    let squares: f64 = values.iter().map(|value| (value - mean).powi(2)).sum();
+    (mean, squares / (count - 1.0) / count)
 }
 
 fn scrape(port: u16) -> Result<()> {

@@ -16,6 +16,7 @@ use node_core::zxid::Zxid;
 
 use super::storm::raise_limit;
 use crate::client::{Client, Request, connect_frame, flags};
+use crate::secure::Protection;
 
 pub(super) const SESSION_TIMEOUT: Duration = Duration::from_secs(10);
 /// The members' port for metrics.
@@ -395,7 +396,11 @@ pub fn deaf_watchers(addresses: &[SocketAddr]) -> Result<String> {
 /// Opens connections to each port that send only half of a handshake.
 pub fn half_words(addresses: &[SocketAddr]) -> Result<String> {
     raise_limit(5_000)?;
-    let hello = connect_frame(None, SESSION_TIMEOUT);
+    let hello = match Protection::chosen() {
+        Protection::Plain => connect_frame(None, SESSION_TIMEOUT).to_vec(),
+        // A record with a ClientHello of 508 bytes.
+        _ => [&[0x16, 3, 1, 2, 0, 1, 0, 1, 0xfc, 3, 3][..], &[7; 506]].concat(),
+    };
     let mut open = Vec::new();
     for address in addresses {
         for port in [address.port(), 2888, 3888, METRICS_PORT] {

@@ -32,8 +32,10 @@ pub struct Gate {
     steps: Steps,
     /// Maximum time for a caller to get in.
     timeout: Duration,
-    /// The last lookup of each host. Its lock is held while the next one runs.
-    hosts: Mutex<HashMap<String, Arc<tokio::sync::Mutex<Option<Lookup>>>>>,
+    /// When each host was last looked up. Its lock is held while the next lookup runs.
+    hosts: Mutex<HashMap<String, Arc<tokio::sync::Mutex<Option<Instant>>>>>,
+    /// The addresses that were found. They can be read meanwhile.
+    resolved: Mutex<HashMap<String, Vec<IpAddr>>>,
     /// The address from which each server last got in, by the low byte of its id.
     familiar: Mutex<HashMap<u8, IpAddr>>,
 }
@@ -58,11 +60,6 @@ pub(super) struct Admitted<G> {
     pub(super) rest: BytesMut,
 }
 
-struct Lookup {
-    at: Instant,
-    addresses: Vec<IpAddr>,
-}
-
 impl Gate {
     /// A gate for the members in the status of `shared`, and for callers from `allowed`.
     #[must_use]
@@ -73,6 +70,7 @@ impl Gate {
             steps: Steps::new(2),
             timeout,
             hosts: Mutex::default(),
+            resolved: Mutex::default(),
             familiar: Mutex::default(),
         })
     }
@@ -127,15 +125,54 @@ impl Gate {
         }
     }
 
-    /// The addresses of servers, as far as they are known without a lookup.
-    fn server_addresses(&self) -> Vec<IpAddr> {
+    /// Begins to look up the hosts of all members. A server with a new address would otherwise be a stranger until it has got in.
+    fn look_up_members(self: &Arc<Self>) {
+        for host in self.listed_hosts() {
+            let last = self.hosts.lock().entry(host.clone()).or_default().clone();
+            let Ok(mut last) = last.try_lock_owned() else {
+                continue;
+            };
+            if last.is_none_or(|at| at.elapsed() >= limits::LOOKUP_PAUSE) {
+                let gate = self.clone();
+                tokio::task::spawn_blocking(move || gate.look_up(host, &mut last));
+            }
+        }
+    }
+
+    /// Asks the system, and blocks meanwhile.
+    fn look_up(&self, host: String, last: &mut Option<Instant>) {
+        let found = (&*host, 0).to_socket_addrs();
+        let found =
+            found.inspect_err(|error| tracing::debug!(host, %error, "cannot look up a server"));
+        let addresses = found.into_iter().flatten().map(|it| it.ip().to_canonical());
+        self.resolved.lock().insert(host, addresses.collect());
+        *last = Some(Instant::now());
+    }
+
+    fn listed_hosts(&self) -> Vec<String> {
         let configs = self.shared.status.lock().configs.clone();
         let members = configs.iter().flat_map(|config| config.members());
         let listed = members.flat_map(|(_, member)| &member.addresses);
-        let literal = listed.filter_map(|address| address.host.parse().ok());
-        literal
-            .chain(self.familiar.lock().values().copied())
-            .collect()
+        listed.map(|address| address.host.clone()).collect()
+    }
+
+    /// The addresses of a host, as far as they are known without a lookup.
+    fn known_addresses(&self, host: &str) -> Vec<IpAddr> {
+        match host.parse::<IpAddr>() {
+            Ok(literal) => vec![literal.to_canonical()],
+            Err(_) => self.resolved.lock().get(host).cloned().unwrap_or_default(),
+        }
+    }
+
+    /// The same for all servers.
+    fn server_addresses(&self) -> Vec<IpAddr> {
+        let hosts = self.listed_hosts();
+        let mut all: Vec<_> = hosts
+            .iter()
+            .flat_map(|host| self.known_addresses(host))
+            .collect();
+        all.extend(self.familiar.lock().values());
+        all
     }
 
     async fn check<G: Greeting>(
@@ -144,6 +181,9 @@ impl Gate {
         from: SocketAddr,
     ) -> Option<Admitted<G>> {
         let is_stranger = !self.server_addresses().contains(&from.ip());
+        if is_stranger {
+            self.look_up_members();
+        }
         let mut wire = match Wire::accept(&self.shared, stream, is_stranger).await {
             Err(error) if error.kind() == ErrorKind::InvalidData => {
                 return self.report(Limit::Tls, &format!("{from}: {error}"));
@@ -234,11 +274,9 @@ impl Gate {
     }
 
     fn is_listed(&self, host: &str) -> bool {
-        let configs = self.shared.status.lock().configs.clone();
-        let members = configs.iter().flat_map(|config| config.members());
-        members
-            .flat_map(|(_, member)| &member.addresses)
-            .any(|address| address.host.eq_ignore_ascii_case(host))
+        self.listed_hosts()
+            .iter()
+            .any(|it| it.eq_ignore_ascii_case(host))
     }
 
     fn report<T>(&self, limit: Limit, who: &str) -> Option<T> {
@@ -250,7 +288,7 @@ impl Gate {
         self.report(Limit::UnknownServer, who)
     }
 
-    async fn admits(&self, id: ServerId, from: IpAddr) -> bool {
+    async fn admits(self: &Arc<Self>, id: ServerId, from: IpAddr) -> bool {
         if self.allowed.networks.iter().any(|it| it.contains(from)) {
             return true;
         }
@@ -288,34 +326,20 @@ impl Gate {
     }
 
     /// True if a host has this address. It may have got it a moment ago, as a pod does at each start.
-    async fn has_address(&self, host: String, address: IpAddr) -> bool {
-        if let Ok(literal) = host.parse::<IpAddr>() {
-            return literal.to_canonical() == address;
+    async fn has_address(self: &Arc<Self>, host: String, address: IpAddr) -> bool {
+        let has = || self.known_addresses(&host).contains(&address);
+        if host.parse::<IpAddr>().is_ok() {
+            return has();
         }
         let last = self.hosts.lock().entry(host.clone()).or_default().clone();
         let mut last = last.lock_owned().await;
-        if let Some(Lookup { at, addresses }) = &*last {
-            let has = addresses.contains(&address);
-            if at.elapsed() < limits::LOOKUP_PAUSE || has && at.elapsed() < limits::LOOKUP_KEPT {
-                return has;
-            }
+        let counts = |age| age < limits::LOOKUP_PAUSE || has() && age < limits::LOOKUP_KEPT;
+        if last.is_some_and(|at| counts(at.elapsed())) {
+            return has();
         }
         // The lock goes with the lookup, which runs on even if the caller is pushed out.
-        let look_up = move || last.insert(Lookup::of(&host)).addresses.contains(&address);
-        tokio::task::spawn_blocking(look_up).await.unwrap_or(false)
-    }
-}
-
-impl Lookup {
-    /// Asks the system, and blocks meanwhile.
-    fn of(host: &str) -> Self {
-        let found = (host, 0).to_socket_addrs();
-        let found =
-            found.inspect_err(|error| tracing::debug!(host, %error, "cannot look up a server"));
-        let addresses = found.into_iter().flatten();
-        Self {
-            addresses: addresses.map(|it| it.ip().to_canonical()).collect(),
-            at: Instant::now(),
-        }
+        let (gate, host) = (self.clone(), host.clone());
+        let look_up = tokio::task::spawn_blocking(move || gate.look_up(host, &mut last));
+        look_up.await.is_ok() && has()
     }
 }

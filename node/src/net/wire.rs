@@ -31,7 +31,7 @@ impl<T: AsyncRead + AsyncWrite + Send + Unpin> Stream for T {}
 
 impl Wire {
     /// Does the handshake with a caller, if the port and the caller's first byte ask for one. Only a caller that `is_stranger` waits in line
-    /// for it, so that others cannot keep a server out.
+    /// for it, so a known server does not wait behind a flood.
     pub(super) async fn accept(
         shared: &Shared,
         stream: TcpStream,

@@ -126,23 +126,37 @@ fn servers_on_secondary_addresses_get_in() {
         (1..=3).for_each(|id| ensemble.wait_until_serving(id));
     }
 }
-// Append to node/tests/members/gate.rs.
 
-/// The member's greeting is late, as after a lost packet.
+/// The member's greeting is late, as after a lost packet. A name is looked up when the first stranger calls.
 #[test]
 fn strangers_push_no_member_out_of_a_server_that_has_just_started() {
-    let mut ensemble = Ensemble::prepared(3);
-    ensemble.configure(1, "quorum.allowFrom=\n");
-    ensemble.run(1);
-    let port = ensemble.election_address(1);
-    crate::ensemble::wait("the port", || TcpStream::connect(&port).is_ok());
-    let mut member = call(HOME, &port);
-    let _silent: Vec<_> = (1..=70)
-        .map(|n| call(Ipv4Addr::new(127, 0, 2, n), &port))
-        .collect();
-    member
-        .set_read_timeout(Some(Duration::from_millis(500)))
-        .unwrap();
-    let read = member.read(&mut [0]).map_err(|error| error.kind());
-    assert_eq!(read, Err(std::io::ErrorKind::WouldBlock), "pushed out");
+    for host in ["127.0.0.1", "localhost"] {
+        let mut ensemble = Ensemble::prepared(3);
+        ensemble.edit(1, |text| {
+            let text = text.replace("=127.0.0.1:", &format!("={host}:"));
+            text.replace(&format!("server.1={host}:"), "server.1=127.0.3.1:")
+                + "quorum.allowFrom=\n"
+        });
+        ensemble.run(1);
+        let port = ensemble
+            .election_address(1)
+            .replace("127.0.0.1", "127.0.3.1");
+        crate::ensemble::wait("the port", || TcpStream::connect(&port).is_ok());
+        let stays = || {
+            let mut member = call(HOME, &port);
+            let _silent: Vec<_> = (1..=70)
+                .map(|n| call(Ipv4Addr::new(127, 0, 2, n), &port))
+                .collect();
+            member
+                .set_read_timeout(Some(Duration::from_millis(500)))
+                .unwrap();
+            member
+                .read(&mut [0])
+                .is_err_and(|error| error.kind() == std::io::ErrorKind::WouldBlock)
+        };
+        assert!(
+            stays() || host == "localhost" && (0..5).any(|_| stays()),
+            "{host} is pushed out"
+        );
+    }
 }

@@ -120,7 +120,14 @@ pub(crate) async fn open_client_ports(
     }
     if let Some(admin) = &shared.config.admin {
         let listener = open(&admin.address, "AdminServer's").await?;
-        let serve = admin_port::serve(listener, admin.clone(), shared.clone(), report.clone());
+        tracing::info!(address = %listener.local_addr()?, "AdminServer's port open");
+        let serve = admin_port::serve(
+            listener,
+            admin.clone(),
+            shared.clone(),
+            report.clone(),
+            numbers,
+        );
         acceptors.spawn_on(serve, workers);
     }
     Ok(())

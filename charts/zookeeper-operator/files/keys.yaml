@@ -36,6 +36,7 @@ known:
 - admin.needClientAuth
 - admin.portUnification
 - admin.rateLimiterIntervalInMS
+- admin.restore.enabled
 - admin.serverAddress
 - admin.serverPort
 - admin.snapshot.enabled

@@ -1,28 +1,21 @@
-//! Follows the procedure of docs/operations.md for restoring an ensemble from the AdminServer's snapshot.
+//! Follows the procedures of docs/operations.md for restoring an ensemble from the AdminServer's snapshot.
 
 use std::fs;
 use std::io::{Read, Write};
 use std::net::TcpStream;
 
 use anyhow::{Context, Result, ensure};
+use e2e::check;
 use e2e::client::{Client, Request};
-use e2e::config::{free_port, loopback};
+use e2e::config::{Role, free_port, loopback};
 use e2e::servers::{Ensemble, Kind, MAX_WAIT, Spec};
 use node_core::proto::data::Acl;
 
 #[test]
 fn a_downloaded_snapshot_starts_another_ensemble() -> Result<()> {
     let _alone = crate::alone("restoring from a snapshot of the AdminServer");
-    let port = free_port()?;
     let mut old = Ensemble::prepare(&Spec::new(Kind::Ours, 3, 0))?;
-    let path = old.server(1).data_dir().with_file_name("zoo.cfg");
-    let admin = format!(
-        "admin.enableServer=true\nadmin.serverAddress=127.0.0.1\nadmin.serverPort={port}\n"
-    );
-    fs::write(
-        &path,
-        fs::read_to_string(&path)?.replace("admin.enableServer=false\n", &admin),
-    )?;
+    let port = with_admin_server(&mut old, 1)?;
     old.start_all()?;
     let create = |path| Request::create(path, b"kept", &[Acl::open()], 0);
     let mut client = Client::connect(old.server(1).address(), MAX_WAIT)?;
@@ -48,6 +41,67 @@ fn a_downloaded_snapshot_starts_another_ensemble() -> Result<()> {
         ensure!(client.call(&Request::get("/later"))?.data()?.1.czxid > stat.czxid);
     }
     new.passed()
+}
+
+#[test]
+fn a_server_of_apache_follows_a_restore() -> Result<()> {
+    let _alone = crate::alone("restore, with an observer of Apache's");
+    let mut members = vec![(Kind::Ours, Role::Voter); 3];
+    members.push((Kind::Apache, Role::Observer));
+    let mut ensemble = Ensemble::prepare(&Spec::mixed(members))?;
+    let port = with_admin_server(&mut ensemble, 1)?;
+    ensemble.start_all()?;
+    let mut client = Client::connect(ensemble.server(1).address(), MAX_WAIT)?;
+    let create = |path, flags| Request::create(path, b"kept", &[Acl::open()], flags);
+    let (first, second) = ("/queue/0000000000", "/queue/0000000001");
+    let set = Request::set(first, b"set", -1);
+    client.pipeline(&[
+        create("/queue", 0),
+        create("/queue/", 2),
+        create("/queue/", 2),
+        set.clone(),
+        set,
+        Request::delete(second),
+    ])?;
+    let (_, snapshot) = download(port)?;
+    client.pipeline(&[
+        Request::delete(first),
+        Request::delete("/queue"),
+        create("/later", 0),
+    ])?;
+
+    let (mut stream, mut answer) = (TcpStream::connect(loopback(port))?, String::new());
+    let length = snapshot.len();
+    write!(
+        stream,
+        "POST /commands/restore HTTP/1.0\r\nAuthorization: ip\r\nContent-Length: {length}\r\n\r\n"
+    )?;
+    stream.write_all(&snapshot)?;
+    stream.read_to_string(&mut answer)?;
+    ensure!(answer.starts_with("HTTP/1.0 200"), "{answer}");
+    check::equal_trees(&ensemble.addresses())?;
+    let mut client = Client::connect(ensemble.server(4).address(), MAX_WAIT)?;
+    ensure!(client.call(&Request::get(first))?.data()?.1.version == 2);
+    ensure!(client.call(&Request::get("/later"))?.data().is_err());
+    // Clients see two creations and one deletion.
+    ensure!(client.call(&Request::get("/queue"))?.data()?.1.cversion == 3);
+    ensemble.passed()
+}
+
+/// Turns on the AdminServer of a server, and returns its port.
+fn with_admin_server(ensemble: &mut Ensemble, id: u32) -> Result<u16> {
+    let (port, path) = (
+        free_port()?,
+        ensemble.server(id).data_dir().with_file_name("zoo.cfg"),
+    );
+    let admin = format!(
+        "admin.enableServer=true\nadmin.serverAddress=127.0.0.1\nadmin.serverPort={port}\n"
+    );
+    fs::write(
+        &path,
+        fs::read_to_string(&path)?.replace("admin.enableServer=false\n", &admin),
+    )?;
+    Ok(port)
 }
 
 /// The snapshot's name and content.

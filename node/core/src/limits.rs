@@ -157,6 +157,12 @@ pub const LISTED_BYTES: usize = 16 * 1024 * 1024;
 /// The most bytes of large answers that the AdminServer keeps for callers who have not read them yet.
 pub const ADMIN_UNREAD_BYTES: usize = 64 * 1024 * 1024;
 
+/// The largest snapshot that the AdminServer restores. Its tree is in memory beside the server's own.
+pub const RESTORE_BYTES: u64 = 8 << 30;
+
+/// The writes of a restore that wait for their commits at a time, in bytes.
+pub const RESTORE_BATCH_BYTES: usize = 128 * 1024;
+
 /// The most bytes of the audit log that may wait to be written. Further lines are dropped and counted.
 pub const AUDIT_BYTES: usize = 16 * 1024 * 1024;
 

@@ -1,6 +1,8 @@
 //! A leader's answers do not depend on how many of its proposals it has applied. Two leaders get the same requests; one
 //! applies each at once, the other late. Their proposals must be the same, and must not fail.
 
+#![expect(clippy::unwrap_used, reason = "tests may panic")]
+
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use bytes::{Bytes, BytesMut};
@@ -8,13 +10,13 @@ use node_core::hash::Seed;
 use node_core::member::prep::{Prep, PrepSettings, ReconfigView, Stamp, WriteRequest};
 use node_core::member::session::{Owner, SessionTracker};
 use node_core::proto::client::multi::MultiResult;
-use node_core::proto::client::{CreateRequest, OpCode, Request, Response};
+use node_core::proto::client::{CreateRequest, OpCode, Request, Response, Restore};
 use node_core::proto::code::ErrorCode;
 use node_core::proto::data::{Acl, AclList, Id, perms};
 use node_core::proto::txn::{Txn, TxnHeader};
 use node_core::quorum::config::QuorumConfig;
-use node_core::replica::Replica;
-use node_core::replica::tree::{ScanPosition, TreeOptions};
+use node_core::replica::tree::{Comparison, DataTree, ScanPosition, TreeOptions};
+use node_core::replica::{Replica, path::join};
 use node_core::zxid::{SessionId, Time, Zxid};
 use proptest::prelude::*;
 
@@ -304,12 +306,149 @@ impl Both {
         }
     }
 
+    /// One walk of a restore. Returns true if it has found a difference.
+    fn restore(&mut self, snapshot: &DataTree) -> bool {
+        let mut comparison = Comparison::new(snapshot);
+        self.ask_restore(0, "/", Restore::Begin);
+        self.late.apply(usize::MAX);
+        while let Some((path, step)) = comparison.next(self.late.replica.tree()) {
+            let content = |tree: &DataTree| {
+                tree.get(&path)
+                    .map(|it| (it.data_bytes().unwrap_or_default(), it.acl().clone()))
+            };
+            let before = content(self.early.replica.tree());
+            if let Some(step) = step {
+                let txn = self.ask_restore(0, &path, step);
+                assert!(!matches!(txn, Txn::Error { .. }), "{path}: {txn:?}");
+                let after = content(self.early.replica.tree());
+                let is_empty = after.as_ref().is_none_or(|(data, _)| data.is_empty());
+                assert!(
+                    is_empty || after == before || after == content(snapshot),
+                    "{path} has data under another ACL"
+                );
+                if let Txn::SetAcl { .. } = txn {
+                    let tree = self.early.replica.tree();
+                    let names = tree.get(&path).unwrap().children();
+                    let mut children = names.map(|name| join(&path, str::from_utf8(name).unwrap()));
+                    let is_old = |it: &String| {
+                        snapshot.get(it).is_none()
+                            && tree.get(it).unwrap().stat().ephemeral_owner == 0
+                    };
+                    assert_eq!(children.find(is_old), None, "its name is under another ACL");
+                }
+            }
+        }
+        comparison.difference().is_some()
+    }
+
+    fn ask_restore(&mut self, client: usize, path: &str, step: Restore) -> Txn {
+        let path = path.into();
+        self.ask(
+            self.sessions[client],
+            vec![],
+            true,
+            &Request::Restore { path, step },
+        )
+    }
+
     fn finish(&mut self) {
         self.late.apply(usize::MAX);
         let [early, late] = [&self.early, &self.late].map(|leader| &leader.replica);
         assert_eq!(early.tree().digest(), late.tree().digest());
         assert_eq!(early.sessions(), late.sessions());
     }
+}
+
+/// Checks that both trees have the same nodes at and below `path`, apart from ephemeral ones.
+fn assert_restored(path: &str, snapshot: &DataTree, tree: &DataTree) {
+    let facts = |tree: &DataTree| {
+        let node = tree.get(path).unwrap();
+        let children = node
+            .children()
+            .map(|name| join(path, str::from_utf8(name).unwrap()));
+        let lasting: BTreeSet<String> = children
+            .filter(|it| tree.get(it).unwrap().stat().ephemeral_owner == 0)
+            .collect();
+        let stat = node.persisted();
+        (
+            lasting,
+            stat.cversion,
+            (
+                node.data_bytes(),
+                node.acl().clone(),
+                node.owner(),
+                stat.version,
+                stat.aversion,
+            ),
+        )
+    };
+    let (wanted, found) = (facts(snapshot), facts(tree));
+    assert_eq!((&wanted.0, wanted.2), (&found.0, found.2), "{path}");
+    assert!(found.1 >= wanted.1, "{path} would give a name twice");
+    wanted
+        .0
+        .iter()
+        .for_each(|child| assert_restored(child, snapshot, tree));
+}
+
+#[test]
+fn a_restore_changes_the_acl_of_the_root_last_and_writes_no_data_under_another_acl() {
+    let (mut old, mut new) = (Both::new(), Both::new());
+    let acl = AclList::from(vec![Acl {
+        perms: perms::ALL,
+        id: id("digest", "x:y"),
+    }]);
+    old.ask_restore(0, "/", Restore::Begin);
+    old.ask_restore(0, "/", Restore::Acl(acl.clone(), 1));
+    old.ask_restore(0, "/a", Restore::Create(acl.clone(), 0, AclList::open()));
+    for (differs, of_root) in [(true, AclList::open()), (false, acl.clone())] {
+        assert_eq!(new.restore(old.early.replica.tree()), differs);
+        assert_eq!(new.early.replica.tree().get("/").unwrap().acl(), &of_root);
+    }
+    new.ask_restore(
+        0,
+        "/b",
+        Restore::Create(AclList::open(), 0, AclList::open()),
+    );
+    for (path, step) in [
+        ("/b", Restore::Data(Some("secret".into()), 1, acl.clone())),
+        ("/b/secret", Restore::Create(acl.clone(), 0, acl)),
+    ] {
+        assert_eq!(
+            new.ask_restore(0, path, step),
+            Txn::Error {
+                code: ErrorCode::NO_AUTH.0
+            }
+        );
+    }
+}
+
+#[test]
+fn one_restore_runs_at_a_time() {
+    let mut both = Both::new();
+    let may = |both: &mut Both, client| {
+        both.ask_restore(client, "/", Restore::Begin) == Txn::Multi(vec![])
+    };
+    let unannounced = both.ask_restore(
+        0,
+        "/a",
+        Restore::Create(AclList::open(), 0, AclList::open()),
+    );
+    assert!(
+        matches!(unannounced, Txn::Error { .. }),
+        "it has begun under another leader"
+    );
+    assert_eq!(
+        [0, 1, 0].map(|client| may(&mut both, client)),
+        [true, false, true]
+    );
+    both.step(Step::End(0, false));
+    assert!(may(&mut both, 1));
+    for leader in [&mut both.early, &mut both.late] {
+        leader.sessions.note_move(both.sessions[1]);
+    }
+    may(&mut both, 1);
+    assert!(may(&mut both, 2), "a stolen session keeps nobody out");
 }
 
 fn play(both: &mut Both, steps: Vec<Step>) {
@@ -323,6 +462,18 @@ proptest! {
     #[test]
     fn a_leader_that_applies_late_proposes_the_same(steps in steps()) {
         play(&mut Both::new(), steps);
+    }
+
+    #[test]
+    fn a_restore_turns_any_tree_into_any_other(saved in steps(), later in steps()) {
+        let (mut old, mut new) = (Both::new(), Both::new());
+        play(&mut old, saved);
+        play(&mut new, later);
+        let snapshot = old.early.replica.tree();
+        new.restore(snapshot);
+        assert!(!new.restore(snapshot), "the second walk finds nothing");
+        new.finish();
+        assert_restored("/", snapshot, new.late.replica.tree());
     }
 }
 

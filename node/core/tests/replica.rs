@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use node_core::hash::Seed;
-use node_core::proto::data::AclList;
+use node_core::proto::data::{Acl, AclList, perms};
 use node_core::proto::txn::{CreateOp, CreateTxn, Txn, TxnHeader};
 use node_core::replica::Replica;
 use node_core::replica::tree::{ImageReader, ScanPosition, TreeOptions};
@@ -275,4 +275,24 @@ fn the_configuration_is_shown_without_a_transaction() {
     );
     assert_eq!(world.0.tree().digest(), digest);
     assert_eq!(world.data("/zookeeper/config"), "server.1=…");
+}
+
+#[test]
+fn all_nodes_of_a_new_tree_can_lose_the_open_acl() {
+    let mut world = World::new();
+    let acl = AclList::from(vec![Acl {
+        perms: perms::READ,
+        ..Acl::open()
+    }]);
+    for path in ["/", "/zookeeper", "/zookeeper/quota"] {
+        world.apply(
+            1,
+            Txn::SetAcl {
+                path: path.into(),
+                acl: acl.clone(),
+                version: 1,
+            },
+        );
+        assert_eq!(world.0.tree().get(path).map(|it| it.acl()), Some(&acl));
+    }
 }

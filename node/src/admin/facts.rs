@@ -225,6 +225,7 @@ fn tag(op: OpCode) -> &'static str {
         OpCode::Multi => "MULT",
         OpCode::MultiRead => "MLTR",
         OpCode::Reconfig => "RECO",
+        OpCode::Restore => "REST",
         OpCode::Sync => "SYNC",
         OpCode::SetWatches => "SETW",
         OpCode::SetWatches2 => "STW2",

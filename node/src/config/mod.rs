@@ -181,7 +181,9 @@ pub struct Admin {
     pub path: String,
     /// True if the command `snapshot` is answered.
     pub allows_snapshots: bool,
-    /// The least time between two of these.
+    /// True if the command `restore` is carried out.
+    pub allows_restores: bool,
+    /// The least time between two snapshots, and between two restores.
     pub snapshot_interval: Duration,
 }
 

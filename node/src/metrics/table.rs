@@ -125,6 +125,8 @@ table! {
         snaps: Count, Counter, "snap_count", "Learners that this server brought up to date with a snapshot.";
         snapshot_errors: Count, Counter, "snapshot_error_count", "Snapshots that could not be written.";
         snapshots_refused: Count, Counter, "snapshot_rate_limited_count", "Requests for a snapshot that came too soon after the last.";
+        restore_errors: Count, Counter, "restore_error_count", "Restores from a snapshot that failed.";
+        restores_refused: Count, Counter, "restore_rate_limited_count", "Requests for a restore that came too soon after the last.";
         audit_lost: Count, Counter, "zookeeper_node_audit_lost", "Writes and other events that the audit log has missed.";
         read_latency: Distribution, Quantiles, "readlatency", "Milliseconds for a read and the others of its batch, or the write before it.";
         write_latency: Distribution, Quantiles, "updatelatency", "Milliseconds from the arrival of a write to its answer.";
@@ -141,6 +143,7 @@ table! {
         write_gap: Distribution, Histogram, "zookeeper_node_write_gap_seconds", "How long writes stood still at a leader change, including the time to notice a silent leader.";
         turn: Distribution, Histogram, "zookeeper_node_turn_seconds", "How long the deciding thread was busy with one batch of messages, or locked out by a long batch of one client.";
         snapshot_time: Distribution, Summary, "snapshottime", "Milliseconds to write a snapshot, with its pauses.";
+        restore_time: Distribution, Summary, "restore_time", "Milliseconds to restore a snapshot.";
         start_time: Distribution, Summary, "dbinittime", "Milliseconds to load the data at the start.";
         start_snapshot_time: Distribution, Summary, "startup_snap_load_time", "The part of them for the snapshot.";
         start_log_time: Distribution, Summary, "startup_txns_load_time", "The part of them for the log.";

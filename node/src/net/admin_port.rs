@@ -1,5 +1,6 @@
 //! The AdminServer: commands over HTTP (docs/protocol.md §8.3).
 
+use std::io::{self, Read};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -10,18 +11,22 @@ use axum::extract::{ConnectInfo, Request, State};
 use axum::http::request::Parts;
 use axum::http::{HeaderName, Method, StatusCode, Uri, header};
 use axum::response::{Html, IntoResponse, Response};
-use bytes::Bytes;
+use bytes::{Buf, Bytes};
+use futures_util::StreamExt;
 use node_core::limits;
-use node_core::proto::data::perms;
+use node_core::proto::data::Id;
 use parking_lot::Mutex;
 use serde_json::{Value, json};
 use tokio::net::TcpListener;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio::task::spawn_blocking;
+use tokio::time::timeout;
 
+use super::client::Numbers;
+use super::restore;
 use crate::admin::commands::{self, COMMANDS, framed};
 use crate::admin::facts;
-use crate::clients::outbox::address_id;
+use crate::clients::outbox::{Connection, address_id};
 use crate::config::Admin;
 use crate::inbox::{Message, Report};
 use crate::shared::Shared;
@@ -29,21 +34,24 @@ use crate::storage::dirs::{self, DataFile};
 use crate::storage::files::DiskFile;
 use crate::storage::snapshot;
 
-/// The longest wait for a snapshot.
+/// The longest wait for a snapshot to be written, or to arrive.
 const SNAPSHOT_WAIT: Duration = Duration::from_secs(1800);
+
+/// The longest pause in a snapshot that arrives.
+const UPLOAD_PAUSE: Duration = Duration::from_secs(30);
 
 const SMALL_BYTES: usize = 256 * 1024;
 
 const JSON: [(HeaderName, &str); 1] = [(header::CONTENT_TYPE, "application/json")];
 
-const NO_RESTORE: &str = "This server cannot be restored while it runs, because the other servers would keep their history. \
-                          Stop all servers, and put the snapshot into their empty data directories; see docs/operations.md";
-
 struct Port {
     shared: Arc<Shared>,
     report: Report,
     settings: Admin,
+    numbers: Arc<Numbers>,
     last_snapshot: Mutex<Option<Instant>>,
+    /// When the last restore has succeeded. Locked while one runs.
+    last_restore: Arc<tokio::sync::Mutex<Option<Instant>>>,
     /// A permit for each byte of large answers that may be unread.
     room: Arc<Semaphore>,
     pace: facts::Pace,
@@ -64,13 +72,21 @@ impl AsRef<[u8]> for Unread {
 type Refusal = (StatusCode, String);
 
 /// Serves the commands.
-pub async fn serve(listener: TcpListener, settings: Admin, shared: Arc<Shared>, report: Report) {
+pub async fn serve(
+    listener: TcpListener,
+    settings: Admin,
+    shared: Arc<Shared>,
+    report: Report,
+    numbers: Arc<Numbers>,
+) {
     let tls = super::https(&shared, shared.certificates.admin.clone(), settings.accepts);
     let port = Arc::new(Port {
         shared,
         report,
         settings,
+        numbers,
         last_snapshot: Mutex::new(None),
+        last_restore: Arc::default(),
         pace: Default::default(),
         room: Arc::new(Semaphore::new(limits::ADMIN_UNREAD_BYTES)),
     });
@@ -83,7 +99,7 @@ async fn answer(
     ConnectInfo(caller): ConnectInfo<SocketAddr>,
     request: Request,
 ) -> Response {
-    let (request, _) = request.into_parts();
+    let (request, body) = request.into_parts();
     let rest = request.uri.path().strip_prefix(&port.settings.path);
     let name = match rest.map(|rest| rest.strip_prefix('/').ok_or(rest)) {
         Some(Ok("") | Err("")) => return port.index(),
@@ -91,13 +107,7 @@ async fn answer(
         Some(Err(_)) | None => return StatusCode::NOT_FOUND.into_response(),
     };
     let (command, answer) = match &*name {
-        "restore" | "rest" => {
-            let refusal = (StatusCode::NOT_IMPLEMENTED, NO_RESTORE.to_owned());
-            (
-                "restore",
-                port.authorize(caller, &request).and(Err(refusal)),
-            )
-        }
+        "restore" | "rest" => ("restore", port.restore(caller, &request, body).await),
         _ if request.method != Method::GET => {
             (&*name, refuse(StatusCode::METHOD_NOT_ALLOWED, "Use GET"))
         }
@@ -119,6 +129,18 @@ fn refuse<T>(status: StatusCode, error: &str) -> Result<T, Refusal> {
 
 fn failure(error: impl std::fmt::Display) -> Refusal {
     (StatusCode::INTERNAL_SERVER_ERROR, error.to_string())
+}
+
+fn not_restored(error: restore::Error) -> Refusal {
+    let status = match error {
+        restore::Error::Unreadable(_) | restore::Error::Unfit(..) => StatusCode::BAD_REQUEST,
+        restore::Error::Forbidden => StatusCode::FORBIDDEN,
+        restore::Error::Busy => StatusCode::TOO_MANY_REQUESTS,
+        restore::Error::Refused(_) => StatusCode::INTERNAL_SERVER_ERROR,
+        restore::Error::Interrupted => StatusCode::SERVICE_UNAVAILABLE,
+        restore::Error::Changing(_) => StatusCode::CONFLICT,
+    };
+    (status, error.to_string())
 }
 
 fn parameter<'a>(uri: &'a Uri, name: &str) -> Option<&'a str> {
@@ -163,8 +185,8 @@ impl Port {
         Ok((JSON, Bytes::from_owner(Unread { text, _room })).into_response())
     }
 
-    /// Fails unless the ACL of the root gives the caller all permissions.
-    fn authorize(&self, caller: SocketAddr, request: &Parts) -> Result<(), Refusal> {
+    /// Returns the caller's identities, if the ACL of the root gives them all permissions.
+    fn authorize(&self, caller: SocketAddr, request: &Parts) -> Result<Vec<Id>, Refusal> {
         if !self.shared.is_serving() {
             return refuse(StatusCode::SERVICE_UNAVAILABLE, &commands::not_serving());
         }
@@ -180,37 +202,31 @@ impl Port {
         };
         let mut words = text.splitn(2, |byte| *byte == b' ');
         let access = &self.shared.config.access;
-        let certificate = request
-            .extensions
-            .get()
-            .and_then(|it: &web::Certificate| it.0.as_ref());
         let ids = match words.next().unwrap_or_default() {
             b"ip" => Some(vec![address_id(caller)]),
             b"digest" => access
                 .digest
                 .as_ref()
                 .map(|it| it.authenticate(words.next().unwrap_or_default())),
-            b"x509" => certificate
-                .and_then(tls::subject)
+            b"x509" => self
+                .subject(request)
                 .map(|subject| access.identities("x509", subject)),
             _ => None,
         };
         let Some(ids) = ids.filter(|ids| access.is_enough(ids)) else {
             return refuse(StatusCode::UNAUTHORIZED, "Not authenticated");
         };
-        let replica = self.shared.replica.read();
-        let all = [
-            perms::READ,
-            perms::WRITE,
-            perms::CREATE,
-            perms::DELETE,
-            perms::ADMIN,
-        ];
-        let root = replica.tree().get("/");
-        match root.is_some_and(|root| all.iter().all(|one| root.permits(*one, &ids))) {
-            true => Ok(()),
+        match restore::has_all_rights(&self.shared, &ids) {
+            true => Ok(ids),
             false => refuse(StatusCode::FORBIDDEN, "Not authorized"),
         }
+    }
+
+    /// The caller's name as a client. The handshake has only checked the CAs of servers, which may not name clients.
+    fn subject(&self, request: &Parts) -> Option<String> {
+        let web::Chain(chain) = request.extensions.get()?;
+        let clients = self.shared.certificates.clients.as_ref()?.current();
+        tls::subject(chain.first().filter(|_| clients.trusts(chain))?)
     }
 
     async fn snapshot(&self, caller: SocketAddr, request: &Parts) -> Result<Response, Refusal> {
@@ -249,6 +265,69 @@ impl Port {
             (header::CONTENT_LENGTH, size.to_string()),
         ];
         Ok((facts, content, stream(file.into())).into_response())
+    }
+
+    async fn restore(
+        &self,
+        caller: SocketAddr,
+        request: &Parts,
+        body: Body,
+    ) -> Result<Response, Refusal> {
+        let mut ids = self.authorize(caller, request)?;
+        if request.method != Method::POST {
+            return refuse(
+                StatusCode::METHOD_NOT_ALLOWED,
+                "Use POST, with the snapshot as the body",
+            );
+        }
+        if !self.settings.allows_restores {
+            return refuse(
+                StatusCode::SERVICE_UNAVAILABLE,
+                "Restores are turned off by admin.restore.enabled",
+            );
+        }
+        let last = self.last_restore.clone().try_lock_owned().ok();
+        let interval = self.settings.snapshot_interval;
+        let Some(mut last) = last.filter(|last| last.is_none_or(|at| at.elapsed() >= interval))
+        else {
+            self.shared.metrics.counted.restores_refused.add(1);
+            let error = "Another restore is running, or has ended less than admin.rateLimiterIntervalInMS ago";
+            return refuse(StatusCode::TOO_MANY_REQUESTS, error);
+        };
+        let connection = Connection::new(self.numbers.next(), caller);
+        ids.extend(Some(address_id(caller)).filter(|address| !ids.contains(address)));
+        *connection.ids.lock() = ids.into();
+        let (shared, report, (pieces, arrived)) =
+            (self.shared.clone(), self.report.clone(), mpsc::channel(1));
+        // Once the snapshot has arrived, this goes on even if the caller leaves.
+        let restored = spawn_blocking(move || {
+            let (began, counted) = (Instant::now(), &shared.metrics.counted);
+            let upload = Upload {
+                arrived,
+                piece: Bytes::new(),
+            }
+            .take(limits::RESTORE_BYTES);
+            let outcome = restore::run(upload, connection, &shared, &report);
+            match &outcome {
+                Ok(zxid) => {
+                    tracing::warn!(%caller, %zxid, "has restored a snapshot");
+                    counted.restore_time.time(began.elapsed());
+                    *last = Some(Instant::now());
+                }
+                Err(error) => {
+                    tracing::warn!(%caller, error = ?error.to_string(), "cannot restore a snapshot");
+                    counted.restore_errors.add(1);
+                }
+            }
+            outcome
+        });
+        // Whatever goes wrong with the upload, the reader finds that it ends too early.
+        let _ = timeout(SNAPSHOT_WAIT, pass_on(body, pieces)).await;
+        let zxid = restored.await.map_err(failure)?.map_err(not_restored)?;
+        Ok(reply(&framed(
+            "restore",
+            Ok(json!({ "last_zxid": zxid.0 })),
+        )))
     }
 
     fn is_time_for_snapshot(&self) -> bool {
@@ -297,8 +376,32 @@ fn stream(file: Arc<dyn DiskFile>) -> Body {
             let mut piece = vec![0; limits::SNAPSHOT_CHUNK_BYTES];
             let len = file.read_at(&mut piece, offset)?;
             piece.truncate(len);
-            std::io::Result::Ok((len > 0).then(|| (piece, offset + len as u64)))
+            io::Result::Ok((len > 0).then(|| (piece, offset + len as u64)))
         };
         async move { spawn_blocking(read).await? }
     }))
+}
+
+async fn pass_on(body: Body, pieces: mpsc::Sender<Bytes>) {
+    let mut body = body.into_data_stream();
+    while let Ok(Some(Ok(piece))) = timeout(UPLOAD_PAUSE, body.next()).await
+        && pieces.send(piece).await.is_ok()
+    {}
+}
+
+/// A request's body, for a thread that may block.
+struct Upload {
+    arrived: mpsc::Receiver<Bytes>,
+    piece: Bytes,
+}
+
+impl Read for Upload {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        while self.piece.is_empty()
+            && let Some(piece) = self.arrived.blocking_recv()
+        {
+            self.piece = piece;
+        }
+        (&mut self.piece).reader().read(buffer)
+    }
 }

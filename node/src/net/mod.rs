@@ -8,6 +8,7 @@ mod login;
 pub mod metrics_port;
 pub mod quorum;
 mod request;
+mod restore;
 mod wire;
 
 use std::io::{self, ErrorKind};

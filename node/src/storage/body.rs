@@ -1,12 +1,13 @@
 //! Makes a replica of a snapshot's body.
 
+use std::io::Read;
 use std::path::Path;
 
 use node_core::replica::Replica;
-use node_core::replica::tree::ImageReader;
+use node_core::replica::tree::{DataTree, ImageReader, Restored, TreeOptions};
 use node_core::zxid::Zxid;
 
-use super::snapshot::{Fed, SnapshotBody};
+use super::snapshot::{self, Fed, SnapshotBody};
 use super::{ConsumerError, StorageError};
 
 pub(super) struct Body(pub(super) Option<ImageReader>);
@@ -27,13 +28,27 @@ impl SnapshotBody for Body {
 }
 
 pub(super) fn restore(body: Body, path: &Path, zxid: Zxid) -> Result<Replica, StorageError> {
+    Ok(Replica::restored(finish(body, path)?, zxid))
+}
+
+/// Reads the tree of a snapshot that an administrator sends.
+pub(crate) fn read_upload(
+    upload: impl Read + 'static,
+    options: TreeOptions,
+) -> Result<DataTree, StorageError> {
+    let (name, mut body) = (
+        Path::new("in the request"),
+        Body(Some(ImageReader::new(options))),
+    );
+    snapshot::read_from(Box::new(upload), name, &mut body)?;
+    Ok(finish(body, name)?.tree)
+}
+
+fn finish(body: Body, path: &Path) -> Result<Restored, StorageError> {
     let invalid = |what: String| StorageError::SnapshotInvalid {
         path: path.to_owned(),
         what,
     };
     let reader = body.0.ok_or_else(|| invalid("it has no tree".into()))?;
-    let restored = reader
-        .finish()
-        .map_err(|error| invalid(error.to_string()))?;
-    Ok(Replica::restored(restored, zxid))
+    reader.finish().map_err(|error| invalid(error.to_string()))
 }

@@ -43,6 +43,7 @@ mod body;
 mod xerial;
 
 pub(crate) use atomic::{lock_dir, replace_file, replace_file_like, sync_dir};
+pub(crate) use body::read_upload;
 
 /// Any error of a consumer that storage feeds: a snapshot's parser, or the replay of transactions.
 pub type ConsumerError = Box<dyn std::error::Error + Send + Sync>;

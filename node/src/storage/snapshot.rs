@@ -294,11 +294,16 @@ pub fn read(
     path: &Path,
     body: &mut impl SnapshotBody,
 ) -> Result<SnapshotTrailer, StorageError> {
-    let mut reader = SealedReader::open(dir, path)?;
-    reader.header()?;
-    reader.body(body)?;
-    reader.seal("body")?;
-    reader.trailer()
+    SealedReader::open(dir, path)?.read(body)
+}
+
+/// The same for a snapshot that is no file. `name` is for errors.
+pub(super) fn read_from(
+    input: Box<dyn Read>,
+    name: &Path,
+    body: &mut impl SnapshotBody,
+) -> Result<SnapshotTrailer, StorageError> {
+    SealedReader::new(name, input).read(body)
 }
 
 /// Checks the last seal, which covers the whole file. Does not parse the body, so it needs no memory for a tree.
@@ -328,13 +333,24 @@ impl<'a> SealedReader<'a> {
             Some("snappy") => Box::new(super::xerial::XerialReader::new(file)),
             _ => Box::new(file),
         };
-        Ok(Self {
+        Ok(Self::new(path, input))
+    }
+
+    fn new(path: &'a Path, input: Box<dyn Read>) -> Self {
+        Self {
             path,
             input,
             chunk: Vec::new(),
             sum: Adler32::new(),
             ended: false,
-        })
+        }
+    }
+
+    fn read(mut self, body: &mut impl SnapshotBody) -> Result<SnapshotTrailer, StorageError> {
+        self.header()?;
+        self.body(body)?;
+        self.seal("body")?;
+        self.trailer()
     }
 
     fn invalid(&self, what: impl Into<String>) -> StorageError {

@@ -98,7 +98,9 @@ fn a_snapshot_needs_all_permissions_on_the_root_and_has_all_that_was_written() {
         ("GET /commands/snap", "digest bob:secret", "403"),
         ("GET /commands/snapshot", "ip", "403"),
         ("GET /commands/snapshot", "super", "401"),
-        ("POST /commands/restore", "digest root:secret", "501"),
+        ("POST /commands/restore", "digest root:secret", "400"),
+        ("GET /commands/restore", "digest root:secret", "405"),
+        ("POST /commands/restore", "digest bob:secret", "403"),
         ("TRACE /commands/ruok", "ip", "405"),
         ("GET /commandsruok", "ip", "404"),
     ] {

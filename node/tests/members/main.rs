@@ -26,6 +26,7 @@ mod pipelines;
 mod queued_handshakes;
 mod quorum_port;
 mod regrowth;
+mod restore;
 mod rounds;
 mod slow_line;
 mod stopping;

@@ -4,8 +4,9 @@ use std::sync::Arc;
 
 use rustls::client::Resumption;
 use rustls::crypto::{CryptoProvider, ring};
-use rustls::pki_types::CertificateDer;
+use rustls::pki_types::{CertificateDer, UnixTime};
 use rustls::server::NoServerSessionStorage;
+use rustls::server::danger::ClientCertVerifier;
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::version::{TLS12, TLS13};
 use rustls::{
@@ -29,6 +30,7 @@ pub struct Endpoint {
     pub own: Summary,
     /// The certificates of the trust store.
     pub trusted: Vec<Summary>,
+    trust: Option<Arc<Trust>>,
 }
 
 /// The facts about a certificate that an administrator asks for.
@@ -111,7 +113,7 @@ impl Endpoint {
         let client = ClientConfig::builder_with_provider(provider)
             .with_protocol_versions(&versions)
             .map_err(|_| Error::NoSuite)?;
-        let client = trust.map(|trust| {
+        let client = trust.clone().map(|trust| {
             let mut client = client
                 .dangerous()
                 .with_custom_certificate_verifier(trust)
@@ -124,6 +126,16 @@ impl Endpoint {
             client,
             own: own_summary,
             trusted: summaries,
+            trust,
+        })
+    }
+
+    /// True if a caller with this chain would be let in. It must have proved its key in a handshake elsewhere.
+    #[must_use]
+    pub fn trusts(&self, chain: &[CertificateDer<'_>]) -> bool {
+        let both = self.trust.as_ref().zip(chain.split_first());
+        both.is_some_and(|(trust, (own, rest))| {
+            trust.verify_client_cert(own, rest, UnixTime::now()).is_ok()
         })
     }
 }

@@ -55,9 +55,9 @@ pub struct Tls {
 
 type Refused = Box<dyn Fn(SocketAddr, &io::Error) + Send + Sync>;
 
-/// An extension of each request: the caller's certificate, if it has shown one.
-#[derive(Clone, Debug)]
-pub struct Certificate(pub Option<CertificateDer<'static>>);
+/// An extension of each request: the certificates that the caller has shown, its own first.
+#[derive(Clone, Debug, Default)]
+pub struct Chain(pub Vec<CertificateDer<'static>>);
 
 /// Waits for a caller's first byte, and leaves it unread. True if it is that of TLS. No other protocol on our ports begins with it.
 pub async fn begins_with_tls(stream: &TcpStream) -> io::Result<bool> {
@@ -146,13 +146,13 @@ async fn admit(
     // A socket that refuses this is about to close.
     let _ = set_tcp_user_timeout(&stream, TIMEOUT.as_millis() as u32);
     let Some(tls) = tls else {
-        return answer(stream, from, Certificate(None), routes, progress).await;
+        return answer(stream, from, Chain::default(), routes, progress).await;
     };
     let until = Instant::now() + HANDSHAKE;
     match timeout_at(until, begins_with_tls(&stream)).await {
         Ok(Ok(true)) => progress.store(SHAKES_HANDS, Ordering::Relaxed),
         Ok(Ok(false)) if tls.allows_plain => {
-            return answer(stream, from, Certificate(None), routes, progress).await;
+            return answer(stream, from, Chain::default(), routes, progress).await;
         }
         Ok(Ok(false)) => return (tls.refused)(from, &io::Error::other("it does not use TLS")),
         Ok(Err(_)) | Err(_) => return,
@@ -164,13 +164,13 @@ async fn admit(
     .await;
     match accepted {
         Ok(Ok(stream)) => {
-            let certificate = stream
+            let chain = stream
                 .get_ref()
                 .1
                 .peer_certificates()
-                .and_then(<[_]>::first)
-                .cloned();
-            answer(stream, from, Certificate(certificate), routes, progress).await;
+                .unwrap_or_default()
+                .to_vec();
+            answer(stream, from, Chain(chain), routes, progress).await;
         }
         Ok(Err(error)) if error.kind() == io::ErrorKind::InvalidData => (tls.refused)(from, &error),
         // The caller has left, or is silent.
@@ -181,7 +181,7 @@ async fn admit(
 async fn answer(
     stream: impl AsyncRead + AsyncWrite + Unpin,
     from: SocketAddr,
-    certificate: Certificate,
+    chain: Chain,
     routes: Router,
     progress: Arc<AtomicU8>,
 ) {
@@ -189,7 +189,7 @@ async fn answer(
     let service = service_fn(|mut request: hyper::Request<Incoming>| {
         progress.store(HAS_ASKED, Ordering::Relaxed);
         request.extensions_mut().insert(ConnectInfo(from));
-        request.extensions_mut().insert(certificate.clone());
+        request.extensions_mut().insert(chain.clone());
         routes.call(request)
     });
     // With `writev`, a body is kept until it is sent, and not copied. So its owner can count its memory.

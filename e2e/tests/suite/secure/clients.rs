@@ -1,13 +1,17 @@
 //! The client port with TLS: sessions, large data, and stores that change.
 
 use std::fs;
+use std::io::{Read, Write};
+use std::net::TcpStream;
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use e2e::client::{Client, ConnectError, Request, Session, flags};
+use e2e::config::{free_port, loopback};
 use e2e::pki::{self, Authority};
 use e2e::secure::Credentials;
 use e2e::servers::{Ensemble, Kind, MAX_WAIT, Server, Spec, four_letter_word, wait_for};
+use e2e::stream::Stream;
 use node_core::proto::data::Acl;
 
 fn start(ca: &Authority, settings: &str) -> Result<Ensemble> {
@@ -177,4 +181,39 @@ fn plain_connections_can_be_limited_to_some_networks() -> Result<()> {
 fn the_java_client_and_curator_work_with_every_kind_of_store_and_identity() -> Result<()> {
     let _alone = crate::alone("the Java client with TLS and SASL");
     e2e::tools::genuine_clients(&["java"])
+}
+
+#[test]
+fn the_admin_server_takes_an_identity_only_from_a_ca_of_clients() -> Result<()> {
+    let _alone = crate::alone("x509 at the AdminServer");
+    let (clients, servers) = (Authority::new("clients")?, Authority::new("servers")?);
+    let (dir, port) = (tempfile::tempdir()?, free_port()?);
+    let own = servers.issue("server", &["127.0.0.1"])?;
+    let stores = pki::write_stores(
+        dir.path(),
+        &own,
+        &(servers.pem() + &clients.pem()),
+        &["ssl.quorum."],
+    )?;
+    let admin = format!(
+        "admin.enableServer=true\nadmin.serverAddress=127.0.0.1\nadmin.serverPort={port}\n"
+    );
+    let ensemble = start(
+        &clients,
+        &format!("{stores}{admin}admin.forceHttps=true\nadmin.needClientAuth=true\n"),
+    )?;
+    for (ca, status) in [(&servers, b"HTTP/1.0 401"), (&clients, b"HTTP/1.0 200")] {
+        let (address, tls) = (
+            loopback(port),
+            pki::caller(&ca.issue("admin", &[])?, &servers.pem())?,
+        );
+        let (mut stream, mut answer) = (
+            Stream::new(TcpStream::connect(address)?, address.ip(), Some(tls))?,
+            [0; 12],
+        );
+        stream.write_all(b"GET /commands/snapshot HTTP/1.0\r\nAuthorization: x509\r\n\r\n")?;
+        stream.read_exact(&mut answer)?;
+        ensure!(answer == *status, "{}", String::from_utf8_lossy(&answer));
+    }
+    ensemble.passed()
 }

@@ -130,6 +130,11 @@ impl Member {
         if cx.clock.now < leading.containers_due {
             return;
         }
+        if leading.prep.is_restoring(&leading.sessions) {
+            // Containers are empty for a moment while their children are replaced.
+            leading.containers_due = cx.clock.now.after(MORE_EXPIRED_MS);
+            return;
+        }
         let never_used_ms = self.settings.container_never_used_ms;
         let at_once = self.settings.containers_per_minute * MORE_EXPIRED_MS / 60_000;
         let at_once = at_once.clamp(1, limits::EXPIRED_AT_ONCE) as usize;
@@ -292,6 +297,7 @@ impl Member {
         let now = self.session_time(now);
         if let Service::Leader(leading) = &mut self.service {
             leading.sessions.touch(now, wanted, question.owner());
+            leading.sessions.note_move(wanted.session);
             leading.moves.push(wanted, question);
         }
     }

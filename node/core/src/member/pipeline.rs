@@ -88,7 +88,7 @@ impl Pipeline {
         };
         let is_this = |pending: &Pending| {
             let request = &pending.request;
-            request.xid == cxid && (request.op as i32 == op || is_error_of(op, request.op))
+            request.xid == cxid && may_answer(op, request.op)
         };
         let may_be_passed =
             |pending: &Pending| pending.connection.is_none() || pending.request.op == OpCode::Sync;
@@ -167,9 +167,12 @@ impl Pipeline {
     }
 }
 
-/// True if the commit is an error that may answer such a request: failed requests are committed as errors.
-fn is_error_of(op: i32, pending: OpCode) -> bool {
-    op == OpCode::Error as i32 && pending != OpCode::Sync
+/// True if a commit of this operation may answer such a request. Failed requests are committed as errors, and the steps of a
+/// restore as ordinary writes.
+fn may_answer(op: i32, pending: OpCode) -> bool {
+    op == pending as i32
+        || pending == OpCode::Restore
+        || op == OpCode::Error as i32 && pending != OpCode::Sync
 }
 
 #[cfg(test)]

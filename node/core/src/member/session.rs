@@ -158,6 +158,8 @@ struct Tracked {
     owner: Option<Owner>,
     /// The client waits for its session to begin, or to be moved. Until that is committed, it can say nothing.
     waits: bool,
+    /// True if a client has reconnected with it.
+    has_moved: bool,
     closing: bool,
 }
 
@@ -215,6 +217,7 @@ impl SessionTracker {
             is_disputed: false,
             owner: None,
             waits: false,
+            has_moved: false,
             closing: false,
         };
         if let Some(old) = self.sessions.insert(session, tracked) {
@@ -258,6 +261,19 @@ impl SessionTracker {
     pub fn is_alive(&self, session: SessionId) -> bool {
         let tracked = self.sessions.get(&session);
         tracked.is_some_and(|tracked| !tracked.closing)
+    }
+
+    /// Notes that a client has reconnected with the session.
+    pub fn note_move(&mut self, session: SessionId) {
+        if let Some(tracked) = self.sessions.get_mut(&session) {
+            tracked.has_moved = true;
+        }
+    }
+
+    /// True if the session is alive, and this leader has seen no client reconnect with it.
+    pub(crate) fn has_first_client(&self, session: SessionId) -> bool {
+        let tracked = self.sessions.get(&session);
+        tracked.is_some_and(|tracked| !tracked.closing && !tracked.has_moved)
     }
 
     /// True if the session's end is proposed but not yet committed.

@@ -63,6 +63,15 @@ pub fn parent(path: &str) -> &str {
     }
 }
 
+/// The path of a child.
+#[must_use]
+pub fn join(parent: &str, name: &str) -> String {
+    match parent {
+        "/" => format!("/{name}"),
+        _ => format!("{parent}/{name}"),
+    }
+}
+
 /// The path itself and its ancestors, from the deepest up to `/`.
 pub fn ancestors(path: &str) -> impl Iterator<Item = &str> {
     std::iter::successors(Some(path), |path| (*path != "/").then(|| parent(path)))

@@ -39,6 +39,7 @@ macro_rules! leaders_request {
         Request::Create(_)
             | Request::Delete { .. }
             | Request::DeleteContainer { .. }
+            | Request::Restore { .. }
             | Request::SetData { .. }
             | Request::SetAcl { .. }
             | Request::Check { .. }

@@ -1,7 +1,7 @@
 //! The text of the audit log.
 
 use node_core::member::prep::WriteRequest;
-use node_core::proto::client::{CreateRequest, Request};
+use node_core::proto::client::{CreateRequest, OpCode, Request};
 use node_core::proto::data::{Acl, Id, perms};
 use node_core::proto::txn::Txn;
 use node_core::replica::acl;
@@ -118,7 +118,8 @@ fn of_write(write: &WriteRequest, txn: Option<&Txn>) -> Vec<Line> {
     let whole = |(at, change)| {
         let user = if at == 0 { &users } else { &short };
         let who = line([("session", &session), ("user", user), ("ip", ip)]);
-        [who, change, line([("result", result)])].concat()
+        let via = (write.op == OpCode::Restore).then(|| ("via", "restore".into()));
+        [who, change, Vec::from_iter(via), line([("result", result)])].concat()
     };
     changes.into_iter().enumerate().map(whole).collect()
 }
@@ -136,6 +137,7 @@ fn wanted(request: &Request) -> Option<Line> {
         Request::SetData { path, .. } => change("setData", path, None),
         Request::SetAcl { path, acl, .. } => change("setAcl", path, Some(("acl", acl_text(acl)))),
         Request::Reconfig { .. } => change("reconfig", path::CONFIG, None),
+        Request::Restore { path, .. } => change("restore", path, None),
         Request::Multi(_) => Some(line([("operation", "multiOperation")])),
         _ => None,
     }

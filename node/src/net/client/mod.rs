@@ -145,7 +145,7 @@ async fn forget_watches(shared: Arc<Shared>, ended: Arc<Notify>) {
 pub struct Numbers(std::sync::atomic::AtomicU64);
 
 impl Numbers {
-    fn next(&self) -> ConnectionId {
+    pub(super) fn next(&self) -> ConnectionId {
         ConnectionId(self.0.fetch_add(1, Ordering::Relaxed) + 1)
     }
 }

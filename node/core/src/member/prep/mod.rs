@@ -9,6 +9,7 @@ mod ephemerals;
 pub(crate) mod multi;
 pub mod overlay;
 pub(crate) mod reconfig;
+mod restore;
 pub(crate) mod set;
 
 use std::sync::Arc;
@@ -19,7 +20,7 @@ use crate::hash::Seed;
 use crate::jute::{DecodeError, Reader};
 use crate::limits::{self, Limit};
 use crate::member::session::{Owner, SessionCheck, SessionTracker};
-use crate::proto::client::{OpCode, Request};
+use crate::proto::client::{OpCode, Request, Restore};
 use crate::proto::code::ErrorCode;
 use crate::proto::data::{AclList, Id};
 use crate::proto::txn::Txn;
@@ -86,6 +87,8 @@ pub struct Prep {
     overlay: Overlay,
     growth: Growth,
     reached: Option<Limit>,
+    /// The last session that has begun a restore.
+    restorer: SessionId,
 }
 
 /// The context of one check.
@@ -115,6 +118,7 @@ impl Prep {
             overlay: Overlay::new(seed),
             growth: Growth::default(),
             reached: None,
+            restorer: SessionId(0),
         }
     }
 
@@ -167,8 +171,10 @@ impl Prep {
         if let Some(why) = refusal(request, owner, sessions) {
             return error(why);
         }
-        let Some(decoded) = self.decode(request) else {
-            return error(ErrorCode::MARSHALLING_ERROR);
+        let decoded = self.decode(request).ok_or(ErrorCode::MARSHALLING_ERROR);
+        let decoded = match decoded.and_then(|it| self.admit(request.session, it, sessions)) {
+            Ok(decoded) => decoded,
+            Err(why) => return error(why),
         };
         let mut check = Check {
             settings: self.settings,
@@ -196,11 +202,10 @@ impl Prep {
                 check.close_session()
             }
             Request::Check { path, version } if mutant!(Zk2623) => {
-                let data = None;
-                let set = check.set_data(path, data, version);
-                set.unwrap_or_else(error)
+                check.set_data(path, None, version).unwrap_or_else(error)
             }
             Request::Multi(ops) => check.multi(ops),
+            Request::Restore { path, step } => check.restore(path, step).unwrap_or_else(error),
             Request::Reconfig {
                 joining,
                 leaving,
@@ -217,6 +222,35 @@ impl Prep {
             }
             other => check.single(other).unwrap_or_else(error),
         }
+    }
+
+    /// True if a restore has begun under this leader, and has not ended. A restore never reconnects, so whoever does is a thief.
+    #[must_use]
+    pub fn is_restoring(&self, sessions: &SessionTracker) -> bool {
+        sessions.has_first_client(self.restorer)
+    }
+
+    /// Fails for a step of a restore that may not run. Steps rest on a comparison, which another restore would make wrong.
+    fn admit(
+        &mut self,
+        session: SessionId,
+        request: Request,
+        sessions: &SessionTracker,
+    ) -> Result<Request, ErrorCode> {
+        match &request {
+            Request::Restore { .. } if session == self.restorer => {}
+            Request::Restore {
+                step: Restore::Begin,
+                ..
+            } if self.is_restoring(sessions) => return Err(ErrorCode::RECONFIG_IN_PROGRESS),
+            Request::Restore {
+                step: Restore::Begin,
+                ..
+            } => self.restorer = session,
+            Request::Restore { .. } => return Err(ErrorCode::UNKNOWN_SESSION),
+            _ => {}
+        }
+        Ok(request)
     }
 
     fn decode(&mut self, request: &WriteRequest) -> Option<Request> {
@@ -273,6 +307,7 @@ impl Check<'_> {
             Request::Sync { .. }
             | Request::Multi(_)
             | Request::Reconfig { .. }
+            | Request::Restore { .. }
             | Request::CreateSession { .. }
             | Request::CloseSession
             // Reads are not for the leader.

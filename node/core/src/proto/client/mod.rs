@@ -5,6 +5,7 @@ pub mod multi;
 mod names;
 mod operations;
 mod request;
+mod restore;
 
 use bytes::{BufMut, Bytes, BytesMut};
 
@@ -18,6 +19,7 @@ use multi::MultiResult;
 pub use names::Names;
 pub use operations::{Kind, OpCode, Request};
 pub use request::{CreateMode, CreateRequest, SetWatches};
+pub use restore::Restore;
 
 /// `xid` of a watch event.
 pub const NOTIFICATION_XID: i32 = -1;

@@ -5,7 +5,7 @@
 
 use bytes::{Bytes, BytesMut};
 
-use super::{ClientInfo, CreateRequest, Names, Response, SetWatches};
+use super::{ClientInfo, CreateRequest, Names, Response, Restore, SetWatches};
 use crate::jute::{DecodeError, Jute, Reader};
 use crate::proto::client::multi::{self, MultiResult};
 use crate::proto::code::ErrorCode;
@@ -208,6 +208,8 @@ operations! {
         AddWatch = 106: Read, Alone, { path: String, mode: i32 } -> Code(ErrorCode);
         /// List the caller's identities.
         WhoAmI = 107: Read, Alone, -> Clients(Vec<ClientInfo>);
+        /// Make a node more like that of a snapshot. Apache's servers do not know it.
+        Restore = 9001: Write, Nowhere, { path: String, step: Restore } -> Empty;
     }
     others {
         /// A failed transaction (only in the log).

@@ -205,7 +205,7 @@ impl ImageReader {
         acl: i64,
         stat: &StatPersisted,
     ) -> Result<(), ImageError> {
-        let missing = || ImageError::MissingParent(path.to_owned());
+        let missing = || ImageError::MissingParent(path.chars().take(200).collect());
         let existing = if path.is_empty() {
             self.has_root = true;
             Some(NodeId::ROOT)

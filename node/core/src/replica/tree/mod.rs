@@ -6,6 +6,7 @@
 
 mod acls;
 mod apply;
+mod comparison;
 mod digest;
 mod image;
 mod owner;
@@ -14,6 +15,7 @@ mod snapshot;
 mod znode;
 
 pub use apply::{Applied, Change, ChangeKind};
+pub use comparison::Comparison;
 pub use digest::DIGEST_VERSION;
 pub use image::{ImageError, ImageReader, Progress, Restored};
 pub use owner::{CONTAINER_OWNER, Owner, TTL_MS_MAX};
@@ -100,6 +102,8 @@ impl DataTree {
     pub fn new(options: TreeOptions) -> Self {
         let mut tree = Self::bare(options);
         let stat = StatPersisted::default();
+        // For the root.
+        tree.acls.add_use(acls::AclId::OPEN);
         let zookeeper = tree.attach_open(NodeId::ROOT, "zookeeper", &stat);
         tree.attach_open(zookeeper, "quota", &stat);
         tree.attach_config(zookeeper);

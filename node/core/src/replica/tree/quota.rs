@@ -104,6 +104,11 @@ fn limited_subtree<'a>(path: &'a str, name: &str) -> Option<&'a str> {
     inner.strip_suffix(name)?.strip_suffix('/')
 }
 
+/// True if each server writes the data of this node by itself.
+pub(super) fn is_usage(path: &str) -> bool {
+    limited_subtree(path, STATS).is_some()
+}
+
 fn node_of(limited: &str, name: &str) -> String {
     format!("{}{limited}/{name}", path::QUOTA)
 }

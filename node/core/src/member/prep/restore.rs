@@ -1,0 +1,102 @@
+//! The steps of a restore. Each becomes an ordinary transaction, so Apache's servers can follow.
+
+use bytes::Bytes;
+
+use super::Check;
+use crate::proto::client::{CreateRequest, OpCode, Restore};
+use crate::proto::code::ErrorCode;
+use crate::proto::data::{AclList, StatPersisted};
+use crate::proto::txn::Txn;
+use crate::replica::path;
+use crate::replica::tree::Owner;
+
+impl Check<'_> {
+    /// The server that sends the step has checked the administrator's rights. So neither ACLs nor quotas count.
+    pub(super) fn restore(&mut self, path: String, step: Restore) -> Result<Txn, ErrorCode> {
+        (self.settings.skip_acl, self.settings.enforce_quota) = (true, false);
+        let changes = self.overlay.len();
+        let txn = self.restore_step(path, step);
+        txn.inspect_err(|_| self.overlay.roll_back(changes))
+    }
+
+    fn restore_step(&mut self, path: String, step: Restore) -> Result<Txn, ErrorCode> {
+        match step {
+            Restore::Begin => Ok(Txn::Multi(Vec::new())),
+            Restore::Delete => self.delete(path, -1),
+            Restore::Create(acl, owner, above) => {
+                if path::parent(&path) != "/" {
+                    self.expect_acl(path::parent(&path), &above)?;
+                }
+                self.create_empty(
+                    path,
+                    acl,
+                    Owner::decode(owner, self.settings.extended_types),
+                )
+            }
+            Restore::Data(data, version, acl) => {
+                self.expect_acl(&path, &acl)?;
+                self.pretend(&path, |stat| stat.version = version.wrapping_sub(1))?;
+                self.set_data(path, data, -1)
+            }
+            Restore::Acl(acl, version) => {
+                self.pretend(&path, |stat| stat.aversion = version.wrapping_sub(1))?;
+                self.take_as_stored(&acl);
+                self.set_acl(path, acl, -1)
+            }
+            Restore::Sequence(next) => self.raise_sequence(&path, next),
+        }
+    }
+
+    fn expect_acl(&self, path: &str, acl: &AclList) -> Result<(), ErrorCode> {
+        let node = self.node(path).ok_or(ErrorCode::NO_NODE)?;
+        (node.acl == *acl).then_some(()).ok_or(ErrorCode::NO_AUTH)
+    }
+
+    /// Only a creation changes the number. So this creates a child and deletes it, in one transaction.
+    fn raise_sequence(&mut self, parent: &str, next: i32) -> Result<Txn, ErrorCode> {
+        let node = self.node(parent).ok_or(ErrorCode::NO_NODE)?;
+        if !(0..next).contains(&node.stat.cversion) {
+            return Ok(Txn::Multi(Vec::new()));
+        }
+        self.pretend(parent, |stat| stat.cversion = next - 1)?;
+        let child = path::join(parent, &format!("restore-{}", self.stamp.zxid));
+        let created = self.create_empty(child.clone(), node.acl, Owner::Nobody)?;
+        Ok(Txn::Multi(vec![created, self.delete(child, -1)?]))
+    }
+
+    fn create_empty(&mut self, path: String, acl: AclList, owner: Owner) -> Result<Txn, ErrorCode> {
+        let (op, flags, ttl) = match owner {
+            Owner::Nobody => (OpCode::Create, 0, -1),
+            Owner::Container => (OpCode::CreateContainer, 4, -1),
+            Owner::Ttl(ms) => (OpCode::CreateTtl, 5, ms),
+            Owner::Session(_) => return Err(ErrorCode::BAD_ARGUMENTS),
+        };
+        self.take_as_stored(&acl);
+        let data = Some(Bytes::new());
+        self.create(CreateRequest {
+            op,
+            path,
+            data,
+            acl,
+            flags,
+            ttl,
+        })
+    }
+
+    /// Changes the stat that the rest of this check sees. A version that is one less here comes out right in the transaction.
+    fn pretend(
+        &mut self,
+        path: &str,
+        change: impl FnOnce(&mut StatPersisted),
+    ) -> Result<(), ErrorCode> {
+        let mut node = self.node(path).ok_or(ErrorCode::NO_NODE)?;
+        change(&mut node.stat);
+        self.put(path, Some(node));
+        Ok(())
+    }
+
+    /// Exempts a list from [`fix_up`](Self::fix_up). It may have a scheme that only the snapshot's server knew.
+    fn take_as_stored(&mut self, acl: &AclList) {
+        self.last_acl = Some((acl.clone(), acl.clone()));
+    }
+}

@@ -1,0 +1,70 @@
+//! The request with which a server restores a snapshot. It is our own, and only servers may send it.
+
+use bytes::{Bytes, BytesMut};
+
+use crate::jute::{DecodeError, Jute, Reader};
+use crate::proto::data::AclList;
+
+/// One step in making a node like that of a snapshot. Unlike a client's write, it names the version that results.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Restore {
+    /// Comes first, and changes nothing. Until the session ends or the leader changes, no other restore runs and no node expires.
+    Begin,
+    /// Deletes a node without children.
+    Delete,
+    /// Creates an empty node with this ACL and this `ephemeralOwner`, which is no session. Its parent must be the root, or have the
+    /// last ACL, which protects the name.
+    Create(AclList, i64, AclList),
+    /// Sets the data and its version, if the node has this ACL. Otherwise a client that has created the node just before could read it.
+    Data(Option<Bytes>, i32, AclList),
+    /// Sets the ACL and its version.
+    Acl(AclList, i32),
+    /// Raises the number that the next sequential child gets.
+    Sequence(i32),
+}
+
+impl Jute for Restore {
+    const MIN_LEN: usize = 4;
+
+    fn read(input: &mut Reader) -> Result<Self, DecodeError> {
+        Ok(match input.read::<i32>()? {
+            0 => Self::Delete,
+            1 => Self::Create(input.read()?, input.read()?, input.read()?),
+            2 => Self::Data(input.read()?, input.read()?, input.read()?),
+            3 => Self::Acl(input.read()?, input.read()?),
+            4 => Self::Sequence(input.read()?),
+            5 => Self::Begin,
+            other => {
+                return Err(DecodeError::Value {
+                    what: "the step of a restore",
+                    value: other.into(),
+                });
+            }
+        })
+    }
+
+    fn write(&self, out: &mut BytesMut) {
+        fn all(fields: (i32, &impl Jute, &impl Jute), out: &mut BytesMut) {
+            fields.0.write(out);
+            fields.1.write(out);
+            fields.2.write(out);
+        }
+        match self {
+            Self::Delete => 0i32.write(out),
+            Self::Create(acl, owner, above) => {
+                all((1, acl, owner), out);
+                above.write(out);
+            }
+            Self::Data(data, version, acl) => {
+                all((2, data, version), out);
+                acl.write(out);
+            }
+            Self::Acl(acl, version) => all((3, acl, version), out),
+            Self::Sequence(next) => {
+                4i32.write(out);
+                next.write(out);
+            }
+            Self::Begin => 5i32.write(out),
+        }
+    }
+}

@@ -1,0 +1,290 @@
+//! The AdminServer's `restore`: makes the ensemble's tree like that of a snapshot.
+//!
+//! The server opens a session of its own, and writes whatever differs. So a restore is agreed on and logged like any other
+//! write, and one that breaks off can be repeated. Everything here blocks, and needs a thread of its own.
+
+use std::io::Read;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::{Duration, Instant};
+
+use bytes::{Buf, Bytes, BytesMut};
+use node_core::limits;
+use node_core::member::prep::WriteRequest;
+use node_core::proto::client::{ConnectRequest, OpCode, Request, Restore};
+use node_core::proto::code::ErrorCode;
+use node_core::proto::data::{Id, perms};
+use node_core::replica::path;
+use node_core::replica::tree::{Comparison, DataTree, Node, Owner, TreeOptions};
+use node_core::zxid::{SessionId, Zxid};
+
+use crate::clients::outbox::{Connection, Unsent};
+use crate::inbox::{Message, Report};
+use crate::shared::Shared;
+use crate::storage::{self, StorageError};
+
+/// The first walk writes, and the second finds no difference. The others are for what clients change in between.
+const WALKS: usize = 4;
+
+/// The longest wait for the leader's answer.
+const PATIENCE: Duration = Duration::from_secs(20);
+
+/// If a server dies during a restore, its session keeps the next one out for this long.
+const SESSION_MS: i32 = 10_000;
+
+/// The reason why a restore has failed.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum Error {
+    #[error("Not authorized")]
+    Forbidden,
+    #[error("Another restore is running, or has broken off a few seconds ago")]
+    Busy,
+    #[error(
+        "The leader has refused a step with {0:?}, and a part of the restore may be done. Give all servers the same settings"
+    )]
+    Refused(ErrorCode),
+    #[error("Nothing was changed: {0}")]
+    Unreadable(#[from] StorageError),
+    #[error("Nothing was changed: the snapshot's node {0:.200} {1}")]
+    Unfit(String, &'static str),
+    #[error(
+        "The restore broke off, and a part of it may be done. The leader has changed, is too busy, or is Apache's, which cannot do it. Call restore again"
+    )]
+    Interrupted,
+    #[error(
+        "The snapshot was written, but {0:.200} differs from it again. Stop the clients that write, and call restore again"
+    )]
+    Changing(String),
+}
+
+/// True if the ACL of the root gives these identities all permissions.
+pub(super) fn has_all_rights(shared: &Shared, ids: &[Id]) -> bool {
+    let all = [
+        perms::READ,
+        perms::WRITE,
+        perms::CREATE,
+        perms::DELETE,
+        perms::ADMIN,
+    ];
+    let replica = shared.replica.read();
+    let root = replica.tree().get("/");
+    root.is_some_and(|root| all.iter().all(|one| root.permits(*one, ids)))
+}
+
+/// Restores the snapshot in `upload` in the name of `caller`. Returns the last zxid.
+pub(super) fn run(
+    upload: impl Read + 'static,
+    caller: Connection,
+    shared: &Shared,
+    report: &Report,
+) -> Result<Zxid, Error> {
+    // With extended types, a time to live is not mistaken for a session.
+    let options = TreeOptions {
+        extended_types: true,
+        digest: false,
+        ..shared.tree_options
+    };
+    let snapshot = storage::read_upload(upload, options)?;
+    check(&snapshot, shared)?;
+    let mut session = Session::open(caller, shared, report)?;
+    // Its commit also brings this server's tree up to date.
+    session.write(OpCode::Restore, vec![body("/", Restore::Begin)])?;
+    // The upload may have taken minutes.
+    let ids = session.connection.ids.lock().clone();
+    if !has_all_rights(shared, &ids) {
+        return Err(Error::Forbidden);
+    }
+    let mut difference = String::new();
+    for _ in 0..WALKS {
+        match session.walk(&snapshot)? {
+            Some(path) => difference = path,
+            None => return Ok(shared.replica.read().last_zxid()),
+        }
+    }
+    Err(Error::Changing(difference))
+}
+
+/// Fails if this ensemble cannot hold one of the nodes.
+fn check(snapshot: &DataTree, shared: &Shared) -> Result<(), Error> {
+    let (mut comparison, empty) = (
+        Comparison::new(snapshot),
+        DataTree::new(shared.tree_options),
+    );
+    while let Some((path, _)) = comparison.next(&empty) {
+        let node = snapshot.get(&path).filter(|_| path != path::CONFIG);
+        if let Some(why) = node.and_then(|node| fault(&path, node, shared)) {
+            return Err(Error::Unfit(path, why));
+        }
+    }
+    Ok(())
+}
+
+fn fault(path: &str, node: Node<'_>, shared: &Shared) -> Option<&'static str> {
+    let (stat, data) = (node.persisted(), node.data().unwrap_or_default());
+    let acl: usize = node.acl().iter().map(|it| 4 + it.id.encoded_len()).sum();
+    // The transaction that raises a sequence number has the path twice.
+    let with_acl = acl
+        + if stat.cversion > 0 {
+            2 * path.len() + 128
+        } else {
+            path.len()
+        };
+    match node.owner() {
+        _ if path::validate(path).is_err() => Some("has an invalid name"),
+        _ if stat.version == -1 || stat.aversion == -1 => Some("has an invalid version"),
+        owner if owner == Owner::Ttl(0) || path::is_special(path) && owner != Owner::Nobody => {
+            Some("has an invalid owner")
+        }
+        Owner::Session(_) => None,
+        Owner::Ttl(_) if !shared.tree_options.extended_types => {
+            Some("has a time to live. Set extendedTypesEnabled=true on all servers")
+        }
+        _ if with_acl.max(path.len() + data.len()) > shared.config.sessions.frame_max_bytes => {
+            Some("is too large. Raise jute.maxbuffer on all servers")
+        }
+        _ => None,
+    }
+}
+
+/// Fails unless a step has succeeded, or the node has changed since it was compared. The next walk finds that.
+fn judge(code: ErrorCode) -> Result<(), Error> {
+    match code {
+        ErrorCode::OK
+        | ErrorCode::NO_NODE
+        | ErrorCode::NODE_EXISTS
+        | ErrorCode::NOT_EMPTY
+        | ErrorCode::NO_AUTH
+        | ErrorCode::NO_CHILDREN_FOR_EPHEMERALS => Ok(()),
+        ErrorCode::RECONFIG_IN_PROGRESS => Err(Error::Busy),
+        ErrorCode::SESSION_EXPIRED | ErrorCode::UNKNOWN_SESSION => Err(Error::Interrupted),
+        other => Err(Error::Refused(other)),
+    }
+}
+
+fn body(path: &str, step: Restore) -> Bytes {
+    let (mut body, path) = (BytesMut::new(), path.to_owned());
+    Request::Restore { path, step }.encode(&mut body);
+    body.freeze()
+}
+
+/// A client's session without a socket.
+struct Session<'a> {
+    connection: Arc<Connection>,
+    shared: &'a Shared,
+    report: &'a Report,
+    xid: i32,
+}
+
+impl<'a> Session<'a> {
+    fn open(caller: Connection, shared: &'a Shared, report: &'a Report) -> Result<Self, Error> {
+        let connection = Arc::new(caller);
+        shared
+            .connections
+            .lock()
+            .insert(connection.id, connection.clone());
+        let request = ConnectRequest {
+            protocol_version: 0,
+            last_zxid_seen: Zxid::ZERO,
+            timeout_ms: SESSION_MS,
+            session: SessionId(0),
+            password: None,
+            read_only: None,
+        };
+        report.send(Message::Connect(connection.clone(), request));
+        let session = Self {
+            connection,
+            shared,
+            report,
+            xid: 0,
+        };
+        session.wait_until(|| session.connection.session.load(Ordering::Acquire) != 0)?;
+        // That is the answer to the handshake.
+        session.take_frames();
+        Ok(session)
+    }
+
+    /// Writes all that differs from the snapshot, and returns the first such path.
+    fn walk(&mut self, snapshot: &DataTree) -> Result<Option<String>, Error> {
+        let mut comparison = Comparison::new(snapshot);
+        let (mut bodies, mut bytes) = (Vec::new(), 0);
+        loop {
+            self.connection.touch();
+            let next = comparison.next(self.shared.replica.read().tree());
+            let Some((path, step)) = next else {
+                self.write(OpCode::Restore, bodies)?;
+                return Ok(comparison.difference().map(str::to_owned));
+            };
+            if let Some(step) = step {
+                bytes += bodies.push_mut(body(&path, step)).len() + limits::DECODED_PART_BYTES;
+            }
+            if bytes >= limits::RESTORE_BATCH_BYTES {
+                self.write(OpCode::Restore, std::mem::take(&mut bodies))?;
+                bytes = 0;
+            }
+        }
+    }
+
+    /// Sends requests, and waits for their answers.
+    fn write(&mut self, op: OpCode, bodies: Vec<Bytes>) -> Result<(), Error> {
+        let connection = &self.connection;
+        let session = SessionId(connection.session.load(Ordering::Acquire));
+        for body in bodies {
+            self.wait_until(|| self.shared.outstanding.admit_write(body.len(), true))?;
+            connection.outbox.lock().unanswered.write(op, body.len());
+            self.xid = self.xid % i32::MAX + 1;
+            let write = WriteRequest {
+                session,
+                xid: self.xid,
+                op,
+                body,
+                ids: connection.ids.lock().clone(),
+            };
+            self.report
+                .send(Message::Writes(connection.id, vec![write]));
+        }
+        self.wait_until(|| connection.outbox.lock().unanswered.is_empty())?;
+        let mut frames = &self.take_frames()[..];
+        while !frames.is_empty() {
+            let len = frames.get_u32() as usize;
+            // The code follows the xid and the zxid.
+            judge(ErrorCode((&frames[12..]).get_i32()))?;
+            frames.advance(len);
+        }
+        Ok(())
+    }
+
+    fn take_frames(&self) -> Vec<u8> {
+        let (mut outbox, mut unsent, mut all) =
+            (self.connection.outbox.lock(), Unsent::default(), Vec::new());
+        while outbox.waiting() > 0 {
+            unsent.take(&mut outbox);
+            all.extend_from_slice(unsent.rest());
+            unsent.advance(unsent.rest().len());
+        }
+        all
+    }
+
+    fn wait_until(&self, is_done: impl Fn() -> bool) -> Result<(), Error> {
+        let began = Instant::now();
+        while !is_done() {
+            if self.connection.outbox.lock().closing || began.elapsed() > PATIENCE {
+                return Err(Error::Interrupted);
+            }
+            self.connection.touch();
+            std::thread::sleep(Duration::from_millis(1));
+        }
+        Ok(())
+    }
+}
+
+impl Drop for Session<'_> {
+    fn drop(&mut self) {
+        let is_open = self.connection.session.load(Ordering::Acquire) != 0;
+        if is_open && self.connection.outbox.lock().unanswered.is_empty() {
+            // If this fails, the session expires.
+            let _ = self.write(OpCode::CloseSession, vec![Bytes::new()]);
+        }
+        self.shared.connections.lock().remove(&self.connection.id);
+        self.report.send(Message::Closed(self.connection.clone()));
+    }
+}

@@ -173,6 +173,35 @@ fn the_next_start_has_the_same_counts_of_leader_changes() {
     operator.wait().unwrap();
 }
 
+/// A power cut can leave the file empty.
+#[test]
+fn an_empty_status_counts_as_lost() {
+    let place = Place::new();
+    fs::create_dir(place.path("demo.zke")).unwrap();
+    fs::write(place.path("demo.zke/status.yaml"), "").unwrap();
+    let (mut operator, _) = place.start();
+    signal(&operator, Signal::TERM);
+    operator.wait().unwrap();
+}
+
+#[test]
+fn admin_servers_get_ports_of_their_own_and_give_no_data_unless_asked() {
+    let place = Place::new();
+    let config = "spec: {config: {admin.enableServer: true, admin.snapshot.enabled: true}, ";
+    fs::write(place.path("demo.yaml"), MANIFEST.replace("spec: {", config)).unwrap();
+    let (mut operator, _) = place.start();
+    signal(&operator, Signal::TERM);
+    operator.wait().unwrap();
+    let file = fs::read_to_string(place.path("demo.zke/member-2/zoo.cfg")).unwrap();
+    for line in [
+        "serverPort=0",
+        "snapshot.enabled=true",
+        "restore.enabled=false",
+    ] {
+        assert!(file.contains(&format!("\nadmin.{line}\n")), "{file}");
+    }
+}
+
 #[test]
 fn the_page_only_reads_and_has_a_limited_number_of_viewers() {
     let place = Place::new();

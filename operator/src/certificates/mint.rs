@@ -40,15 +40,31 @@ pub enum MintError {
 /// Makes a CA. Its name is unique, because some clients find an issuer by its name alone.
 pub(super) fn ca(cluster: &Cluster, now: Timestamp) -> Result<Credential, MintError> {
     let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
-    let mark = hex::encode(&Sha256::digest(key.public_key_raw())[..6]);
-    let name = format!("{} CA {mark}", cluster.name);
+    let mark = hex::encode(&Sha256::digest(key.public_key_raw())[..MARK_BYTES]);
+    let name = ca_prefix(cluster) + &mark;
     let mut params = params(cluster, &name, Vec::new(), cluster.tls.ca_lifetime, now)?;
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
     Ok(credential(&key, &params.self_signed(&key)?))
 }
 
-/// Makes a holder's certificate. Only that of a member is good for a server.
+fn ca_prefix(cluster: &Cluster) -> String {
+    format!("{} CA ", cluster.name)
+}
+
+/// The seconds by which a certificate's validity begins before it was made, if the operator has made it.
+pub(super) fn backdating(cluster: &Cluster, leaf: &Certificate) -> i64 {
+    let issuer = leaf.issuer_text();
+    let mark = issuer
+        .rsplit_once(&ca_prefix(cluster))
+        .map(|(_, mark)| hex::decode(mark));
+    match mark.is_some_and(|mark| mark.is_ok_and(|it| it.len() == MARK_BYTES)) {
+        true => CLOCKS_DIFFER_S,
+        false => 0,
+    }
+}
+
+/// Makes a holder's certificate, which ends with its CA at the latest. Only that of a member is good for a server.
 pub(super) fn leaf(
     cluster: &Cluster,
     ca: &Credential,
@@ -56,10 +72,12 @@ pub(super) fn leaf(
     names: &[String],
     now: Timestamp,
 ) -> Result<Credential, MintError> {
-    let (name, lifetime) = (
-        common_name(cluster, holder),
-        cluster.tls.certificate_lifetime,
-    );
+    let left = u64::try_from(ca.certificate.not_after - now.as_second()).unwrap_or(0);
+    let lifetime = cluster
+        .tls
+        .certificate_lifetime
+        .min(Duration::from_secs(left));
+    let name = common_name(cluster, holder);
     let mut params = params(cluster, &name, names.to_vec(), lifetime, now)?;
     params.is_ca = IsCa::ExplicitNoCa;
     params.use_authority_key_identifier_extension = true;
@@ -141,3 +159,5 @@ fn credential(key: &KeyPair, certificate: &rcgen::Certificate) -> Credential {
 
 /// Certificates are valid from this long ago, for machines whose clocks are behind.
 const CLOCKS_DIFFER_S: i64 = 3600;
+/// The bytes of its key's hash in the name of a CA.
+const MARK_BYTES: usize = 6;

@@ -55,6 +55,11 @@ impl Certificate {
         self.issuer.name == ca.subject.name && ids.is_none_or(|(named, own)| named == own)
     }
 
+    /// Its issuer's name, with the bytes of its encoding between the parts.
+    pub(super) fn issuer_text(&self) -> String {
+        String::from_utf8_lossy(&self.issuer.name).into()
+    }
+
     fn parse(der: CertificateDer<'static>) -> Option<Self> {
         let (_, parsed) = x509_parser::parse_x509_certificate(&der).ok()?;
         let party = |name: &[u8]| Party {

@@ -16,6 +16,7 @@ use std::time::Duration;
 
 use k8s_openapi::jiff::Timestamp;
 
+use super::mint::backdating;
 use super::pem::{Certificate, Credential};
 use super::{Offer, Request, Store};
 use crate::membership::{Address, ServerId};
@@ -191,13 +192,14 @@ impl Review<'_> {
     }
 
     /// The operator's CA that can stand in while the wanted one is not known to all: that of `leaf`, or of any other certificate,
-    /// or the oldest if all are lost. It must outlast what it signs.
+    /// or the oldest if all are lost. It must last twice as long as what is left of `leaf`, or a whole lifetime.
     fn ca_in_use(&self, leaf: Option<&Credential>) -> Option<&Credential> {
         let example = leaf.or_else(|| self.leaves().next());
+        let lifetime = seconds(self.cluster.tls.certificate_lifetime);
+        let needed = leaf.map_or(1, |it| lifetime.min(2 * self.left(it)));
         let mut own = self.store.ca.all.iter();
         own.find(|ca| {
-            example.is_none_or(|it| it.is_from(&ca.certificate))
-                && self.left(ca) >= seconds(self.cluster.tls.certificate_lifetime)
+            example.is_none_or(|it| it.is_from(&ca.certificate)) && self.left(ca) >= needed
         })
     }
 
@@ -221,7 +223,11 @@ impl Review<'_> {
     /// True if all members have reported that they trust a CA, and the clients have had their time to do so.
     fn is_known(&self, ca: &Certificate) -> bool {
         let trusts = |_, loaded: &Loaded| loaded.trusted.contains(&ca.fingerprint);
-        self.unconfirmed(trusts).is_empty() && self.grace_ends(Phase::TrustingBoth).is_none()
+        let clients_have_it = self.cluster.tls.stage.clients == Clients::Plain
+            || self.store.client.trust.contains(ca);
+        self.unconfirmed(trusts).is_empty()
+            && clients_have_it
+            && self.grace_ends(Phase::TrustingBoth).is_none()
     }
 
     fn phase(&self) -> Option<Phase> {
@@ -355,7 +361,8 @@ impl Review<'_> {
 
     /// An issuer may grant less than the manifest asks for.
     fn lifetime_of(&self, leaf: &Credential) -> i64 {
-        span(leaf).min(seconds(self.cluster.tls.certificate_lifetime))
+        let granted = span(leaf) - backdating(self.cluster, &leaf.certificate);
+        granted.min(seconds(self.cluster.tls.certificate_lifetime))
     }
 }
 

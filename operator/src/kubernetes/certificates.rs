@@ -47,18 +47,21 @@ impl<M: Members> KubernetesBackend<'_, M> {
             return Ok(());
         }
         self.memory.vault.read_at = None;
-        if !tls.is_used() && !had_requests {
-            // A status that caches have not shown yet may say otherwise, so this is not remembered.
+        if tls.is_used() || had_requests {
+            for shelf in Shelf::needed(tls.is_used_by_clients()) {
+                self.read_shelf(shelf).await?;
+            }
+        } else {
             self.memory.vault = Vault::default();
-            return Ok(());
-        }
-        for shelf in Shelf::needed(tls.is_used_by_clients()) {
-            self.read_shelf(shelf).await?;
+            if !tls.has_secret_files() {
+                // A status that caches have not shown yet may say otherwise, so this is not remembered.
+                return Ok(());
+            }
         }
         let name = names::servers_secret(&self.cluster.name);
         let found = self.secret_metadata(&name).await.map_err(in_the_way)?;
         self.memory.vault.lacks_servers_secret = found.is_none();
-        if tls.issuer.is_some() || had_requests {
+        if tls.issuer.is_some() && tls.is_used() || had_requests {
             self.read_requests().await?;
         }
         let vault = &mut self.memory.vault;

@@ -26,15 +26,15 @@ pub(super) struct ServerSecrets {
 }
 
 impl<M: Members> KubernetesBackend<'_, M> {
-    /// Finds the servers' secrets before a `zoo.cfg` is written. Members with TLS read them from a Secret, which this keeps up to
-    /// date. The session secret moves between that and the ConfigMaps when TLS comes or goes.
+    /// Finds the servers' secrets before a `zoo.cfg` is written. Members read them from a Secret, which this keeps up to date.
+    /// In an ensemble of an earlier release, the session secret moves between that and the ConfigMaps when TLS comes or goes.
     pub(super) async fn prepare_secrets(&mut self) -> Result<ServerSecrets, BackendError> {
         let super_digest = super_digest(&self.super_password().await?);
         let configs = self.seen.configs.iter();
         let existing = configs.filter_map(|it| it.data.as_ref()?.get(names::CONFIG_KEY));
         let session = kept_session_secret(existing);
-        let has_tls = self.cluster.tls.stage.has_tls();
-        if session.is_some() && !has_tls {
+        let has_files = self.cluster.tls.has_secret_files();
+        if session.is_some() && !has_files {
             return Ok(ServerSecrets {
                 super_digest,
                 session,
@@ -56,11 +56,11 @@ impl<M: Members> KubernetesBackend<'_, M> {
             (SESSION_SECRET, chosen),
         ];
         let wanted = Files::from(wanted.map(|(key, value)| (key.to_owned(), value.into_bytes())));
-        if has_tls && wanted != stored {
+        if has_files && wanted != stored {
             self.write_secret(&name, before.as_ref().map(|it| &it.metadata), wanted)
                 .await?;
         }
-        self.memory.vault.lacks_servers_secret &= !has_tls;
+        self.memory.vault.lacks_servers_secret &= !has_files;
         Ok(ServerSecrets {
             super_digest,
             session,
@@ -69,9 +69,14 @@ impl<M: Members> KubernetesBackend<'_, M> {
 
     /// Marks the files of members as stale if the Secret that they name is gone. A pod survives that only until its machine restarts.
     pub(super) fn note_lost_secret(&self, observed: &mut Observed) {
-        let is_lost = self.memory.vault.lacks_servers_secret && self.cluster.tls.stage.has_tls();
+        let tls = &self.cluster.tls;
+        let is_lost = self.memory.vault.lacks_servers_secret && tls.has_secret_files();
         for member in observed.members.values_mut() {
-            member.stale_file |= is_lost && member.stages.iter().any(|it| it.has_tls());
+            member.stale_file |= is_lost
+                && member
+                    .stages
+                    .iter()
+                    .any(|it| tls.by_default || it.has_tls());
         }
     }
 

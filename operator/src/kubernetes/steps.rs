@@ -22,6 +22,7 @@ use crate::observed::Observed;
 use crate::plan::{Step, safety};
 use crate::reconfigure::{Change, NO_AUTH, ReconfigError};
 use crate::wanted::cluster::Cluster;
+use crate::wanted::desired::desired;
 use crate::wanted::render::with_session_secret;
 
 use super::api::call;
@@ -233,17 +234,21 @@ impl<M: Members> KubernetesBackend<'_, M> {
         self.annotate(claim, annotations).await
     }
 
-    /// Writes a member's configuration.
+    /// Writes a member's configuration. If it has a pod, the file names nothing that this pod does not mount.
     async fn render(
         &self,
         observed: &Observed,
         id: ServerId,
         secrets: &ServerSecrets,
     ) -> Result<(), BackendError> {
+        let mut cluster = self.cluster.clone();
+        if let Some(pod) = self.pod_seen(id) {
+            pod::limit_to_mounts(pod, &mut cluster.tls);
+        }
         let mut config = objects::member_config(
             &self.ensemble,
-            self.cluster,
-            self.desired,
+            &cluster,
+            &desired(&cluster),
             &self.ctx.settings,
             observed,
             id,

@@ -23,7 +23,8 @@ use crate::wanted::render::{kept_session_secret, peer_type, with_session_secret}
 use super::certificates::Folder;
 use super::files;
 use super::home::{
-    Dir, EnsembleRecord, MemberRecord, read_yaml, write_atomically, write_status, write_yaml,
+    Dir, EnsembleRecord, MemberRecord, read_status, read_yaml, write_atomically, write_status,
+    write_yaml,
 };
 use super::ports::{Ports, chosen_port};
 use super::process::{End, Process, STOP_TIMEOUT};
@@ -102,7 +103,7 @@ impl LocalBackend {
             );
             return Err(BackendError::Refused(message));
         }
-        let object: Option<ZooKeeperEnsemble> = read_yaml(&dir.status_file())?;
+        let object: Option<ZooKeeperEnsemble> = read_status(&dir.status_file())?;
         let found = dir.members()?.into_iter();
         let members = found.map(|(id, record)| (id, LocalMember::new(record)));
         let mut backend = Self {

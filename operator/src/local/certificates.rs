@@ -7,7 +7,7 @@ use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
 use crate::backend::BackendError;
-use crate::certificates::{Files, Reports, Shelf, Store, review};
+use crate::certificates::{Files, Reports, Shelf, Store, TRUST_FILE, review};
 use crate::contact::Contact;
 use crate::membership::Address;
 use crate::observed::Observed;
@@ -118,10 +118,13 @@ fn write_all(folder: &Path, files: &Files) -> io::Result<()> {
         .mode(0o700)
         .create(folder)?;
     let (before, temporary) = (read_all(folder)?, folder.with_extension("tmp"));
-    for (name, content) in files
+    let mut changed: Vec<_> = files
         .iter()
         .filter(|(name, it)| before.get(*name) != Some(it))
-    {
+        .collect();
+    // The CAs come last. If the operator is killed before, they are still news, and the clients' time begins anew.
+    changed.sort_by_key(|(name, _)| *name == TRUST_FILE);
+    for (name, content) in changed {
         let mut options = OpenOptions::new();
         let mut file = options
             .write(true)

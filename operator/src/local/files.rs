@@ -47,6 +47,14 @@ pub(super) fn render(
         // From one voter to three, the new members follow before the membership has them. Only a name lets them in then.
         template.allow_from(MEMBER_NAME);
     }
+    if template.keys["admin.enableServer"] != "false" {
+        // All members share this machine. The system chooses a port, and the member logs it.
+        template.keys.insert("admin.serverPort".into(), "0".into());
+        template
+            .keys
+            .entry("admin.serverAddress".into())
+            .or_insert(record.address.host.clone());
+    }
     zoo_cfg(&template, &place, record.role, &source)
 }
 

@@ -232,6 +232,14 @@ pub(super) fn read_yaml<T: DeserializeOwned>(path: &Path) -> Result<Option<T>, B
     }
 }
 
+/// Reads what [`write_status`] has written. A power cut can leave that file empty.
+pub(super) fn read_status<T: DeserializeOwned>(path: &Path) -> Result<Option<T>, BackendError> {
+    match fs::metadata(path) {
+        Ok(file) if file.len() == 0 => Ok(None),
+        _ => read_yaml(path),
+    }
+}
+
 /// Writes a YAML file durably.
 pub(super) fn write_yaml<T: Serialize>(path: &Path, value: &T) -> Result<(), BackendError> {
     write_atomically(

@@ -87,6 +87,12 @@ fn template(cluster: &Cluster, role: Role) -> Template {
         keys.remove("observer.syncEnabled");
     }
     add_own_words(&mut keys);
+    if keys["admin.enableServer"].eq_ignore_ascii_case("true") {
+        // The AdminServer has no TLS here, and these two give everything to everybody while `/` has its first ACL.
+        for key in ["admin.snapshot.enabled", "admin.restore.enabled"] {
+            keys.entry(key.into()).or_insert("false".into());
+        }
+    }
     let (stage, tls_keys) = (cluster.tls.stage, cluster.tls.keys());
     keys.extend(
         tls_keys

@@ -36,8 +36,11 @@ async fn started(api: &Api, ctx: &super::Context<Silent>) -> String {
 }
 
 #[tokio::test]
-async fn with_tls_no_config_map_has_a_secret_and_sessions_outlast_the_way_there_and_back() {
+async fn with_tls_an_older_ensemble_has_no_secret_in_a_config_map_and_sessions_outlast_the_way_back()
+ {
     let (api, ctx) = begin();
+    step(&api, &ctx, &mut Memory::default()).await;
+    api.edit(ENSEMBLE, |it| it["status"]["tls"] = json!(null));
     let session = |file: &str| {
         file.lines()
             .find(|it| it.starts_with("sessionSecret="))

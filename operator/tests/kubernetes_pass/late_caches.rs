@@ -85,7 +85,7 @@ async fn a_new_ensemble_does_not_take_over_data_that_was_deleted_before_it() {
     view.seen.claims = cached;
     let ctx = Context::new(api.client(), Alone::default(), ctx.settings);
     let _ = pass(&ctx, api.ensemble(), view, &mut memory, now()).await;
-    for key in [pod, CLAIM, "secrets/demo-super"] {
+    for key in [pod, CLAIM, "secrets/demo-super", "secrets/demo-servers"] {
         api.lose(key);
     }
     let plan = turn(&api, &ctx, &mut memory).await.unwrap().plan;

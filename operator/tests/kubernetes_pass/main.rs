@@ -94,6 +94,7 @@ async fn a_new_ensemble_is_decided_before_anything_is_made_and_rests_without_a_c
     step(&api, &ctx, &mut memory).await;
     let first = api.take_requests();
     let expected = [
+        "GET secrets/demo-servers",
         "GET zookeeperensembles/demo",
         "GET pods",
         "GET persistentvolumeclaims",
@@ -109,11 +110,11 @@ async fn a_new_ensemble_is_decided_before_anything_is_made_and_rests_without_a_c
         "PATCH networkpolicies/demo",
     ];
     let shown: Vec<&str> = first.iter().map(String::as_str).collect();
-    assert_eq!(shown[..9], expected[..9]);
+    assert_eq!(shown[..10], expected[..10]);
     assert!(
-        expected[9..]
+        expected[10..]
             .iter()
-            .all(|request| shown[9..].contains(request)),
+            .all(|request| shown[10..].contains(request)),
         "{shown:?}"
     );
     assert_eq!(api.status().initial.unwrap().voters, [1]);
@@ -127,6 +128,16 @@ async fn a_new_ensemble_is_decided_before_anything_is_made_and_rests_without_a_c
         at("POST pods"),
     );
     assert!(config < started && started < pod, "{second:?}");
+    let file = api.object("configmaps/demo-1.zoo.cfg").to_string();
+    assert!(
+        !file.contains("Secret=") && !file.contains("Digest="),
+        "{file}"
+    );
+    assert!(
+        api.object("pods/demo-1")
+            .to_string()
+            .contains("demo-servers")
+    );
 
     let waits = turn(&api, &ctx, &mut memory).await.unwrap();
     assert!(waits.plan.waiting.is_some(), "{:?}", waits.plan);

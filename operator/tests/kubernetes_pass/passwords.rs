@@ -115,22 +115,23 @@ async fn a_new_pod_that_got_the_old_password_is_restarted_again() {
 /// With another `sessionSecret`, the member would tell all clients that their sessions have expired.
 #[tokio::test]
 async fn the_passwords_of_sessions_outlast_that_of_the_superuser() {
-    const DIGEST: &str = "DigestAuthenticationProvider.superDigest=";
+    const DIGEST: &str = "DigestAuthenticationProvider.superDigest";
     let (api, ctx) = begin();
     let mut memory = Memory::default();
     step(&api, &ctx, &mut memory).await;
     step(&api, &ctx, &mut memory).await;
     let setting = |key: &str| {
-        let config = api.object("configmaps/demo-1.zoo.cfg");
-        let mut lines = config["data"]["zoo.cfg"].as_str().unwrap().lines();
-        lines.find(|line| line.starts_with(key)).unwrap().to_owned()
+        api.object("secrets/demo-servers")["data"][key]
+            .as_str()
+            .unwrap()
+            .to_owned()
     };
-    let (digest, secret) = (setting(DIGEST), setting("sessionSecret="));
+    let (digest, secret) = (setting(DIGEST), setting("sessionSecret"));
     api.lose("secrets/demo-super");
     api.lose("pods/demo-1");
     step(&api, &ctx, &mut memory).await;
     assert_ne!(setting(DIGEST), digest);
-    assert_eq!(setting("sessionSecret="), secret);
+    assert_eq!(setting("sessionSecret"), secret);
 }
 
 /// Member 2 was written off with its node, and its pod was evicted. Now the node is back. Neither other voter can be spared

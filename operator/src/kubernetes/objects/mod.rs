@@ -1,6 +1,32 @@
 //! The objects that an ensemble has beside its members: Services, budgets, a network policy and configuration. They are
 //! applied on every pass, and no change of them restarts a member.
 
+/// Makes a struct with `metadata` stand for version 1 of a kind that another project defines.
+macro_rules! foreign_resource {
+    ($kind:ident, $group:literal, $plural:literal) => {
+        impl k8s_openapi::Resource for $kind {
+            const API_VERSION: &'static str = concat!($group, "/v1");
+            const GROUP: &'static str = $group;
+            const KIND: &'static str = stringify!($kind);
+            const VERSION: &'static str = "v1";
+            const URL_PATH_SEGMENT: &'static str = $plural;
+            type Scope = k8s_openapi::NamespaceResourceScope;
+        }
+
+        impl k8s_openapi::Metadata for $kind {
+            type Ty = ObjectMeta;
+
+            fn metadata(&self) -> &ObjectMeta {
+                &self.metadata
+            }
+
+            fn metadata_mut(&mut self) -> &mut ObjectMeta {
+                &mut self.metadata
+            }
+        }
+    };
+}
+
 pub(super) mod certificate;
 pub mod claim;
 pub(super) mod given;
@@ -184,7 +210,7 @@ pub fn member_config(
         client_port: names::CLIENT_PORT,
         metrics_port: names::METRICS_PORT,
         super_digest,
-        secrets_dir: desired.voter.stage.has_tls().then_some(SECRETS),
+        secrets_dir: cluster.tls.has_secret_files().then_some(SECRETS),
         key_store: &format!("{TLS}/{KEY_STORE}"),
         trust_store: &format!("{TLS}/{TRUST_FILE}"),
         probes_from: "127.0.0.1,::1",

@@ -1,7 +1,6 @@
 //! An ensemble's own PodMonitor. The Prometheus operator defines that kind, so a cluster may lack it.
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
-use k8s_openapi::{Metadata, NamespaceResourceScope, Resource};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -44,23 +43,4 @@ impl PodMonitor {
     }
 }
 
-impl Resource for PodMonitor {
-    const API_VERSION: &'static str = "monitoring.coreos.com/v1";
-    const GROUP: &'static str = "monitoring.coreos.com";
-    const KIND: &'static str = "PodMonitor";
-    const VERSION: &'static str = "v1";
-    const URL_PATH_SEGMENT: &'static str = "podmonitors";
-    type Scope = NamespaceResourceScope;
-}
-
-impl Metadata for PodMonitor {
-    type Ty = ObjectMeta;
-
-    fn metadata(&self) -> &ObjectMeta {
-        &self.metadata
-    }
-
-    fn metadata_mut(&mut self) -> &mut ObjectMeta {
-        &mut self.metadata
-    }
-}
+foreign_resource!(PodMonitor, "monitoring.coreos.com", "podmonitors");

@@ -17,8 +17,10 @@ use crate::kubernetes::objects::given::Given;
 use crate::kubernetes::objects::names;
 use crate::membership::{Role, ServerId};
 use crate::observed::certificates::Holder;
+use crate::stage::Stage;
 use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::{Desired, hash_of};
+use crate::wanted::tls::Tls;
 
 /// The pod of a member. Create it instead of applying it: its fixed name prevents a second one from running.
 pub fn pod(
@@ -67,6 +69,16 @@ pub fn pod(
         pod.spec.get_or_insert_default().tolerations = Some(given.tolerations);
     }
     pod
+}
+
+/// Takes away from `tls` what needs a volume that the pod lacks.
+pub(crate) fn limit_to_mounts(pod: &Pod, tls: &mut Tls) {
+    let volumes = || pod.spec.iter().flat_map(|spec| &spec.volumes).flatten();
+    let mounts = |name: &str| volumes().any(|it| it.name == name);
+    tls.by_default &= mounts(SECRETS_VOLUME);
+    if !mounts(TLS_VOLUME) {
+        tls.stage = Stage::default();
+    }
 }
 
 fn pod_spec(
@@ -120,12 +132,15 @@ fn server(
     if let Some(config) = mounts.first_mut() {
         config.read_only = Some(true);
     }
+    let read_only = |name, path| VolumeMount {
+        read_only: Some(true),
+        ..mount(name, path)
+    };
     if cluster.tls.stage.has_tls() {
-        let read_only = |(name, path)| VolumeMount {
-            read_only: Some(true),
-            ..mount(name, path)
-        };
-        mounts.extend([(TLS_VOLUME, TLS), (SECRETS_VOLUME, SECRETS)].map(read_only));
+        mounts.push(read_only(TLS_VOLUME, TLS));
+    }
+    if cluster.tls.has_secret_files() {
+        mounts.push(read_only(SECRETS_VOLUME, SECRETS));
     }
     let pull = ensemble.spec.image_pull_policy;
     Container {
@@ -199,6 +214,8 @@ fn volumes(cluster: &Cluster, id: ServerId, role: Role) -> Vec<Volume> {
     }
     if cluster.tls.stage.has_tls() {
         volumes.push(certificates(&cluster.name, id));
+    }
+    if cluster.tls.has_secret_files() {
         volumes.push(secret(
             SECRETS_VOLUME,
             names::servers_secret(&cluster.name),

@@ -74,7 +74,7 @@ fn an_ensemble_of_an_earlier_release_stays_plain_and_is_not_restarted() {
         sim.restart(Watch::Fresh);
         sim.converge().await?;
         assert_eq!((sim.tls(), sim.starts()), (Value::Null, starts));
-        assert_eq!(sim.each("secrets", "/metadata/name"), ["demo-super"]);
+        assert!(sim.object("secrets", "demo-tls-ca").is_null());
         Ok(())
     });
 }
@@ -387,6 +387,103 @@ fn a_loss_during_a_change_of_the_ca_neither_hastens_nor_undoes_it() {
         sim.steps(40).await?;
         let trusted = sim.tls()["trusted"].clone();
         assert!(trusted[0] != first && trusted[1].is_null(), "{trusted}");
+        Ok(())
+    });
+}
+
+#[test]
+fn longer_lifetimes_bring_a_new_ca_in_phases() {
+    play(async || {
+        let mut sim = running(with_tls(
+            json!({"certificateLifetime": "10m", "caLifetime": "24h"}),
+        ))
+        .await;
+        sim.edit(|spec| spec["tls"] = json!({}));
+        // The old CA renews the certificates once, although it lasts no 90 days.
+        for _ in 0..6 {
+            sim.steps(15).await?;
+            assert_eq!(sim.tls()["caChange"], "TrustingBoth");
+            sim.world.lock().store.now += SignedDuration::from_secs(100);
+        }
+        Ok(())
+    });
+}
+
+#[test]
+fn short_certificates_are_kept_when_the_key_of_their_ca_is_lost() {
+    play(async || {
+        let mut sim = running(with_tls(json!({"certificateLifetime": "15m"}))).await;
+        delete(
+            &mut sim.world.lock(),
+            &Key::new("secrets", "ns", "demo-tls-ca"),
+        );
+        sim.edit(|spec| spec["tls"] = json!({}));
+        sim.steps(15).await?;
+        assert_eq!(sim.tls()["caChange"], "TrustingBoth");
+        Ok(())
+    });
+}
+
+/// A container that restarts reads the new file, but in the old pod.
+#[test]
+fn a_file_that_is_written_again_names_nothing_that_its_pod_does_not_mount() {
+    play(async || {
+        let mut sim = running(with_tls(plain())).await;
+        sim.edit(|spec| spec["tls"] = json!({}));
+        sim.until("the first stage", |sim| {
+            sim.tls()["servers"] == "AcceptBoth"
+        })
+        .await?;
+        // This pod is like one of an earlier release.
+        sim.world
+            .lock()
+            .store
+            .edit(&Key::new("pods", "ns", "demo-2"), |it| {
+                it["spec"]["volumes"]
+                    .as_array_mut()
+                    .unwrap()
+                    .retain(|it| it["secret"].is_null());
+            });
+        delete(
+            &mut sim.world.lock(),
+            &Key::new("configmaps", "ns", "demo-2.zoo.cfg"),
+        );
+        let file = |sim: &Sim| sim.object("configmaps", "demo-2.zoo.cfg")["data"].take();
+        sim.until("the file is back", |sim| !file(sim).is_null())
+            .await?;
+        let (file, pod) = (file(&sim).to_string(), sim.object("pods", "demo-2"));
+        assert!(
+            pod.is_object() && !pod["spec"]["volumes"].to_string().contains("secretName"),
+            "{pod}"
+        );
+        assert!(
+            !file.contains("Path=") && !file.contains("keyStore"),
+            "{file}"
+        );
+        sim.converge().await
+    });
+}
+
+#[test]
+fn clients_get_their_time_for_a_new_ca_even_if_their_key_is_lost_just_then() {
+    play(async || {
+        let mut sim = running(with_tls(json!({}))).await;
+        let leaf = |sim: &Sim| sim.object("secrets", "demo-tls-members")["data"]["1.pem"].take();
+        let before = leaf(&sim);
+        sim.sleep(25);
+        sim.world.lock().tls_may_break = true;
+        sim.edit(|spec| spec["tls"]["caRenewedAt"] = json!("now"));
+        // No member is left to hold the change up.
+        for id in 1..=3 {
+            sim.world
+                .lock()
+                .store
+                .edit(&Key::new("pods", "ns", &format!("demo-{id}")), |it| {
+                    it["status"]["phase"] = json!("Failed")
+                });
+        }
+        sim.damage("client", "tls.key", Vec::clear).await?;
+        assert_eq!(leaf(&sim), before);
         Ok(())
     });
 }

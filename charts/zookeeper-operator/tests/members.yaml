@@ -43,32 +43,34 @@ tests:
           - exp_labels: {severity: warning, namespace: shop, ensemble: demo, member: "1"}
             exp_annotations:
               summary: Member 1 of ZooKeeper ensemble shop/demo has a slow disk
-              description: "One in 100 flushes of its log takes 995ms or more. Every write waits for the disks of a quorum, and a leader whose disk hangs gives up."
+              description: "One in 100 flushes of its log takes up to about 995ms. Every write waits for the disks of a quorum, and a leader whose disk hangs gives up."
               runbook_url: docs/runbooks/ZooKeeperSlowFlush.md
 
-  - name: one disk fills up; the others are mostly empty, fill slowly, or get emptier
+  - name: one disk fills up although its logs are purged; the others are mostly empty, fill slowly, get emptier, or only have logs
     interval: 1m
     input_series:
-      - {series: 'zookeeper_node_disk_free_bytes{namespace="shop",ensemble="demo",member="1",dir="log"}', values: '3950-10x35'}
-      - {series: 'zookeeper_node_disk_size_bytes{namespace="shop",ensemble="demo",member="1",dir="log"}', values: '10000x35'}
-      - {series: 'zookeeper_node_disk_free_bytes{namespace="shop",ensemble="demo",member="2",dir="log"}', values: '9000-50x35'}
-      - {series: 'zookeeper_node_disk_size_bytes{namespace="shop",ensemble="demo",member="2",dir="log"}', values: '10000x35'}
-      - {series: 'zookeeper_node_disk_free_bytes{namespace="shop",ensemble="demo",member="3",dir="log"}', values: '4000-1x35'}
-      - {series: 'zookeeper_node_disk_size_bytes{namespace="shop",ensemble="demo",member="3",dir="log"}', values: '10000x35'}
-      - {series: 'zookeeper_node_disk_free_bytes{namespace="shop",ensemble="demo",member="4",dir="log"}', values: '1000+10x35'}
-      - {series: 'zookeeper_node_disk_size_bytes{namespace="shop",ensemble="demo",member="4",dir="log"}', values: '10000x35'}
+      - {series: 'zookeeper_node_disk_free_bytes{namespace="shop",ensemble="demo",member="1",dir="log"}', values: '4790-30x59 4490-30x59 4190-30x60'}
+      - {series: 'zookeeper_node_disk_size_bytes{namespace="shop",ensemble="demo",member="1",dir="log"}', values: '10000x180'}
+      - {series: 'zookeeper_node_disk_free_bytes{namespace="shop",ensemble="demo",member="2",dir="log"}', values: '9900-20x180'}
+      - {series: 'zookeeper_node_disk_size_bytes{namespace="shop",ensemble="demo",member="2",dir="log"}', values: '10000x180'}
+      - {series: 'zookeeper_node_disk_free_bytes{namespace="shop",ensemble="demo",member="3",dir="log"}', values: '4000-1x180'}
+      - {series: 'zookeeper_node_disk_size_bytes{namespace="shop",ensemble="demo",member="3",dir="log"}', values: '10000x180'}
+      - {series: 'zookeeper_node_disk_free_bytes{namespace="shop",ensemble="demo",member="4",dir="log"}', values: '1000+10x180'}
+      - {series: 'zookeeper_node_disk_size_bytes{namespace="shop",ensemble="demo",member="4",dir="log"}', values: '10000x180'}
+      - {series: 'zookeeper_node_disk_free_bytes{namespace="shop",ensemble="demo",member="5",dir="log"}', values: '4790-30x59 4790-30x59 4790-30x59 4790'}
+      - {series: 'zookeeper_node_disk_size_bytes{namespace="shop",ensemble="demo",member="5",dir="log"}', values: '10000x180'}
     promql_expr_test:
       - expr: *minutes
-        eval_time: 35m
-        exp_samples: [{labels: '{alertname="ZooKeeperDiskFillingUp"}', value: 5}]
+        eval_time: 179m
+        exp_samples: [{labels: '{alertname="ZooKeeperDiskFillingUp"}', value: 30}]
     alert_rule_test:
-      - eval_time: 35m
+      - eval_time: 179m
         alertname: ZooKeeperDiskFillingUp
         exp_alerts:
           - exp_labels: {severity: warning, namespace: shop, ensemble: demo, member: "1"}
             exp_annotations:
               summary: Member 1 of ZooKeeper ensemble shop/demo is running out of disk space
-              description: "At the rate of the last hour, its disk is full in 6.0 hours. The other members probably fill up as fast."
+              description: "At the rate of the last hour, its disk is full in 8.1 hours. The other members probably fill up as fast."
               runbook_url: docs/runbooks/ZooKeeperDiskFillingUp.md
 
   - name: one disk is full, one is stuck, and one hangs for a moment
@@ -164,12 +166,12 @@ tests:
           - exp_labels: {severity: warning, namespace: shop, ensemble: demo, member: "1", kind: write}
             exp_annotations:
               summary: Member 1 of ZooKeeper ensemble shop/demo answers writes slowly
-              description: "One in 100 writes takes 1.99s or more. Clients that wait for too long give up their connections."
+              description: "One in 100 writes takes up to about 1.99s. Clients that wait for too long give up their connections."
               runbook_url: docs/runbooks/ZooKeeperSlowRequests.md
           - exp_labels: {severity: warning, namespace: shop, ensemble: demo, member: "2", kind: read}
             exp_annotations:
               summary: Member 2 of ZooKeeper ensemble shop/demo answers reads slowly
-              description: "One in 100 reads takes 1.99s or more. Clients that wait for too long give up their connections."
+              description: "One in 100 reads takes up to about 1.99s. Clients that wait for too long give up their connections."
               runbook_url: docs/runbooks/ZooKeeperSlowRequests.md
 
   - name: one member is close to three limits, and another is not
@@ -251,7 +253,7 @@ tests:
           - exp_labels: {severity: warning, namespace: shop, ensemble: demo, limit: connections}
             exp_annotations:
               summary: Clients of ZooKeeper ensemble shop/demo keep reaching the limit "connections"
-              description: "Requests were refused or connections closed about 30 times in 10 minutes. The members' logs name the clients."
+              description: "Requests were refused or connections closed about 15 times in 5 minutes. The members' logs name the clients."
               runbook_url: docs/runbooks/ZooKeeperLimitReached.md
 
   - name: one certificate is renewed in time, and another is not
@@ -274,3 +276,44 @@ tests:
               summary: The certificate of member 1 of ZooKeeper ensemble shop/demo was not renewed
               description: "It has ended. Without a valid one, the member can make no new connection."
               runbook_url: docs/runbooks/ZooKeeperCertificateEnding.md
+
+  - name: a failed scrape does not end the alerts on a full disk and on large data
+    interval: 1m
+    input_series:
+      - {series: 'zookeeper_node_disk{namespace="shop",ensemble="demo",member="1",state="full"}', values: '1x4 stale 1x4'}
+      - {series: 'zookeeper_node_largest_answer_bytes{namespace="shop",ensemble="demo",member="1"}', values: '900x4 stale 900x4'}
+      - {series: 'zookeeper_node_request_limit_bytes{namespace="shop",ensemble="demo",member="1"}', values: '1000x4 stale 1000x4'}
+    promql_expr_test:
+      - expr: *minutes
+        eval_time: 10m
+        exp_samples: [{labels: '{alertname="ZooKeeperDiskNotWritable"}', value: 9}, {labels: '{alertname="ZooKeeperDataNearMaxBuffer"}', value: 11}]
+
+  - name: two single refusals are no reason to page
+    interval: 1m
+    input_series:
+      - {series: 'zookeeper_node_limits_reached_total{namespace="shop",ensemble="demo",member="1",limit="tls"}', values: '0x2 1x6 2x20'}
+    promql_expr_test:
+      - expr: *minutes
+        eval_time: 30m
+        exp_samples: []
+
+  - name: a disk fills fast before there are two hours of it
+    interval: 1m
+    input_series:
+      - {series: 'zookeeper_node_disk_free_bytes{namespace="shop",ensemble="demo",member="1"}', values: '9900-90x100'}
+      - {series: 'zookeeper_node_disk_size_bytes{namespace="shop",ensemble="demo",member="1"}', values: '10000x100'}
+    promql_expr_test:
+      - expr: *minutes
+        eval_time: 100m
+        exp_samples: [{labels: '{alertname="ZooKeeperDiskFillingUp"}', value: 11}]
+
+  - name: large data is no longer near a limit that was raised
+    interval: 1m
+    input_series:
+      - {series: 'zookeeper_node_largest_answer_bytes{namespace="shop",ensemble="demo",member="1",instance="old"}', values: '900x4 stale'}
+      - {series: 'zookeeper_node_request_limit_bytes{namespace="shop",ensemble="demo",member="1",instance="old"}', values: '1000x4 stale'}
+      - {series: 'zookeeper_node_request_limit_bytes{namespace="shop",ensemble="demo",member="1",instance="new"}', values: '_x5 4000x15'}
+    promql_expr_test:
+      - expr: *minutes
+        eval_time: 20m
+        exp_samples: [{labels: '{alertname="ZooKeeperDataNearMaxBuffer"}', value: 7}]

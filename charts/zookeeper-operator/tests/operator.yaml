@@ -99,7 +99,7 @@ tests:
           - exp_labels: {severity: warning, namespace: shop, ensemble: demo}
             exp_annotations:
               summary: The operator does not look after ZooKeeper ensemble shop/demo
-              description: "Its last complete pass over the ensemble was 15m 50s ago. Nothing is repaired, and the status is outdated."
+              description: "It has completed no pass over the ensemble for at least 15m 50s. Nothing is repaired, and the status is outdated."
               runbook_url: docs/runbooks/ZooKeeperEnsembleNotReconciled.md
 
   - name: an operator that restarts or fails over is silent
@@ -177,3 +177,25 @@ tests:
               summary: The ZooKeeper operator cannot watch pods in namespace shop
               description: "Ensembles there keep running, but the operator does not notice what happens to them. `/readyz` and the log of the operator's pods say why; usually a right is missing."
               runbook_url: docs/runbooks/ZooKeeperOperatorBlind.md
+
+  - name: outdated figures show no missing members
+    interval: 1m
+    input_series:
+      - {series: 'zookeeper_operator_lease_held{namespace="zk",job="zk/operator",pod="a"}', values: '1x35'}
+      - {series: 'zookeeper_operator_ensemble_voters{namespace="shop",ensemble="demo",state="wanted"}', values: '3x35'}
+      - {series: 'zookeeper_operator_ensemble_voters{namespace="shop",ensemble="demo",state="healthy"}', values: '2x35'}
+      - {series: 'zookeeper_operator_ensemble_last_pass_timestamp_seconds{namespace="shop",ensemble="demo"}', values: '1x35'}
+    promql_expr_test:
+      - expr: *minutes
+        eval_time: 35m
+        exp_samples: [{labels: '{alertname="ZooKeeperEnsembleNotReconciled"}', value: 20}]
+
+  - name: no pass over a new ensemble ever succeeds
+    interval: 1m
+    input_series:
+      - {series: 'zookeeper_operator_lease_held{namespace="shop",ensemble="demo",job="zk/operator"}', values: '1x20'}
+      - {series: 'zookeeper_operator_ensemble_epoch{namespace="shop",ensemble="demo"}', values: '0x20'}
+    promql_expr_test:
+      - expr: *minutes
+        eval_time: 20m
+        exp_samples: [{labels: '{alertname="ZooKeeperEnsembleNotReconciled"}', value: 5}]

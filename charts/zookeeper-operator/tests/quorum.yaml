@@ -226,7 +226,7 @@ tests:
           - exp_labels: {severity: warning, namespace: shop, ensemble: demo, member: "2"}
             exp_annotations:
               summary: Member 2 of ZooKeeper ensemble shop/demo is down
-              description: "Prometheus does not reach the member. The ensemble has a leader and serves its clients."
+              description: "Prometheus does not reach the member, or only now and then. The ensemble has a leader and serves its clients."
               runbook_url: docs/runbooks/ZooKeeperMemberDown.md
           - exp_labels: {severity: warning, namespace: shop, ensemble: demo, member: "3"}
             exp_annotations:
@@ -315,3 +315,79 @@ tests:
       - expr: round(1000 * sum(ensemble:zookeeper_failover_seconds:p99_1h))
         eval_time: 20m
         exp_samples: [{labels: '{}', value: 199}]
+
+  - name: the figures of an operator whose passes fail show no risk
+    interval: 1m
+    input_series:
+      - {series: 'zookeeper_operator_ensemble_voters{namespace="shop",ensemble="demo",state="committed"}', values: '3x15'}
+      - {series: 'zookeeper_operator_ensemble_voters{namespace="shop",ensemble="demo",state="healthy"}', values: '2x15'}
+      - {series: 'zookeeper_operator_ensemble_last_pass_timestamp_seconds{namespace="shop",ensemble="demo"}', values: '0x15'}
+    promql_expr_test:
+      - expr: *minutes
+        eval_time: 15m
+        exp_samples: []
+
+  - name: a replacement that is stuck leaves two voters, and none to spare
+    interval: 1m
+    input_series:
+      - {series: 'zookeeper_operator_ensemble_voters{namespace="shop",ensemble="demo",state="wanted"}', values: '3x15'}
+      - {series: 'zookeeper_operator_ensemble_voters{namespace="shop",ensemble="demo",state="committed"}', values: '3x2 2x12'}
+      - {series: 'zookeeper_operator_ensemble_voters{namespace="shop",ensemble="demo",state="healthy"}', values: '2x15'}
+    promql_expr_test:
+      - expr: *minutes
+        eval_time: 15m
+        exp_samples: [{labels: '{alertname="ZooKeeperQuorumAtRisk"}', value: 11}]
+
+  - name: failed scrapes of the leader do not hide a risk
+    interval: 1m
+    input_series:
+      - {series: 'quorum_size{namespace="shop",ensemble="demo",member="3"}', values: '3x3 stale 3x2 stale 3x2 stale 3x2'}
+      - {series: 'synced_followers{namespace="shop",ensemble="demo",member="3"}', values: '1x3 stale 1x2 stale 1x2 stale 1x2'}
+    promql_expr_test:
+      - expr: *minutes
+        eval_time: 15m
+        exp_samples: [{labels: '{alertname="ZooKeeperQuorumAtRisk"}', value: 11}]
+
+  - name: a member that only serves now and then is down, unlike one that is restarted often
+    interval: 1m
+    input_series:
+      - {series: 'zookeeper_node_without_leader_seconds{namespace="shop",ensemble="demo",member="1"}', values: '0x40'}
+      - {series: 'up{namespace="shop",ensemble="demo",member="1"}', values: '1x3 0 1x3 0 1x3 0 1x3 0 1x3 0 1x3 0 1x3 0 1x3 0 1'}
+      - {series: 'up{namespace="shop",ensemble="demo",member="2"}', values: '1 0x3 1 0x3 1 0x3 1 0x3 1 0x3 1 0x3 1 0x3 1 0x3 1'}
+    promql_expr_test:
+      - expr: *minutes
+        eval_time: 40m
+        exp_samples: [{labels: '{alertname="ZooKeeperMemberDown"}', value: 25}]
+
+  - name: a short crash loop is forgotten when it ends
+    interval: 1m
+    input_series:
+      - {series: 'zookeeper_node_without_leader_seconds{namespace="shop",ensemble="demo",member="1"}', values: '0x40'}
+      - {series: 'up{namespace="shop",ensemble="demo",member="2",instance="old"}', values: '0 1 0 1 0x2 stale'}
+      - {series: 'up{namespace="shop",ensemble="demo",member="2",instance="new"}', values: '_x6 1x33'}
+    promql_expr_test:
+      - expr: *minutes
+        eval_time: 40m
+        exp_samples: []
+
+  - name: a former leader that follows shows no risk
+    interval: 1m
+    input_series:
+      - {series: 'quorum_size{namespace="shop",ensemble="demo",member="3"}', values: '3x3 stale'}
+      - {series: 'synced_followers{namespace="shop",ensemble="demo",member="3"}', values: '1x3 stale'}
+      - {series: 'zookeeper_node_role{namespace="shop",ensemble="demo",member="3",role="follower"}', values: '0x3 1x6'}
+    promql_expr_test:
+      - expr: *minutes
+        eval_time: 10m
+        exp_samples: []
+
+  - name: a quorum that is lost is no longer at risk
+    interval: 1m
+    input_series:
+      - {series: 'quorum_size{namespace="shop",ensemble="demo",member="3"}', values: '3x3 stale'}
+      - {series: 'synced_followers{namespace="shop",ensemble="demo",member="3"}', values: '1x3 stale'}
+      - {series: 'zookeeper_node_without_leader_seconds{namespace="shop",ensemble="demo",member="3"}', values: '0x3 30+60x2'}
+    promql_expr_test:
+      - expr: *minutes
+        eval_time: 6m
+        exp_samples: [{labels: '{alertname="ZooKeeperEnsembleWithoutLeader"}', value: 2}]

@@ -40,7 +40,14 @@ without_leader:seconds | time() - 120 | 0 | has stopped looking
 EnsembleWithoutLeader | < 600 | < 0 | has ten minutes
 EnsembleWithoutLeader | == 0 | >= 0 | a lost quorum
 EnsembleUnreachable | unless ensemble:zookeeper_without_leader:seconds |  | alone reports the loss
-QuorumAtRisk | < quorum_size | <= quorum_size | a single voter
+QuorumAtRisk | < last_over_time | <= last_over_time | a single voter
+QuorumAtRisk | 150s | 1s | failed scrapes of the leader
+QuorumAtRisk | time() - 120 | 0 | whose passes fail
+QuorumAtRisk | } == 2 | } == 0 | a replacement that is stuck
+QuorumAtRisk | role="follower"} | role="none"} | a former leader that follows
+MemberDown | and min_over_time(up[5m]) == 0 and up |  | is forgotten when it ends
+MemberDown | < 0.5 | < 1 | only serves now and then
+MembersMissing | time() - 120 | 0 | outdated figures
 QuorumAtRisk | == floor | >= floor | five voters
 QuorumAtRisk | offset 1m |  | four minutes for each pod
 QuorumAtRisk | uptime < 300000 | uptime | despite a crash loop
@@ -49,7 +56,9 @@ MemberDown | seconds == 0 | seconds | a lost quorum
 EpochsDisagree | and zookeeper_node_without_leader_seconds == 0 |  | is no disagreement
 writes_available | 1 - max | max | count against availability
 DiskFillingUp | / 2 |  | one disk fills up
-DiskFillingUp | [1h]) > 0 | [1h]) | one disk fills up
+DiskFillingUp | > 0 |  | one disk fills up
+DiskFillingUp | min_over_time | last_over_time | one disk fills up
+QuorumAtRisk | seconds > 10 | seconds < 0 | is no longer at risk
 DiskNotWritable | full|stuck | full | one disk is full
 LimitReached | writes|unknown_server | writes | keep reaching
 EnsembleStalled | reason!~ | reason=~ | a wrong spec

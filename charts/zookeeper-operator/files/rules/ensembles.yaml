@@ -89,6 +89,7 @@ groups:
           > time() - 3600
 
       # Reports only cover the latest change at each scrape. The operator's count also has a crash that a handover has followed.
+      # The old leader's gap in writes is left out: if it hung, it counts from the moment when it woke.
       - alert: ZooKeeperUnplannedLeaderChange
         expr: |-
           (
@@ -111,7 +112,7 @@ groups:
             {{- else }}was lost{{ end }}
             (cause: {{ .Labels.cause }}, according to the {{ .Labels.witness }}).
             Member {{ .Labels.new_leader }} took over in epoch {{ .Labels.epoch }}.
-            {{- $reports := printf "member:zookeeper_leader_report:timestamp_seconds{%s, epoch=%q}" $of .Labels.epoch }}
+            {{- $reports := printf "member:zookeeper_leader_report:timestamp_seconds{%s, epoch=%q, member!=%q}" $of .Labels.epoch .Labels.old_leader }}
             {{- range printf "min(zookeeper_node_last_write_gap_seconds{%s} > 0 and on (member) %s)" $of $reports | query }}
             Writes stood still for {{ .Value | humanizeDuration }}.{{ end }}
             {{- else }}A leader failed, and the leader has changed again since.{{ end }}
@@ -175,19 +176,30 @@ groups:
           runbook_url: docs/runbooks/ZooKeeperEnsembleUnreachable.md
 
       # In a rolling restart one voter is away from start to end, but not the same one. So the time begins anew when a voter
-      # that has just started begins to serve.
+      # that has just started begins to serve. Only the leader counts its followers, so a gap in its scrapes is bridged. Two
+      # voters are what is left of three while one is replaced.
       - alert: ZooKeeperQuorumAtRisk
         expr: |-
           (
             max by (namespace, ensemble) (
-              synced_followers{ensemble!=""} + 1 < quorum_size == floor(quorum_size / 2) + 1
+              last_over_time(synced_followers{ensemble!=""}[150s]) + 1
+              < last_over_time(quorum_size[150s])
+              == floor(last_over_time(quorum_size[150s]) / 2) + 1
+              unless on (namespace, ensemble, member) zookeeper_node_role{role="follower"} == 1
             )
             or max by (namespace, ensemble) (
-              zookeeper_operator_ensemble_voters{state="healthy"}
-              < ignoring (state) zookeeper_operator_ensemble_voters{state="committed"}
-              == ignoring (state) floor(zookeeper_operator_ensemble_voters{state="committed"} / 2) + 1
+              (
+                zookeeper_operator_ensemble_voters{state="healthy"}
+                  < ignoring (state) zookeeper_operator_ensemble_voters{state="committed"}
+                  == ignoring (state) floor(zookeeper_operator_ensemble_voters{state="committed"} / 2) + 1
+                or zookeeper_operator_ensemble_voters{state="committed"} == 2
+                  < ignoring (state) zookeeper_operator_ensemble_voters{state="wanted"}
+                  == ignoring (state) zookeeper_operator_ensemble_voters{state="healthy"}
+              )
+              unless ignoring (state) zookeeper_operator_ensemble_last_pass_timestamp_seconds < time() - 120
             )
           )
+          unless on (namespace, ensemble) ensemble:zookeeper_without_leader:seconds > 10
           unless on (namespace, ensemble) (
             zookeeper_node_without_leader_seconds == 0
             and on (namespace, ensemble, member) zookeeper_node_role{role=~"leader|follower"} == 1
@@ -201,12 +213,17 @@ groups:
           description: Only {{ $value }} voters are healthy. If one more fails, the ensemble stops. Do not restart or drain any of them.
           runbook_url: docs/runbooks/ZooKeeperQuorumAtRisk.md
 
-      # Without a leader no member serves, and that has an alert of its own.
+      # Without a leader no member serves, and that has an alert of its own. A member in a crash loop counts as down if it is
+      # mostly away.
       - alert: ZooKeeperMemberDown
         expr: |-
           (
             max by (namespace, ensemble, member) (up{ensemble!="", member!=""}) == 0
             or min by (namespace, ensemble, member) (zookeeper_node_without_leader_seconds) > 0
+            or 0 * max by (namespace, ensemble, member) (
+              avg_over_time(up{ensemble!="", member!=""}[30m]) < 0.5 and changes(up[30m]) >= 4
+              and min_over_time(up[5m]) == 0 and up
+            )
           )
           and on (namespace, ensemble) ensemble:zookeeper_without_leader:seconds == 0
         for: 10m
@@ -214,7 +231,7 @@ groups:
         annotations:
           summary: Member {{ $labels.member }} of ZooKeeper ensemble {{ $labels.namespace }}/{{ $labels.ensemble }} is down
           description: >-
-            {{ if eq $value 0.0 }}Prometheus does not reach the member{{ else }}The member runs, but has not joined the leader for
+            {{ if eq $value 0.0 }}Prometheus does not reach the member, or only now and then{{ else }}The member runs, but has not joined the leader for
             {{ $value | humanizeDuration }}{{ end }}. The ensemble has a leader and serves its clients.
           runbook_url: docs/runbooks/ZooKeeperMemberDown.md
 
@@ -272,17 +289,30 @@ groups:
         annotations:
           summary: Member {{ $labels.member }} of ZooKeeper ensemble {{ $labels.namespace }}/{{ $labels.ensemble }} has a slow disk
           description: >-
-            One in 100 flushes of its log takes {{ $value | humanizeDuration }} or more. Every write waits for the disks of a quorum,
+            One in 100 flushes of its log takes up to about {{ $value | humanizeDuration }}. Every write waits for the disks of a quorum,
             and a leader whose disk hangs gives up.
           runbook_url: docs/runbooks/ZooKeeperSlowFlush.md
 
-      # Logs grow until they are purged, so a trend alone means little while half of the disk is free.
+      # Logs grow until they are purged, which is once an hour. So this compares the lowest points, over all pods that a member has
+      # had, and needs two hours of them. They say nothing soon after a disk was enlarged, so a fast loss counts, too.
       - alert: ZooKeeperDiskFillingUp
         expr: |-
           min by (namespace, ensemble, member) (
-            (zookeeper_node_disk_free_bytes < zookeeper_node_disk_size_bytes / 2)
-            / (-deriv(zookeeper_node_disk_free_bytes[1h]) > 0)
-          ) / 3600 < 12
+            min by (namespace, ensemble, member, dir) (
+              min by (namespace, ensemble, member, dir) (zookeeper_node_disk_free_bytes < zookeeper_node_disk_size_bytes / 2)
+              / (min by (namespace, ensemble, member, dir) (last_over_time(zookeeper_node_disk_free_bytes[5m] offset 1h)) - min by (namespace, ensemble, member, dir) (zookeeper_node_disk_free_bytes) > 0) < 2
+            )
+            or (
+              min by (namespace, ensemble, member, dir) (min_over_time(zookeeper_node_disk_free_bytes[1h]))
+              < min by (namespace, ensemble, member, dir) (min_over_time(zookeeper_node_disk_size_bytes[1h])) / 2
+            )
+            / (
+              min by (namespace, ensemble, member, dir) (min_over_time(zookeeper_node_disk_free_bytes[2h] offset 1h))
+              - min by (namespace, ensemble, member, dir) (min_over_time(zookeeper_node_disk_free_bytes[1h]))
+              > 0
+            )
+            and on (namespace, ensemble, member, dir) last_over_time(zookeeper_node_disk_free_bytes[10m] offset 2h)
+          ) < 12
         for: 30m
         labels: {severity: warning}
         annotations:
@@ -292,8 +322,10 @@ groups:
 
       - alert: ZooKeeperDiskNotWritable
         expr: |-
-          max by (namespace, ensemble, member, state) (zookeeper_node_disk{state=~"full|stuck"}) == 1
+          max by (namespace, ensemble, member, state) (last_over_time(zookeeper_node_disk{state=~"full|stuck"}[90s])) == 1
+          unless on (namespace, ensemble, member) zookeeper_node_disk{state="works"} == 1
         for: 2m
+        keep_firing_for: 3m
         labels: {severity: critical}
         annotations:
           summary: The disk of member {{ $labels.member }} of ZooKeeper ensemble {{ $labels.namespace }}/{{ $labels.ensemble }} is {{ $labels.state }}
@@ -315,8 +347,11 @@ groups:
       - alert: ZooKeeperCertificateEnding
         expr: |-
           min by (namespace, ensemble, member) (
-            zookeeper_node_certificate_expiry_timestamp_seconds{ensemble!=""} - time()
-            < (zookeeper_node_certificate_expiry_timestamp_seconds - zookeeper_node_certificate_start_timestamp_seconds) / 10
+            last_over_time(zookeeper_node_certificate_expiry_timestamp_seconds{ensemble!=""}[150s]) - time()
+            < (
+              last_over_time(zookeeper_node_certificate_expiry_timestamp_seconds[150s])
+              - last_over_time(zookeeper_node_certificate_start_timestamp_seconds[150s])
+            ) / 10
           )
         for: 5m
         labels: {severity: warning}
@@ -347,7 +382,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Member {{ $labels.member }} of ZooKeeper ensemble {{ $labels.namespace }}/{{ $labels.ensemble }} answers {{ $labels.kind }}s slowly
-          description: One in 100 {{ $labels.kind }}s takes {{ $value | humanizeDuration }} or more. Clients that wait for too long give up their connections.
+          description: One in 100 {{ $labels.kind }}s takes up to about {{ $value | humanizeDuration }}. Clients that wait for too long give up their connections.
           runbook_url: docs/runbooks/ZooKeeperSlowRequests.md
 
       - alert: ZooKeeperNearLimit
@@ -368,9 +403,11 @@ groups:
       - alert: ZooKeeperDataNearMaxBuffer
         expr: |-
           max by (namespace, ensemble, kind) (
-            label_replace(max_over_time(zookeeper_node_largest_answer_bytes[1h]) / zookeeper_node_request_limit_bytes, "kind", "answer", "", "")
-            or label_replace(max_over_time(zookeeper_node_largest_write_bytes[1h]) / zookeeper_node_request_limit_bytes, "kind", "write", "", "")
-          ) > 0.8
+            label_replace(max_over_time(zookeeper_node_largest_answer_bytes[1h]), "kind", "answer", "", "")
+            or label_replace(max_over_time(zookeeper_node_largest_write_bytes[1h]), "kind", "write", "", "")
+          )
+          / on (namespace, ensemble) group_left ()
+            min by (namespace, ensemble) (last_over_time(zookeeper_node_request_limit_bytes[150s])) > 0.8
         labels: {severity: warning}
         annotations:
           summary: Data in ZooKeeper ensemble {{ $labels.namespace }}/{{ $labels.ensemble }} is close to jute.maxbuffer
@@ -383,11 +420,11 @@ groups:
       - alert: ZooKeeperLimitReached
         expr: |-
           sum by (namespace, ensemble, limit) (
-            increase(zookeeper_node_limits_reached_total{limit!~"writes|unknown_server"}[10m])
+            increase(zookeeper_node_limits_reached_total{limit!~"writes|unknown_server"}[5m])
           ) > 0
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: Clients of ZooKeeper ensemble {{ $labels.namespace }}/{{ $labels.ensemble }} keep reaching the limit "{{ $labels.limit }}"
-          description: Requests were refused or connections closed about {{ printf "%.0f" $value }} times in 10 minutes. The members' logs name the clients.
+          description: Requests were refused or connections closed about {{ printf "%.0f" $value }} times in 5 minutes. The members' logs name the clients.
           runbook_url: docs/runbooks/ZooKeeperLimitReached.md

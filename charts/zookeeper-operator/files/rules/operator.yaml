@@ -35,14 +35,17 @@ groups:
       - alert: ZooKeeperMembersMissing
         expr: |-
           max by (namespace, ensemble, kind) (
-            label_replace(
-              zookeeper_operator_ensemble_voters{state="wanted"} - ignoring (state) zookeeper_operator_ensemble_voters{state="healthy"},
-              "kind", "voter", "", ""
+            (
+              label_replace(
+                zookeeper_operator_ensemble_voters{state="wanted"} - ignoring (state) zookeeper_operator_ensemble_voters{state="healthy"},
+                "kind", "voter", "", ""
+              )
+              or label_replace(
+                zookeeper_operator_ensemble_observers{state="wanted"} - ignoring (state) zookeeper_operator_ensemble_observers{state="ready"},
+                "kind", "observer", "", ""
+              )
             )
-            or label_replace(
-              zookeeper_operator_ensemble_observers{state="wanted"} - ignoring (state) zookeeper_operator_ensemble_observers{state="ready"},
-              "kind", "observer", "", ""
-            )
+            unless ignoring (kind) zookeeper_operator_ensemble_last_pass_timestamp_seconds < time() - 120
           ) > 0
         for: 30m
         labels: {severity: warning}
@@ -53,14 +56,20 @@ groups:
             `kubectl -n {{ $labels.namespace }} describe zke {{ $labels.ensemble }}` shows what is wrong with each member.
           runbook_url: docs/runbooks/ZooKeeperMembersMissing.md
 
+      # If no pass has ever succeeded, the time counts from when the ensemble was first reported.
       - alert: ZooKeeperEnsembleNotReconciled
         expr: |-
-          time() - max by (namespace, ensemble) (zookeeper_operator_ensemble_last_pass_timestamp_seconds > 0) > 600
+          time() - (
+            max by (namespace, ensemble) (zookeeper_operator_ensemble_last_pass_timestamp_seconds > 0)
+            or max by (namespace, ensemble) (
+              min_over_time(timestamp(zookeeper_operator_ensemble_epoch)[1h:1m]) and zookeeper_operator_ensemble_epoch
+            )
+          ) > 600
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: The operator does not look after ZooKeeper ensemble {{ $labels.namespace }}/{{ $labels.ensemble }}
-          description: Its last complete pass over the ensemble was {{ $value | humanizeDuration }} ago. Nothing is repaired, and the status is outdated.
+          description: It has completed no pass over the ensemble for at least {{ $value | humanizeDuration }}. Nothing is repaired, and the status is outdated.
           runbook_url: docs/runbooks/ZooKeeperEnsembleNotReconciled.md
 
       # Each installation is a job of its own, so that a working one does not hide a dead one.
@@ -68,7 +77,7 @@ groups:
         expr: |-
           group by (namespace, job) (last_over_time(zookeeper_operator_lease_held[1h]))
           unless on (namespace, job) zookeeper_operator_lease_held == 1
-          or absent_over_time(zookeeper_operator_lease_held[1h])
+          or absent_over_time(zookeeper_operator_lease_held[50m])
         for: 5m
         labels: {severity: warning}
         annotations:

@@ -1,15 +1,12 @@
-//! Checks the metric names that tools for Apache's server ask for: the Grafana dashboard 10465, Grafana's own library, and the
-//! alert rules in Apache's manual and of others. Their queries are not in this repository, and the JVM's metrics do not apply.
-
-use std::collections::BTreeSet;
+//! Runs the queries that tools for Apache's server make: the Grafana dashboard 10465, Grafana's own library, and the alert rules in
+//! Apache's manual and of others. Their files are not in this repository. The queries are put together from their names and forms.
 
 use anyhow::{Result, ensure};
 use e2e::report::say;
-use serde_json::Value;
 
-use e2e::prometheus::{Stack, items};
+use e2e::prometheus::Stack;
 
-/// The names that the members must export.
+/// The names that the members must export. Each is asked for as it is.
 const EXPORTED: &str = "ack_latency_sum approximate_data_size avg_latency bytes_received_count commit_count \
     commit_propagation_latency_sum connection_drop_count connection_rejected connection_request_count dbinittime \
     dbinittime_count dbinittime_sum diff_count election_time election_time_count election_time_sum \
@@ -19,17 +16,45 @@ const EXPORTED: &str = "ack_latency_sum approximate_data_size avg_latency bytes_
     looking_count max_client_response_size max_file_descriptor_count max_latency max_proposal_size \
     min_client_response_size min_latency min_proposal_size node_changed_watch_count_sum \
     node_children_watch_count_sum node_created_watch_count_sum node_deleted_watch_count_sum \
-    num_alive_connections open_file_descriptor_count outstanding_requests packets_received packets_sent \
+    num_alive_connections open_file_descriptor_count outstanding_requests outstanding_tls_handshake packets_received packets_sent \
     pending_syncs process_cpu_seconds_total process_max_fds process_open_fds process_resident_memory_bytes \
     process_start_time_seconds propagation_latency_sum proposal_count proposal_latency_sum \
     quorum_ack_latency_sum quorum_size read_per_namespace_sum readlatency_sum revalidate_count \
     sessionless_connections_expired snap_count snapshottime_count snapshottime_sum stale_sessions_expired \
     startup_snap_load_time startup_snap_load_time_count startup_snap_load_time_sum startup_txns_loaded \
     startup_txns_loaded_count startup_txns_loaded_sum sync_processor_batch_size_sum synced_non_voting_followers \
-    synced_observers updatelatency_sum uptime watch_count write_per_namespace_sum znode_count";
+    synced_observers up updatelatency_sum uptime watch_count write_per_namespace_sum znode_count";
+
+/// All other forms, each with its names. The dashboard puts its selector in the place of `{}`. An alert is without its threshold.
+const FORMS: [(&str, &str); 9] = [
+    (
+        "rate(NAME{}[5m])",
+        "ack_latency_sum commit_propagation_latency_sum ephemerals_count propagation_latency_sum proposal_latency_sum \
+         quorum_ack_latency_sum readlatency_sum snapshottime_sum sync_processor_batch_size_sum updatelatency_sum znode_count",
+    ),
+    ("rate(NAME{}[1m])", "follower_sync_time_sum fsynctime_sum"),
+    ("irate(NAME{}[1m])", "fsynctime_sum"),
+    ("increase(NAME[5m])", "election_time_count"),
+    (
+        "max(NAME{})",
+        "learners quorum_size synced_non_voting_followers synced_observers",
+    ),
+    ("NAME_sum / NAME_count{}", "election_time snapshottime"),
+    ("NAME_sum * 1000 / NAME_count{}", "fsynctime"),
+    // These two ask for the labels in the dashboard's legends.
+    (
+        "NAME{key!=''}",
+        "read_per_namespace_sum write_per_namespace_sum",
+    ),
+    (
+        "NAME{quantile!=''}",
+        "dbinittime startup_snap_load_time startup_txns_loaded",
+    ),
+];
 
 /// The other names, each group with the reason why it has no meaning here.
-const LEFT_OUT: [(&str, &str); 5] = [
+const LEFT_OUT: [(&str, &str); 6] = [
+    ("there is no JVM", "jvm_*"),
     (
         "they describe the threads, queues, caches and throttles of Apache's server",
         "add_dead_watcher_stall_time close_session_prep_time_sum commit_commit_proc_req_queued_sum \
@@ -68,14 +93,22 @@ const LEFT_OUT: [(&str, &str); 5] = [
     ),
 ];
 
-/// Checks that Prometheus has series of the members under each name, and prints what is left out.
+/// Checks that each query gives a number, and prints what is left out.
 pub(super) fn check(stack: &Stack) -> Result<()> {
-    let known = stack.api("label/__name__/values", &[("match[]", "{job='members'}")])?;
-    let known: BTreeSet<&str> = items(&known).filter_map(Value::as_str).collect();
-    let (found, missing): (Vec<&str>, Vec<&str>) =
-        EXPORTED.split(' ').partition(|name| known.contains(name));
-    ensure!(missing.is_empty(), "the members do not export {missing:?}");
-    say(format!("{} of Apache's names give data", found.len()));
+    let (mut count, mut empty) = (0, Vec::new());
+    for (form, names) in [("NAME{}", EXPORTED)].into_iter().chain(FORMS) {
+        for name in names.split(' ') {
+            let query = form
+                .replace("NAME", name)
+                .replace("{}", "{instance=~'.+', job=~'members'}");
+            count += 1;
+            if !stack.has_had(&query)? {
+                empty.push(query);
+            }
+        }
+    }
+    ensure!(empty.is_empty(), "no data for {empty:#?}");
+    say(format!("{count} queries for Apache's server give data"));
     for (reason, names) in LEFT_OUT {
         say(format!("left out, because {reason}: {names}"));
     }

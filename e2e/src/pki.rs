@@ -1,7 +1,7 @@
 //! Certificates for tests, right and wrong ones.
 
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use anyhow::{Context, Result};
@@ -87,9 +87,7 @@ pub fn write_stores(
 ) -> Result<String> {
     let mut lines = String::new();
     for (store, pem) in [("trustStore", trust_store), ("keyStore", key_store)] {
-        let (next, path) = (dir.join("next.pem"), dir.join(format!("{store}.pem")));
-        fs::write(&next, pem)?;
-        fs::rename(next, &path)?;
+        let path = write_store(dir, store, pem)?;
         lines.extend(
             families
                 .iter()
@@ -97,6 +95,14 @@ pub fn write_stores(
         );
     }
     Ok(lines)
+}
+
+/// Replaces the `keyStore` or the `trustStore` in `dir` at once, and returns its path.
+pub fn write_store(dir: &Path, store: &str, pem: &str) -> Result<PathBuf> {
+    let (next, path) = (dir.join("next.pem"), dir.join(format!("{store}.pem")));
+    fs::write(&next, pem)?;
+    fs::rename(next, &path)?;
+    Ok(path)
 }
 
 /// Writes a JAAS file into `dir` in which everybody is [`USER`]. Returns the lines of `zoo.cfg` that name it, also for Apache's server.

@@ -52,13 +52,13 @@ fn play(third: Kind) -> Result<()> {
         stage.restart_all(settings)?;
     }
     // Only new connections use new certificates. Both kinds of server lead in turn, without reading their files at a start.
-    for (issuer, trusted) in [
-        (&old, &old.pem()),
-        (&old, &both),
-        (&new, &both),
-        (&new, &new.pem()),
+    for change in [
+        Change::Issuer(&old),
+        Change::Trust(&both),
+        Change::Issuer(&new),
+        Change::Trust(&new.pem()),
     ] {
-        stage.replace_stores(issuer, trusted)?;
+        stage.replace_store(change)?;
         stage.restart(stage.ensemble.wait_leader()?)?;
     }
     for settings in [DIALS, BOTH, ""] {
@@ -82,6 +82,13 @@ fn play(third: Kind) -> Result<()> {
     ensemble.passed()
 }
 
+/// Only one store changes at a time. If both did, Apache's server could keep the old key with the new certificate.
+#[derive(Clone, Copy)]
+enum Change<'a> {
+    Issuer(&'a Authority),
+    Trust(&'a str),
+}
+
 struct Stage {
     ensemble: Ensemble,
     writers: Writers,
@@ -102,18 +109,23 @@ impl Stage {
         Ok(())
     }
 
-    /// Waits until our servers use the new files.
-    fn replace_stores(&mut self, issuer: &Authority, trusted: &str) -> Result<()> {
+    /// Waits until our servers use the new file.
+    fn replace_store(&mut self, change: Change<'_>) -> Result<()> {
         let shown = |ensemble: &Ensemble| -> Result<Vec<String>> {
             let ours = ensemble
                 .servers
                 .iter()
                 .filter(|server| server.kind == Kind::Ours);
-            ours.map(|server| conf(server, "ssl.quorum.certificate="))
-                .collect()
+            ours.map(|server| conf(server, "ssl.quorum.")).collect()
         };
         let before = shown(&self.ensemble)?;
-        self.write_stores(issuer, trusted)?;
+        for server in &self.ensemble.servers {
+            let (store, pem) = match change {
+                Change::Issuer(issuer) => ("keyStore", issuer.issue("member", &[&host(server)])?),
+                Change::Trust(pem) => ("trustStore", pem.to_owned()),
+            };
+            pki::write_store(server.dir(), store, &pem)?;
+        }
         wait_for("new certificates", MAX_WAIT, || {
             Ok(shown(&self.ensemble)?
                 .iter()

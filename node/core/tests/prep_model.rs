@@ -424,6 +424,21 @@ fn a_restore_changes_the_acl_of_the_root_last_and_writes_no_data_under_another_a
 }
 
 #[test]
+fn a_root_that_a_client_changes_after_the_last_walk_is_noticed() {
+    let (old, mut new) = (Both::new(), Both::new());
+    let snapshot = old.early.replica.tree();
+    let is_same = |new: &Both| Comparison::has_same_root(snapshot, new.early.replica.tree());
+    assert!(is_same(&new));
+    let (path, acl, version) = ("/".into(), AclList::open(), -1);
+    play(
+        &mut new,
+        vec![Step::Ask(2, Request::SetAcl { path, acl, version })],
+    );
+    assert!(!is_same(&new));
+    assert!(!new.restore(snapshot) && is_same(&new));
+}
+
+#[test]
 fn one_restore_runs_at_a_time() {
     let mut both = Both::new();
     let may = |both: &mut Both, client| {

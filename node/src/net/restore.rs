@@ -8,10 +8,11 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-use bytes::{Buf, Bytes, BytesMut};
+use bytes::{Bytes, BytesMut};
+use node_core::jute::Reader;
 use node_core::limits;
 use node_core::member::prep::WriteRequest;
-use node_core::proto::client::{ConnectRequest, OpCode, Request, Restore};
+use node_core::proto::client::{ConnectRequest, OpCode, ReplyHeader, Request, Restore};
 use node_core::proto::code::ErrorCode;
 use node_core::proto::data::{Id, perms};
 use node_core::replica::path;
@@ -96,10 +97,15 @@ pub(super) fn run(
     }
     let mut difference = String::new();
     for _ in 0..WALKS {
-        match session.walk(&snapshot)? {
-            Some(path) => difference = path,
-            None => return Ok(shared.replica.read().last_zxid()),
-        }
+        let found = session.walk(&snapshot)?;
+        let replica = shared.replica.read();
+        difference = match found {
+            Some(path) => path,
+            None if Comparison::has_same_root(&snapshot, replica.tree()) => {
+                return Ok(replica.last_zxid());
+            }
+            None => "/".into(),
+        };
     }
     Err(Error::Changing(difference))
 }
@@ -243,12 +249,12 @@ impl<'a> Session<'a> {
                 .send(Message::Writes(connection.id, vec![write]));
         }
         self.wait_until(|| connection.outbox.lock().unanswered.is_empty())?;
-        let mut frames = &self.take_frames()[..];
-        while !frames.is_empty() {
-            let len = frames.get_u32() as usize;
-            // The code follows the xid and the zxid.
-            judge(ErrorCode((&frames[12..]).get_i32()))?;
-            frames.advance(len);
+        let mut frames = Reader::new(self.take_frames());
+        while frames.left() > 0 {
+            let frame: Result<Bytes, _> = frames.read();
+            let header = frame.and_then(|frame| Reader::new(frame).read());
+            let header: ReplyHeader = header.expect("this server has written the frames");
+            judge(ErrorCode(header.err))?;
         }
         Ok(())
     }

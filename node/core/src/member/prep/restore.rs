@@ -3,7 +3,7 @@
 use bytes::Bytes;
 
 use super::Check;
-use crate::proto::client::{CreateRequest, OpCode, Restore};
+use crate::proto::client::{CreateMode, CreateRequest, OpCode, Restore};
 use crate::proto::code::ErrorCode;
 use crate::proto::data::{AclList, StatPersisted};
 use crate::proto::txn::Txn;
@@ -65,10 +65,10 @@ impl Check<'_> {
     }
 
     fn create_empty(&mut self, path: String, acl: AclList, owner: Owner) -> Result<Txn, ErrorCode> {
-        let (op, flags, ttl) = match owner {
-            Owner::Nobody => (OpCode::Create, 0, -1),
-            Owner::Container => (OpCode::CreateContainer, 4, -1),
-            Owner::Ttl(ms) => (OpCode::CreateTtl, 5, ms),
+        let (op, mode, ttl) = match owner {
+            Owner::Nobody => (OpCode::Create, CreateMode::Persistent, -1),
+            Owner::Container => (OpCode::CreateContainer, CreateMode::Container, -1),
+            Owner::Ttl(ms) => (OpCode::CreateTtl, CreateMode::PersistentTtl, ms),
             Owner::Session(_) => return Err(ErrorCode::BAD_ARGUMENTS),
         };
         self.take_as_stored(&acl);
@@ -78,7 +78,7 @@ impl Check<'_> {
             path,
             data,
             acl,
-            flags,
+            flags: mode as i32,
             ttl,
         })
     }

@@ -55,19 +55,19 @@ impl CreateRequest {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CreateMode {
     /// Stays until it is deleted.
-    Persistent,
+    Persistent = 0,
     /// Is deleted with its session.
-    Ephemeral,
+    Ephemeral = 1,
     /// Gets a sequence number.
-    PersistentSequential,
+    PersistentSequential = 2,
     /// Gets a sequence number and is deleted with its session.
-    EphemeralSequential,
+    EphemeralSequential = 3,
     /// Is deleted after its last child.
-    Container,
+    Container = 4,
     /// Is deleted if it is not changed for some time.
-    PersistentTtl,
+    PersistentTtl = 5,
     /// Gets a sequence number, and is deleted if it is not changed for some time.
-    PersistentSequentialTtl,
+    PersistentSequentialTtl = 6,
 }
 
 impl CreateMode {

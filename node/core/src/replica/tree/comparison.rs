@@ -45,6 +45,13 @@ impl<'a> Comparison<'a> {
         self.difference.as_deref()
     }
 
+    /// True if the root has the data and the ACL of the snapshot's root. Ask after the last walk, whose last steps change them.
+    #[must_use]
+    pub fn has_same_root(snapshot: &DataTree, tree: &DataTree) -> bool {
+        let wanted = snapshot.get("/");
+        wanted.is_some_and(|wanted| steps("/", tree.get("/"), wanted).is_empty())
+    }
+
     /// Does a small piece of work. Returns the path that it was for, and a step if one is due. `None` at the end.
     pub fn next(&mut self, tree: &DataTree) -> Option<(String, Option<Restore>)> {
         let (path, visit) = self.visits.pop()?;

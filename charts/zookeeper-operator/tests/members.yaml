@@ -73,6 +73,47 @@ tests:
               description: "At the rate of the last hour, its disk is full in 8.1 hours. The other members probably fill up as fast."
               runbook_url: docs/runbooks/ZooKeeperDiskFillingUp.md
 
+  - name: a disk is enlarged before it is half full
+    interval: 1m
+    input_series:
+      - {series: 'zookeeper_node_disk_free_bytes{namespace="shop",ensemble="demo",member="1",dir="log"}', values: '9500x79 9500-25x159 15500-25x60'}
+      - {series: 'zookeeper_node_disk_size_bytes{namespace="shop",ensemble="demo",member="1",dir="log"}', values: '10000x239 20000x60'}
+    promql_expr_test:
+      - expr: *minutes
+        eval_time: 300m
+        exp_samples: []
+
+  - name: a disk fills fast in its second hour, while the member gets a new pod
+    interval: 1m
+    input_series:
+      - {series: 'zookeeper_node_disk_free_bytes{namespace="shop",ensemble="demo",member="1",dir="log",pod="a"}', values: '4900-30x75 stale'}
+      - {series: 'zookeeper_node_disk_size_bytes{namespace="shop",ensemble="demo",member="1",dir="log",pod="a"}', values: '10000x75 stale'}
+      - {series: 'zookeeper_node_disk_free_bytes{namespace="shop",ensemble="demo",member="1",dir="log",pod="b"}', values: '_x76 2620-30x24'}
+      - {series: 'zookeeper_node_disk_size_bytes{namespace="shop",ensemble="demo",member="1",dir="log",pod="b"}', values: '_x76 10000x24'}
+    promql_expr_test:
+      - expr: *minutes
+        eval_time: 100m
+        exp_samples: [{labels: '{alertname="ZooKeeperDiskFillingUp"}', value: 11}]
+
+  - name: a stuck disk works again in a new pod
+    interval: 1m
+    input_series:
+      - {series: 'zookeeper_node_disk{namespace="shop",ensemble="demo",member="1",state="stuck",pod="a"}', values: '0 1 1 stale'}
+      - {series: 'zookeeper_node_disk{namespace="shop",ensemble="demo",member="1",state="works",pod="b"}', values: '_x3 1x5'}
+    promql_expr_test:
+      - expr: *minutes
+        eval_time: 8m
+        exp_samples: []
+
+  - name: a full disk is not scraped for two minutes
+    interval: 1m
+    input_series:
+      - {series: 'zookeeper_node_disk{namespace="shop",ensemble="demo",member="1",state="full"}', values: '1x4 stale _ 1x5'}
+    promql_expr_test:
+      - expr: *minutes
+        eval_time: 12m
+        exp_samples: [{labels: '{alertname="ZooKeeperDiskNotWritable"}', value: 11}]
+
   - name: one disk is full, one is stuck, and one hangs for a moment
     interval: 1m
     input_series:

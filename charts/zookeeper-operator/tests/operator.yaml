@@ -83,6 +83,18 @@ tests:
         eval_time: 40m
         exp_samples: []
 
+  - name: a rolling restart of many observers takes an hour, and then stands still
+    interval: 1m
+    input_series:
+      - {series: 'zookeeper_operator_lease_held{namespace="zk",job="zk/operator",pod="a"}', values: '1x100'}
+      - {series: 'zookeeper_operator_ensemble_observers{namespace="shop",ensemble="demo",state="wanted"}', values: '70x100'}
+      - {series: 'zookeeper_operator_ensemble_observers{namespace="shop",ensemble="demo",state="ready"}', values: '69x100'}
+      - {series: 'zookeeper_operator_steps_total{namespace="shop",ensemble="demo",kind="RestartMember",outcome="done"}', values: '1+1x59 60x40'}
+    promql_expr_test:
+      - expr: *minutes
+        eval_time: 100m
+        exp_samples: [{labels: '{alertname="ZooKeeperMembersMissing"}', value: 3}]
+
   - name: the passes over an ensemble fail
     interval: 1m
     input_series:

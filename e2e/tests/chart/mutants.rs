@@ -58,6 +58,11 @@ writes_available | 1 - max | max | count against availability
 DiskFillingUp | / 2 |  | one disk fills up
 DiskFillingUp | > 0 |  | one disk fills up
 DiskFillingUp | min_over_time | last_over_time | one disk fills up
+DiskFillingUp | min_over_time(member:zookeeper_disk_size | max_over_time(member:zookeeper_disk_size | a disk is enlarged
+DiskFillingUp | < 2 | < 0 | fills fast
+disk_free:bytes | member, dir) | member, dir, pod) | fills fast
+DiskNotWritable | "works" | "none" | works again
+MembersMissing | RestartMember | None | many observers
 QuorumAtRisk | seconds > 10 | seconds < 0 | is no longer at risk
 DiskNotWritable | full|stuck | full | one disk is full
 LimitReached | writes|unknown_server | writes | keep reaching

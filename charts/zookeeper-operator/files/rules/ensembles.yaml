@@ -293,25 +293,25 @@ groups:
             and a leader whose disk hangs gives up.
           runbook_url: docs/runbooks/ZooKeeperSlowFlush.md
 
-      # Logs grow until they are purged, which is once an hour. So this compares the lowest points, over all pods that a member has
-      # had, and needs two hours of them. They say nothing soon after a disk was enlarged, so a fast loss counts, too.
+      # These series continue when a member gets a new pod.
+      - record: member:zookeeper_disk_free:bytes
+        expr: |-
+          min by (namespace, ensemble, member, dir) (zookeeper_node_disk_free_bytes)
+      - record: member:zookeeper_disk_size:bytes
+        expr: |-
+          min by (namespace, ensemble, member, dir) (zookeeper_node_disk_size_bytes)
+
+      # Logs grow until they are purged, which is once an hour. So the second half compares the lowest points, and needs two hours
+      # of them. They say nothing soon after a disk was enlarged, so the first half looks for a fast loss.
       - alert: ZooKeeperDiskFillingUp
         expr: |-
           min by (namespace, ensemble, member) (
-            min by (namespace, ensemble, member, dir) (
-              min by (namespace, ensemble, member, dir) (zookeeper_node_disk_free_bytes < zookeeper_node_disk_size_bytes / 2)
-              / (min by (namespace, ensemble, member, dir) (last_over_time(zookeeper_node_disk_free_bytes[5m] offset 1h)) - min by (namespace, ensemble, member, dir) (zookeeper_node_disk_free_bytes) > 0) < 2
-            )
-            or (
-              min by (namespace, ensemble, member, dir) (min_over_time(zookeeper_node_disk_free_bytes[1h]))
-              < min by (namespace, ensemble, member, dir) (min_over_time(zookeeper_node_disk_size_bytes[1h])) / 2
-            )
-            / (
-              min by (namespace, ensemble, member, dir) (min_over_time(zookeeper_node_disk_free_bytes[2h] offset 1h))
-              - min by (namespace, ensemble, member, dir) (min_over_time(zookeeper_node_disk_free_bytes[1h]))
-              > 0
-            )
-            and on (namespace, ensemble, member, dir) last_over_time(zookeeper_node_disk_free_bytes[10m] offset 2h)
+            (member:zookeeper_disk_free:bytes < member:zookeeper_disk_size:bytes / 2)
+            / (last_over_time(member:zookeeper_disk_free:bytes[5m] offset 1h) - member:zookeeper_disk_free:bytes > 0)
+            < 2
+            or (min_over_time(member:zookeeper_disk_free:bytes[1h]) < min_over_time(member:zookeeper_disk_size:bytes[1h]) / 2)
+            / (min_over_time(member:zookeeper_disk_free:bytes[2h] offset 1h) - min_over_time(member:zookeeper_disk_free:bytes[1h]) > 0)
+            and last_over_time(member:zookeeper_disk_free:bytes[10m] offset 2h)
           ) < 12
         for: 30m
         labels: {severity: warning}

@@ -31,7 +31,8 @@ groups:
             `kubectl -n {{ $labels.namespace }} describe zke {{ $labels.ensemble }}` shows the step and what holds it back.
           runbook_url: docs/runbooks/ZooKeeperEnsembleStalled.md
 
-      # A member without a running pod is no target for Prometheus, so ZooKeeperMemberDown does not see it.
+      # A member without a running pod is no target for Prometheus, so ZooKeeperMemberDown does not see it. A long
+      # rolling restart always lacks one member, but keeps taking steps.
       - alert: ZooKeeperMembersMissing
         expr: |-
           max by (namespace, ensemble, kind) (
@@ -46,6 +47,7 @@ groups:
               )
             )
             unless ignoring (kind) zookeeper_operator_ensemble_last_pass_timestamp_seconds < time() - 120
+            unless on (namespace, ensemble) increase(zookeeper_operator_steps_total{kind="RestartMember", outcome="done"}[10m]) > 0
           ) > 0
         for: 30m
         labels: {severity: warning}

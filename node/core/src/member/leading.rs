@@ -297,7 +297,6 @@ impl Member {
         let now = self.session_time(now);
         if let Service::Leader(leading) = &mut self.service {
             leading.sessions.touch(now, wanted, question.owner());
-            leading.sessions.note_move(wanted.session);
             leading.moves.push(wanted, question);
         }
     }
@@ -336,6 +335,11 @@ impl Member {
         };
         let tracker = &mut leading.sessions;
         let lives = tracker.revalidate(now, session, timeout_ms, question.owner());
+        if lives {
+            tracker.note_move(session);
+        } else {
+            leading.moves.refuse(session);
+        }
         if mutant!(NoLastZxidSeen) {
             leading.questions.push_front((Zxid::ZERO, 0, question));
             return;
@@ -387,14 +391,12 @@ impl Member {
                     cx.inputs.push_back(Input::Answer { link, answer });
                 }
                 Question::Moved(link, session) => {
-                    let valid = leading.sessions.is_alive(session);
-                    leading.moves.answered(session);
+                    let valid = leading.moves.finish(session) && leading.sessions.is_alive(session);
                     let answer = Answer::Revalidated { session, valid };
                     cx.inputs.push_back(Input::Answer { link, answer });
                 }
                 Question::MovedHere(connection, session) => {
-                    let valid = leading.sessions.is_alive(session);
-                    leading.moves.answered(session);
+                    let valid = leading.moves.finish(session) && leading.sessions.is_alive(session);
                     self.answer_connect(cx, connection, valid);
                 }
             }

@@ -10,7 +10,7 @@
 //! If a client calls server 1 and at almost the same moment server 2, server 1 must hear that it has the session before
 //! it applies the record of the move to server 2. Otherwise it would keep a connection that no record closes any more.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use super::question::Question;
 use crate::proto::code::ErrorCode;
@@ -26,6 +26,8 @@ pub(super) struct SessionMoves {
     moves: BTreeMap<SessionId, VecDeque<(SessionTimeout, Question)>>,
     /// Sessions whose first move has yet to begin.
     due: VecDeque<SessionId>,
+    /// Sessions whose first move has begun without a record.
+    refused: BTreeSet<SessionId>,
 }
 
 impl SessionMoves {
@@ -44,17 +46,22 @@ impl SessionMoves {
         self.moves.get(&session)?.front().copied()
     }
 
-    /// The client whose move has begun was answered, so the next move of the session may begin.
-    pub(super) fn answered(&mut self, session: SessionId) {
-        let Some(moves) = self.moves.get_mut(&session) else {
-            return;
-        };
-        moves.pop_front();
-        if moves.is_empty() {
-            self.moves.remove(&session);
-        } else {
-            self.due.push_back(session);
+    /// The move that has begun gets no record. So it fails, even if a session with this id begins before the answer.
+    pub(super) fn refuse(&mut self, session: SessionId) {
+        self.refused.insert(session);
+    }
+
+    /// Ends the move that has begun, so that the next one of the session may begin. Returns false if it was refused.
+    pub(super) fn finish(&mut self, session: SessionId) -> bool {
+        if let Some(moves) = self.moves.get_mut(&session) {
+            moves.pop_front();
+            if moves.is_empty() {
+                self.moves.remove(&session);
+            } else {
+                self.due.push_back(session);
+            }
         }
+        !self.refused.remove(&session)
     }
 }
 

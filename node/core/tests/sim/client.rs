@@ -36,7 +36,7 @@ struct Sent {
 pub(crate) struct Client {
     pub(crate) session: Option<SessionId>,
     /// The session's password.
-    password: Bytes,
+    pub(crate) password: Bytes,
     timeout_ms: i32,
     last_zxid: Zxid,
     xid: i32,

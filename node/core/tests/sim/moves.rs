@@ -1,5 +1,6 @@
 //! Tests in which a client connects to two servers at almost the same time.
 
+use node_core::member::session::SessionIds;
 use node_core::proto::client::Request;
 use node_core::replica::watch::ConnectionId;
 use node_core::zxid::{ServerId, SessionId};
@@ -79,6 +80,43 @@ fn of_two_servers_that_are_called_at_once_one_has_the_session() {
         assert!(world.run_until(world.now + 3000, is_open), "not served");
         ask(world);
         assert_eq!(places(world, session), 1);
+    });
+}
+
+/// Ids can be guessed. Such a client would get the session without a record of its move, and so beside its owner.
+#[test]
+fn who_asks_for_a_session_before_it_begins_does_not_get_it() {
+    let setup = Setup {
+        clients: 2,
+        ..THREE
+    };
+    for_each_seed(0..20, &setup, |world| {
+        settle(world);
+        world.mood = Mood::Quiet;
+        let leader = world.leader().unwrap();
+        let begin = |world: &mut World, client: usize, session| {
+            world.leave(client, false);
+            world.clients[client].rest(world.now + 1_000_000);
+            world.clients[client].only = Some(leader);
+            world.clients[client].session = session;
+            world.connect(client, false);
+        };
+        begin(world, 0, None);
+        assert!(world.run_until(world.now + 3000, is_open), "not served");
+        let next = SessionId(world.clients[0].session.unwrap().0 + 1);
+        let password = SessionIds::new(leader, 0, world.secret).password(next);
+        world.clients[1].password = password.unwrap().to_vec().into();
+        let ids = world.ids();
+        let pairs = ids.iter().flat_map(|a| ids.iter().map(|b| (*a, *b)));
+        world.net.slow.extend(pairs.map(|pair| (pair, 50)));
+
+        begin(world, 1, Some(next));
+        world.run_for(30);
+        begin(world, 0, None);
+        assert!(world.run_until(world.now + 3000, is_open), "not served");
+        assert_eq!(world.clients[0].session, Some(next));
+        assert_eq!(places(world, next), 1);
+        assert_ne!(world.clients[1].session, Some(next), "it is refused");
     });
 }
 

@@ -60,7 +60,7 @@ pub(crate) struct World {
     pub(crate) checkers: Checkers,
     pub(crate) setup: Setup,
     /// The ensemble's secret for session passwords, if it has one.
-    secret: Option<Secret>,
+    pub(crate) secret: Option<Secret>,
     /// True if servers keep hardly any transactions in memory, so that leaders often read their logs.
     keeps_little: bool,
     pub(crate) config: QuorumConfig,

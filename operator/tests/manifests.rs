@@ -135,6 +135,12 @@ fn lifetimes_that_leave_no_time_for_a_renewal() {
         spec.tls.caLifetime: must be at least three times certificateLifetime, so that there is time to replace the CA
     "#]],
     );
+    check(
+        &spec("{tls: {certificateLifetime: 8h, caLifetime: 24h}}"),
+        expect![[r#"
+        spec.tls.caLifetime: must be at least certificateLifetime plus twice clientGracePeriod, so that clients get their time before the CA ends
+    "#]],
+    );
 }
 
 #[test]

@@ -148,16 +148,7 @@ impl Store {
                 self.ca.lacks_newest = false;
                 self.ca.renewed_at.clone_from(&cluster.tls.ca_renewed_at);
             }
-            Chore::Trust(cas) => {
-                for fingerprint in cas {
-                    let own = self.ca.all.iter().map(|it| &it.certificate);
-                    let mut known = own.chain(self.offers.values().flat_map(|it| &it.trust));
-                    let ca = known.find(|it| it.fingerprint == *fingerprint);
-                    self.members
-                        .trust
-                        .push(ca.ok_or(MintError::Outdated)?.clone());
-                }
-            }
+            Chore::Trust(cas) => self.trust(cluster, cas)?,
             Chore::Issue(orders) => {
                 for (holder, source) in orders {
                     self.issue(cluster, *holder, source, now)?;
@@ -173,6 +164,25 @@ impl Store {
             }
             Chore::Forget(holders) => self.members.leaves.retain(|it, _| !holders.contains(it)),
             Chore::Request(_) | Chore::Cancel(_) => {}
+        }
+        Ok(())
+    }
+
+    fn trust(&mut self, cluster: &Cluster, cas: &[String]) -> Result<(), MintError> {
+        let own = self.ca.all.iter().map(|it| &it.certificate);
+        let offered = self.offers.values().flat_map(|it| &it.trust);
+        let known: Vec<&Certificate> = own.chain(offered).collect();
+        // An old copy of the members' shelf must not bring back a CA that the clients have left behind.
+        let (client, newest) = (&self.client, known.last());
+        let has_moved = (client.leaf.as_ref().zip(newest)).is_some_and(|(it, ca)| it.is_from(ca));
+        if cluster.tls.is_used_by_clients() && client.is_whole && has_moved {
+            let is_current = |ca: &Certificate| known.contains(&ca) || client.trust.contains(ca);
+            self.members.trust.retain(is_current);
+        }
+        for fingerprint in cas {
+            let ca = known.iter().find(|it| it.fingerprint == *fingerprint);
+            let ca = *ca.ok_or(MintError::Outdated)?;
+            self.members.trust.push(ca.clone());
         }
         Ok(())
     }

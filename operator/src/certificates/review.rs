@@ -214,10 +214,11 @@ impl Review<'_> {
         is_asked || self.is_due(leaf, tls.certificate_lifetime)
     }
 
-    /// True if half of the lifetime is over, or if the manifest has shortened it a lot.
+    /// True if half of the lifetime is over, if the manifest has shortened it a lot, or if a clock was ahead when it was made.
     fn is_due(&self, credential: &Credential, lifetime: Duration) -> bool {
         let lifetime = seconds(lifetime);
         !(lifetime / 2..=lifetime * 2).contains(&self.left(credential))
+            || credential.certificate.not_before > self.now
     }
 
     /// True if all members have reported that they trust a CA, and the clients have had their time to do so.

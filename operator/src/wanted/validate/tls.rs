@@ -45,6 +45,12 @@ pub(super) fn check(spec: Option<&TlsSpec>, problems: &mut Vec<Problem>) -> Tls 
     if tls.ca_lifetime < tls.certificate_lifetime * 3 {
         let message = "must be at least three times certificateLifetime, so that there is time to replace the CA";
         problems.push(Problem::new("spec.tls.caLifetime", message.into()));
+    } else if tls.issuer.is_none()
+        && spec.clients != ClientsTls::Disabled
+        && tls.ca_lifetime < tls.certificate_lifetime + tls.client_grace * 2
+    {
+        let message = "must be at least certificateLifetime plus twice clientGracePeriod, so that clients get their time before the CA ends";
+        problems.push(Problem::new("spec.tls.caLifetime", message.into()));
     }
     tls
 }

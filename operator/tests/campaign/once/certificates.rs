@@ -395,7 +395,7 @@ fn a_loss_during_a_change_of_the_ca_neither_hastens_nor_undoes_it() {
 fn longer_lifetimes_bring_a_new_ca_in_phases() {
     play(async || {
         let mut sim = running(with_tls(
-            json!({"certificateLifetime": "10m", "caLifetime": "24h"}),
+            json!({"certificateLifetime": "10m", "caLifetime": "72h"}),
         ))
         .await;
         sim.edit(|spec| spec["tls"] = json!({}));
@@ -485,5 +485,44 @@ fn clients_get_their_time_for_a_new_ca_even_if_their_key_is_lost_just_then() {
         sim.damage("client", "tls.key", Vec::clear).await?;
         assert_eq!(leaf(&sim), before);
         Ok(())
+    });
+}
+
+#[test]
+fn certificates_that_were_made_while_the_clock_was_ahead_are_replaced() {
+    play(async || {
+        let mut sim = running(with_tls(json!({}))).await;
+        let expiry = |sim: &Sim| sim.tls()["certificatesExpireAt"].take().to_string();
+        let (cas, first) = (sim.tls()["trusted"].take(), expiry(&sim));
+        sim.world.lock().tls_may_break = true;
+        sim.sleep(46 * 24);
+        sim.steps(15).await?;
+        let early = expiry(&sim);
+        sim.sleep(-46 * 24);
+        sim.restart(Watch::Fresh);
+        sim.steps(15).await?;
+        assert!(first < early && expiry(&sim) < early, "{early}");
+        assert_eq!(sim.tls()["trusted"], cas);
+        Ok(())
+    });
+}
+
+#[test]
+fn an_old_copy_of_the_members_secret_does_not_bring_a_dropped_ca_back() {
+    play(async || {
+        let mut sim = running(with_tls(json!({"clientGracePeriod": "1s"}))).await;
+        let old = sim.object("secrets", "demo-tls-members")["data"].take();
+        sim.edit(|spec| spec["tls"]["caRenewedAt"] = json!("now"));
+        sim.converge().await?;
+        let cas = sim.tls()["trusted"].take();
+        sim.edit(|spec| spec["tls"]["clientGracePeriod"] = json!("24h"));
+        sim.world.lock().tls_may_break = true;
+        let key = Key::new("secrets", "ns", "demo-tls-members");
+        sim.world.lock().store.edit(&key, |it| it["data"] = old);
+        sim.restart(Watch::Fresh);
+        sim.steps(20).await?;
+        assert_eq!(sim.tls()["trusted"], cas);
+        sim.world.lock().tls_may_break = false;
+        sim.converge().await
     });
 }

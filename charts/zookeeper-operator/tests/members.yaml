@@ -95,6 +95,16 @@ tests:
         eval_time: 100m
         exp_samples: [{labels: '{alertname="ZooKeeperDiskFillingUp"}', value: 11}]
 
+  - name: a disk fills slowly, and its member was away two hours ago
+    interval: 1m
+    input_series:
+      - {series: 'zookeeper_node_disk_free_bytes{namespace="shop",ensemble="demo",member="1",dir="log"}', values: '4900-7x39 stale _x14 4515-7x135'}
+      - {series: 'zookeeper_node_disk_size_bytes{namespace="shop",ensemble="demo",member="1",dir="log"}', values: '10000x39 stale _x14 10000x135'}
+    promql_expr_test:
+      - expr: *minutes
+        eval_time: 190m
+        exp_samples: [{labels: '{alertname="ZooKeeperDiskFillingUp"}', value: 41}]
+
   - name: a stuck disk works again in a new pod
     interval: 1m
     input_series:

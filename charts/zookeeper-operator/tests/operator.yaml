@@ -95,6 +95,29 @@ tests:
         eval_time: 100m
         exp_samples: [{labels: '{alertname="ZooKeeperMembersMissing"}', value: 3}]
 
+  - name: an observer stays away through a failed scrape and a restart that does not help
+    interval: 1m
+    input_series:
+      - {series: 'zookeeper_operator_lease_held{namespace="zk",job="zk/operator",pod="a"}', values: '1x60'}
+      - {series: 'zookeeper_operator_ensemble_observers{namespace="shop",ensemble="demo",state="wanted"}', values: '2x34 stale 2x24'}
+      - {series: 'zookeeper_operator_ensemble_observers{namespace="shop",ensemble="demo",state="ready"}', values: '1x34 stale 1x24'}
+      - {series: 'zookeeper_operator_steps_total{namespace="shop",ensemble="demo",kind="RestartMember",outcome="done"}', values: '1x39 2x20'}
+    promql_expr_test:
+      - expr: *minutes
+        eval_time: 60m
+        exp_samples: [{labels: '{alertname="ZooKeeperMembersMissing"}', value: 31}]
+
+  - name: a spec that never was valid has only its own alert
+    interval: 1m
+    input_series:
+      - {series: 'zookeeper_operator_lease_held{namespace="zk",job="zk/operator",pod="a"}', values: '1x20'}
+      - {series: 'zookeeper_operator_ensemble_epoch{namespace="shop",ensemble="demo"}', values: '0x20'}
+      - {series: 'zookeeper_operator_ensemble_condition{namespace="shop",ensemble="demo",condition="Stalled",status="true",reason="InvalidSpec"}', values: '1x20'}
+    promql_expr_test:
+      - expr: *minutes
+        eval_time: 20m
+        exp_samples: [{labels: '{alertname="ZooKeeperEnsembleInvalidSpec"}', value: 16}]
+
   - name: the passes over an ensemble fail
     interval: 1m
     input_series:

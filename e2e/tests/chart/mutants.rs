@@ -63,6 +63,9 @@ DiskFillingUp | < 2 | < 0 | fills fast
 disk_free:bytes | member, dir) | member, dir, pod) | fills fast
 DiskNotWritable | "works" | "none" | works again
 MembersMissing | RestartMember | None | many observers
+MembersMissing | "firing" | "none" | does not help
+NotReconciled | InvalidSpec | None | never was valid
+DiskFillingUp | [1h] offset 2h | [10m] offset 2h | two hours ago
 QuorumAtRisk | seconds > 10 | seconds < 0 | is no longer at risk
 DiskNotWritable | full|stuck | full | one disk is full
 LimitReached | writes|unknown_server | writes | keep reaching

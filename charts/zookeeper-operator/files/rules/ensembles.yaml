@@ -311,7 +311,7 @@ groups:
             < 2
             or (min_over_time(member:zookeeper_disk_free:bytes[1h]) < min_over_time(member:zookeeper_disk_size:bytes[1h]) / 2)
             / (min_over_time(member:zookeeper_disk_free:bytes[2h] offset 1h) - min_over_time(member:zookeeper_disk_free:bytes[1h]) > 0)
-            and last_over_time(member:zookeeper_disk_free:bytes[10m] offset 2h)
+            and last_over_time(member:zookeeper_disk_free:bytes[1h] offset 2h)
           ) < 12
         for: 30m
         labels: {severity: warning}

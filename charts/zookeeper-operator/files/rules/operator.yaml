@@ -32,7 +32,7 @@ groups:
           runbook_url: docs/runbooks/ZooKeeperEnsembleStalled.md
 
       # A member without a running pod is no target for Prometheus, so ZooKeeperMemberDown does not see it. A long
-      # rolling restart always lacks one member, but keeps taking steps.
+      # rolling restart or growth always lacks a member, but keeps taking steps. Those delay the alert, and do not end it.
       - alert: ZooKeeperMembersMissing
         expr: |-
           max by (namespace, ensemble, kind) (
@@ -47,9 +47,13 @@ groups:
               )
             )
             unless ignoring (kind) zookeeper_operator_ensemble_last_pass_timestamp_seconds < time() - 120
-            unless on (namespace, ensemble) increase(zookeeper_operator_steps_total{kind="RestartMember", outcome="done"}[10m]) > 0
+            unless on (namespace, ensemble) (
+              increase(zookeeper_operator_steps_total{kind=~"RestartMember|JoinAsObserver|PromoteToVoter", outcome="done"}[10m]) > 0
+              unless on (namespace, ensemble) ALERTS{alertname="ZooKeeperMembersMissing", alertstate="firing"}
+            )
           ) > 0
         for: 30m
+        keep_firing_for: 3m
         labels: {severity: warning}
         annotations:
           summary: ZooKeeper ensemble {{ $labels.namespace }}/{{ $labels.ensemble }} lacks {{ $labels.kind }}s
@@ -58,13 +62,14 @@ groups:
             `kubectl -n {{ $labels.namespace }} describe zke {{ $labels.ensemble }}` shows what is wrong with each member.
           runbook_url: docs/runbooks/ZooKeeperMembersMissing.md
 
-      # If no pass has ever succeeded, the time counts from when the ensemble was first reported.
+      # If no pass has ever succeeded, the time counts from when the ensemble was first reported. A wrong spec has its own alert.
       - alert: ZooKeeperEnsembleNotReconciled
         expr: |-
           time() - (
             max by (namespace, ensemble) (zookeeper_operator_ensemble_last_pass_timestamp_seconds > 0)
             or max by (namespace, ensemble) (
               min_over_time(timestamp(zookeeper_operator_ensemble_epoch)[1h:1m]) and zookeeper_operator_ensemble_epoch
+              unless on (namespace, ensemble) zookeeper_operator_ensemble_condition{condition="Stalled", reason="InvalidSpec"}
             )
           ) > 600
         for: 5m

@@ -105,6 +105,16 @@ tests:
         eval_time: 190m
         exp_samples: [{labels: '{alertname="ZooKeeperDiskFillingUp"}', value: 41}]
 
+  - name: a gap in the scrapes hides two purges
+    interval: 1m
+    input_series:
+      - {series: 'zookeeper_node_disk_free_bytes{namespace="shop",ensemble="demo",member="1",dir="log"}', values: '4790-30x39 stale _x80 4730-30x57 4790-30x59 4790-30x10'}
+      - {series: 'zookeeper_node_disk_size_bytes{namespace="shop",ensemble="demo",member="1",dir="log"}', values: '10000x39 stale _x80 10000x128'}
+    promql_expr_test:
+      - expr: *minutes
+        eval_time: 250m
+        exp_samples: []
+
   - name: a stuck disk works again in a new pod
     interval: 1m
     input_series:

@@ -107,6 +107,20 @@ tests:
         eval_time: 60m
         exp_samples: [{labels: '{alertname="ZooKeeperMembersMissing"}', value: 31}]
 
+  - name: voters are added slowly while an observer is away
+    interval: 1m
+    input_series:
+      - {series: 'zookeeper_operator_lease_held{namespace="zk",job="zk/operator",pod="a"}', values: '1x75'}
+      - {series: 'zookeeper_operator_ensemble_observers{namespace="shop",ensemble="demo",state="wanted"}', values: '2x75'}
+      - {series: 'zookeeper_operator_ensemble_observers{namespace="shop",ensemble="demo",state="ready"}', values: '1x75'}
+      - {series: 'zookeeper_operator_ensemble_voters{namespace="shop",ensemble="demo",state="wanted"}', values: '3x39 9x35'}
+      - {series: 'zookeeper_operator_ensemble_voters{namespace="shop",ensemble="demo",state="healthy"}', values: '3x47 4x7 5x7 6x7 7x3'}
+      - {series: 'zookeeper_operator_steps_total{namespace="shop",ensemble="demo",kind="PromoteToVoter",outcome="done"}', values: '0x47 1x7 2x7 3x7 4x3'}
+    promql_expr_test:
+      - expr: *minutes
+        eval_time: 75m
+        exp_samples: [{labels: '{alertname="ZooKeeperMembersMissing"}', value: 46}]
+
   - name: a spec that never was valid has only its own alert
     interval: 1m
     input_series:

@@ -47,7 +47,7 @@ QuorumAtRisk | } == 2 | } == 0 | a replacement that is stuck
 QuorumAtRisk | role="follower"} | role="none"} | a former leader that follows
 MemberDown | and min_over_time(up[5m]) == 0 and up |  | is forgotten when it ends
 MemberDown | < 0.5 | < 1 | only serves now and then
-MembersMissing | time() - 120 | 0 | outdated figures
+missing_members | time() - 120 | 0 | outdated figures
 QuorumAtRisk | == floor | >= floor | five voters
 QuorumAtRisk | offset 1m |  | four minutes for each pod
 QuorumAtRisk | uptime < 300000 | uptime | despite a crash loop
@@ -65,7 +65,9 @@ DiskNotWritable | "works" | "none" | works again
 MembersMissing | RestartMember | None | many observers
 MembersMissing | "firing" | "none" | does not help
 NotReconciled | InvalidSpec | None | never was valid
-DiskFillingUp | [1h] offset 2h | [10m] offset 2h | two hours ago
+DiskFillingUp | [25m] | [10m] | two hours ago
+DiskFillingUp | [25m] | [1h] | hides two purges
+MembersMissing | kind) ALERTS | ) ALERTS | added slowly
 QuorumAtRisk | seconds > 10 | seconds < 0 | is no longer at risk
 DiskNotWritable | full|stuck | full | one disk is full
 LimitReached | writes|unknown_server | writes | keep reaching

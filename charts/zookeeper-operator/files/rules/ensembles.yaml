@@ -302,7 +302,8 @@ groups:
           min by (namespace, ensemble, member, dir) (zookeeper_node_disk_size_bytes)
 
       # Logs grow until they are purged, which is once an hour. So the second half compares the lowest points, and needs two hours
-      # of them. They say nothing soon after a disk was enlarged, so the first half looks for a fast loss.
+      # of them. They say nothing soon after a disk was enlarged, so the first half looks for a fast loss. The 25m must be less than
+      # the delay, because a longer gap in the scrapes can hide the lowest points.
       - alert: ZooKeeperDiskFillingUp
         expr: |-
           min by (namespace, ensemble, member) (
@@ -311,7 +312,7 @@ groups:
             < 2
             or (min_over_time(member:zookeeper_disk_free:bytes[1h]) < min_over_time(member:zookeeper_disk_size:bytes[1h]) / 2)
             / (min_over_time(member:zookeeper_disk_free:bytes[2h] offset 1h) - min_over_time(member:zookeeper_disk_free:bytes[1h]) > 0)
-            and last_over_time(member:zookeeper_disk_free:bytes[1h] offset 2h)
+            and last_over_time(member:zookeeper_disk_free:bytes[25m] offset 2h)
           ) < 12
         for: 30m
         labels: {severity: warning}

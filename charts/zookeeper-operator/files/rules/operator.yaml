@@ -31,9 +31,7 @@ groups:
             `kubectl -n {{ $labels.namespace }} describe zke {{ $labels.ensemble }}` shows the step and what holds it back.
           runbook_url: docs/runbooks/ZooKeeperEnsembleStalled.md
 
-      # A member without a running pod is no target for Prometheus, so ZooKeeperMemberDown does not see it. A long
-      # rolling restart or growth always lacks a member, but keeps taking steps. Those delay the alert, and do not end it.
-      - alert: ZooKeeperMembersMissing
+      - record: ensemble:zookeeper_missing_members:count
         expr: |-
           max by (namespace, ensemble, kind) (
             (
@@ -47,10 +45,18 @@ groups:
               )
             )
             unless ignoring (kind) zookeeper_operator_ensemble_last_pass_timestamp_seconds < time() - 120
-            unless on (namespace, ensemble) (
+          )
+
+      # A member without a running pod is no target for Prometheus, so ZooKeeperMemberDown does not see it. A long
+      # rolling restart or growth always lacks a member, but keeps taking steps. Those delay the alert, and do not end it.
+      - alert: ZooKeeperMembersMissing
+        expr: |-
+          max by (namespace, ensemble, kind) (
+            ensemble:zookeeper_missing_members:count
+            unless on (namespace, ensemble)
               increase(zookeeper_operator_steps_total{kind=~"RestartMember|JoinAsObserver|PromoteToVoter", outcome="done"}[10m]) > 0
-              unless on (namespace, ensemble) ALERTS{alertname="ZooKeeperMembersMissing", alertstate="firing"}
-            )
+            or ensemble:zookeeper_missing_members:count
+            and on (namespace, ensemble, kind) ALERTS{alertname="ZooKeeperMembersMissing", alertstate="firing"}
           ) > 0
         for: 30m
         keep_firing_for: 3m

@@ -79,9 +79,7 @@ pub(super) fn run(
     shared: &Shared,
     report: &Report,
 ) -> Result<Zxid, Error> {
-    // With extended types, a time to live is not mistaken for a session.
     let options = TreeOptions {
-        extended_types: true,
         digest: false,
         ..shared.tree_options
     };
@@ -112,6 +110,9 @@ pub(super) fn run(
 
 /// Fails if this ensemble cannot hold one of the nodes.
 fn check(snapshot: &DataTree, shared: &Shared) -> Result<(), Error> {
+    if snapshot.get(path::QUOTA).is_none() {
+        return Err(Error::Unfit(path::QUOTA.into(), "is missing"));
+    }
     let (mut comparison, empty) = (
         Comparison::new(snapshot),
         DataTree::new(shared.tree_options),

@@ -41,7 +41,7 @@ pub(crate) fn read_upload(
         Body(Some(ImageReader::new(options))),
     );
     snapshot::read_from(Box::new(upload), name, &mut body)?;
-    Ok(finish(body, name)?.tree)
+    Ok(finish(body, name)?.into_foreign_tree())
 }
 
 fn finish(body: Body, path: &Path) -> Result<Restored, StorageError> {

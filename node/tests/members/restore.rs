@@ -89,6 +89,7 @@ fn a_snapshot_that_is_damaged_or_does_not_fit_changes_nothing() {
         (&large[..], "/large is too large"),
         (&long[..], "ppp is too large"),
         (&timed[..], "/timed has a time to live"),
+        (&without_quotas()[..], "/zookeeper/quota is missing"),
         (&flipped[..], "checksum"),
         (&large[..large.len() / 2], "ends within its body"),
         (b"", "ends too early"),
@@ -203,6 +204,18 @@ fn snapshot_of(settings: &str, fill: impl FnOnce(&mut Client)) -> Vec<u8> {
     let mut client = ensemble.client(1);
     fill(&mut client);
     http(ports[0], "GET /commands/snapshot", "Authorization: ip\r\n").1
+}
+
+/// A snapshot that no server would write.
+fn without_quotas() -> Vec<u8> {
+    const END: &[u8] = b"\0\0\0\x01/";
+    let mut bytes = snapshot_of("", |_| {});
+    let find = |part: &[u8]| bytes.windows(part.len()).position(|it| it == part).unwrap();
+    let (name, end) = (find(b"quota"), find(END) + END.len());
+    bytes[name] = b'Q';
+    bytes.truncate(end);
+    let checksum = u64::from(simd_adler32::adler32(&bytes.as_slice()));
+    [&bytes[..], &checksum.to_be_bytes(), END].concat()
 }
 
 /// The status and the whole answer.

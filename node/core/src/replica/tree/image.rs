@@ -4,6 +4,7 @@
 //! sends.
 
 use super::acls::AclLoader;
+use super::owner::Owner;
 use super::znode::NodeId;
 use super::{DataTree, TreeOptions};
 use crate::jute::{self, DecodeError};
@@ -44,6 +45,18 @@ pub struct Restored {
     pub tree: DataTree,
     /// The sessions, in the order of the snapshot.
     pub sessions: Vec<SessionTimeout>,
+}
+
+impl Restored {
+    /// The tree of a server whose settings are unknown. A session of server 255 can look like a time to live. But that id is
+    /// only allowed without extended types, so such a session shows that there are none.
+    #[must_use]
+    pub fn into_foreign_tree(mut self) -> DataTree {
+        let is_like_ttl =
+            |it: &SessionTimeout| matches!(Owner::decode(it.session.0, true), Owner::Ttl(_));
+        self.tree.options.extended_types = !self.sessions.iter().any(is_like_ttl);
+        self.tree
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -336,5 +349,49 @@ impl<'a> Cursor<'a> {
             ephemeral_owner: self.i64()?,
             pzxid: Zxid(self.i64()?),
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use bytes::BytesMut;
+
+    use super::*;
+    use crate::jute::Jute;
+    use crate::zxid::SessionId;
+
+    #[test]
+    fn a_session_of_server_255_is_no_time_to_live() {
+        let session = SessionId(Owner::Ttl(7).encode());
+        let timeout_ms = 4000;
+        for (sessions, owner) in [
+            (
+                vec![SessionTimeout {
+                    session,
+                    timeout_ms,
+                }],
+                Owner::Session(session),
+            ),
+            (vec![], Owner::Ttl(7)),
+        ] {
+            let mut body = BytesMut::new();
+            sessions.write(&mut body);
+            0_i32.write(&mut body);
+            for (path, ephemeral_owner) in [("", 0), (path::ZOOKEEPER, 0), ("/lock", session.0)] {
+                path.to_owned().write(&mut body);
+                None::<bytes::Bytes>.write(&mut body);
+                (-1_i64).write(&mut body);
+                StatPersisted {
+                    ephemeral_owner,
+                    ..StatPersisted::default()
+                }
+                .write(&mut body);
+            }
+            "/".to_owned().write(&mut body);
+            let mut reader = ImageReader::new(TreeOptions::default());
+            reader.feed(&body).unwrap();
+            let tree = reader.finish().unwrap().into_foreign_tree();
+            assert_eq!(tree.get("/lock").unwrap().owner(), owner);
+        }
     }
 }

@@ -173,9 +173,11 @@ impl Store {
         let offered = self.offers.values().flat_map(|it| &it.trust);
         let known: Vec<&Certificate> = own.chain(offered).collect();
         // An old copy of the members' shelf must not bring back a CA that the clients have left behind.
-        let (client, newest) = (&self.client, known.last());
-        let has_moved = (client.leaf.as_ref().zip(newest)).is_some_and(|(it, ca)| it.is_from(ca));
-        if cluster.tls.is_used_by_clients() && client.is_whole && has_moved {
+        // Without a certificate of the operator, clients have had no TLS, and their shelf may be the older one.
+        let client = &self.client;
+        let is_in_use = cluster.tls.is_used_by_clients() && self.leaf(Holder::Operator).is_some();
+        let is_known = |leaf: &Credential| known.iter().any(|ca| leaf.is_from(ca));
+        if is_in_use && client.is_whole && client.leaf.as_ref().is_some_and(is_known) {
             let is_current = |ca: &Certificate| known.contains(&ca) || client.trust.contains(ca);
             self.members.trust.retain(is_current);
         }

@@ -211,14 +211,15 @@ impl Review<'_> {
         };
         let is_asked =
             tls.certificates_renewed_at.is_some() && tls.certificates_renewed_at != *done;
-        is_asked || self.is_due(leaf, tls.certificate_lifetime)
+        // The clock was ahead, or is behind now. A CA is not replaced for that, because its grace period would be wrong, too.
+        let is_early = leaf.certificate.not_before > self.now;
+        is_asked || is_early || self.is_due(leaf, tls.certificate_lifetime)
     }
 
-    /// True if half of the lifetime is over, if the manifest has shortened it a lot, or if a clock was ahead when it was made.
+    /// True if half of the lifetime is over, or if the manifest has shortened it a lot.
     fn is_due(&self, credential: &Credential, lifetime: Duration) -> bool {
         let lifetime = seconds(lifetime);
         !(lifetime / 2..=lifetime * 2).contains(&self.left(credential))
-            || credential.certificate.not_before > self.now
     }
 
     /// True if all members have reported that they trust a CA, and the clients have had their time to do so.

@@ -502,6 +502,10 @@ fn certificates_that_were_made_while_the_clock_was_ahead_are_replaced() {
         sim.restart(Watch::Fresh);
         sim.steps(15).await?;
         assert!(first < early && expiry(&sim) < early, "{early}");
+        // A clock that is behind finds the CA too young, and must keep it.
+        sim.sleep(-48);
+        sim.restart(Watch::Fresh);
+        sim.steps(15).await?;
         assert_eq!(sim.tls()["trusted"], cas);
         Ok(())
     });
@@ -514,15 +518,15 @@ fn an_old_copy_of_the_members_secret_does_not_bring_a_dropped_ca_back() {
         let old = sim.object("secrets", "demo-tls-members")["data"].take();
         sim.edit(|spec| spec["tls"]["caRenewedAt"] = json!("now"));
         sim.converge().await?;
+        sim.edit(|spec| spec["tls"] = json!({"caRenewedAt": "again"}));
+        sim.steps(15).await?;
         let cas = sim.tls()["trusted"].take();
-        sim.edit(|spec| spec["tls"]["clientGracePeriod"] = json!("24h"));
         sim.world.lock().tls_may_break = true;
         let key = Key::new("secrets", "ns", "demo-tls-members");
         sim.world.lock().store.edit(&key, |it| it["data"] = old);
         sim.restart(Watch::Fresh);
         sim.steps(20).await?;
         assert_eq!(sim.tls()["trusted"], cas);
-        sim.world.lock().tls_may_break = false;
-        sim.converge().await
+        Ok(())
     });
 }

@@ -79,7 +79,9 @@ pub(super) fn run(
     shared: &Shared,
     report: &Report,
 ) -> Result<Zxid, Error> {
+    // With extended types, a time to live is not mistaken for a session.
     let options = TreeOptions {
+        extended_types: true,
         digest: false,
         ..shared.tree_options
     };

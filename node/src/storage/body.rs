@@ -38,10 +38,10 @@ pub(crate) fn read_upload(
 ) -> Result<DataTree, StorageError> {
     let (name, mut body) = (
         Path::new("in the request"),
-        Body(Some(ImageReader::new(options))),
+        Body(Some(ImageReader::new(options).without_false_ttl_nodes())),
     );
     snapshot::read_from(Box::new(upload), name, &mut body)?;
-    Ok(finish(body, name)?.into_foreign_tree())
+    Ok(finish(body, name)?.tree)
 }
 
 fn finish(body: Body, path: &Path) -> Result<Restored, StorageError> {

@@ -3,6 +3,8 @@
 //! Memory for a field is allocated only once its bytes have arrived, so a broken stream cannot claim more than it
 //! sends.
 
+use std::collections::BTreeSet;
+
 use super::acls::AclLoader;
 use super::owner::Owner;
 use super::znode::NodeId;
@@ -47,18 +49,6 @@ pub struct Restored {
     pub sessions: Vec<SessionTimeout>,
 }
 
-impl Restored {
-    /// The tree of a server whose settings are unknown. A session of server 255 can look like a time to live. But that id is
-    /// only allowed without extended types, so such a session shows that there are none.
-    #[must_use]
-    pub fn into_foreign_tree(mut self) -> DataTree {
-        let is_like_ttl =
-            |it: &SessionTimeout| matches!(Owner::decode(it.session.0, true), Owner::Ttl(_));
-        self.tree.options.extended_types = !self.sessions.iter().any(is_like_ttl);
-        self.tree
-    }
-}
-
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Section {
     SessionCount,
@@ -81,6 +71,8 @@ pub struct ImageReader {
     tree: DataTree,
     acls: AclLoader,
     sessions: Vec<SessionTimeout>,
+    /// The sessions whose nodes are left out; `None` if all nodes are read.
+    left_out: Option<BTreeSet<i64>>,
     has_root: bool,
     /// The parent of the previous node. It saves a lookup, because siblings mostly follow each other.
     parent_path: Vec<u8>,
@@ -97,10 +89,19 @@ impl ImageReader {
             tree: DataTree::bare(options),
             acls: AclLoader::new(options.seed),
             sessions: Vec::new(),
+            left_out: None,
             has_root: false,
             parent_path: Vec::new(),
             parent: NodeId::ROOT,
         }
+    }
+
+    /// Leaves out the ephemeral nodes that look like nodes with a time to live. Only server 255 has such sessions, and only
+    /// without extended types. Use it if the writer's settings are unknown.
+    #[must_use]
+    pub fn without_false_ttl_nodes(self) -> Self {
+        let left_out = Some(BTreeSet::new());
+        Self { left_out, ..self }
     }
 
     /// Reads the next piece. Leaves bytes after the body alone.
@@ -183,6 +184,11 @@ impl ImageReader {
                     session,
                     timeout_ms: input.i32()?,
                 });
+                if let Some(left_out) = &mut self.left_out
+                    && matches!(Owner::decode(session.0, true), Owner::Ttl(_))
+                {
+                    left_out.insert(session.0);
+                }
                 Section::Sessions(count - 1)
             }
             Section::AclCount => Section::Acls(input.i32()?),
@@ -207,7 +213,10 @@ impl ImageReader {
         let data = input.buffer()?;
         let acl = input.i64()?;
         let stat = input.stat()?;
-        self.place(&jute::text(path), data, acl, &stat)?;
+        let left_out = self.left_out.as_ref();
+        if !left_out.is_some_and(|it| it.contains(&stat.ephemeral_owner)) {
+            self.place(&jute::text(path), data, acl, &stat)?;
+        }
         Ok(Section::Nodes)
     }
 
@@ -362,36 +371,33 @@ mod tests {
 
     #[test]
     fn a_session_of_server_255_is_no_time_to_live() {
-        let session = SessionId(Owner::Ttl(7).encode());
-        let timeout_ms = 4000;
-        for (sessions, owner) in [
-            (
-                vec![SessionTimeout {
-                    session,
-                    timeout_ms,
-                }],
-                Owner::Session(session),
-            ),
-            (vec![], Owner::Ttl(7)),
+        let (session, timeout_ms) = (SessionId(Owner::Ttl(7).encode()), 4000);
+        let mut body = BytesMut::new();
+        vec![SessionTimeout {
+            session,
+            timeout_ms,
+        }]
+        .write(&mut body);
+        0_i32.write(&mut body);
+        for (path, ephemeral_owner) in [
+            ("", 0),
+            (path::ZOOKEEPER, 0),
+            ("/lock", session.0),
+            ("/timed", Owner::Ttl(8).encode()),
         ] {
-            let mut body = BytesMut::new();
-            sessions.write(&mut body);
-            0_i32.write(&mut body);
-            for (path, ephemeral_owner) in [("", 0), (path::ZOOKEEPER, 0), ("/lock", session.0)] {
-                path.to_owned().write(&mut body);
-                None::<bytes::Bytes>.write(&mut body);
-                (-1_i64).write(&mut body);
-                StatPersisted {
-                    ephemeral_owner,
-                    ..StatPersisted::default()
-                }
-                .write(&mut body);
+            path.to_owned().write(&mut body);
+            None::<bytes::Bytes>.write(&mut body);
+            (-1_i64).write(&mut body);
+            StatPersisted {
+                ephemeral_owner,
+                ..StatPersisted::default()
             }
-            "/".to_owned().write(&mut body);
-            let mut reader = ImageReader::new(TreeOptions::default());
-            reader.feed(&body).unwrap();
-            let tree = reader.finish().unwrap().into_foreign_tree();
-            assert_eq!(tree.get("/lock").unwrap().owner(), owner);
+            .write(&mut body);
         }
+        "/".to_owned().write(&mut body);
+        let mut reader = ImageReader::new(TreeOptions::default()).without_false_ttl_nodes();
+        reader.feed(&body).unwrap();
+        let tree = reader.finish().unwrap().tree;
+        assert!(tree.get("/lock").is_none() && tree.get("/timed").is_some());
     }
 }

@@ -142,6 +142,11 @@ impl Store {
     ) -> Result<(), MintError> {
         match chore {
             Chore::MakeCa => {
+                // The clients get what the members trust, so that must be right first.
+                let own = self.ca.all.iter().map(|it| &it.certificate);
+                let missing = own.filter(|ca| !self.members.trust.contains(ca));
+                let missing: Vec<String> = missing.map(|it| it.fingerprint.clone()).collect();
+                self.trust(cluster, &missing)?;
                 let ca = mint::ca(cluster, now)?;
                 self.members.trust.push(ca.certificate.clone());
                 self.ca.all.push(ca);

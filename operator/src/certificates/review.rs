@@ -194,7 +194,7 @@ impl Review<'_> {
     /// The operator's CA that can stand in while the wanted one is not known to all: that of `leaf`, or of any other certificate,
     /// or the oldest if all are lost. It must last twice as long as what is left of `leaf`, or a whole lifetime.
     fn ca_in_use(&self, leaf: Option<&Credential>) -> Option<&Credential> {
-        let example = leaf.or_else(|| self.leaves().next());
+        let example = leaf.or_else(|| self.leaves().find(|it| self.is_trusted(it)));
         let lifetime = seconds(self.cluster.tls.certificate_lifetime);
         let needed = leaf.map_or(1, |it| lifetime.min(2 * self.left(it)));
         let mut own = self.store.ca.all.iter();
@@ -335,8 +335,11 @@ impl Review<'_> {
 
     fn valid_leaf(&self, holder: Holder) -> Option<&Credential> {
         let leaf = self.store.leaf(holder).filter(|it| self.fits(holder, it))?;
-        let mut trust = self.store.members.trust.iter();
-        trust.any(|ca| leaf.is_from(ca)).then_some(leaf)
+        self.is_trusted(leaf).then_some(leaf)
+    }
+
+    fn is_trusted(&self, leaf: &Credential) -> bool {
+        self.store.members.trust.iter().any(|ca| leaf.is_from(ca))
     }
 
     fn offer(&self, holder: Holder) -> Option<&Offer> {

@@ -530,3 +530,24 @@ fn an_old_copy_of_the_members_secret_does_not_bring_a_dropped_ca_back() {
         Ok(())
     });
 }
+
+#[test]
+fn such_a_copy_is_repaired_before_a_new_ca_is_made() {
+    play(async || {
+        let mut sim = running(with_tls(json!({"clientGracePeriod": "1s"}))).await;
+        let members = |sim: &Sim| sim.object("secrets", "demo-tls-members");
+        let old = members(&sim)["data"].take();
+        sim.edit(|spec| spec["tls"]["caRenewedAt"] = json!("now"));
+        sim.converge().await?;
+        let in_use = World::certificates_in(&members(&sim), "ca.crt").remove(0);
+        sim.world.lock().tls_may_break = true;
+        let key = Key::new("secrets", "ns", "demo-tls-members");
+        sim.world.lock().store.edit(&key, |it| it["data"] = old);
+        sim.edit(|spec| spec["tls"] = json!({"caRenewedAt": "again"}));
+        sim.restart(Watch::Fresh);
+        sim.steps(20).await?;
+        assert_eq!(World::certificates_in(&members(&sim), "ca.crt").len(), 2);
+        assert!(World::certificates_in(&members(&sim), "1.pem")[0].is_from(&in_use));
+        Ok(())
+    });
+}

@@ -442,6 +442,16 @@ tests:
               description: "The leader failed 3 times in the last hour, and writes stood still each time. The usual causes are a slow disk, too little memory or CPU, and an unreliable network."
               runbook_url: docs/runbooks/ZooKeeperLeaderFlapping.md
 
+  - name: three leaders fail unseen, and a planned change is the last
+    interval: 1m
+    input_series:
+      - {series: 'zookeeper_operator_ensemble_epoch{namespace="shop",ensemble="demo"}', values: '5x4 9x5'}
+      - {series: 'zookeeper_operator_leader_changes_total{namespace="shop",ensemble="demo",cause="crash",planned="false"}', values: '0x4 3x5'}
+    promql_expr_test:
+      - expr: *minutes
+        eval_time: 10m
+        exp_samples: [{labels: '{alertname="ZooKeeperUnplannedLeaderChange"}', value: 6}, {labels: '{alertname="ZooKeeperLeaderFlapping"}', value: 6}]
+
   - name: the operator counts failures between two scrapes
     interval: 1m
     input_series:

@@ -185,6 +185,16 @@ tests:
               description: "A snapshot failed in the last hour. No data is lost, but without new snapshots the log cannot be purged and each start takes longer."
               runbook_url: docs/runbooks/ZooKeeperSnapshotsFailing.md
 
+  - name: a snapshot fails before the first scrape
+    interval: 1m
+    input_series:
+      - {series: 'snapshot_error_count_total{namespace="shop",ensemble="demo",member="1"}', values: '1x70'}
+      - {series: 'uptime{namespace="shop",ensemble="demo",member="1"}', values: '5000+60000x70'}
+    promql_expr_test:
+      - expr: *minutes
+        eval_time: 70m
+        exp_samples: [{labels: '{alertname="ZooKeeperSnapshotsFailing"}', value: 60}]
+
   - name: requests queue up at one member, and burst at another
     interval: 1m
     input_series:

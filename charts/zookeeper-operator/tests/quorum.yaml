@@ -44,6 +44,18 @@ tests:
         eval_time: 10m
         exp_samples: [{labels: '{alertname="ZooKeeperEnsembleWithoutLeader"}', value: 5}]
 
+  - name: the members that serve are not scraped, and the operator sees a leader until it stops looking
+    interval: 1m
+    input_series:
+      - {series: 'up{namespace="shop",ensemble="demo",member="1"}', values: '1x1 0x7'}
+      - {series: 'zookeeper_node_without_leader_seconds{namespace="shop",ensemble="demo",member="3"}', values: '0x1 10+60x7'}
+      - {series: 'zookeeper_operator_ensemble_leaderless_seconds{namespace="shop",ensemble="demo"}', values: '0x9'}
+      - {series: 'zookeeper_operator_ensemble_last_pass_timestamp_seconds{namespace="shop",ensemble="demo"}', values: '0+60x6 360x2'}
+    promql_expr_test:
+      - expr: *minutes
+        eval_time: 9m
+        exp_samples: [{labels: '{alertname="ZooKeeperEnsembleWithoutLeader"}', value: 2}]
+
   - name: the operator alone reports the loss
     interval: 1m
     input_series:

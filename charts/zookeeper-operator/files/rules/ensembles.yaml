@@ -125,6 +125,7 @@ groups:
             last_over_time(ensemble:zookeeper_failed_leaders:total[1h]) - min_over_time(ensemble:zookeeper_failed_leaders:total[1h])
               > count by (namespace, ensemble) (ensemble:zookeeper_leader_change:timestamp_seconds{planned="false"})
             or count by (namespace, ensemble) (ensemble:zookeeper_leader_change:timestamp_seconds{planned="false"})
+            or last_over_time(ensemble:zookeeper_failed_leaders:total[1h]) - min_over_time(ensemble:zookeeper_failed_leaders:total[1h])
           ) >= 3
         labels: {severity: critical}
         annotations:
@@ -144,12 +145,18 @@ groups:
           )
 
       # The delay is in `for`, because a member that keeps crashing keeps resetting the seconds. A new ensemble gets ten minutes.
+      # Members that Prometheus does not reach may be the ones that serve, so then the operator is believed.
       - alert: ZooKeeperEnsembleWithoutLeader
         expr: |-
           ensemble:zookeeper_without_leader:seconds > 0
           unless (
             ensemble:zookeeper_without_leader:seconds < 600
             and max by (namespace, ensemble) (zookeeper_node_epoch or zookeeper_operator_ensemble_epoch) == 0
+          )
+          unless on (namespace, ensemble) (
+            zookeeper_operator_ensemble_leaderless_seconds == 0
+            and zookeeper_operator_ensemble_last_pass_timestamp_seconds > time() - 60
+            and on (namespace, ensemble) up{member!=""} == 0
           )
         for: 1m
         labels: {severity: critical}
@@ -333,11 +340,13 @@ groups:
           description: The member cannot write its log, so it does not count towards the quorum. If this happens to half of the voters, writes stop.
           runbook_url: docs/runbooks/ZooKeeperDiskNotWritable.md
 
-      # The counter has either name or both, depending on the server's configuration.
+      # The counter has either name or both, depending on the server's configuration. A new pod may fail before its first scrape.
       - alert: ZooKeeperSnapshotsFailing
         expr: |-
           max by (namespace, ensemble, member) (
-            increase(snapshot_error_count_total{ensemble!=""}[1h]) or increase(snapshot_error_count{ensemble!=""}[1h])
+            (snapshot_error_count_total{ensemble!=""} or snapshot_error_count{ensemble!=""}) > 0 and uptime < 3600000
+            or increase(snapshot_error_count_total{ensemble!=""}[1h])
+            or increase(snapshot_error_count{ensemble!=""}[1h])
           ) > 0
         labels: {severity: warning}
         annotations:

@@ -257,6 +257,41 @@ tests:
               description: "A leader failed, and the leader has changed again since. Unplanned changes in the last 15 minutes: 1."
               runbook_url: docs/runbooks/ZooKeeperUnplannedLeaderChange.md
 
+  - name: the text of such a crash does not describe an earlier one
+    interval: 1m
+    input_series:
+      - {series: 'zookeeper_operator_ensemble_epoch{namespace="shop",ensemble="demo"}', values: '5x1 6x22 8x1'}
+      - {series: 'zookeeper_operator_last_leader_change_info{namespace="shop",ensemble="demo",cause="crash",planned="false",old_leader="3",new_leader="2"}', values: '_x2 1x22 stale'}
+      - {series: 'zookeeper_operator_last_leader_change_info{namespace="shop",ensemble="demo",cause="restart",planned="true",old_leader="3",new_leader="2"}', values: '_x25 1x1'}
+      - {series: 'zookeeper_operator_last_leader_change_timestamp_seconds{namespace="shop",ensemble="demo"}', values: '0x1 110x22 1490x1'}
+      - {series: 'zookeeper_operator_leader_changes_total{namespace="shop",ensemble="demo",cause="crash",planned="false"}', values: '0x1 1x22 2x1'}
+    alert_rule_test:
+      - eval_time: 26m
+        alertname: ZooKeeperUnplannedLeaderChange
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: shop, ensemble: demo}
+            exp_annotations:
+              summary: ZooKeeper ensemble shop/demo lost its leader
+              description: "A leader failed, and the leader has changed again since. Unplanned changes in the last 15 minutes: 1."
+              runbook_url: docs/runbooks/ZooKeeperUnplannedLeaderChange.md
+
+  - name: two crashes between two scrapes are two
+    interval: 1m
+    input_series:
+      - {series: 'zookeeper_operator_ensemble_epoch{namespace="shop",ensemble="demo"}', values: '5x1 7x1'}
+      - {series: 'zookeeper_operator_last_leader_change_info{namespace="shop",ensemble="demo",cause="crash",planned="false",old_leader="3",new_leader="2"}', values: '_x2 1x1'}
+      - {series: 'zookeeper_operator_last_leader_change_timestamp_seconds{namespace="shop",ensemble="demo"}', values: '0x1 110x1'}
+      - {series: 'zookeeper_operator_leader_changes_total{namespace="shop",ensemble="demo",cause="crash",planned="false"}', values: '0x1 2x1'}
+    alert_rule_test:
+      - eval_time: 3m
+        alertname: ZooKeeperUnplannedLeaderChange
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: shop, ensemble: demo}
+            exp_annotations:
+              summary: ZooKeeper ensemble shop/demo lost its leader
+              description: "Member 3 was the leader and crashed (cause: crash, according to the operator). Member 2 took over in epoch 7. Unplanned changes in the last 15 minutes: 2."
+              runbook_url: docs/runbooks/ZooKeeperUnplannedLeaderChange.md
+
   - name: a change that nobody can explain is unplanned
     interval: 1m
     input_series:

@@ -68,10 +68,11 @@ NotReconciled | InvalidSpec | None | never was valid
 DiskFillingUp | [25m] | [10m] | two hours ago
 DiskFillingUp | [25m] | [1h] | hides two purges
 MembersMissing | kind) ALERTS | ) ALERTS | added slowly
-EnsembleWithoutLeader | time() - 60 | 0 | are not scraped
-EnsembleWithoutLeader | and on (namespace, ensemble) up{member!=""} == 0 |  | a wrong operator
+without_leader:seconds | time() - 60 | 0 | are not scraped
+without_leader:seconds | and on (namespace, ensemble) up{member!=""} == 0 |  | a wrong operator
 LeaderFlapping | or last_over_time | or min_over_time | fail unseen
 SnapshotsFailing | < 3600000 |  | before the first scrape
+UnplannedLeaderChange | > count | < count | two scrapes are two
 QuorumAtRisk | seconds > 10 | seconds < 0 | is no longer at risk
 DiskNotWritable | full|stuck | full | one disk is full
 LimitReached | writes|unknown_server | writes | keep reaching

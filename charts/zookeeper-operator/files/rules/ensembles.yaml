@@ -93,7 +93,9 @@ groups:
       - alert: ZooKeeperUnplannedLeaderChange
         expr: |-
           (
-            count by (namespace, ensemble) (ensemble:zookeeper_leader_change:timestamp_seconds{planned="false"} > time() - 900)
+            last_over_time(ensemble:zookeeper_failed_leaders:total[15m]) - min_over_time(ensemble:zookeeper_failed_leaders:total[15m])
+              > count by (namespace, ensemble) (ensemble:zookeeper_leader_change:timestamp_seconds{planned="false"} > time() - 900)
+            or count by (namespace, ensemble) (ensemble:zookeeper_leader_change:timestamp_seconds{planned="false"} > time() - 900)
             or last_over_time(ensemble:zookeeper_failed_leaders:total[15m]) - min_over_time(ensemble:zookeeper_failed_leaders:total[15m])
           ) >= 1
         labels: {severity: warning}
@@ -101,7 +103,7 @@ groups:
           summary: ZooKeeper ensemble {{ $labels.namespace }}/{{ $labels.ensemble }} lost its leader
           description: >-
             {{ $of := printf "namespace=%q, ensemble=%q" $labels.namespace $labels.ensemble -}}
-            {{ range printf "topk(1, ensemble:zookeeper_leader_change:timestamp_seconds{%s, planned='false'})" $of | query -}}
+            {{ range printf "topk(1, ensemble:zookeeper_leader_change:timestamp_seconds{%s, planned='false'} > time() - 1020)" $of | query -}}
             Member {{ .Labels.old_leader }} was the leader and
             {{ if eq .Labels.cause "crash" }}crashed
             {{- else if eq .Labels.cause "partition" }}was cut off or hung
@@ -135,28 +137,28 @@ groups:
             disk, too little memory or CPU, and an unreliable network.
           runbook_url: docs/runbooks/ZooKeeperLeaderFlapping.md
 
-      # 0 while any member serves. If no member is scraped, the operator's word counts, unless it is outdated.
+      # 0 while any member serves. If no member is scraped, the operator's word counts, unless it is outdated. So does its word
+      # that there is a leader if only some are scraped, because the others may be the ones that serve.
       - record: ensemble:zookeeper_without_leader:seconds
         expr: |-
-          min by (namespace, ensemble) (zookeeper_node_without_leader_seconds)
+          max by (namespace, ensemble) (
+            zookeeper_operator_ensemble_leaderless_seconds == 0
+            and zookeeper_operator_ensemble_last_pass_timestamp_seconds > time() - 60
+            and on (namespace, ensemble) up{member!=""} == 0
+          )
+          or min by (namespace, ensemble) (zookeeper_node_without_leader_seconds)
           or max by (namespace, ensemble) (
             zookeeper_operator_ensemble_leaderless_seconds
             and zookeeper_operator_ensemble_last_pass_timestamp_seconds > time() - 120
           )
 
       # The delay is in `for`, because a member that keeps crashing keeps resetting the seconds. A new ensemble gets ten minutes.
-      # Members that Prometheus does not reach may be the ones that serve, so then the operator is believed.
       - alert: ZooKeeperEnsembleWithoutLeader
         expr: |-
           ensemble:zookeeper_without_leader:seconds > 0
           unless (
             ensemble:zookeeper_without_leader:seconds < 600
             and max by (namespace, ensemble) (zookeeper_node_epoch or zookeeper_operator_ensemble_epoch) == 0
-          )
-          unless on (namespace, ensemble) (
-            zookeeper_operator_ensemble_leaderless_seconds == 0
-            and zookeeper_operator_ensemble_last_pass_timestamp_seconds > time() - 60
-            and on (namespace, ensemble) up{member!=""} == 0
           )
         for: 1m
         labels: {severity: critical}

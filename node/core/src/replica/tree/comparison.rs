@@ -108,7 +108,7 @@ impl<'a> Comparison<'a> {
         };
         let mut own = Vec::from_iter(now.is_none().then(create));
         own.extend(steps(path, now, wanted));
-        // The number cannot go back. A higher one does no harm: no name is given twice.
+        // The number cannot go back. With a higher one, no name is given twice.
         let (has, next) = (
             now.map_or(0, |it| it.persisted().cversion),
             wanted.persisted().cversion,

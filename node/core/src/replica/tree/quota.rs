@@ -106,7 +106,7 @@ fn limited_subtree<'a>(path: &'a str, name: &str) -> Option<&'a str> {
 
 /// True if each server writes the data of this node by itself.
 pub(super) fn is_usage(path: &str) -> bool {
-    limited_subtree(path, STATS).is_some()
+    limited_subtree(path, STATS).is_some_and(|it| it.is_empty() || it.starts_with('/'))
 }
 
 fn node_of(limited: &str, name: &str) -> String {
@@ -251,6 +251,12 @@ impl DataTree {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_nodes_below_the_quota_node_hold_usage() {
+        assert!(is_usage("/zookeeper/quota/a/zookeeper_stats"));
+        assert!(!is_usage("/zookeeper/quota-old/zookeeper_stats"));
+    }
 
     #[test]
     fn the_text_of_a_quota_is_read_and_written_as_apache_does() {

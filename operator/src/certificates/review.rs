@@ -182,6 +182,13 @@ impl Review<'_> {
                     )
                 }),
         };
+        // No client can connect yet, so none needs a stand-in, whose CA would go without a grace period.
+        if holder == Holder::Client
+            && leaf.is_none()
+            && self.cluster.tls.stage.clients == Clients::Plain
+        {
+            return wanted.map(|(source, _)| source);
+        }
         let is_urgent = leaf.is_none_or(|it| self.left(it) < self.lifetime_of(it) / 4);
         match (wanted, self.ca_in_use(leaf).filter(|_| is_due)) {
             (Some((source, true)), _) => Some(source),
@@ -225,8 +232,7 @@ impl Review<'_> {
     /// True if all members have reported that they trust a CA, and the clients have had their time to do so.
     fn is_known(&self, ca: &Certificate) -> bool {
         let trusts = |_, loaded: &Loaded| loaded.trusted.contains(&ca.fingerprint);
-        let clients_have_it = self.cluster.tls.stage.clients == Clients::Plain
-            || self.store.client.trust.contains(ca);
+        let clients_have_it = !self.has_clients() || self.store.client.trust.contains(ca);
         self.unconfirmed(trusts).is_empty()
             && clients_have_it
             && self.grace_ends(Phase::TrustingBoth).is_none()
@@ -289,7 +295,15 @@ impl Review<'_> {
         let end = since
             .unwrap_or(self.now)
             .saturating_add(seconds(tls.client_grace));
-        (tls.stage.clients != Clients::Plain && end > self.now).then_some(end)
+        (self.has_clients() && end > self.now).then_some(end)
+    }
+
+    /// True if clients may be using TLS, or are about to and may have loaded a certificate of an old CA.
+    fn has_clients(&self) -> bool {
+        let (tls, leaf) = (&self.cluster.tls, &self.store.client.leaf);
+        let is_old = |leaf: &Credential| self.old_cas().any(|ca| leaf.is_from(ca));
+        tls.stage.clients != Clients::Plain
+            || tls.is_used_by_clients() && leaf.as_ref().is_some_and(is_old)
     }
 
     /// The members that have not reported something.

@@ -551,3 +551,24 @@ fn such_a_copy_is_repaired_before_a_new_ca_is_made() {
         Ok(())
     });
 }
+
+#[test]
+fn the_first_certificate_of_the_clients_is_not_from_a_ca_that_is_about_to_go() {
+    play(async || {
+        for tls in [
+            json!({"caRenewedAt": "now"}),
+            json!({"issuerRef": {"name": "corporate"}}),
+        ] {
+            let mut sim = running(spec(3, 0)).await;
+            sim.edit(|spec| spec["tls"] = tls);
+            let secret = |sim: &Sim| sim.object("secrets", "demo-tls-client");
+            sim.until("clients have a Secret", |sim| !secret(sim).is_null())
+                .await?;
+            let first = World::certificates_in(&secret(&sim), "tls.crt").remove(0);
+            sim.converge().await?;
+            let cas = World::certificates_in(&secret(&sim), "ca.crt");
+            assert!(cas.len() == 1 && first.is_from(&cas[0]));
+        }
+        Ok(())
+    });
+}

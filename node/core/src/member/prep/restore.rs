@@ -38,7 +38,8 @@ impl Check<'_> {
                 self.pretend(&path, |stat| stat.version = version.wrapping_sub(1))?;
                 self.set_data(path, data, -1)
             }
-            Restore::Acl(acl, version) => {
+            Restore::Acl(acl, version, before) => {
+                self.expect_acl(&path, &before)?;
                 self.pretend(&path, |stat| stat.aversion = version.wrapping_sub(1))?;
                 self.take_as_stored(&acl);
                 self.set_acl(path, acl, -1)

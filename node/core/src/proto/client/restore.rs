@@ -17,8 +17,8 @@ pub enum Restore {
     Create(AclList, i64, AclList),
     /// Sets the data and its version, if the node has this ACL. Otherwise a client that has created the node just before could read it.
     Data(Option<Bytes>, i32, AclList),
-    /// Sets the ACL and its version.
-    Acl(AclList, i32),
+    /// Sets the ACL and its version, if the node has the last ACL. Otherwise it could open a node that a client has kept from being deleted.
+    Acl(AclList, i32, AclList),
     /// Raises the number that the next sequential child gets.
     Sequence(i32),
 }
@@ -31,7 +31,7 @@ impl Jute for Restore {
             0 => Self::Delete,
             1 => Self::Create(input.read()?, input.read()?, input.read()?),
             2 => Self::Data(input.read()?, input.read()?, input.read()?),
-            3 => Self::Acl(input.read()?, input.read()?),
+            3 => Self::Acl(input.read()?, input.read()?, input.read()?),
             4 => Self::Sequence(input.read()?),
             5 => Self::Begin,
             other => {
@@ -44,22 +44,17 @@ impl Jute for Restore {
     }
 
     fn write(&self, out: &mut BytesMut) {
-        fn all(fields: (i32, &impl Jute, &impl Jute), out: &mut BytesMut) {
+        fn all(fields: (i32, &impl Jute, &impl Jute, &AclList), out: &mut BytesMut) {
             fields.0.write(out);
             fields.1.write(out);
             fields.2.write(out);
+            fields.3.write(out);
         }
         match self {
             Self::Delete => 0i32.write(out),
-            Self::Create(acl, owner, above) => {
-                all((1, acl, owner), out);
-                above.write(out);
-            }
-            Self::Data(data, version, acl) => {
-                all((2, data, version), out);
-                acl.write(out);
-            }
-            Self::Acl(acl, version) => all((3, acl, version), out),
+            Self::Create(acl, owner, above) => all((1, acl, owner, above), out),
+            Self::Data(data, version, acl) => all((2, data, version, acl), out),
+            Self::Acl(acl, version, before) => all((3, acl, version, before), out),
             Self::Sequence(next) => {
                 4i32.write(out);
                 next.write(out);

@@ -156,7 +156,8 @@ fn steps(path: &str, now: Option<Node<'_>>, wanted: Node<'_>) -> Vec<Restore> {
         steps.push(Restore::Data(None, has.version, old_acl.clone()));
     }
     if has.aversion != stat.aversion || old_acl.is_some() {
-        steps.push(Restore::Acl(acl(), stat.aversion));
+        let before = old_acl.cloned().unwrap_or_else(acl);
+        steps.push(Restore::Acl(acl(), stat.aversion, before));
     }
     if sets_data {
         steps.push(Restore::Data(wanted.data_bytes(), stat.version, acl()));

@@ -438,6 +438,21 @@ tests:
         eval_time: 30m
         exp_samples: []
 
+  - name: an old crash is not taken for a handover that happens while Prometheus restarts
+    interval: 1m
+    input_series:
+      - {series: 'zookeeper_operator_ensemble_epoch{namespace="s",ensemble="d"}', values: '6x19 _ 7x9'}
+      - {series: 'zookeeper_operator_last_leader_change_info{namespace="s",ensemble="d",cause="crash",planned="false",old_leader="3",new_leader="2"}', values: '1x19'}
+      - {series: 'zookeeper_operator_last_leader_change_info{namespace="s",ensemble="d",cause="drain",planned="true",old_leader="2",new_leader="1"}', values: '_x21 1x9'}
+      - {series: 'zookeeper_operator_last_leader_change_timestamp_seconds{namespace="s",ensemble="d"}', values: '-9000x19 _ 1200x9'}
+    promql_expr_test:
+      - expr: count(count_over_time(ensemble:zookeeper_leader_report:timestamp_seconds{epoch="7", planned="false"}[30m]))
+        eval_time: 30m
+        exp_samples: []
+      - expr: *minutes
+        eval_time: 30m
+        exp_samples: []
+
   - name: a new ensemble with the name of an old one is silent
     interval: 1m
     input_series:

@@ -54,7 +54,19 @@ tests:
     promql_expr_test:
       - expr: *minutes
         eval_time: 9m
-        exp_samples: [{labels: '{alertname="ZooKeeperEnsembleWithoutLeader"}', value: 2}]
+        exp_samples: [{labels: '{alertname="ZooKeeperEnsembleWithoutLeader"}', value: 1}]
+
+  - name: the operator is believed although it is scraped only once a minute
+    interval: 1m
+    input_series:
+      - {series: 'up{namespace="shop",ensemble="demo",member="1"}', values: '1x1 0x7'}
+      - {series: 'zookeeper_node_without_leader_seconds{namespace="shop",ensemble="demo",member="3"}', values: '0x1 10+60x7'}
+      - {series: 'zookeeper_operator_ensemble_leaderless_seconds{namespace="shop",ensemble="demo"}', values: '0x9'}
+      - {series: 'zookeeper_operator_ensemble_last_pass_timestamp_seconds{namespace="shop",ensemble="demo"}', values: '-70+60x9'}
+    promql_expr_test:
+      - expr: *minutes
+        eval_time: 9m
+        exp_samples: []
 
   - name: the operator alone reports the loss
     interval: 1m

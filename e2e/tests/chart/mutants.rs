@@ -68,7 +68,9 @@ NotReconciled | InvalidSpec | None | never was valid
 DiskFillingUp | [25m] | [10m] | two hours ago
 DiskFillingUp | [25m] | [1h] | hides two purges
 MembersMissing | kind) ALERTS | ) ALERTS | added slowly
-without_leader:seconds | time() - 60 | 0 | are not scraped
+without_leader:seconds | time() - 90 | 0 | are not scraped
+without_leader:seconds | time() - 90 | time() - 60 | only once a minute
+ensemble:zookeeper_leader_report | == ignoring | <= ignoring | while Prometheus restarts
 without_leader:seconds | and on (namespace, ensemble) up{member!=""} == 0 |  | a wrong operator
 LeaderFlapping | or last_over_time | or min_over_time | fail unseen
 SnapshotsFailing | < 3600000 |  | before the first scrape

@@ -22,11 +22,16 @@ groups:
           unless max by (namespace, ensemble) (zookeeper_operator_ensemble_epoch) != ensemble:zookeeper_epoch:median
 
       # The operator's report on the latest change. It waits for the members, because only they know how long writes stood still.
+      # After a restart of Prometheus, an old report lingers for five minutes. Only that of the latest scrape counts.
       - record: ensemble:zookeeper_leader_report:timestamp_seconds
         labels: {witness: operator}
         expr: |-
           max by (namespace, ensemble, epoch, planned, cause, old_leader, new_leader) (
-            (zookeeper_operator_last_leader_change_info == 1)
+            (
+              zookeeper_operator_last_leader_change_info == 1
+              and timestamp(zookeeper_operator_last_leader_change_info)
+                == ignoring (planned, cause, old_leader, new_leader) group_left () timestamp(zookeeper_operator_ensemble_epoch)
+            )
             * ignoring (planned, cause, old_leader, new_leader) group_left ()
               zookeeper_operator_last_leader_change_timestamp_seconds
             * ignoring (planned, cause, old_leader, new_leader, epoch) group_left (epoch)
@@ -143,7 +148,7 @@ groups:
         expr: |-
           max by (namespace, ensemble) (
             zookeeper_operator_ensemble_leaderless_seconds == 0
-            and zookeeper_operator_ensemble_last_pass_timestamp_seconds > time() - 60
+            and zookeeper_operator_ensemble_last_pass_timestamp_seconds > time() - 90
             and on (namespace, ensemble) up{member!=""} == 0
           )
           or min by (namespace, ensemble) (zookeeper_node_without_leader_seconds)

@@ -1657,7 +1657,9 @@ spec:
                     description: Accept TLS clients that show no certificate.
                     type: boolean
                   caLifetime:
-                    description: Lifetime of the operator's CA, at least three times that of the certificates. Defaults to `87600h`, which is ten years.
+                    description: |-
+                      Lifetime of the operator's CA, at least three times that of the certificates, and long enough for one of them and two grace
+                      periods. Defaults to `87600h`, which is ten years.
                     maxLength: 7
                     nullable: true
                     pattern: ^[0-9]+(s|m|h)$

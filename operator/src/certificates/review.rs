@@ -300,10 +300,11 @@ impl Review<'_> {
 
     /// True if clients may be using TLS, or are about to and may have loaded a certificate of an old CA.
     fn has_clients(&self) -> bool {
-        let (tls, leaf) = (&self.cluster.tls, &self.store.client.leaf);
+        let (tls, client) = (&self.cluster.tls, &self.store.client);
         let is_old = |leaf: &Credential| self.old_cas().any(|ca| leaf.is_from(ca));
-        tls.stage.clients != Clients::Plain
-            || tls.is_used_by_clients() && leaf.as_ref().is_some_and(is_old)
+        let has_old = client.leaf.as_ref().is_some_and(is_old);
+        let had_old = client.moved_at > client.trusted_at;
+        tls.stage.clients != Clients::Plain || tls.is_used_by_clients() && (has_old || had_old)
     }
 
     /// The members that have not reported something.

@@ -572,3 +572,21 @@ fn the_first_certificate_of_the_clients_is_not_from_a_ca_that_is_about_to_go() {
         Ok(())
     });
 }
+
+#[test]
+fn clients_that_wait_for_their_port_get_the_second_grace_period_too() {
+    play(async || {
+        let mut sim = running(spec(3, 0)).await;
+        sim.silence(1, u32::MAX);
+        sim.edit(|spec| spec["tls"] = json!({"clients": "Optional"}));
+        sim.steps(20).await?;
+        sim.edit(|spec| spec["tls"]["caRenewedAt"] = json!("now"));
+        sim.steps(20).await?;
+        assert_eq!(sim.tls()["clients"], "Plain");
+        sim.sleep(25);
+        sim.silence(1, 0);
+        sim.steps(200).await?;
+        assert_eq!(sim.tls()["caChange"], "ReplacingCertificates");
+        Ok(())
+    });
+}

@@ -399,7 +399,11 @@ fn a_restore_changes_the_acl_of_the_root_last_and_writes_no_data_under_another_a
         id: id("digest", "x:y"),
     }]);
     old.ask_restore(0, "/", Restore::Begin);
-    old.ask_restore(0, "/", Restore::Acl(acl.clone(), 1, AclList::open()));
+    old.ask_restore(
+        0,
+        "/",
+        Restore::Acl(acl.clone(), 1, AclList::open(), Zxid::ZERO),
+    );
     old.ask_restore(0, "/a", Restore::Create(acl.clone(), 0, AclList::open()));
     for (differs, of_root) in [(true, AclList::open()), (false, acl.clone())] {
         assert_eq!(new.restore(old.early.replica.tree()), differs);
@@ -410,9 +414,13 @@ fn a_restore_changes_the_acl_of_the_root_last_and_writes_no_data_under_another_a
         "/b",
         Restore::Create(AclList::open(), 0, AclList::open()),
     );
+    let open = AclList::open;
+    new.ask_restore(0, "/c", Restore::Create(open(), 0, open()));
+    new.ask_restore(0, "/c", Restore::Data(Some("late".into()), 1, open()));
     for (path, step) in [
+        ("/c", Restore::Acl(acl.clone(), 1, open(), Zxid::ZERO)),
         ("/b", Restore::Data(Some("secret".into()), 1, acl.clone())),
-        ("/b", Restore::Acl(acl.clone(), 1, acl.clone())),
+        ("/b", Restore::Acl(acl.clone(), 1, acl.clone(), Zxid::ZERO)),
         ("/b/secret", Restore::Create(acl.clone(), 0, acl)),
     ] {
         assert_eq!(

@@ -3,6 +3,7 @@
 use bytes::Bytes;
 
 use super::Check;
+use super::overlay::Node;
 use crate::proto::client::{CreateMode, CreateRequest, OpCode, Restore};
 use crate::proto::code::ErrorCode;
 use crate::proto::data::{AclList, StatPersisted};
@@ -38,8 +39,11 @@ impl Check<'_> {
                 self.pretend(&path, |stat| stat.version = version.wrapping_sub(1))?;
                 self.set_data(path, data, -1)
             }
-            Restore::Acl(acl, version, before) => {
-                self.expect_acl(&path, &before)?;
+            Restore::Acl(acl, version, before, mzxid) => {
+                let node = self.expect_acl(&path, &before)?;
+                if node.data_len > 0 && node.stat.mzxid != mzxid {
+                    return Err(ErrorCode::NO_AUTH);
+                }
                 self.pretend(&path, |stat| stat.aversion = version.wrapping_sub(1))?;
                 self.take_as_stored(&acl);
                 self.set_acl(path, acl, -1)
@@ -48,9 +52,9 @@ impl Check<'_> {
         }
     }
 
-    fn expect_acl(&self, path: &str, acl: &AclList) -> Result<(), ErrorCode> {
+    fn expect_acl(&self, path: &str, acl: &AclList) -> Result<Node, ErrorCode> {
         let node = self.node(path).ok_or(ErrorCode::NO_NODE)?;
-        (node.acl == *acl).then_some(()).ok_or(ErrorCode::NO_AUTH)
+        (node.acl == *acl).then_some(node).ok_or(ErrorCode::NO_AUTH)
     }
 
     /// Only a creation changes the number. So this creates a child and deletes it, in one transaction.

@@ -4,6 +4,7 @@ use bytes::{Bytes, BytesMut};
 
 use crate::jute::{DecodeError, Jute, Reader};
 use crate::proto::data::AclList;
+use crate::zxid::Zxid;
 
 /// One step in making a node like that of a snapshot. Unlike a client's write, it names the version that results.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -17,8 +18,9 @@ pub enum Restore {
     Create(AclList, i64, AclList),
     /// Sets the data and its version, if the node has this ACL. Otherwise a client that has created the node just before could read it.
     Data(Option<Bytes>, i32, AclList),
-    /// Sets the ACL and its version, if the node has the last ACL. Otherwise it could open a node that a client has kept from being deleted.
-    Acl(AclList, i32, AclList),
+    /// Sets the ACL and its version, if the node has the last ACL, and is empty or has this `mzxid`. Otherwise it could open data that
+    /// a client has just written, or has kept from being deleted.
+    Acl(AclList, i32, AclList, Zxid),
     /// Raises the number that the next sequential child gets.
     Sequence(i32),
 }
@@ -31,7 +33,7 @@ impl Jute for Restore {
             0 => Self::Delete,
             1 => Self::Create(input.read()?, input.read()?, input.read()?),
             2 => Self::Data(input.read()?, input.read()?, input.read()?),
-            3 => Self::Acl(input.read()?, input.read()?, input.read()?),
+            3 => Self::Acl(input.read()?, input.read()?, input.read()?, input.read()?),
             4 => Self::Sequence(input.read()?),
             5 => Self::Begin,
             other => {
@@ -54,7 +56,10 @@ impl Jute for Restore {
             Self::Delete => 0i32.write(out),
             Self::Create(acl, owner, above) => all((1, acl, owner, above), out),
             Self::Data(data, version, acl) => all((2, data, version, acl), out),
-            Self::Acl(acl, version, before) => all((3, acl, version, before), out),
+            Self::Acl(acl, version, before, mzxid) => {
+                all((3, acl, version, before), out);
+                mzxid.write(out);
+            }
             Self::Sequence(next) => {
                 4i32.write(out);
                 next.write(out);

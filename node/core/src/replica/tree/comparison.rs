@@ -157,7 +157,7 @@ fn steps(path: &str, now: Option<Node<'_>>, wanted: Node<'_>) -> Vec<Restore> {
     }
     if has.aversion != stat.aversion || old_acl.is_some() {
         let before = old_acl.cloned().unwrap_or_else(acl);
-        steps.push(Restore::Acl(acl(), stat.aversion, before));
+        steps.push(Restore::Acl(acl(), stat.aversion, before, has.mzxid));
     }
     if sets_data {
         steps.push(Restore::Data(wanted.data_bytes(), stat.version, acl()));

@@ -68,6 +68,17 @@ tests:
         eval_time: 9m
         exp_samples: []
 
+  - name: the quorum is lost while Prometheus is down
+    interval: 1m
+    input_series:
+      - {series: 'up{namespace="shop",ensemble="demo",member="1"}', values: '1x1 0x4'}
+      - {series: 'zookeeper_node_without_leader_seconds{namespace="shop",ensemble="demo",member="1"}', values: '0x1'}
+      - {series: 'zookeeper_node_without_leader_seconds{namespace="shop",ensemble="demo",member="3"}', values: '0x1 10+60x4'}
+    promql_expr_test:
+      - expr: *minutes
+        eval_time: 5m
+        exp_samples: [{labels: '{alertname="ZooKeeperEnsembleWithoutLeader"}', value: 3}]
+
   - name: the operator alone reports the loss
     interval: 1m
     input_series:

@@ -143,7 +143,8 @@ groups:
           runbook_url: docs/runbooks/ZooKeeperLeaderFlapping.md
 
       # 0 while any member serves. If no member is scraped, the operator's word counts, unless it is outdated. So does its word
-      # that there is a leader if only some are scraped, because the others may be the ones that serve.
+      # that there is a leader if only some are scraped, because the others may be the ones that serve. A member's word is
+      # void once a scrape has failed: a Prometheus that has just restarted would keep it for five minutes.
       - record: ensemble:zookeeper_without_leader:seconds
         expr: |-
           max by (namespace, ensemble) (
@@ -151,7 +152,9 @@ groups:
             and zookeeper_operator_ensemble_last_pass_timestamp_seconds > time() - 90
             and on (namespace, ensemble) up{member!=""} == 0
           )
-          or min by (namespace, ensemble) (zookeeper_node_without_leader_seconds)
+          or min by (namespace, ensemble) (
+            zookeeper_node_without_leader_seconds unless timestamp(zookeeper_node_without_leader_seconds) < timestamp(up)
+          )
           or max by (namespace, ensemble) (
             zookeeper_operator_ensemble_leaderless_seconds
             and zookeeper_operator_ensemble_last_pass_timestamp_seconds > time() - 120

@@ -136,9 +136,9 @@ fn lifetimes_that_leave_no_time_for_a_renewal() {
     "#]],
     );
     check(
-        &spec("{tls: {certificateLifetime: 8h, caLifetime: 24h}}"),
+        &spec("{tls: {certificateLifetime: 24h, caLifetime: 95h}}"),
         expect![[r#"
-        spec.tls.caLifetime: must be at least certificateLifetime plus twice clientGracePeriod, so that clients get their time before the CA ends
+        spec.tls.caLifetime: must be at least twice the sum of certificateLifetime and clientGracePeriod, so that clients get their time before the CA ends
     "#]],
     );
 }

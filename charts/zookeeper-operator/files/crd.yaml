@@ -1658,8 +1658,8 @@ spec:
                     type: boolean
                   caLifetime:
                     description: |-
-                      Lifetime of the operator's CA, at least three times that of the certificates, and long enough for one of them and two grace
-                      periods. Defaults to `87600h`, which is ten years.
+                      Lifetime of the operator's CA, at least three times that of the certificates, and twice the sum of theirs and the grace
+                      period. Defaults to `87600h`, which is ten years.
                     maxLength: 7
                     nullable: true
                     pattern: ^[0-9]+(s|m|h)$

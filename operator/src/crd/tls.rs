@@ -35,8 +35,8 @@ pub struct TlsSpec {
     #[schemars(length(max = 7), regex(pattern = "^[0-9]+(s|m|h)$"))]
     pub certificate_lifetime: Option<String>,
 
-    /// Lifetime of the operator's CA, at least three times that of the certificates, and long enough for one of them and two grace
-    /// periods. Defaults to `87600h`, which is ten years.
+    /// Lifetime of the operator's CA, at least three times that of the certificates, and twice the sum of theirs and the grace
+    /// period. Defaults to `87600h`, which is ten years.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 7), regex(pattern = "^[0-9]+(s|m|h)$"))]
     pub ca_lifetime: Option<String>,

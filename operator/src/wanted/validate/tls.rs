@@ -47,9 +47,9 @@ pub(super) fn check(spec: Option<&TlsSpec>, problems: &mut Vec<Problem>) -> Tls 
         problems.push(Problem::new("spec.tls.caLifetime", message.into()));
     } else if tls.issuer.is_none()
         && spec.clients != ClientsTls::Disabled
-        && tls.ca_lifetime < tls.certificate_lifetime + tls.client_grace * 2
+        && tls.ca_lifetime < (tls.certificate_lifetime + tls.client_grace) * 2
     {
-        let message = "must be at least certificateLifetime plus twice clientGracePeriod, so that clients get their time before the CA ends";
+        let message = "must be at least twice the sum of certificateLifetime and clientGracePeriod, so that clients get their time before the CA ends";
         problems.push(Problem::new("spec.tls.caLifetime", message.into()));
     }
     tls

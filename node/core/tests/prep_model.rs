@@ -433,6 +433,28 @@ fn a_restore_changes_the_acl_of_the_root_last_and_writes_no_data_under_another_a
 }
 
 #[test]
+fn old_data_keeps_its_acl_if_the_step_that_empties_it_fails() {
+    let (mut old, mut new) = (Both::new(), Both::new());
+    let private = AclList::from(vec![Acl {
+        perms: perms::ALL,
+        id: id("digest", "x:y"),
+    }]);
+    for (both, acl) in [(&mut old, AclList::open()), (&mut new, private.clone())] {
+        both.ask_restore(0, "/", Restore::Begin);
+        both.ask_restore(0, "/a", Restore::Create(acl, 0, AclList::open()));
+    }
+    let secret = Restore::Data(Some("secret".into()), 1, private.clone());
+    new.ask_restore(0, "/a", secret);
+    let mut comparison = Comparison::new(old.early.replica.tree());
+    while let Some((path, step)) = comparison.next(new.early.replica.tree()) {
+        if let Some(step @ Restore::Acl(..)) = step {
+            new.ask_restore(0, &path, step);
+        }
+    }
+    assert_eq!(new.early.replica.tree().get("/a").unwrap().acl(), &private);
+}
+
+#[test]
 fn a_root_that_a_client_changes_after_the_last_walk_is_noticed() {
     let (old, mut new) = (Both::new(), Both::new());
     let snapshot = old.early.replica.tree();

@@ -6,6 +6,7 @@
 use super::{DataTree, Node, Owner, quota};
 use crate::proto::client::Restore;
 use crate::replica::path;
+use crate::zxid::Zxid;
 
 /// One walk through both trees.
 #[derive(Debug)]
@@ -151,13 +152,15 @@ fn steps(path: &str, now: Option<Node<'_>>, wanted: Node<'_>) -> Vec<Restore> {
     });
     let sets_data = (data, has.version) != (wanted.data(), stat.version) && !quota::is_usage(path);
     let old_acl = now.map(|it| it.acl()).filter(|it| *it != wanted.acl());
-    let mut steps = Vec::new();
+    let (mut steps, mut mzxid) = (Vec::new(), has.mzxid);
     if let Some(old_acl) = old_acl.filter(|_| sets_data) {
         steps.push(Restore::Data(None, has.version, old_acl.clone()));
+        // No node has this one. So if the step above fails, the ACL stays.
+        mzxid = Zxid(-1);
     }
     if has.aversion != stat.aversion || old_acl.is_some() {
         let before = old_acl.cloned().unwrap_or_else(acl);
-        steps.push(Restore::Acl(acl(), stat.aversion, before, has.mzxid));
+        steps.push(Restore::Acl(acl(), stat.aversion, before, mzxid));
     }
     if sets_data {
         steps.push(Restore::Data(wanted.data_bytes(), stat.version, acl()));

@@ -523,6 +523,17 @@ tests:
               description: "The leader failed 4 times in the last hour, and writes stood still each time. The usual causes are a slow disk, too little memory or CPU, and an unreliable network."
               runbook_url: docs/runbooks/ZooKeeperLeaderFlapping.md
 
+  - name: a failure that lingers after a restart of Prometheus is not counted once it is over an hour old
+    interval: 1m
+    input_series:
+      - {series: 'ensemble:zookeeper_leader_change:timestamp_seconds{namespace="s",ensemble="d",epoch="2",planned="false"}', values: '-3600'}
+      - {series: 'ensemble:zookeeper_leader_change:timestamp_seconds{namespace="s",ensemble="d",epoch="3",planned="false"}', values: '-2000x4'}
+      - {series: 'ensemble:zookeeper_leader_change:timestamp_seconds{namespace="s",ensemble="d",epoch="4",planned="false"}', values: '-1000x4'}
+    promql_expr_test:
+      - expr: *minutes
+        eval_time: 4m
+        exp_samples: []
+
   - name: planned changes are never flapping
     interval: 1m
     input_series:

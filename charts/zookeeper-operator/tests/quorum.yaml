@@ -386,7 +386,7 @@ tests:
   - name: a member that only serves now and then is down, unlike one that is restarted often
     interval: 1m
     input_series:
-      - {series: 'zookeeper_node_without_leader_seconds{namespace="shop",ensemble="demo",member="1"}', values: '0x40'}
+      - {series: 'zookeeper_node_without_leader_seconds{namespace="shop",ensemble="demo",member="3"}', values: '0x40'}
       - {series: 'up{namespace="shop",ensemble="demo",member="1"}', values: '1x3 0 1x3 0 1x3 0 1x3 0 1x3 0 1x3 0 1x3 0 1x3 0 1'}
       - {series: 'up{namespace="shop",ensemble="demo",member="2"}', values: '1 0x3 1 0x3 1 0x3 1 0x3 1 0x3 1 0x3 1 0x3 1 0x3 1'}
     promql_expr_test:

@@ -130,8 +130,8 @@ groups:
         expr: |-
           (
             last_over_time(ensemble:zookeeper_failed_leaders:total[1h]) - min_over_time(ensemble:zookeeper_failed_leaders:total[1h])
-              > count by (namespace, ensemble) (ensemble:zookeeper_leader_change:timestamp_seconds{planned="false"})
-            or count by (namespace, ensemble) (ensemble:zookeeper_leader_change:timestamp_seconds{planned="false"})
+              > count by (namespace, ensemble) (ensemble:zookeeper_leader_change:timestamp_seconds{planned="false"} > time() - 3600)
+            or count by (namespace, ensemble) (ensemble:zookeeper_leader_change:timestamp_seconds{planned="false"} > time() - 3600)
             or last_over_time(ensemble:zookeeper_failed_leaders:total[1h]) - min_over_time(ensemble:zookeeper_failed_leaders:total[1h])
           ) >= 3
         labels: {severity: critical}
@@ -152,9 +152,7 @@ groups:
             and zookeeper_operator_ensemble_last_pass_timestamp_seconds > time() - 90
             and on (namespace, ensemble) up{member!=""} == 0
           )
-          or min by (namespace, ensemble) (
-            zookeeper_node_without_leader_seconds unless timestamp(zookeeper_node_without_leader_seconds) < timestamp(up)
-          )
+          or min by (namespace, ensemble) (zookeeper_node_without_leader_seconds unless up == 0)
           or max by (namespace, ensemble) (
             zookeeper_operator_ensemble_leaderless_seconds
             and zookeeper_operator_ensemble_last_pass_timestamp_seconds > time() - 120

@@ -482,6 +482,9 @@ tests:
       - expr: *minutes
         eval_time: 70m
         exp_samples: [{labels: '{alertname="ZooKeeperUnplannedLeaderChange"}', value: 25}, {labels: '{alertname="ZooKeeperLeaderFlapping"}', value: 50}]
+      - expr: count(ensemble:zookeeper_leader_change:timestamp_seconds)
+        eval_time: 66m
+        exp_samples: [{labels: '{}', value: 2}]
     alert_rule_test:
       - eval_time: 15m
         alertname: ZooKeeperLeaderFlapping

@@ -80,6 +80,25 @@ tests:
               description: "Member 3 was the leader and stopped answering (cause: silence, according to the members). Member 2 took over in epoch 6. Unplanned changes in the last 15 minutes: 1."
               runbook_url: docs/runbooks/ZooKeeperUnplannedLeaderChange.md
 
+  - name: a leader whose followers have crashed is not blamed
+    interval: 1m
+    input_series:
+      - {series: 'zookeeper_node_epoch{namespace="s",ensemble="d",member="3"}', values: '5 6'}
+      - {series: 'zookeeper_node_without_leader_seconds{namespace="s",ensemble="d",member="3"}', values: '0 0'}
+      - {series: 'zookeeper_node_last_leader_change{namespace="s",ensemble="d",member="3",reason="disconnected",planned="false"}', values: '0 1'}
+      - {series: 'zookeeper_node_last_leader_change_timestamp_seconds{namespace="s",ensemble="d",member="3"}', values: '0 50'}
+      - {series: 'zookeeper_node_previous_leader_id{namespace="s",ensemble="d",member="3"}', values: '0 3'}
+      - {series: 'zookeeper_node_leader_id{namespace="s",ensemble="d",member="3"}', values: '3 2'}
+    alert_rule_test:
+      - eval_time: 1m
+        alertname: ZooKeeperUnplannedLeaderChange
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: s, ensemble: d}
+            exp_annotations:
+              summary: ZooKeeper ensemble s/d lost its leader
+              description: "Member 3 was the leader and lost contact with its followers, but did not crash (cause: disconnected, according to the members). Member 2 took over in epoch 6. Unplanned changes in the last 15 minutes: 1."
+              runbook_url: docs/runbooks/ZooKeeperUnplannedLeaderChange.md
+
   - name: an operator that runs but does not judge delays the alert by 90 s at most
     interval: 1m
     input_series:
@@ -526,12 +545,13 @@ tests:
               description: "The leader failed 4 times in the last hour, and writes stood still each time. The usual causes are a slow disk, too little memory or CPU, and an unreliable network."
               runbook_url: docs/runbooks/ZooKeeperLeaderFlapping.md
 
-  - name: a failure that lingers after a restart of Prometheus is not counted once it is over an hour old
+  - name: a failure that lingers after a restart of Prometheus is not counted twice, nor once it is over an hour old
     interval: 1m
     input_series:
       - {series: 'ensemble:zookeeper_leader_change:timestamp_seconds{namespace="s",ensemble="d",epoch="2",planned="false"}', values: '-3600'}
       - {series: 'ensemble:zookeeper_leader_change:timestamp_seconds{namespace="s",ensemble="d",epoch="3",planned="false"}', values: '-2000x4'}
       - {series: 'ensemble:zookeeper_leader_change:timestamp_seconds{namespace="s",ensemble="d",epoch="4",planned="false"}', values: '-1000x4'}
+      - {series: 'ensemble:zookeeper_leader_change:timestamp_seconds{namespace="s",ensemble="d",epoch="4",planned="false",witness="members"}', values: '-1000'}
     promql_expr_test:
       - expr: *minutes
         eval_time: 4m

@@ -68,6 +68,7 @@ NotReconciled | InvalidSpec | None | never was valid
 DiskFillingUp | [25m] | [10m] | two hours ago
 DiskFillingUp | [25m] | [1h] | hides two purges
 MembersMissing | kind) ALERTS | ) ALERTS | added slowly
+LeaderFlapping | group by (namespace, ensemble, epoch) |  | not counted twice
 LeaderFlapping | time() - 3600 | time() - 7200 | is over an hour old
 without_leader:seconds | unless up == 0 |  | while Prometheus is down
 without_leader:seconds | time() - 90 | 0 | are not scraped

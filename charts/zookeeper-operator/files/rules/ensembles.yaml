@@ -94,13 +94,18 @@ groups:
           > time() - 3600
 
       # Reports only cover the latest change at each scrape. The operator's count also has a crash that a handover has followed.
-      # The old leader's gap in writes is left out: if it hung, it counts from the moment when it woke.
+      # The old leader's gap in writes is left out: if it hung, it counts from the moment when it woke. Epochs are counted,
+      # not series: after a restart of Prometheus, that of an earlier witness lingers.
       - alert: ZooKeeperUnplannedLeaderChange
         expr: |-
           (
             last_over_time(ensemble:zookeeper_failed_leaders:total[15m]) - min_over_time(ensemble:zookeeper_failed_leaders:total[15m])
-              > count by (namespace, ensemble) (ensemble:zookeeper_leader_change:timestamp_seconds{planned="false"} > time() - 900)
-            or count by (namespace, ensemble) (ensemble:zookeeper_leader_change:timestamp_seconds{planned="false"} > time() - 900)
+              > count by (namespace, ensemble) (
+                group by (namespace, ensemble, epoch) (ensemble:zookeeper_leader_change:timestamp_seconds{planned="false"} > time() - 900)
+              )
+            or count by (namespace, ensemble) (
+              group by (namespace, ensemble, epoch) (ensemble:zookeeper_leader_change:timestamp_seconds{planned="false"} > time() - 900)
+            )
             or last_over_time(ensemble:zookeeper_failed_leaders:total[15m]) - min_over_time(ensemble:zookeeper_failed_leaders:total[15m])
           ) >= 1
         labels: {severity: warning}
@@ -109,10 +114,13 @@ groups:
           description: >-
             {{ $of := printf "namespace=%q, ensemble=%q" $labels.namespace $labels.ensemble -}}
             {{ range printf "topk(1, ensemble:zookeeper_leader_change:timestamp_seconds{%s, planned='false'} > time() - 1020)" $of | query -}}
+            {{ $own := printf "member:zookeeper_leader_report:timestamp_seconds{%s, epoch=%q, member=%q}" $of .Labels.epoch .Labels.old_leader -}}
+            {{ $has_survived := printf "last_over_time(%s[17m])" $own | query -}}
             Member {{ .Labels.old_leader }} was the leader and
             {{ if eq .Labels.cause "crash" }}crashed
             {{- else if eq .Labels.cause "partition" }}was cut off or hung
             {{- else if eq .Labels.cause "pressure" }}had to give way on its node
+            {{- else if and $has_survived (match "disconnected|silence" .Labels.cause) }}lost contact with its followers, but did not crash
             {{- else if eq .Labels.cause "disconnected" }}closed its connections without a handover
             {{- else if eq .Labels.cause "silence" }}stopped answering
             {{- else if eq .Labels.cause "disk" }}could not write to its disk
@@ -130,8 +138,12 @@ groups:
         expr: |-
           (
             last_over_time(ensemble:zookeeper_failed_leaders:total[1h]) - min_over_time(ensemble:zookeeper_failed_leaders:total[1h])
-              > count by (namespace, ensemble) (ensemble:zookeeper_leader_change:timestamp_seconds{planned="false"} > time() - 3600)
-            or count by (namespace, ensemble) (ensemble:zookeeper_leader_change:timestamp_seconds{planned="false"} > time() - 3600)
+              > count by (namespace, ensemble) (
+                group by (namespace, ensemble, epoch) (ensemble:zookeeper_leader_change:timestamp_seconds{planned="false"} > time() - 3600)
+              )
+            or count by (namespace, ensemble) (
+              group by (namespace, ensemble, epoch) (ensemble:zookeeper_leader_change:timestamp_seconds{planned="false"} > time() - 3600)
+            )
             or last_over_time(ensemble:zookeeper_failed_leaders:total[1h]) - min_over_time(ensemble:zookeeper_failed_leaders:total[1h])
           ) >= 3
         labels: {severity: critical}

@@ -1,6 +1,6 @@
 //! The audit log.
 
-use std::io::Write;
+use std::io::{Read, Write};
 
 use bytes::{BufMut, BytesMut};
 use expect_test::expect;
@@ -8,6 +8,25 @@ use node_core::proto::client::{CreateRequest, OpCode, Request, write_frame};
 use node_core::proto::data::AclList;
 
 use crate::ensemble::{Ensemble, wait};
+
+fn delete(path: &str) -> Request {
+    Request::Delete {
+        path: path.into(),
+        version: -1,
+    }
+}
+
+fn with_one_xid(requests: &[Request]) -> BytesMut {
+    let mut frames = BytesMut::new();
+    for request in requests {
+        write_frame(&mut frames, |out| {
+            out.put_i32(7);
+            out.put_i32(request.op() as i32);
+            request.encode(out);
+        });
+    }
+    frames
+}
 
 /// The audit log of a server whose client does a bit of everything.
 fn log(format: &str) -> String {
@@ -31,12 +50,9 @@ fn log(format: &str) -> String {
             ttl: -1,
         })
     };
-    let delete = |path: &str| Request::Delete {
-        path: path.into(),
-        version: -1,
-    };
     for request in [
         create("/e", 3),
+        create("/no-container", 4),
         Request::SetAcl {
             path: "/".into(),
             acl: AclList::open(),
@@ -66,6 +82,7 @@ fn each_change_has_a_line_in_apaches_form() {
         .map(|line| line.split_once(' ').unwrap().1);
     expect![[r#"
         INFO audit.Slf4jAuditLogger: session=S | user=bob,127.0.0.1 | ip=127.0.0.1 | operation=create | znode=/e0000000000 | znode_type=ephemeral_sequential | result=success
+        INFO audit.Slf4jAuditLogger: session=S | user=bob,127.0.0.1 | ip=127.0.0.1 | operation=create | znode=/no-container | znode_type=persistent | result=success
         INFO audit.Slf4jAuditLogger: session=S | user=bob,127.0.0.1 | ip=127.0.0.1 | operation=setAcl | znode=/ | acl=world:anyone:cdrwa | result=success
         ERROR audit.Slf4jAuditLogger: session=S | user=bob,127.0.0.1 | ip=127.0.0.1 | operation=delete | znode=/a�result=success� | result=failure
         INFO audit.Slf4jAuditLogger: session=S | user=bob,127.0.0.1 | ip=127.0.0.1 | operation=create | znode=/m | znode_type=persistent | result=success
@@ -81,9 +98,9 @@ fn or_as_json() {
     let lines: Vec<_> = log.lines().map(parse).collect();
     assert_eq!(
         (lines.len(), &lines[0]["operation"]),
-        (9, &"serverStart".into())
+        (10, &"serverStart".into())
     );
-    assert_eq!(lines[3]["znode"], "/a\tresult=success\n");
+    assert_eq!(lines[4]["znode"], "/a\tresult=success\n");
 }
 
 #[test]
@@ -131,19 +148,9 @@ fn the_answer_to_a_sync_does_not_make_a_write_with_its_xid_look_refused() {
     );
     let mut client = ensemble.client(1);
     assert_eq!(client.create("/a").unwrap(), 0);
-    let delete = Request::Delete {
-        path: "/a".into(),
-        version: -1,
-    };
-    let (mut stream, mut frames) = (ensemble.call(1), BytesMut::new());
-    for request in [Request::Sync { path: "/".into() }, delete] {
-        write_frame(&mut frames, |out| {
-            out.put_i32(7);
-            out.put_i32(request.op() as i32);
-            request.encode(out);
-        });
-    }
-    stream.write_all(&frames).unwrap();
+    let requests = [Request::Sync { path: "/".into() }, delete("/a")];
+    let mut stream = ensemble.call(1);
+    stream.write_all(&with_one_xid(&requests)).unwrap();
     let read = || std::fs::read_to_string(&path).unwrap();
     wait("its line", || read().contains("operation=delete"));
     assert!(
@@ -151,4 +158,29 @@ fn the_answer_to_a_sync_does_not_make_a_write_with_its_xid_look_refused() {
         "{}",
         read()
     );
+}
+
+#[test]
+fn a_client_cannot_hide_a_write_behind_the_refusals_of_its_last_connection() {
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("audit.log");
+    let settings = format!("audit.enable=true\naudit.file={}\n", path.display());
+    let ensemble = Ensemble::start_with(3, &settings);
+    let leader = ensemble.leader().unwrap();
+    let (from, to) = (leader % 3 + 1, (leader + 1) % 3 + 1);
+    let read = || std::fs::read_to_string(&path).unwrap();
+    for round in 0..10 {
+        let (mut client, node) = (ensemble.client(leader), format!("/{round}"));
+        assert_eq!(client.create(&node).unwrap(), 0);
+        let mut old = ensemble.call_back(from, &client.session, false);
+        old.read_exact(&mut [0; 4]).unwrap();
+        old.write_all(&with_one_xid(&vec![delete("/nothing"); 600]))
+            .unwrap();
+        let mut new = ensemble.call_back(to, &client.session, false);
+        new.write_all(&with_one_xid(&[delete(&node)])).unwrap();
+        let line = format!("operation=delete\tznode={node}\tresult=");
+        wait("its line", || read().contains(&line));
+        assert!(read().contains(&format!("{line}success")));
+        assert_eq!(read().matches(&line).count(), 1);
+    }
 }

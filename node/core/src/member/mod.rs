@@ -13,7 +13,7 @@ mod pipeline;
 pub mod prep;
 mod question;
 pub mod session;
-mod session_moves;
+pub mod session_moves;
 pub mod work;
 
 use std::collections::{BTreeMap, VecDeque};

@@ -77,14 +77,16 @@ pub(super) fn record(moved: SessionTimeout, zxid: Zxid, time: i64) -> Proposal {
 }
 
 /// True if a transaction is the record of a move.
-pub(super) fn is_record(entry: &TxnEntry) -> bool {
+#[must_use]
+pub fn is_record(entry: &TxnEntry) -> bool {
     entry.header.cxid == CXID && matches!(entry.txn, Txn::CreateSession { .. })
 }
 
 /// True if a transaction refuses a request that came after the record of a move. Nobody waits for its answer, because
 /// the record has closed the connection. Do not match it by its number: the client may have given the same number to a
 /// newer request.
-pub(super) fn is_refusal(entry: &TxnEntry) -> bool {
+#[must_use]
+pub fn is_refusal(entry: &TxnEntry) -> bool {
     let moved = ErrorCode::SESSION_MOVED.0;
     matches!(entry.txn, Txn::Error { code } if code == moved)
 }

@@ -167,8 +167,13 @@ fn node_type(create: &CreateRequest) -> Option<(&'static str, String)> {
         "persistent_with_ttl",
         "persistent_sequential_with_ttl",
     ];
-    let name = by_flags.get(usize::try_from(create.flags).ok()?)?;
-    Some(("znode_type", (*name).to_owned()))
+    // The operation decides whether the node is a container, whatever the flags say.
+    let name = match *by_flags.get(usize::try_from(create.flags).ok()?)? {
+        _ if create.op == OpCode::CreateContainer => "container",
+        "container" => "persistent",
+        name => name,
+    };
+    Some(("znode_type", name.to_owned()))
 }
 
 /// The name in an identity, without a password or its digest. Clients write `auth:user:password` and `sasl:user:password`. A comma gets

@@ -15,6 +15,7 @@ use std::sync::{Arc, mpsc};
 use anyhow::Context;
 use node_core::limits;
 use node_core::member::prep::{WriteRequest, ids_len};
+use node_core::member::session_moves;
 use node_core::member::work::Waiter;
 use node_core::proto::client::OpCode;
 use node_core::proto::txn::{Txn, TxnEntry};
@@ -122,6 +123,14 @@ impl Audit {
             write.xid == entry.header.cxid && write.op != OpCode::Sync && is_its_connection
         };
         match &entry.txn {
+            // The leader refuses all that the session's earlier connections have sent and that is not committed by now.
+            _ if session_moves::is_record(entry) => {
+                for (_, write) in self.waiting.remove(&session).unwrap_or_default() {
+                    self.log_write(write, None);
+                }
+            }
+            // Such a refusal must not pass for the result of a write of the new connection.
+            _ if waiter.is_none() && session_moves::is_refusal(entry) => {}
             Txn::CreateSession { .. } => {}
             Txn::CloseSession { .. } => match tree.ephemeral_bytes(session) {
                 0 => {}

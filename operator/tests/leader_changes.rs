@@ -250,6 +250,14 @@ fn a_leader_that_stays_silent_or_returns_unharmed_was_cut_off() {
 }
 
 #[test]
+fn a_leader_that_hands_over_because_of_its_disk_was_not_cut_off() {
+    let mut story = Story::new();
+    story.elect(2, 2);
+    story.first(|it| it.answer.as_mut().unwrap().disk_blocked = true);
+    assert_eq!(story.pass(1).pass(5).counts(), "unknown 1");
+}
+
+#[test]
 fn a_change_that_uses_up_two_epochs_counts_once() {
     let mut story = Story::new();
     assert_eq!(story.first(dead).elect(2, 3).pass(5).counts(), "crash 1");

@@ -132,6 +132,12 @@ impl Sight<'_> {
         })
     }
 
+    /// True if a member says that its disk is full or hangs.
+    fn has_bad_disk(&self, id: Option<u32>) -> bool {
+        let answer = self.member(id).and_then(|it| it.answer.as_ref());
+        answer.is_some_and(|it| it.disk_blocked)
+    }
+
     /// True if a former leader serves again, and the kubelet has nothing more to report about it.
     fn is_back(&self, id: Option<u32>) -> bool {
         let member = self.member(id);
@@ -221,6 +227,7 @@ fn decide(cx: &Sight<'_>, changes: &mut LeaderChanges, change: LeaderChange) {
         Some(Cause::Crash) if cx.has_crashed(change.old_leader) => Cause::Crash,
         Some(Cause::Crash | Cause::Drain | Cause::Unknown) | None if was_to_restart => change.cause,
         Some(cause) if cause != Cause::Partition => cause,
+        None if cx.has_bad_disk(change.old_leader) => Cause::Unknown,
         _ if cx.is_back(change.old_leader) => change.cause,
         _ if seconds(change.time.0, cx.now) >= DECIDE_S => Cause::Partition,
         silent => {

@@ -241,6 +241,7 @@ tests:
       - {series: 'zookeeper_node_last_leader_change_timestamp_seconds{namespace="shop",ensemble="demo",member="3"}', values: '0x4 291x20'}
       - {series: 'zookeeper_node_previous_leader_id{namespace="shop",ensemble="demo",member="3"}', values: '0x4 3x20'}
       - {series: 'zookeeper_node_leader_id{namespace="shop",ensemble="demo",member="3"}', values: '3x4 2x20'}
+      - {series: 'zookeeper_node_server_id{namespace="shop",ensemble="demo",member="3"}', values: '3x25'}
     promql_expr_test:
       - expr: *minutes
         eval_time: 25m

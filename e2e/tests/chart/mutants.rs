@@ -23,9 +23,11 @@ ensemble:zookeeper_leader_report | time() - 90 | time() | scaling is silent
 ensemble:zookeeper_leader_report | time() - 90 | 0 | runs but does not judge
 ensemble:zookeeper_leader_report | and on (namespace, ensemble) zookeeper_operator_ensemble_epoch |  | the members tell it
 member:zookeeper_leader_report | and zookeeper_node_without_leader_seconds == 0 |  | still joining
+member:zookeeper_leader_report | != zookeeper_node_server_id | < 0 | the bad disk of a follower
+member:zookeeper_leader_report | != zookeeper_node_server_id |  | a leader with a bad disk
 leader_change:timestamp | witness="operator" | witness="nobody" | evicted for memory
 leader_change:timestamp | , cause!="unknown" |  | a drain while no operator runs
-leader_change:timestamp | cause="disk" | cause="none" | a bad disk
+leader_change:timestamp | cause="disk" | cause="none" | with a bad disk
 leader_change:timestamp | planned="true" | planned="false" | has missed the handover
 leader_change:timestamp | min by (namespace, ensemble, epoch) (min_ | max by (namespace, ensemble, epoch) (max_ | returns later
 leader_change:timestamp | 3600 | 36000 | three failures in an hour

@@ -40,7 +40,8 @@ groups:
           unless on (namespace, ensemble)
             max by (namespace, ensemble) (zookeeper_operator_ensemble_epoch) > ensemble:zookeeper_epoch:median
 
-      # Each member's report on the latest change. A process that has only seen its first election has none.
+      # Each member's report on the latest change. A process that has only seen its first election has none. Neither has a
+      # follower that has left because of its own disk.
       - record: member:zookeeper_leader_report:timestamp_seconds
         expr: |-
           max by (namespace, ensemble, member, epoch, planned, cause, old_leader, new_leader) (
@@ -53,6 +54,10 @@ groups:
               count_values without () ("old_leader", zookeeper_node_previous_leader_id)
             * ignoring (reason, planned, cause, epoch, old_leader, new_leader) group_left (new_leader)
               count_values without () ("new_leader", zookeeper_node_leader_id)
+          )
+          unless on (namespace, ensemble, member) (
+            zookeeper_node_last_leader_change{reason="disk"} == 1
+            and ignoring (reason, planned) zookeeper_node_previous_leader_id != zookeeper_node_server_id
           )
 
       # A single member can miss a handover. So "unplanned" waits until most members have reported, and up to 90 s for an
@@ -116,14 +121,16 @@ groups:
             {{ range printf "topk(1, ensemble:zookeeper_leader_change:timestamp_seconds{%s, planned='false'} > time() - 1020)" $of | query -}}
             {{ $own := printf "member:zookeeper_leader_report:timestamp_seconds{%s, epoch=%q, member=%q}" $of .Labels.epoch .Labels.old_leader -}}
             {{ $has_survived := printf "last_over_time(%s[17m])" $own | query -}}
+            {{ $disk := printf "zookeeper_node_disk{%s, member=%q, state=~'full|stuck'}" $of .Labels.old_leader -}}
+            {{ $was_blocked := printf "max_over_time(%s[1m] @ %.0f offset -30s) == 1" $disk .Value | query -}}
             Member {{ .Labels.old_leader }} was the leader and
             {{ if eq .Labels.cause "crash" }}crashed
             {{- else if eq .Labels.cause "partition" }}was cut off or hung
             {{- else if eq .Labels.cause "pressure" }}had to give way on its node
+            {{- else if or (eq .Labels.cause "disk") $was_blocked }}could not write to its disk
             {{- else if and $has_survived (match "disconnected|silence" .Labels.cause) }}lost contact with its followers, but did not crash
             {{- else if eq .Labels.cause "disconnected" }}closed its connections without a handover
             {{- else if eq .Labels.cause "silence" }}stopped answering
-            {{- else if eq .Labels.cause "disk" }}could not write to its disk
             {{- else }}was lost{{ end }}
             (cause: {{ .Labels.cause }}, according to the {{ .Labels.witness }}).
             Member {{ .Labels.new_leader }} took over in epoch {{ .Labels.epoch }}.

@@ -1,0 +1,46 @@
+# Unit tests of the alert on leader changes, when a disk is full or hangs. See leader-changes.yaml.
+rule_files: [../files/rules/ensembles.yaml]
+evaluation_interval: 1m
+tests:
+  - name: the text names the disk of a leader that cannot report yet
+    interval: 1m
+    input_series:
+      - {series: 'zookeeper_node_server_id{namespace="s",ensemble="d",member="1"}', values: '1x2'}
+      - {series: 'zookeeper_node_epoch{namespace="s",ensemble="d",member="1"}', values: '5 6x1'}
+      - {series: 'zookeeper_node_without_leader_seconds{namespace="s",ensemble="d",member="1"}', values: '0x2'}
+      - {series: 'zookeeper_node_last_leader_change{namespace="s",ensemble="d",member="1",reason="disconnected",planned="false"}', values: '0 1x1'}
+      - {series: 'zookeeper_node_last_leader_change_timestamp_seconds{namespace="s",ensemble="d",member="1"}', values: '0 50x1'}
+      - {series: 'zookeeper_node_previous_leader_id{namespace="s",ensemble="d",member="1"}', values: '0 3x1'}
+      - {series: 'zookeeper_node_leader_id{namespace="s",ensemble="d",member="1"}', values: '3 2x1'}
+      - {series: 'zookeeper_node_disk{namespace="s",ensemble="d",member="3",state="stuck"}', values: '0 1x1'}
+    alert_rule_test:
+      - eval_time: 2m
+        alertname: ZooKeeperUnplannedLeaderChange
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: s, ensemble: d}
+            exp_annotations:
+              summary: ZooKeeper ensemble s/d lost its leader
+              description: "Member 3 was the leader and could not write to its disk (cause: disconnected, according to the members). Member 2 took over in epoch 6. Unplanned changes in the last 15 minutes: 1."
+              runbook_url: docs/runbooks/ZooKeeperUnplannedLeaderChange.md
+
+  - name: the bad disk of a follower does not turn a handover into a failure
+    interval: 1m
+    input_series:
+      - {series: 'zookeeper_node_server_id{namespace="s",ensemble="d",member="1"}', values: '1x2'}
+      - {series: 'zookeeper_node_epoch{namespace="s",ensemble="d",member="1"}', values: '5 6x1'}
+      - {series: 'zookeeper_node_without_leader_seconds{namespace="s",ensemble="d",member="1"}', values: '0x2'}
+      - {series: 'zookeeper_node_last_leader_change{namespace="s",ensemble="d",member="1",reason="disk",planned="false"}', values: '0 1x1'}
+      - {series: 'zookeeper_node_last_leader_change_timestamp_seconds{namespace="s",ensemble="d",member="1"}', values: '0 50x1'}
+      - {series: 'zookeeper_node_previous_leader_id{namespace="s",ensemble="d",member="1"}', values: '0 3x1'}
+      - {series: 'zookeeper_node_leader_id{namespace="s",ensemble="d",member="1"}', values: '3 2x1'}
+      - {series: 'zookeeper_node_server_id{namespace="s",ensemble="d",member="2"}', values: '2x2'}
+      - {series: 'zookeeper_node_epoch{namespace="s",ensemble="d",member="2"}', values: '5 6x1'}
+      - {series: 'zookeeper_node_without_leader_seconds{namespace="s",ensemble="d",member="2"}', values: '0x2'}
+      - {series: 'zookeeper_node_last_leader_change{namespace="s",ensemble="d",member="2",reason="handover",planned="true"}', values: '0 1x1'}
+      - {series: 'zookeeper_node_last_leader_change_timestamp_seconds{namespace="s",ensemble="d",member="2"}', values: '0 50x1'}
+      - {series: 'zookeeper_node_previous_leader_id{namespace="s",ensemble="d",member="2"}', values: '0 3x1'}
+      - {series: 'zookeeper_node_leader_id{namespace="s",ensemble="d",member="2"}', values: '3 2x1'}
+    alert_rule_test:
+      - eval_time: 2m
+        alertname: ZooKeeperUnplannedLeaderChange
+        exp_alerts: []

@@ -259,6 +259,11 @@ pub(super) fn watches(shared: &Shared) -> Result<BTreeMap<SessionId, Vec<String>
             by_session.entry(*session).or_default().extend(paths);
         }
     }
+    drop(watches);
+    // A watch may be on any text. In JSON, a control character would take six bytes.
+    for path in by_session.values_mut().flatten() {
+        *path = path.replace(char::is_control, "\u{fffd}");
+    }
     Ok(by_session)
 }
 

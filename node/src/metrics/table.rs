@@ -220,7 +220,7 @@ table! {
         Gauge, "global_sessions", "Sessions of the ensemble.", |s| s.tree.sessions;
         Gauge, "local_sessions", "0, because all sessions are global here.", |_| 0_u8;
         Gauge, "watch_count", "Watches of this server's clients.", |s| s.clients.watches;
-        Gauge, "quota_count_limit_per_namespace", "Nodes that the quotas below a first name allow.", |s| s.by_namespace(|it| it.limits.count_hard_limit().unwrap_or(it.limits.count));
+        Gauge, "quota_count_limit_per_namespace", "Nodes that the quotas below a first name allow. This and the next three cover only the first 1,000 nodes below /zookeeper/quota, of which a quota takes three or more, and no very long or deep paths.", |s| s.by_namespace(|it| it.limits.count_hard_limit().unwrap_or(it.limits.count));
         Gauge, "quota_bytes_limit_per_namespace", "Bytes that they allow.", |s| s.by_namespace(|it| it.limits.byte_hard_limit().unwrap_or(it.limits.bytes));
         Gauge, "quota_count_usage_per_namespace", "Nodes that count towards them.", |s| s.by_namespace(|it| it.usage.count);
         Gauge, "quota_bytes_usage_per_namespace", "Bytes that count towards them.", |s| s.by_namespace(|it| it.usage.bytes);

@@ -290,6 +290,8 @@ pub(super) fn by_path(
             by_path.entry(path).or_default().push(session);
         }
     }
+    // Paths that differ only in their control characters look the same.
+    by_path.values_mut().for_each(Vec::dedup);
     by_path
 }
 

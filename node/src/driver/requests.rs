@@ -120,7 +120,13 @@ impl Driver {
             match waiting {
                 Waiting::Handshake(id) => self.connect(id).await?,
                 Waiting::Write(id, write) => {
-                    self.audit.iter_mut().for_each(|it| it.expect(id, &write));
+                    match &mut self.audit {
+                        Some(it) if self.server.member().has_connection(id) => {
+                            it.expect(id, &write)
+                        }
+                        Some(it) => it.dropped(&write),
+                        None => {}
+                    }
                     self.event(Event::Write(id, write)).await?
                 }
                 Waiting::Forwarded(link, packet) => {

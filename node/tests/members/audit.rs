@@ -167,9 +167,9 @@ fn a_client_cannot_hide_a_write_behind_the_refusals_of_its_last_connection() {
     let settings = format!("audit.enable=true\naudit.file={}\n", path.display());
     let ensemble = Ensemble::start_with(3, &settings);
     let leader = ensemble.leader().unwrap();
-    let (from, to) = (leader % 3 + 1, (leader + 1) % 3 + 1);
+    let (follower, to) = (leader % 3 + 1, (leader + 1) % 3 + 1);
     let read = || std::fs::read_to_string(&path).unwrap();
-    for round in 0..10 {
+    for (round, from) in [follower, leader].repeat(10).into_iter().enumerate() {
         let (mut client, node) = (ensemble.client(leader), format!("/{round}"));
         assert_eq!(client.create(&node).unwrap(), 0);
         let mut old = ensemble.call_back(from, &client.session, false);

@@ -250,6 +250,12 @@ impl Member {
         self.pipeline.len()
     }
 
+    /// False once this server has closed the connection. It drops the requests that still come from there.
+    #[must_use]
+    pub fn has_connection(&self, connection: ConnectionId) -> bool {
+        self.connections.contains(connection)
+    }
+
     /// True if requests from a closed connection of this session still wait for their commits.
     #[must_use]
     pub fn has_abandoned(&self, session: SessionId) -> bool {

@@ -99,6 +99,11 @@ impl Audit {
         }
     }
 
+    /// Logs a write that comes after the server has closed its connection. If it waited, it could pass for one of the next connection.
+    pub(super) fn dropped(&self, write: &WriteRequest) {
+        self.log_write(write.clone(), Some(Txn::Error { code: 0 }));
+    }
+
     /// Notes that a write was answered without a transaction. Unless it is a `sync`, it was refused.
     pub(super) fn refused(&mut self, session: SessionId, connection: ConnectionId, xid: i32) {
         let is_it = |of, write: &WriteRequest| of == connection && write.xid == xid;

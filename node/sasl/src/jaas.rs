@@ -10,6 +10,7 @@
 //! No error quotes the file, because it holds passwords.
 
 use std::collections::BTreeMap;
+use std::str::Chars;
 
 use crate::{Acceptor, Initiator, Keytab, Password};
 
@@ -192,12 +193,7 @@ impl Input<'_> {
         loop {
             match chars.next().filter(|c| *c != '\n')? {
                 c if c == quote => break,
-                '\\' => text.push(match chars.next()? {
-                    'n' => '\n',
-                    'r' => '\r',
-                    't' => '\t',
-                    c => c,
-                }),
+                '\\' => text.push(escaped(&mut chars)?),
                 c => text.push(c),
             }
         }
@@ -252,6 +248,30 @@ const KERBEROS: &str = "Krb5LoginModule";
 /// Kafka's guides name its `PlainLoginModule` here. Like `DigestLoginModule`, it only holds the options.
 const KNOWN: [&str; 3] = ["DigestLoginModule", "PlainLoginModule", KERBEROS];
 
+/// Reads what follows a backslash, as Java does. `\101` is an `A`.
+fn escaped(chars: &mut Chars<'_>) -> Option<char> {
+    Some(match chars.next()? {
+        'a' => '\x07',
+        'b' => '\x08',
+        'f' => '\x0c',
+        'n' => '\n',
+        'r' => '\r',
+        't' => '\t',
+        'v' => '\x0b',
+        first @ '0'..='7' => {
+            let mut code = first.to_digit(8)?;
+            for _ in 0..if first <= '3' { 2 } else { 1 } {
+                if let Some(digit) = chars.clone().next().and_then(|it| it.to_digit(8)) {
+                    code = code * 8 + digit;
+                    chars.next();
+                }
+            }
+            char::from_u32(code)?
+        }
+        other => other,
+    })
+}
+
 const FLAGS: &str = "required, requisite, sufficient or optional";
 
 #[cfg(test)]
@@ -275,6 +295,14 @@ mod tests {
             Ok(Initiator::Digest("zk".into(), password("")))
         );
         assert!(jaas.initiator("Server").is_err() && jaas.acceptor("Other").is_err());
+    }
+
+    #[test]
+    fn a_backslash_means_what_it_means_to_java() {
+        let text = r#"S { a.DigestLoginModule required user_u="\a\b\f\v\101\4567\18\q"; };"#;
+        let users = [("u".into(), Password("\x07\x08\x0c\x0bA%67\x018q".into()))];
+        let found = Jaas::parse(text).unwrap().acceptor("S");
+        assert_eq!(found, Ok(Acceptor::Digest(users.into())));
     }
 
     #[test]

@@ -44,3 +44,46 @@ tests:
       - eval_time: 2m
         alertname: ZooKeeperUnplannedLeaderChange
         exp_alerts: []
+
+  - name: neither does that of an earlier leader that returns
+    interval: 1m
+    input_series:
+      - {series: 'zookeeper_node_server_id{namespace="s",ensemble="d",member="1"}', values: '1x2'}
+      - {series: 'zookeeper_node_epoch{namespace="s",ensemble="d",member="1"}', values: '5 6x1'}
+      - {series: 'zookeeper_node_without_leader_seconds{namespace="s",ensemble="d",member="1"}', values: '0x2'}
+      - {series: 'zookeeper_node_last_leader_change{namespace="s",ensemble="d",member="1",reason="disk",planned="false"}', values: '0 1x1'}
+      - {series: 'zookeeper_node_last_leader_change_timestamp_seconds{namespace="s",ensemble="d",member="1"}', values: '0 50x1'}
+      - {series: 'zookeeper_node_previous_leader_id{namespace="s",ensemble="d",member="1"}', values: '0 1x1'}
+      - {series: 'zookeeper_node_leader_id{namespace="s",ensemble="d",member="1"}', values: '3 2x1'}
+      - {series: 'zookeeper_node_server_id{namespace="s",ensemble="d",member="2"}', values: '2x2'}
+      - {series: 'zookeeper_node_epoch{namespace="s",ensemble="d",member="2"}', values: '5 6x1'}
+      - {series: 'zookeeper_node_without_leader_seconds{namespace="s",ensemble="d",member="2"}', values: '0x2'}
+      - {series: 'zookeeper_node_last_leader_change{namespace="s",ensemble="d",member="2",reason="handover",planned="true"}', values: '0 1x1'}
+      - {series: 'zookeeper_node_last_leader_change_timestamp_seconds{namespace="s",ensemble="d",member="2"}', values: '0 50x1'}
+      - {series: 'zookeeper_node_previous_leader_id{namespace="s",ensemble="d",member="2"}', values: '0 3x1'}
+      - {series: 'zookeeper_node_leader_id{namespace="s",ensemble="d",member="2"}', values: '3 2x1'}
+    alert_rule_test:
+      - eval_time: 2m
+        alertname: ZooKeeperUnplannedLeaderChange
+        exp_alerts: []
+
+  - name: a disk that has recovered is not blamed for a crash
+    interval: 1m
+    input_series:
+      - {series: 'zookeeper_node_server_id{namespace="s",ensemble="d",member="1"}', values: '1x2'}
+      - {series: 'zookeeper_node_epoch{namespace="s",ensemble="d",member="1"}', values: '5 6x1'}
+      - {series: 'zookeeper_node_without_leader_seconds{namespace="s",ensemble="d",member="1"}', values: '0x2'}
+      - {series: 'zookeeper_node_last_leader_change{namespace="s",ensemble="d",member="1",reason="disconnected",planned="false"}', values: '0 1x1'}
+      - {series: 'zookeeper_node_last_leader_change_timestamp_seconds{namespace="s",ensemble="d",member="1"}', values: '0 20x1'}
+      - {series: 'zookeeper_node_previous_leader_id{namespace="s",ensemble="d",member="1"}', values: '0 3x1'}
+      - {series: 'zookeeper_node_leader_id{namespace="s",ensemble="d",member="1"}', values: '3 2x1'}
+      - {series: 'zookeeper_node_disk{namespace="s",ensemble="d",member="3",state="stuck"}', values: '1 stale'}
+    alert_rule_test:
+      - eval_time: 2m
+        alertname: ZooKeeperUnplannedLeaderChange
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: s, ensemble: d}
+            exp_annotations:
+              summary: ZooKeeper ensemble s/d lost its leader
+              description: "Member 3 was the leader and closed its connections without a handover (cause: disconnected, according to the members). Member 2 took over in epoch 6. Unplanned changes in the last 15 minutes: 1."
+              runbook_url: docs/runbooks/ZooKeeperUnplannedLeaderChange.md

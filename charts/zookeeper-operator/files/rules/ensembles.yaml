@@ -81,12 +81,15 @@ groups:
 
       # One series for each leader change of the last hour. Its labels are those of the most reliable report, in the order
       # below. Its value is the earliest time that anyone has reported, so that a late witness does not make old news new.
+      # A leader with a bad disk may return after several changes. So its report needs another that names it as the old leader.
       - record: ensemble:zookeeper_leader_change:timestamp_seconds
         expr: |-
           0 * bottomk by (namespace, ensemble, epoch) (1,
             last_over_time(ensemble:zookeeper_leader_report:timestamp_seconds{witness="operator", cause!="unknown"}[1h])
             or on (namespace, ensemble, epoch)
               last_over_time(ensemble:zookeeper_leader_report:timestamp_seconds{witness="members", cause="disk"}[1h])
+              and on (namespace, ensemble, epoch, old_leader)
+                last_over_time(ensemble:zookeeper_leader_report:timestamp_seconds{cause!="disk"}[1h])
             or on (namespace, ensemble, epoch)
               last_over_time(ensemble:zookeeper_leader_report:timestamp_seconds{witness="members", planned="true"}[1h])
             or on (namespace, ensemble, epoch)
@@ -122,7 +125,7 @@ groups:
             {{ $own := printf "member:zookeeper_leader_report:timestamp_seconds{%s, epoch=%q, member=%q}" $of .Labels.epoch .Labels.old_leader -}}
             {{ $has_survived := printf "last_over_time(%s[17m])" $own | query -}}
             {{ $disk := printf "zookeeper_node_disk{%s, member=%q, state=~'full|stuck'}" $of .Labels.old_leader -}}
-            {{ $was_blocked := printf "max_over_time(%s[1m] @ %.0f offset -30s) == 1" $disk .Value | query -}}
+            {{ $was_blocked := printf "max_over_time(%s[59s] @ %.0f offset -1m) == 1" $disk .Value | query -}}
             Member {{ .Labels.old_leader }} was the leader and
             {{ if eq .Labels.cause "crash" }}crashed
             {{- else if eq .Labels.cause "partition" }}was cut off or hung

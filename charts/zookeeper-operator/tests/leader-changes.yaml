@@ -231,7 +231,7 @@ tests:
     input_series:
       - {series: 'zookeeper_node_epoch{namespace="shop",ensemble="demo",member="1"}', values: '5x4 6x20'}
       - {series: 'zookeeper_node_without_leader_seconds{namespace="shop",ensemble="demo",member="1"}', values: '0x25'}
-      - {series: 'zookeeper_node_last_leader_change{namespace="shop",ensemble="demo",member="1",reason="handover",planned="true"}', values: '0x4 1x20'}
+      - {series: 'zookeeper_node_last_leader_change{namespace="shop",ensemble="demo",member="1",reason="disconnected",planned="false"}', values: '0x4 1x20'}
       - {series: 'zookeeper_node_last_leader_change_timestamp_seconds{namespace="shop",ensemble="demo",member="1"}', values: '0x4 290x20'}
       - {series: 'zookeeper_node_previous_leader_id{namespace="shop",ensemble="demo",member="1"}', values: '0x4 3x20'}
       - {series: 'zookeeper_node_leader_id{namespace="shop",ensemble="demo",member="1"}', values: '3x4 2x20'}

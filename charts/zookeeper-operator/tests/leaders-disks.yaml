@@ -13,6 +13,7 @@ tests:
       - {series: 'zookeeper_node_previous_leader_id{namespace="s",ensemble="d",member="1"}', values: '0 3x1'}
       - {series: 'zookeeper_node_leader_id{namespace="s",ensemble="d",member="1"}', values: '3 2x1'}
       - {series: 'zookeeper_node_disk{namespace="s",ensemble="d",member="3",state="stuck"}', values: '0 1x1'}
+      - {series: 'zookeeper_node_epoch{namespace="s",ensemble="d",member="3"}', values: '5x2'}
     alert_rule_test:
       - eval_time: 2m
         alertname: ZooKeeperUnplannedLeaderChange
@@ -23,7 +24,29 @@ tests:
               description: "Member 3 was the leader and could not write to its disk (cause: disconnected, according to the members). Member 2 took over in epoch 6. Unplanned changes in the last 15 minutes: 1."
               runbook_url: docs/runbooks/ZooKeeperUnplannedLeaderChange.md
 
-  - name: the bad disk of a follower does not turn a handover into a failure
+  - name: a crash is not blamed on a disk that hangs after the old leader has joined again
+    interval: 1m
+    input_series:
+      - {series: 'zookeeper_node_server_id{namespace="s",ensemble="d",member="1"}', values: '1x2'}
+      - {series: 'zookeeper_node_epoch{namespace="s",ensemble="d",member="1"}', values: '5 6x1'}
+      - {series: 'zookeeper_node_without_leader_seconds{namespace="s",ensemble="d",member="1"}', values: '0x2'}
+      - {series: 'zookeeper_node_last_leader_change{namespace="s",ensemble="d",member="1",reason="disconnected",planned="false"}', values: '0 1x1'}
+      - {series: 'zookeeper_node_last_leader_change_timestamp_seconds{namespace="s",ensemble="d",member="1"}', values: '0 50x1'}
+      - {series: 'zookeeper_node_previous_leader_id{namespace="s",ensemble="d",member="1"}', values: '0 3x1'}
+      - {series: 'zookeeper_node_leader_id{namespace="s",ensemble="d",member="1"}', values: '3 2x1'}
+      - {series: 'zookeeper_node_disk{namespace="s",ensemble="d",member="3",state="stuck"}', values: '0 1x1'}
+      - {series: 'zookeeper_node_epoch{namespace="s",ensemble="d",member="3"}', values: '5 6x1'}
+    alert_rule_test: &crash
+      - eval_time: 2m
+        alertname: ZooKeeperUnplannedLeaderChange
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: s, ensemble: d}
+            exp_annotations:
+              summary: ZooKeeper ensemble s/d lost its leader
+              description: "Member 3 was the leader and closed its connections without a handover (cause: disconnected, according to the members). Member 2 took over in epoch 6. Unplanned changes in the last 15 minutes: 1."
+              runbook_url: docs/runbooks/ZooKeeperUnplannedLeaderChange.md
+
+  - name: nor on the bad disk of a follower
     interval: 1m
     input_series:
       - {series: 'zookeeper_node_server_id{namespace="s",ensemble="d",member="1"}', values: '1x2'}
@@ -36,16 +59,32 @@ tests:
       - {series: 'zookeeper_node_server_id{namespace="s",ensemble="d",member="2"}', values: '2x2'}
       - {series: 'zookeeper_node_epoch{namespace="s",ensemble="d",member="2"}', values: '5 6x1'}
       - {series: 'zookeeper_node_without_leader_seconds{namespace="s",ensemble="d",member="2"}', values: '0x2'}
-      - {series: 'zookeeper_node_last_leader_change{namespace="s",ensemble="d",member="2",reason="handover",planned="true"}', values: '0 1x1'}
+      - {series: 'zookeeper_node_last_leader_change{namespace="s",ensemble="d",member="2",reason="disconnected",planned="false"}', values: '0 1x1'}
       - {series: 'zookeeper_node_last_leader_change_timestamp_seconds{namespace="s",ensemble="d",member="2"}', values: '0 50x1'}
       - {series: 'zookeeper_node_previous_leader_id{namespace="s",ensemble="d",member="2"}', values: '0 3x1'}
       - {series: 'zookeeper_node_leader_id{namespace="s",ensemble="d",member="2"}', values: '3 2x1'}
-    alert_rule_test:
-      - eval_time: 2m
-        alertname: ZooKeeperUnplannedLeaderChange
-        exp_alerts: []
+    alert_rule_test: *crash
 
-  - name: neither does that of an earlier leader that returns
+  - name: nor on that of an earlier leader that returns
+    interval: 1m
+    input_series:
+      - {series: 'zookeeper_node_server_id{namespace="s",ensemble="d",member="1"}', values: '1x2'}
+      - {series: 'zookeeper_node_epoch{namespace="s",ensemble="d",member="1"}', values: '5 6x1'}
+      - {series: 'zookeeper_node_without_leader_seconds{namespace="s",ensemble="d",member="1"}', values: '0x2'}
+      - {series: 'zookeeper_node_last_leader_change{namespace="s",ensemble="d",member="1",reason="disk",planned="false"}', values: '0 1x1'}
+      - {series: 'zookeeper_node_last_leader_change_timestamp_seconds{namespace="s",ensemble="d",member="1"}', values: '0 55x1'}
+      - {series: 'zookeeper_node_previous_leader_id{namespace="s",ensemble="d",member="1"}', values: '0 1x1'}
+      - {series: 'zookeeper_node_leader_id{namespace="s",ensemble="d",member="1"}', values: '3 2x1'}
+      - {series: 'zookeeper_node_server_id{namespace="s",ensemble="d",member="2"}', values: '2x2'}
+      - {series: 'zookeeper_node_epoch{namespace="s",ensemble="d",member="2"}', values: '5 6x1'}
+      - {series: 'zookeeper_node_without_leader_seconds{namespace="s",ensemble="d",member="2"}', values: '0x2'}
+      - {series: 'zookeeper_node_last_leader_change{namespace="s",ensemble="d",member="2",reason="disconnected",planned="false"}', values: '0 1x1'}
+      - {series: 'zookeeper_node_last_leader_change_timestamp_seconds{namespace="s",ensemble="d",member="2"}', values: '0 50x1'}
+      - {series: 'zookeeper_node_previous_leader_id{namespace="s",ensemble="d",member="2"}', values: '0 3x1'}
+      - {series: 'zookeeper_node_leader_id{namespace="s",ensemble="d",member="2"}', values: '3 2x1'}
+    alert_rule_test: *crash
+
+  - name: a handover stays one, although an earlier leader returns with its follower
     interval: 1m
     input_series:
       - {series: 'zookeeper_node_server_id{namespace="s",ensemble="d",member="1"}', values: '1x2'}
@@ -55,6 +94,13 @@ tests:
       - {series: 'zookeeper_node_last_leader_change_timestamp_seconds{namespace="s",ensemble="d",member="1"}', values: '0 50x1'}
       - {series: 'zookeeper_node_previous_leader_id{namespace="s",ensemble="d",member="1"}', values: '0 1x1'}
       - {series: 'zookeeper_node_leader_id{namespace="s",ensemble="d",member="1"}', values: '3 2x1'}
+      - {series: 'zookeeper_node_server_id{namespace="s",ensemble="d",member="4"}', values: '4x2'}
+      - {series: 'zookeeper_node_epoch{namespace="s",ensemble="d",member="4"}', values: '5 6x1'}
+      - {series: 'zookeeper_node_without_leader_seconds{namespace="s",ensemble="d",member="4"}', values: '0x2'}
+      - {series: 'zookeeper_node_last_leader_change{namespace="s",ensemble="d",member="4",reason="disconnected",planned="false"}', values: '0 1x1'}
+      - {series: 'zookeeper_node_last_leader_change_timestamp_seconds{namespace="s",ensemble="d",member="4"}', values: '0 50x1'}
+      - {series: 'zookeeper_node_previous_leader_id{namespace="s",ensemble="d",member="4"}', values: '0 1x1'}
+      - {series: 'zookeeper_node_leader_id{namespace="s",ensemble="d",member="4"}', values: '3 2x1'}
       - {series: 'zookeeper_node_server_id{namespace="s",ensemble="d",member="2"}', values: '2x2'}
       - {series: 'zookeeper_node_epoch{namespace="s",ensemble="d",member="2"}', values: '5 6x1'}
       - {series: 'zookeeper_node_without_leader_seconds{namespace="s",ensemble="d",member="2"}', values: '0x2'}
@@ -66,24 +112,3 @@ tests:
       - eval_time: 2m
         alertname: ZooKeeperUnplannedLeaderChange
         exp_alerts: []
-
-  - name: a disk that has recovered is not blamed for a crash
-    interval: 1m
-    input_series:
-      - {series: 'zookeeper_node_server_id{namespace="s",ensemble="d",member="1"}', values: '1x2'}
-      - {series: 'zookeeper_node_epoch{namespace="s",ensemble="d",member="1"}', values: '5 6x1'}
-      - {series: 'zookeeper_node_without_leader_seconds{namespace="s",ensemble="d",member="1"}', values: '0x2'}
-      - {series: 'zookeeper_node_last_leader_change{namespace="s",ensemble="d",member="1",reason="disconnected",planned="false"}', values: '0 1x1'}
-      - {series: 'zookeeper_node_last_leader_change_timestamp_seconds{namespace="s",ensemble="d",member="1"}', values: '0 20x1'}
-      - {series: 'zookeeper_node_previous_leader_id{namespace="s",ensemble="d",member="1"}', values: '0 3x1'}
-      - {series: 'zookeeper_node_leader_id{namespace="s",ensemble="d",member="1"}', values: '3 2x1'}
-      - {series: 'zookeeper_node_disk{namespace="s",ensemble="d",member="3",state="stuck"}', values: '1 stale'}
-    alert_rule_test:
-      - eval_time: 2m
-        alertname: ZooKeeperUnplannedLeaderChange
-        exp_alerts:
-          - exp_labels: {severity: warning, namespace: s, ensemble: d}
-            exp_annotations:
-              summary: ZooKeeper ensemble s/d lost its leader
-              description: "Member 3 was the leader and closed its connections without a handover (cause: disconnected, according to the members). Member 2 took over in epoch 6. Unplanned changes in the last 15 minutes: 1."
-              runbook_url: docs/runbooks/ZooKeeperUnplannedLeaderChange.md

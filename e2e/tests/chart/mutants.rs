@@ -25,7 +25,7 @@ ensemble:zookeeper_leader_report | and on (namespace, ensemble) zookeeper_operat
 member:zookeeper_leader_report | and zookeeper_node_without_leader_seconds == 0 |  | still joining
 member:zookeeper_leader_report | != zookeeper_node_server_id | < 0 | the bad disk of a follower
 member:zookeeper_leader_report | != zookeeper_node_server_id |  | a leader with a bad disk
-leader_change:timestamp | epoch, old_leader) | epoch) | an earlier leader that returns
+leader_change:timestamp | epoch, old_leader) | epoch) | of an earlier leader that returns
 leader_change:timestamp | witness="operator" | witness="nobody" | evicted for memory
 leader_change:timestamp | , cause!="unknown" |  | a drain while no operator runs
 leader_change:timestamp | cause="disk" | cause="none" | with a bad disk

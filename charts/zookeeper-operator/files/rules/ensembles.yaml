@@ -87,11 +87,11 @@ groups:
           0 * bottomk by (namespace, ensemble, epoch) (1,
             last_over_time(ensemble:zookeeper_leader_report:timestamp_seconds{witness="operator", cause!="unknown"}[1h])
             or on (namespace, ensemble, epoch)
+              last_over_time(ensemble:zookeeper_leader_report:timestamp_seconds{witness="members", planned="true"}[1h])
+            or on (namespace, ensemble, epoch)
               last_over_time(ensemble:zookeeper_leader_report:timestamp_seconds{witness="members", cause="disk"}[1h])
               and on (namespace, ensemble, epoch, old_leader)
                 last_over_time(ensemble:zookeeper_leader_report:timestamp_seconds{cause!="disk"}[1h])
-            or on (namespace, ensemble, epoch)
-              last_over_time(ensemble:zookeeper_leader_report:timestamp_seconds{witness="members", planned="true"}[1h])
             or on (namespace, ensemble, epoch)
               last_over_time(ensemble:zookeeper_leader_report:timestamp_seconds{witness="members"}[1h])
             or on (namespace, ensemble, epoch)
@@ -125,12 +125,12 @@ groups:
             {{ $own := printf "member:zookeeper_leader_report:timestamp_seconds{%s, epoch=%q, member=%q}" $of .Labels.epoch .Labels.old_leader -}}
             {{ $has_survived := printf "last_over_time(%s[17m])" $own | query -}}
             {{ $disk := printf "zookeeper_node_disk{%s, member=%q, state=~'full|stuck'}" $of .Labels.old_leader -}}
-            {{ $was_blocked := printf "max_over_time(%s[59s] @ %.0f offset -1m) == 1" $disk .Value | query -}}
+            {{ $is_blocked := printf "%s == 1 and on (member) zookeeper_node_epoch{%s} < %s" $disk $of .Labels.epoch | query -}}
             Member {{ .Labels.old_leader }} was the leader and
             {{ if eq .Labels.cause "crash" }}crashed
             {{- else if eq .Labels.cause "partition" }}was cut off or hung
             {{- else if eq .Labels.cause "pressure" }}had to give way on its node
-            {{- else if or (eq .Labels.cause "disk") $was_blocked }}could not write to its disk
+            {{- else if or (eq .Labels.cause "disk") $is_blocked }}could not write to its disk
             {{- else if and $has_survived (match "disconnected|silence" .Labels.cause) }}lost contact with its followers, but did not crash
             {{- else if eq .Labels.cause "disconnected" }}closed its connections without a handover
             {{- else if eq .Labels.cause "silence" }}stopped answering

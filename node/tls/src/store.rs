@@ -26,7 +26,7 @@ impl Store {
         let text = String::from_utf8_lossy(bytes);
         match bytes {
             [keys::SEQUENCE, 0x80..=0x84, ..] => pkcs12(bytes, password),
-            _ if text.contains("-----BEGIN ") => pem(&text, password),
+            _ if text.contains("-----BEGIN ") => pem(text.trim_start_matches('\u{feff}'), password),
             _ => Err(Error::Malformed("it is neither PEM, PKCS12 nor JKS".into())),
         }
     }
@@ -87,6 +87,13 @@ fn pem(text: &str, password: &str) -> Result<Store, Error> {
     for certificate in CertificateDer::pem_slice_iter(text.as_bytes()) {
         store.add_certificate(&certificate.map_err(broken)?, true);
     }
+    // The parser skips what it does not recognize. So a CA could be missing, and nobody would know.
+    let begins = |line: &&str| line.contains("-----BEGIN ") && line.contains("CERTIFICATE-----");
+    let lines = text.lines().filter(|line| !line.trim().starts_with('#'));
+    if lines.filter(begins).count() > store.certificates.len() {
+        let cure = "one of its certificates does not begin with -----BEGIN CERTIFICATE----- on a line of its own";
+        return Err(Error::Malformed(cure.into()));
+    }
     if let Some((_, rest)) = text.split_once("-----BEGIN ENCRYPTED PRIVATE KEY-----") {
         let section: String = rest
             .split('-')
@@ -122,6 +129,17 @@ mod tests {
             Store::read(text.as_bytes(), "pw"),
             Err(Error::Password)
         ));
+    }
+
+    #[test]
+    fn no_certificate_is_skipped_silently() {
+        let made = rcgen::generate_simple_self_signed(["ca".into()]).unwrap();
+        let ca = made.cert.pem();
+        let count = |text: String| Some(Store::read(text.as_bytes(), "").ok()?.trusted.len());
+        assert_eq!(count(format!("\u{feff}{ca}{ca}")), Some(2));
+        assert_eq!(count(format!("{ca}# {ca}")), Some(1));
+        assert_eq!(count(format!("{}{ca}", ca.trim())), None);
+        assert_eq!(count(format!("{ca}  {ca}")), None);
     }
 
     #[test]

@@ -112,7 +112,8 @@ impl Watched {
         let endpoint = contents
             .as_ref()
             .map_err(Problem::clone)
-            .and_then(|it| it.endpoint(&self.stores));
+            .and_then(|it| it.endpoint(&self.stores))
+            .and_then(|it| self.unless_worse(it));
         let (keys, is_in_use) = (self.stores.family, endpoint.is_ok());
         match endpoint {
             Ok(endpoint) => {
@@ -128,6 +129,15 @@ impl Watched {
             contents,
             is_in_use,
         };
+    }
+
+    /// Keeps a valid certificate from being replaced by an expired one. Between servers, that would only show at the next election.
+    fn unless_worse(&self, new: Endpoint) -> Result<Endpoint, Problem> {
+        if new.own.has_expired() && !self.current().own.has_expired() {
+            let path = &self.stores.key_store.path;
+            return Err(problem(path, &"its certificate has expired"));
+        }
+        Ok(new)
     }
 }
 

@@ -13,6 +13,7 @@ use rustls::{
     ClientConfig, ServerConfig, SignatureAlgorithm, SupportedCipherSuite, SupportedProtocolVersion,
 };
 use sha2::{Digest, Sha256};
+use x509_parser::prelude::{ParsedExtension, X509Certificate};
 
 use crate::keys::with_point;
 use crate::names::{parse, subject};
@@ -140,6 +141,14 @@ impl Endpoint {
     }
 }
 
+impl Summary {
+    /// True if its validity has ended.
+    #[must_use]
+    pub fn has_expired(&self) -> bool {
+        self.not_after_s < UnixTime::now().as_secs().cast_signed()
+    }
+}
+
 impl Rules {
     /// The allowed suites, and the versions that have one of them. Otherwise both sides might choose TLS 1.3 and find no suite for it.
     fn for_key(
@@ -210,26 +219,42 @@ fn certified_key(store: Store, provider: &CryptoProvider) -> Result<CertifiedKey
         .find_map(|key| provider.key_provider.load_private_key(key).ok())
         .ok_or(Error::UnsupportedKey)?;
     let public = key.public_key().ok_or(Error::UnsupportedKey)?;
-    let mut next = certificates
-        .iter()
-        .position(|it| parse(it).is_some_and(|it| it.public_key().raw == &*public));
+    let mut next = find(&certificates, |it| it.public_key().raw == &*public);
     let mut chain = Vec::new();
     while let Some(at) = next {
         let certificate = certificates.remove(at);
-        let issuer = parse(&certificate)
-            .filter(|it| it.issuer() != it.subject())
-            .map(|it| it.issuer().as_raw().to_vec());
-        next = issuer.and_then(|issuer| {
-            certificates
-                .iter()
-                .position(|it| parse(it).is_some_and(|it| it.subject().as_raw() == issuer))
-        });
+        next = parse(&certificate)
+            .filter(|own| !is_issuer(own, own))
+            .and_then(|own| find(&certificates, |it| is_issuer(it, &own)));
         chain.push(certificate);
     }
     match chain.is_empty() {
         true => Err(Error::NoCertificate),
         false => Ok(CertifiedKey::new(chain, key)),
     }
+}
+
+/// The position of the first certificate that fits. One that is valid now goes before the others.
+fn find(all: &[CertificateDer<'_>], fits: impl Fn(&X509Certificate<'_>) -> bool) -> Option<usize> {
+    let rank = |(at, it)| Some((!parse(it).filter(&fits)?.validity().is_valid(), at));
+    Some(all.iter().enumerate().filter_map(rank).min()?.1)
+}
+
+/// A CA that gets a new key often keeps its name. So the ids of the keys must agree, too, if both certificates have them.
+fn is_issuer(ca: &X509Certificate<'_>, of: &X509Certificate<'_>) -> bool {
+    let has = ca
+        .iter_extensions()
+        .find_map(|it| match it.parsed_extension() {
+            ParsedExtension::SubjectKeyIdentifier(id) => Some(id.0),
+            _ => None,
+        });
+    let wanted = of
+        .iter_extensions()
+        .find_map(|it| match it.parsed_extension() {
+            ParsedExtension::AuthorityKeyIdentifier(id) => Some(id.key_identifier.as_ref()?.0),
+            _ => None,
+        });
+    ca.subject().as_raw() == of.issuer().as_raw() && has.zip(wanted).is_none_or(|(a, b)| a == b)
 }
 
 fn summary(certificate: &CertificateDer<'_>) -> Result<Summary, Error> {
@@ -241,4 +266,38 @@ fn summary(certificate: &CertificateDer<'_>) -> Result<Summary, Error> {
         not_before_s: parsed.validity().not_before.timestamp(),
         not_after_s: parsed.validity().not_after.timestamp(),
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair};
+
+    use super::*;
+
+    #[test]
+    fn the_chain_has_the_valid_certificate_and_the_ca_that_has_signed_it() {
+        let [old, new] = [(); 2].map(|()| {
+            let mut ca = CertificateParams::default();
+            ca.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+            CertifiedIssuer::self_signed(ca, KeyPair::generate().unwrap()).unwrap()
+        });
+        let key = KeyPair::generate().unwrap();
+        let [expired, valid] = [2000, 4000].map(|year| {
+            let mut own = CertificateParams::default();
+            own.distinguished_name = rcgen::DistinguishedName::new();
+            own.use_authority_key_identifier_extension = true;
+            own.not_after = rcgen::date_time_ymd(year, 1, 1);
+            own.signed_by(&key, &new).unwrap()
+        });
+        let text = [
+            key.serialize_pem(),
+            expired.pem(),
+            valid.pem(),
+            old.pem(),
+            new.pem(),
+        ];
+        let store = Store::read(text.concat().as_bytes(), "").unwrap();
+        let found = certified_key(store, &ring::default_provider()).unwrap();
+        assert_eq!(found.cert, [valid.der().clone(), new.der().clone()]);
+    }
 }

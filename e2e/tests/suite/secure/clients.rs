@@ -141,6 +141,15 @@ fn broken_stores_are_reported_and_change_nothing_and_a_dropped_ca_counts_no_more
     let bob = named(&new, "bob")?;
     wait_for("the new CA", MAX_WAIT, || Ok(open(server, &bob, None).ok()))?;
     wait_until_unusable("\t0")?;
+    let expired = new.issue_for([-2, -1], "server", &["127.0.0.1"])?;
+    fs::write(server.dir().join("keyStore.pem"), expired)?;
+    wait_for("the refusal", MAX_WAIT, || {
+        Ok(server
+            .log()
+            .contains("certificate has expired")
+            .then_some(()))
+    })?;
+    open(server, &bob, None)?.ping()?;
     let outdated = Credentials {
         tls: Some(pki::caller(&old.issue("alice", &[])?, &new.pem())?),
         sasl: false,

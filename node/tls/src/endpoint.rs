@@ -13,7 +13,7 @@ use rustls::{
     ClientConfig, ServerConfig, SignatureAlgorithm, SupportedCipherSuite, SupportedProtocolVersion,
 };
 use sha2::{Digest, Sha256};
-use x509_parser::prelude::{ParsedExtension, X509Certificate};
+use x509_parser::prelude::{ASN1Time, ParsedExtension, X509Certificate};
 
 use crate::keys::with_point;
 use crate::names::{parse, subject};
@@ -234,9 +234,10 @@ fn certified_key(store: Store, provider: &CryptoProvider) -> Result<CertifiedKey
     }
 }
 
-/// The position of the first certificate that fits. One that is valid now goes before the others.
+/// The position of the first certificate that fits. Expired ones come last. One that has not begun does not, because the choice lasts.
 fn find(all: &[CertificateDer<'_>], fits: impl Fn(&X509Certificate<'_>) -> bool) -> Option<usize> {
-    let rank = |(at, it)| Some((!parse(it).filter(&fits)?.validity().is_valid(), at));
+    let now = ASN1Time::now();
+    let rank = |(at, it)| Some((parse(it).filter(&fits)?.validity().not_after < now, at));
     Some(all.iter().enumerate().filter_map(rank).min()?.1)
 }
 
@@ -275,29 +276,30 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_chain_has_the_valid_certificate_and_the_ca_that_has_signed_it() {
+    fn the_chain_has_the_unexpired_certificate_and_the_ca_that_has_signed_it() {
         let [old, new] = [(); 2].map(|()| {
             let mut ca = CertificateParams::default();
             ca.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
             CertifiedIssuer::self_signed(ca, KeyPair::generate().unwrap()).unwrap()
         });
         let key = KeyPair::generate().unwrap();
-        let [expired, valid] = [2000, 4000].map(|year| {
+        let [expired, next] = [2000, 4000].map(|year| {
             let mut own = CertificateParams::default();
             own.distinguished_name = rcgen::DistinguishedName::new();
             own.use_authority_key_identifier_extension = true;
+            own.not_before = rcgen::date_time_ymd(year - 1, 1, 1);
             own.not_after = rcgen::date_time_ymd(year, 1, 1);
             own.signed_by(&key, &new).unwrap()
         });
         let text = [
             key.serialize_pem(),
             expired.pem(),
-            valid.pem(),
+            next.pem(),
             old.pem(),
             new.pem(),
         ];
         let store = Store::read(text.concat().as_bytes(), "").unwrap();
         let found = certified_key(store, &ring::default_provider()).unwrap();
-        assert_eq!(found.cert, [valid.der().clone(), new.der().clone()]);
+        assert_eq!(found.cert, [next.der().clone(), new.der().clone()]);
     }
 }

@@ -30,9 +30,10 @@ impl Roles {
                 self.look(cx, why);
             }
             Leave::Resign(why) => {
-                let reason = match cx.local.disk_blocked {
-                    true => Reason::Disk,
-                    false => Reason::HandOver,
+                let was_blocked = matches!(&self.current, Role::Leading(it) if it.resigns_for_disk);
+                let (reason, why) = match was_blocked || cx.local.disk_blocked {
+                    true => (Reason::Disk, format!("bad disk: {why}")),
+                    false => (Reason::HandOver, why),
                 };
                 self.leave(cx, reason);
                 let until = cx.now.after(cx.local.timing.resign_ms);

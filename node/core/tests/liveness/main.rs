@@ -451,7 +451,7 @@ fn a_leader_whose_disk_hangs_hands_over_and_comes_back_when_it_works() {
         assert_eq!(net.leader(), Some(old), "{voters} servers");
         let ms = net.time_to_write(old);
         assert!(ms < 500, "{voters} servers: {ms} ms after it was known");
-        assert_eq!(net.servers[&old].looked, ["handed over"]);
+        assert_eq!(net.servers[&old].looked, ["bad disk: handed over"]);
         // Its history is not all on disk, so it takes part in nothing and disturbs nobody.
         let before = net.elections().len();
         net.run_for(60_000);
@@ -461,6 +461,25 @@ fn a_leader_whose_disk_hangs_hands_over_and_comes_back_when_it_works() {
         net.run_for(1_000);
         assert_eq!(net.serving(), voters as usize);
     }
+}
+
+#[test]
+fn a_disk_that_recovers_during_the_handover_is_still_its_reason() {
+    let mut net = Net::started(3);
+    net.block_disk(THREE, STUCK_MS);
+    net.propose();
+    net.run_for(100);
+    for id in [ONE, TWO] {
+        net.block_disk(id, STUCK_MS);
+    }
+    net.propose();
+    net.run_for(STUCK_MS + 500);
+    assert!(net.servers[&THREE].looked.is_empty());
+    for id in [THREE, ONE, TWO] {
+        net.free_disk(id);
+    }
+    net.run_for(100);
+    assert_eq!(net.servers[&THREE].looked, ["bad disk: handed over"]);
 }
 
 #[test]

@@ -92,6 +92,7 @@ impl Leader {
     pub(crate) fn hand_over_if_blocked(&mut self, now: Time, local: &Local) -> Result<(), Leave> {
         let blocked = local.disk_blocked && self.resigning_until.is_none();
         if blocked && local.history.applied() > local.history.flushed() {
+            self.resigns_for_disk = true;
             return self.resign(now, local);
         }
         Ok(())

@@ -59,6 +59,8 @@ pub(crate) struct Leader {
     is_round_requested: bool,
     /// Set while it hands over: when it steps down even if proposals are still outstanding.
     resigning_until: Option<Time>,
+    /// True if its disk has made it hand over. That stays so if the disk recovers meanwhile.
+    pub(crate) resigns_for_disk: bool,
 }
 
 impl Leader {
@@ -74,6 +76,7 @@ impl Leader {
             round: 0,
             is_round_requested: false,
             resigning_until: None,
+            resigns_for_disk: false,
         };
         leader.advance(cx)?;
         Ok(leader)

@@ -209,7 +209,7 @@ impl Port {
                 .as_ref()
                 .map(|it| it.authenticate(words.next().unwrap_or_default())),
             b"x509" => self
-                .subject(request)
+                .subject(caller, request)
                 .map(|subject| access.identities("x509", subject)),
             _ => None,
         };
@@ -223,10 +223,13 @@ impl Port {
     }
 
     /// The caller's name as a client. The handshake has only checked the CAs of servers, which may not name clients.
-    fn subject(&self, request: &Parts) -> Option<String> {
+    fn subject(&self, caller: SocketAddr, request: &Parts) -> Option<String> {
         let web::Chain(chain) = request.extensions.get()?;
         let clients = self.shared.certificates.clients.as_ref()?.current();
-        tls::subject(chain.first().filter(|_| clients.trusts(chain))?)
+        let own = chain.first().filter(|_| clients.trusts(chain))?;
+        let is_at_home = !self.shared.config.tls.checks_client_address
+            || tls::names_host(own, &caller.ip().to_canonical().to_string());
+        tls::subject(own).filter(|_| is_at_home)
     }
 
     async fn snapshot(&self, caller: SocketAddr, request: &Parts) -> Result<Response, Refusal> {

@@ -207,14 +207,17 @@ fn the_admin_server_takes_an_identity_only_from_a_ca_of_clients() -> Result<()> 
     let admin = format!(
         "admin.enableServer=true\nadmin.serverAddress=127.0.0.1\nadmin.serverPort={port}\n"
     );
-    let ensemble = start(
-        &clients,
-        &format!("{stores}{admin}admin.forceHttps=true\nadmin.needClientAuth=true\n"),
-    )?;
-    for (ca, status) in [(&servers, b"HTTP/1.0 401"), (&clients, b"HTTP/1.0 200")] {
+    let strict =
+        "admin.forceHttps=true\nadmin.needClientAuth=true\nssl.clientHostnameVerification=true\n";
+    let ensemble = start(&clients, &format!("{stores}{admin}{strict}"))?;
+    for (ca, host, status) in [
+        (&servers, "127.0.0.1", b"HTTP/1.0 401"),
+        (&clients, "127.0.0.9", b"HTTP/1.0 401"),
+        (&clients, "127.0.0.1", b"HTTP/1.0 200"),
+    ] {
         let (address, tls) = (
             loopback(port),
-            pki::caller(&ca.issue("admin", &[])?, &servers.pem())?,
+            pki::caller(&ca.issue("admin", &[host])?, &servers.pem())?,
         );
         let (mut stream, mut answer) = (
             Stream::new(TcpStream::connect(address)?, address.ip(), Some(tls))?,

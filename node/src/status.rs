@@ -2,8 +2,9 @@
 
 use std::net::IpAddr;
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
+use node_core::member::HOLD_MS;
 use node_core::proto::election::PeerState;
 use node_core::quorum::config::QuorumConfig;
 use node_core::zxid::{Epoch, ServerId, Zxid};
@@ -41,6 +42,8 @@ pub struct Status {
     pub last_logged: Zxid,
     /// State of the log's disk. Unless it works, nothing is acknowledged.
     pub disk: DiskState,
+    /// When the driver began to save a configuration. It does nothing else until that is done, and so does not update this status.
+    pub saves_config_since: Option<Instant>,
     /// Number of requests that wait for their commit.
     pub outstanding: usize,
     /// On the leader: the learners in sync.
@@ -87,6 +90,7 @@ impl Default for Status {
             leader: None,
             last_logged: Zxid::ZERO,
             disk: DiskState::Works,
+            saves_config_since: None,
             outstanding: 0,
             learners: Vec::new(),
             pending_syncs: 0,
@@ -104,6 +108,12 @@ impl Status {
     #[must_use]
     pub fn leads(&self) -> bool {
         self.state == PeerState::Leading && self.serving && !self.standalone
+    }
+
+    /// When it began to save a configuration, if that has taken so long that its clients are disconnected.
+    pub(crate) fn hangs_since(&self) -> Option<Instant> {
+        let is_long = |since: &Instant| since.elapsed() >= Duration::from_millis(HOLD_MS);
+        self.saves_config_since.filter(is_long)
     }
 
     /// The phase of the protocol, in Apache's words. Discovery counts as a part of synchronization.

@@ -7,7 +7,9 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use node_core::limits;
+use node_core::peer::effect::Reason;
 use node_core::proto::client::OpCode;
+use node_core::proto::election::PeerState;
 use node_core::replica::watch::WatchCounts;
 use node_core::zxid::SessionId;
 use rustix::process::{Resource, getrlimit};
@@ -20,6 +22,7 @@ use crate::shared::Shared;
 use crate::status::{Status, VERSION};
 use crate::storage::dirs::{self, DataFile, VERSION_DIR};
 use crate::storage::files::Dir;
+use crate::storage::log_writer::DiskState;
 
 pub(crate) fn sight(shared: &Shared) -> Sight<'_> {
     let (metrics, replica) = (&shared.metrics, shared.replica.read());
@@ -34,8 +37,17 @@ pub(crate) fn sight(shared: &Shared) -> Sight<'_> {
     drop(replica);
     // One statement for each lock, so that none is held while the next is taken.
     let watches = shared.watches.lock().watch_count();
-    let status = shared.status.lock().clone();
-    let leadership = metrics.leadership.lock().clone();
+    let mut status = shared.status.lock().clone();
+    let mut leadership = metrics.leadership.lock().clone();
+    // The driver cannot say so itself.
+    if let Some(since) = status.hangs_since() {
+        if status.serving {
+            leadership.lost(Reason::Disk, since, since);
+        }
+        (status.state, status.serving) = (PeerState::Looking, false);
+        status.disk = DiskState::Stuck;
+        status.learners.clear();
+    }
     let files = *metrics.files.lock();
     let sessions = &shared.config.sessions;
     Sight {

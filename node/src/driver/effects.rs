@@ -1,5 +1,7 @@
 //! Orders of the peer to the network and the disk, and its lines for the administrator.
 
+use std::time::Instant;
+
 use anyhow::anyhow;
 use node_core::member;
 use node_core::peer::effect::{Effect, LinkId, RoleInfo};
@@ -121,7 +123,7 @@ impl Driver {
     ) -> anyhow::Result<T> {
         let lease_ms = self.server.member().peer().leader_heard_at().0;
         let heard_at = self.started + std::time::Duration::from_millis(lease_ms);
-        let begun = std::time::Instant::now();
+        let begun = Instant::now();
         let done = persist::until_done(&mut self.clients, heard_at, act).await;
         self.requests.note_wait(begun);
         self.clock = super::clock(self.started);
@@ -164,6 +166,7 @@ impl Driver {
                 dynamic::activate(&path, &text, version, gives_client_port)?;
                 Ok(())
             };
+            shared.status.lock().saves_config_since = Some(Instant::now());
             self.wait_for(activate).await?;
         }
         let mut status = shared.status.lock();
@@ -178,17 +181,22 @@ impl Driver {
     async fn save_next_config(&mut self, config: &QuorumConfig) -> anyhow::Result<()> {
         let (path, text) = (self.shared.config.path.clone(), config.to_string());
         let save = move || Ok(dynamic::save_next(&path, &text)?);
+        self.shared.status.lock().saves_config_since = Some(Instant::now());
         self.wait_for(save).await?;
         self.members_changed(config);
         Ok(())
     }
 
     fn members_changed(&self, config: &QuorumConfig) {
-        self.shared
-            .metrics
-            .leadership
-            .lock()
-            .reconfigured(std::time::Instant::now());
+        let mut status = self.shared.status.lock();
+        let has_hung = status.hangs_since().is_some();
+        status.saves_config_since = None;
+        drop(status);
+        // If the leader is lost after a long wait, the disk is the reason, and nobody has planned that.
+        if !has_hung {
+            let leadership = &self.shared.metrics.leadership;
+            leadership.lock().reconfigured(Instant::now());
+        }
         self.elect(ElectionCommand::Members(config.clone()));
     }
 

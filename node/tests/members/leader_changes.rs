@@ -70,3 +70,26 @@ fn a_leader_whose_disk_fills_up_is_an_unplanned_change() {
         changes(&ensemble, other).iter().any(is_unplanned)
     });
 }
+
+#[test]
+fn a_server_that_cannot_save_a_configuration_says_so_and_reports_no_plan() {
+    let ensemble = Ensemble::start(3);
+    let old = ensemble.leader().unwrap();
+    let (path, text) = ensemble.hang_configuration(old);
+    let before = changes(&ensemble, old);
+    let stuck = || metric(&ensemble, old, r#"zookeeper_node_disk{state="stuck"}"#);
+    std::thread::scope(|scope| {
+        scope.spawn(|| ensemble.reconfigure(old % 3 + 1));
+        wait("it says so", || stuck() == 1.0);
+        assert!(metric(&ensemble, old, "zookeeper_node_without_leader_seconds") > 0.0);
+        wait("another leads", || {
+            ensemble.leader().is_some_and(|new| new != old)
+        });
+        std::fs::write(path, text).unwrap();
+    });
+    wait("a change", || changes(&ensemble, old) != before);
+    let mut new = changes(&ensemble, old);
+    new.retain(|line| !before.contains(line));
+    assert!(new[0].contains(r#"planned="false""#), "{new:?}");
+    assert_eq!(stuck(), 0.0);
+}

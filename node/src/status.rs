@@ -42,8 +42,8 @@ pub struct Status {
     pub last_logged: Zxid,
     /// State of the log's disk. Unless it works, nothing is acknowledged.
     pub disk: DiskState,
-    /// When the driver began to save a configuration. It does nothing else until that is done, and so does not update this status.
-    pub saves_config_since: Option<Instant>,
+    /// When the driver began to save an epoch or a configuration. It does nothing else until that is done, and so does not update this status.
+    pub saves_since: Option<Instant>,
     /// Number of requests that wait for their commit.
     pub outstanding: usize,
     /// On the leader: the learners in sync.
@@ -90,7 +90,7 @@ impl Default for Status {
             leader: None,
             last_logged: Zxid::ZERO,
             disk: DiskState::Works,
-            saves_config_since: None,
+            saves_since: None,
             outstanding: 0,
             learners: Vec::new(),
             pending_syncs: 0,
@@ -110,10 +110,10 @@ impl Status {
         self.state == PeerState::Leading && self.serving && !self.standalone
     }
 
-    /// When it began to save a configuration, if that has taken so long that its clients are disconnected.
+    /// When it began to save an epoch or a configuration, if that has taken so long that its clients are disconnected.
     pub(crate) fn hangs_since(&self) -> Option<Instant> {
         let is_long = |since: &Instant| since.elapsed() >= Duration::from_millis(HOLD_MS);
-        self.saves_config_since.filter(is_long)
+        self.saves_since.filter(is_long)
     }
 
     /// The phase of the protocol, in Apache's words. Discovery counts as a part of synchronization.

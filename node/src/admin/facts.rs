@@ -45,7 +45,9 @@ pub(crate) fn sight(shared: &Shared) -> Sight<'_> {
             leadership.lost(Reason::Disk, since, since);
         }
         (status.state, status.serving) = (PeerState::Looking, false);
-        status.disk = DiskState::Stuck;
+        if status.disk == DiskState::Works {
+            status.disk = DiskState::Stuck;
+        }
         status.learners.clear();
     }
     let files = *metrics.files.lock();

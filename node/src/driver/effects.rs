@@ -22,6 +22,19 @@ use crate::storage::StorageError;
 
 impl Driver {
     pub(super) async fn effect(&mut self, effect: Effect) -> anyhow::Result<()> {
+        // These files are small. Other work on the disk may take long although the disk is good.
+        let saves = matches!(
+            effect,
+            Effect::SaveAcceptedEpoch(_)
+                | Effect::SaveCurrentEpoch(_)
+                | Effect::HistoryWhole
+                | Effect::SaveConfig(_)
+                | Effect::SaveNextConfig(_)
+                | Effect::ForgetNextConfig
+        );
+        if saves {
+            self.shared.status.lock().saves_since = Some(Instant::now());
+        }
         match effect {
             Effect::Notify { to, notification } => {
                 self.elect(ElectionCommand::Send(to, notification));
@@ -64,6 +77,9 @@ impl Driver {
             Effect::RoleChanged(role) => self.role_changed(&role),
             Effect::NotVoting(why) => tracing::warn!("{why}"),
             Effect::Halt(line) => return Err(anyhow!("a rule of the protocol is broken: {line}")),
+        }
+        if saves {
+            self.shared.status.lock().saves_since = None;
         }
         Ok(())
     }
@@ -126,6 +142,8 @@ impl Driver {
         let begun = Instant::now();
         let done = persist::until_done(&mut self.clients, heard_at, act).await;
         self.requests.note_wait(begun);
+        let leadership = &self.shared.metrics.leadership;
+        leadership.lock().waited(begun, Instant::now());
         self.clock = super::clock(self.started);
         done
     }
@@ -166,7 +184,6 @@ impl Driver {
                 dynamic::activate(&path, &text, version, gives_client_port)?;
                 Ok(())
             };
-            shared.status.lock().saves_config_since = Some(Instant::now());
             self.wait_for(activate).await?;
         }
         let mut status = shared.status.lock();
@@ -181,22 +198,14 @@ impl Driver {
     async fn save_next_config(&mut self, config: &QuorumConfig) -> anyhow::Result<()> {
         let (path, text) = (self.shared.config.path.clone(), config.to_string());
         let save = move || Ok(dynamic::save_next(&path, &text)?);
-        self.shared.status.lock().saves_config_since = Some(Instant::now());
         self.wait_for(save).await?;
         self.members_changed(config);
         Ok(())
     }
 
     fn members_changed(&self, config: &QuorumConfig) {
-        let mut status = self.shared.status.lock();
-        let has_hung = status.hangs_since().is_some();
-        status.saves_config_since = None;
-        drop(status);
-        // If the leader is lost after a long wait, the disk is the reason, and nobody has planned that.
-        if !has_hung {
-            let leadership = &self.shared.metrics.leadership;
-            leadership.lock().reconfigured(Instant::now());
-        }
+        let leadership = &self.shared.metrics.leadership;
+        leadership.lock().reconfigured(Instant::now());
         self.elect(ElectionCommand::Members(config.clone()));
     }
 

@@ -36,6 +36,8 @@ pub struct Leadership {
     pub(crate) serving_since: Instant,
     outage: Option<Outage>,
     reconfigured_at: Option<Instant>,
+    /// The end of the last long wait for the disk.
+    woke_at: Option<Instant>,
     /// The number of changes for each of [`REASONS`].
     pub(crate) changes: [u64; REASONS.len()],
     pub(crate) last: Option<Change>,
@@ -79,6 +81,7 @@ impl Leadership {
             serving_since: now,
             outage: None,
             reconfigured_at: None,
+            woke_at: None,
             changes: [0; REASONS.len()],
             last: None,
         };
@@ -87,7 +90,18 @@ impl Leadership {
     }
 
     pub(crate) fn reconfigured(&mut self, now: Instant) {
-        self.reconfigured_at = self.outage.is_none().then_some(now);
+        let is_old_news = self
+            .woke_at
+            .is_some_and(|at| now - at <= AFTER_RECONFIGURATION);
+        self.reconfigured_at = (self.outage.is_none() && !is_old_news).then_some(now);
+    }
+
+    /// The server has done nothing but wait for its disk. If that was long, a reconfiguration that it hears of next is old, and
+    /// does not explain the loss of a leader.
+    pub(crate) fn waited(&mut self, begun: Instant, now: Instant) {
+        if now - begun > AFTER_RECONFIGURATION {
+            self.woke_at = Some(now);
+        }
     }
 
     /// The server has stopped serving. It knew of a leader with a quorum until `heard_at`.
@@ -178,5 +192,11 @@ mod tests {
         assert_eq!(account.changes, [1, 1, 0, 1, 0, 0]);
         assert_eq!(account.last.unwrap().previous, ServerId(3));
         assert_eq!(account.without_leader(at(9999)), Duration::ZERO);
+        account.waited(at(10_000), at(11_500));
+        account.waited(at(11_500), at(11_510));
+        account.reconfigured(at(11_510));
+        account.lost(Reason::Disconnected, at(10_000), at(11_520));
+        serve(&mut account, 5, 11_600);
+        assert_eq!(account.changes, [1, 1, 1, 1, 0, 0]);
     }
 }

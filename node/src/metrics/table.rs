@@ -225,7 +225,7 @@ table! {
         Gauge, "quota_count_usage_per_namespace", "Nodes that count towards them.", |s| s.by_namespace(|it| it.usage.count);
         Gauge, "quota_bytes_usage_per_namespace", "Bytes that count towards them.", |s| s.by_namespace(|it| it.usage.bytes);
 
-        Gauge, "zookeeper_node_disk", "1 for the `state` of the log's disk. It is also `stuck` while a configuration cannot be saved.", |s| states("state", &["works", "full", "stuck"], s.status.disk.label());
+        Gauge, "zookeeper_node_disk", "1 for the `state` of the log's disk. It is also `stuck` while an epoch or a configuration cannot be saved, even if that is for lack of room.", |s| states("state", &["works", "full", "stuck"], s.status.disk.label());
         Summary, "fsynctime", "Milliseconds to flush the log.", |s| s.status.log.as_ref().map(|log| &log.sync_times);
         Histogram, "zookeeper_node_flush_seconds", "As `fsynctime`.", |s| s.status.log.as_ref().map(|log| &log.sync_times);
         Summary, "sync_processor_batch_size", "Transactions in a flush.", |s| s.status.log.as_ref().map(|log| &log.batches);

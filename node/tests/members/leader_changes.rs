@@ -93,3 +93,18 @@ fn a_server_that_cannot_save_a_configuration_says_so_and_reports_no_plan() {
     assert!(new[0].contains(r#"planned="false""#), "{new:?}");
     assert_eq!(stuck(), 0.0);
 }
+
+#[test]
+fn a_server_that_cannot_save_an_epoch_says_so() {
+    let mut ensemble = Ensemble::start(3);
+    let old = ensemble.leader().unwrap();
+    let slow = old % 3 + 1;
+    ensemble.disk(slow).set_faults(|faults| faults.hangs = true);
+    ensemble.stop(old);
+    let stuck = || metric(&ensemble, slow, r#"zookeeper_node_disk{state="stuck"}"#);
+    wait("it says so", || stuck() == 1.0);
+    ensemble
+        .disk(slow)
+        .set_faults(|faults| faults.hangs = false);
+    wait("it works again", || stuck() == 0.0);
+}

@@ -11,7 +11,7 @@ use serde_json::Value;
 use e2e::prometheus::{Stack, chart, items};
 
 /// Parts of selectors that nothing in this test matches, each with a replacement that must have data, and the reason.
-const STAND_INS: [(&str, &str, &str); 4] = [
+const STAND_INS: [(&str, &str, &str); 6] = [
     (
         "zookeeper_operator_watch_up",
         "zookeeper_operator_lease_held",
@@ -26,6 +26,16 @@ const STAND_INS: [(&str, &str, &str); 4] = [
         r#"status="true", reason!~"#,
         r#"status="false", reason!~"#,
         "no ensemble is stalled",
+    ),
+    (
+        r#"condition="Stalled", reason="InvalidSpec""#,
+        r#"condition="Stalled", reason="Progressing""#,
+        "no spec is wrong",
+    ),
+    (
+        r#"alertname="ZooKeeperMembersMissing""#,
+        r#"alertname="ZooKeeperUnplannedLeaderChange""#,
+        "no member is missing for half an hour",
     ),
     (r#"cause="disk""#, r#"cause="handover""#, "no disk fails"),
 ];

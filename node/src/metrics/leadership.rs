@@ -10,6 +10,7 @@
 
 use std::time::{Duration, Instant};
 
+use node_core::member::HOLD_MS;
 use node_core::peer::effect::Reason;
 use node_core::zxid::{Epoch, ServerId};
 
@@ -99,7 +100,7 @@ impl Leadership {
     /// The server has done nothing but wait for its disk. If that was long, a reconfiguration that it hears of next is old, and
     /// does not explain the loss of a leader.
     pub(crate) fn waited(&mut self, begun: Instant, now: Instant) {
-        if now - begun > AFTER_RECONFIGURATION {
+        if now - begun >= Duration::from_millis(HOLD_MS) {
             self.woke_at = Some(now);
         }
     }
@@ -192,11 +193,17 @@ mod tests {
         assert_eq!(account.changes, [1, 1, 0, 1, 0, 0]);
         assert_eq!(account.last.unwrap().previous, ServerId(3));
         assert_eq!(account.without_leader(at(9999)), Duration::ZERO);
-        account.waited(at(10_000), at(11_500));
+        account.waited(at(9_100), at(11_500));
         account.waited(at(11_500), at(11_510));
         account.reconfigured(at(11_510));
         account.lost(Reason::Disconnected, at(10_000), at(11_520));
         serve(&mut account, 5, 11_600);
         assert_eq!(account.changes, [1, 1, 1, 1, 0, 0]);
+        // A slow disk takes this long to save the configuration itself.
+        account.waited(at(20_000), at(21_200));
+        account.reconfigured(at(21_200));
+        account.lost(Reason::Other, at(21_200), at(21_210));
+        serve(&mut account, 6, 21_300);
+        assert_eq!(account.changes, [1, 2, 1, 1, 0, 0]);
     }
 }

@@ -195,6 +195,12 @@ fn the_java_client_and_curator_work_with_every_kind_of_store_and_identity() -> R
 #[test]
 fn the_admin_server_takes_an_identity_only_from_a_ca_of_clients() -> Result<()> {
     let _alone = crate::alone("x509 at the AdminServer");
+    ask_for_snapshots(false, b"HTTP/1.0 200")?;
+    ask_for_snapshots(true, b"HTTP/1.0 401")
+}
+
+/// `from_elsewhere` is the answer to a client whose certificate names another address.
+fn ask_for_snapshots(checks_address: bool, from_elsewhere: &[u8; 12]) -> Result<()> {
     let (clients, servers) = (Authority::new("clients")?, Authority::new("servers")?);
     let (dir, port) = (tempfile::tempdir()?, free_port()?);
     let own = servers.issue("server", &["127.0.0.1"])?;
@@ -207,12 +213,13 @@ fn the_admin_server_takes_an_identity_only_from_a_ca_of_clients() -> Result<()> 
     let admin = format!(
         "admin.enableServer=true\nadmin.serverAddress=127.0.0.1\nadmin.serverPort={port}\n"
     );
-    let strict =
-        "admin.forceHttps=true\nadmin.needClientAuth=true\nssl.clientHostnameVerification=true\n";
+    let strict = format!(
+        "admin.forceHttps=true\nadmin.needClientAuth=true\nssl.clientHostnameVerification={checks_address}\n"
+    );
     let ensemble = start(&clients, &format!("{stores}{admin}{strict}"))?;
     for (ca, host, status) in [
         (&servers, "127.0.0.1", b"HTTP/1.0 401"),
-        (&clients, "127.0.0.9", b"HTTP/1.0 401"),
+        (&clients, "127.0.0.9", from_elsewhere),
         (&clients, "127.0.0.1", b"HTTP/1.0 200"),
     ] {
         let (address, tls) = (

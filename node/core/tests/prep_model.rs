@@ -391,13 +391,17 @@ fn assert_restored(path: &str, snapshot: &DataTree, tree: &DataTree) {
         .for_each(|child| assert_restored(child, snapshot, tree));
 }
 
+fn private_acl() -> AclList {
+    AclList::from(vec![Acl {
+        perms: perms::ALL,
+        id: id("digest", "x:y"),
+    }])
+}
+
 #[test]
 fn a_restore_changes_the_acl_of_the_root_last_and_writes_no_data_under_another_acl() {
     let (mut old, mut new) = (Both::new(), Both::new());
-    let acl = AclList::from(vec![Acl {
-        perms: perms::ALL,
-        id: id("digest", "x:y"),
-    }]);
+    let acl = private_acl();
     old.ask_restore(0, "/", Restore::Begin);
     old.ask_restore(
         0,
@@ -435,10 +439,7 @@ fn a_restore_changes_the_acl_of_the_root_last_and_writes_no_data_under_another_a
 #[test]
 fn old_data_keeps_its_acl_if_the_step_that_empties_it_fails() {
     let (mut old, mut new) = (Both::new(), Both::new());
-    let private = AclList::from(vec![Acl {
-        perms: perms::ALL,
-        id: id("digest", "x:y"),
-    }]);
+    let private = private_acl();
     for (both, acl) in [(&mut old, AclList::open()), (&mut new, private.clone())] {
         both.ask_restore(0, "/", Restore::Begin);
         both.ask_restore(0, "/a", Restore::Create(acl, 0, AclList::open()));

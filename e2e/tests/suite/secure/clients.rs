@@ -214,7 +214,7 @@ fn ask_for_snapshots(checks_address: bool, from_elsewhere: &[u8; 12]) -> Result<
         "admin.enableServer=true\nadmin.serverAddress=127.0.0.1\nadmin.serverPort={port}\n"
     );
     let strict = format!(
-        "admin.forceHttps=true\nadmin.needClientAuth=true\nssl.clientHostnameVerification={checks_address}\n"
+        "admin.rateLimiterIntervalInMS=0\nadmin.forceHttps=true\nadmin.needClientAuth=true\nssl.clientHostnameVerification={checks_address}\n"
     );
     let ensemble = start(&clients, &format!("{stores}{admin}{strict}"))?;
     for (ca, host, status) in [

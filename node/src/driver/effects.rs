@@ -22,19 +22,6 @@ use crate::storage::StorageError;
 
 impl Driver {
     pub(super) async fn effect(&mut self, effect: Effect) -> anyhow::Result<()> {
-        // These files are small. Other work on the disk may take long although the disk is good.
-        let saves = matches!(
-            effect,
-            Effect::SaveAcceptedEpoch(_)
-                | Effect::SaveCurrentEpoch(_)
-                | Effect::HistoryWhole
-                | Effect::SaveConfig(_)
-                | Effect::SaveNextConfig(_)
-                | Effect::ForgetNextConfig
-        );
-        if saves {
-            self.shared.status.lock().saves_since = Some(Instant::now());
-        }
         match effect {
             Effect::Notify { to, notification } => {
                 self.elect(ElectionCommand::Send(to, notification));
@@ -60,26 +47,25 @@ impl Driver {
                 self.disk = Some(self.wait_for(open).await?);
             }
             Effect::SaveAcceptedEpoch(epoch) => {
-                self.on_disk(move |disk| disk.save_accepted(epoch)).await?
+                self.save_on_disk(move |disk| disk.save_accepted(epoch))
+                    .await?
             }
             Effect::SaveCurrentEpoch(epoch) => {
-                self.on_disk(move |disk| disk.save_current(epoch)).await?
+                self.save_on_disk(move |disk| disk.save_current(epoch))
+                    .await?
             }
-            Effect::HistoryWhole => self.on_disk(|disk| disk.trust()).await?,
+            Effect::HistoryWhole => self.save_on_disk(|disk| disk.trust()).await?,
             Effect::SaveConfig(config) => self.save_config(&config).await?,
             Effect::SaveNextConfig(config) => self.save_next_config(&config).await?,
             Effect::ForgetNextConfig => {
                 let path = self.shared.config.path.clone();
                 let forget = move || Ok(dynamic::remove_next(&path)?);
-                self.wait_for(forget).await?;
+                self.save(forget).await?;
             }
             Effect::LeaderLost(reason) => self.leader_lost(reason),
             Effect::RoleChanged(role) => self.role_changed(&role),
             Effect::NotVoting(why) => tracing::warn!("{why}"),
             Effect::Halt(line) => return Err(anyhow!("a rule of the protocol is broken: {line}")),
-        }
-        if saves {
-            self.shared.status.lock().saves_since = None;
         }
         Ok(())
     }
@@ -119,20 +105,46 @@ impl Driver {
         );
     }
 
-    /// Runs work on the disk that must be done before anything else happens.
-    pub(super) async fn on_disk(
-        &mut self,
-        mut act: impl FnMut(&mut Disk) -> Result<(), StorageError> + Send + 'static,
-    ) -> anyhow::Result<()> {
-        let mut disk = self.disk.take();
-        let work = move || {
-            act(disk.as_mut().ok_or_else(no_disk)?)?;
-            Ok(disk.take())
-        };
+    /// Loads the replica from disk again.
+    pub(super) async fn reload(&mut self) -> anyhow::Result<()> {
+        let work = self.lend_disk(|disk| disk.reload());
         self.disk = self.wait_for(work).await?;
         Ok(())
     }
 
+    pub(super) async fn save_on_disk(
+        &mut self,
+        act: impl FnMut(&mut Disk) -> Result<(), StorageError> + Send + 'static,
+    ) -> anyhow::Result<()> {
+        let work = self.lend_disk(act);
+        self.disk = self.save(work).await?;
+        Ok(())
+    }
+
+    /// Takes the disk away for work on another thread. That work returns it once it has succeeded.
+    fn lend_disk<A: FnMut(&mut Disk) -> Result<(), StorageError>>(
+        &mut self,
+        mut act: A,
+    ) -> impl FnMut() -> anyhow::Result<Option<Disk>> + use<A> {
+        let mut disk = self.disk.take();
+        move || {
+            act(disk.as_mut().ok_or_else(no_disk)?)?;
+            Ok(disk.take())
+        }
+    }
+
+    /// Waits until a small file is written. If that takes long, the disk is bad. Other work may take long on a good disk.
+    async fn save<T: Send + 'static>(
+        &mut self,
+        act: impl FnMut() -> anyhow::Result<T> + Send + 'static,
+    ) -> anyhow::Result<T> {
+        self.shared.status.lock().saves_since = Some(Instant::now());
+        let done = self.wait_for(act).await;
+        self.shared.status.lock().saves_since = None;
+        done
+    }
+
+    /// Runs work on the disk that must be done before anything else happens.
     async fn wait_for<T: Send + 'static>(
         &mut self,
         act: impl FnMut() -> anyhow::Result<T> + Send + 'static,
@@ -142,8 +154,6 @@ impl Driver {
         let begun = Instant::now();
         let done = persist::until_done(&mut self.clients, heard_at, act).await;
         self.requests.note_wait(begun);
-        let leadership = &self.shared.metrics.leadership;
-        leadership.lock().waited(begun, Instant::now());
         self.clock = super::clock(self.started);
         done
     }
@@ -184,29 +194,23 @@ impl Driver {
                 dynamic::activate(&path, &text, version, gives_client_port)?;
                 Ok(())
             };
-            self.wait_for(activate).await?;
+            self.save(activate).await?;
         }
         let mut status = shared.status.lock();
         status.config = config.to_string();
         status.quorum_size = config.voters().count();
         drop(status);
         tracing::info!(version = %config.version, "the ensemble has a new configuration");
-        self.members_changed(config);
+        self.elect(ElectionCommand::Members(config.clone()));
         Ok(())
     }
 
     async fn save_next_config(&mut self, config: &QuorumConfig) -> anyhow::Result<()> {
         let (path, text) = (self.shared.config.path.clone(), config.to_string());
         let save = move || Ok(dynamic::save_next(&path, &text)?);
-        self.wait_for(save).await?;
-        self.members_changed(config);
-        Ok(())
-    }
-
-    fn members_changed(&self, config: &QuorumConfig) {
-        let leadership = &self.shared.metrics.leadership;
-        leadership.lock().reconfigured(Instant::now());
+        self.save(save).await?;
         self.elect(ElectionCommand::Members(config.clone()));
+        Ok(())
     }
 
     fn role_changed(&self, role: &RoleInfo) {

@@ -417,7 +417,7 @@ impl Driver {
             }
             Step::InstallReplacement(zxid) => self.disk()?.install(zxid),
             Step::TakeSnapshot => self.disk()?.take_snapshot(),
-            Step::Reload => self.on_disk(|disk| disk.reload()).await?,
+            Step::Reload => self.reload().await?,
             Step::Clear => {
                 let empty = Replica::new(self.shared.tree_options);
                 self.shared.replace_replica(empty);
@@ -530,7 +530,7 @@ impl Driver {
         if state == DiskState::Works {
             disk.flush_epochs_if_due();
             if disk.has_epochs_to_write() {
-                self.on_disk(Disk::write_epochs).await?;
+                self.save_on_disk(Disk::write_epochs).await?;
             }
         }
         let was = std::mem::replace(&mut self.shared.status.lock().disk, state);

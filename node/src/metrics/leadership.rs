@@ -10,7 +10,6 @@
 
 use std::time::{Duration, Instant};
 
-use node_core::member::HOLD_MS;
 use node_core::peer::effect::Reason;
 use node_core::zxid::{Epoch, ServerId};
 
@@ -24,10 +23,6 @@ pub(crate) const REASONS: [[&str; 2]; 6] = [
     ["other", "false"],
 ];
 
-/// A leader that is lost this soon after a reconfiguration is lost because of it. For example, when two observers join the only
-/// voter, they must connect again as followers, and it has no quorum for a moment.
-const AFTER_RECONFIGURATION: Duration = Duration::from_secs(1);
-
 /// The account; see the module.
 #[derive(Clone, Debug)]
 pub struct Leadership {
@@ -36,9 +31,6 @@ pub struct Leadership {
     /// When it last began to serve.
     pub(crate) serving_since: Instant,
     outage: Option<Outage>,
-    reconfigured_at: Option<Instant>,
-    /// The end of the last long wait for the disk.
-    woke_at: Option<Instant>,
     /// The number of changes for each of [`REASONS`].
     pub(crate) changes: [u64; REASONS.len()],
     pub(crate) last: Option<Change>,
@@ -81,8 +73,6 @@ impl Leadership {
             term: None,
             serving_since: now,
             outage: None,
-            reconfigured_at: None,
-            woke_at: None,
             changes: [0; REASONS.len()],
             last: None,
         };
@@ -90,30 +80,14 @@ impl Leadership {
         account
     }
 
-    pub(crate) fn reconfigured(&mut self, now: Instant) {
-        let is_old_news = self
-            .woke_at
-            .is_some_and(|at| now - at <= AFTER_RECONFIGURATION);
-        self.reconfigured_at = (self.outage.is_none() && !is_old_news).then_some(now);
-    }
-
-    /// The server has done nothing but wait for its disk. If that was long, a reconfiguration that it hears of next is old, and
-    /// does not explain the loss of a leader.
-    pub(crate) fn waited(&mut self, begun: Instant, now: Instant) {
-        if now - begun >= Duration::from_millis(HOLD_MS) {
-            self.woke_at = Some(now);
-        }
-    }
-
     /// The server has stopped serving. It knew of a leader with a quorum until `heard_at`.
     pub(crate) fn lost(&mut self, reason: Reason, heard_at: Instant, now: Instant) {
-        let is_reconfigured = |at| now - at <= AFTER_RECONFIGURATION;
         let (reason, since) = match reason {
+            Reason::HandOver => (0, now),
+            Reason::Reconfiguration => (1, now),
+            Reason::Disconnected => (2, now),
             Reason::Silence => (3, heard_at.clamp(self.serving_since, now)),
             Reason::Disk => (4, now),
-            _ if self.reconfigured_at.is_some_and(is_reconfigured) => (1, now),
-            Reason::HandOver => (0, now),
-            Reason::Disconnected => (2, now),
             Reason::Other => (5, now),
         };
         self.outage = Some(Outage {
@@ -185,25 +159,12 @@ mod tests {
             serve(&mut account, 2, 3300),
             Some(Duration::from_millis(1300))
         );
-        account.reconfigured(at(5000));
-        account.lost(Reason::Disconnected, at(5000), at(5010));
+        account.lost(Reason::Reconfiguration, at(5000), at(5010));
         serve(&mut account, 3, 5050);
         account.lost(Reason::HandOver, at(9000), at(9000));
         serve(&mut account, 4, 9010);
         assert_eq!(account.changes, [1, 1, 0, 1, 0, 0]);
         assert_eq!(account.last.unwrap().previous, ServerId(3));
         assert_eq!(account.without_leader(at(9999)), Duration::ZERO);
-        account.waited(at(9_100), at(11_500));
-        account.waited(at(11_500), at(11_510));
-        account.reconfigured(at(11_510));
-        account.lost(Reason::Disconnected, at(10_000), at(11_520));
-        serve(&mut account, 5, 11_600);
-        assert_eq!(account.changes, [1, 1, 1, 1, 0, 0]);
-        // A slow disk takes this long to save the configuration itself.
-        account.waited(at(20_000), at(21_200));
-        account.reconfigured(at(21_200));
-        account.lost(Reason::Other, at(21_200), at(21_210));
-        serve(&mut account, 6, 21_300);
-        assert_eq!(account.changes, [1, 2, 1, 1, 0, 0]);
     }
 }

@@ -1,5 +1,7 @@
 //! The members' own account of leader changes.
 
+use node::storage::simulated::Faults;
+
 use crate::ensemble::{Ensemble, wait};
 
 /// The value of a series, which must be there.
@@ -26,22 +28,24 @@ fn changes(ensemble: &Ensemble, id: usize) -> Vec<String> {
         .collect()
 }
 
+/// Waits until a member has counted another change, and returns its reason.
+fn next_change(ensemble: &Ensemble, id: usize, before: &[String]) -> String {
+    wait("a change", || changes(ensemble, id) != before);
+    let mut new = changes(ensemble, id);
+    new.retain(|line| !before.contains(line));
+    new.concat()
+}
+
 #[test]
 fn a_leader_that_stops_is_a_planned_change_and_a_first_election_is_none() {
     let mut ensemble = Ensemble::start(3);
     let old = ensemble.leader().unwrap();
     let others = [old % 3 + 1, (old + 1) % 3 + 1];
     let before = others.map(|id| changes(&ensemble, id));
-    // The first configuration was saved a moment ago, which would explain a change, too.
-    wait("a second", || {
-        metric(&ensemble, old, "leader_uptime") > 1500.0
-    });
     ensemble.stop(old);
     for (id, before) in others.into_iter().zip(before) {
-        wait("a change", || changes(&ensemble, id) != before);
-        let mut new = changes(&ensemble, id);
-        new.retain(|line| !before.contains(line));
-        assert_eq!(new, [r#"{reason="handover",planned="true"} 1"#]);
+        let new = next_change(&ensemble, id, &before);
+        assert_eq!(new, r#"{reason="handover",planned="true"} 1"#);
         assert_eq!(
             metric(&ensemble, id, "zookeeper_node_previous_leader_id"),
             old as f64
@@ -55,13 +59,38 @@ fn a_leader_that_stops_is_a_planned_change_and_a_first_election_is_none() {
 }
 
 #[test]
+fn a_leader_that_is_removed_is_a_planned_change() {
+    let ensemble = Ensemble::start(3);
+    let old = ensemble.leader().unwrap();
+    let others = [old % 3 + 1, (old + 1) % 3 + 1];
+    let before = others.map(|id| changes(&ensemble, id));
+    // The answer may be lost with the leader.
+    let _ = ensemble.remove(&[old]);
+    for (id, before) in others.into_iter().zip(before) {
+        let new = next_change(&ensemble, id, &before);
+        assert_eq!(new, r#"{reason="reconfiguration",planned="true"} 1"#);
+    }
+}
+
+#[test]
+fn a_crash_right_after_a_reconfiguration_is_an_unplanned_change() {
+    let ensemble = Ensemble::start(3);
+    let old = ensemble.leader().unwrap();
+    let other = old % 3 + 1;
+    let (mut client, before) = (ensemble.client(other), changes(&ensemble, other));
+    assert_eq!(ensemble.reconfigure(other).unwrap(), 0);
+    let dies = |faults: &mut Faults| faults.sync_fails = Some("log".into());
+    ensemble.disk(old).set_faults(dies);
+    client.ask_for("/last").unwrap();
+    let new = next_change(&ensemble, other, &before);
+    assert_eq!(new, r#"{reason="disconnected",planned="false"} 1"#);
+}
+
+#[test]
 fn a_leader_whose_disk_fills_up_is_an_unplanned_change() {
     let ensemble = Ensemble::start(3);
     let old = ensemble.leader().unwrap();
     let other = old % 3 + 1;
-    wait("a second", || {
-        metric(&ensemble, old, "leader_uptime") > 1500.0
-    });
     let mut client = ensemble.client(other);
     ensemble.disk(old).fill(100);
     client.ask_for("/large").unwrap();
@@ -87,10 +116,8 @@ fn a_server_that_cannot_save_a_configuration_says_so_and_reports_no_plan() {
         });
         std::fs::write(path, text).unwrap();
     });
-    wait("a change", || changes(&ensemble, old) != before);
-    let mut new = changes(&ensemble, old);
-    new.retain(|line| !before.contains(line));
-    assert!(new[0].contains(r#"planned="false""#), "{new:?}");
+    let new = next_change(&ensemble, old, &before);
+    assert!(new.contains(r#"planned="false""#), "{new}");
     assert_eq!(stuck(), 0.0);
 }
 
@@ -101,6 +128,25 @@ fn a_server_that_cannot_save_an_epoch_says_so() {
     let slow = old % 3 + 1;
     ensemble.disk(slow).set_faults(|faults| faults.hangs = true);
     ensemble.stop(old);
+    let stuck = || metric(&ensemble, slow, r#"zookeeper_node_disk{state="stuck"}"#);
+    wait("it says so", || stuck() == 1.0);
+    ensemble
+        .disk(slow)
+        .set_faults(|faults| faults.hangs = false);
+    wait("it works again", || stuck() == 0.0);
+}
+
+#[test]
+fn a_server_that_hangs_when_it_retries_its_epoch_files_says_so() {
+    let mut ensemble = Ensemble::start(3);
+    let old = ensemble.leader().unwrap();
+    let (slow, other) = (old % 3 + 1, (old + 1) % 3 + 1);
+    let before = changes(&ensemble, slow);
+    ensemble.disk(slow).fill(0);
+    ensemble.stop(old);
+    next_change(&ensemble, slow, &before);
+    ensemble.wait_until_serving(other);
+    ensemble.disk(slow).set_faults(|faults| faults.hangs = true);
     let stuck = || metric(&ensemble, slow, r#"zookeeper_node_disk{state="stuck"}"#);
     wait("it says so", || stuck() == 1.0);
     ensemble

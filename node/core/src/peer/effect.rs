@@ -363,6 +363,8 @@ pub struct RoleInfo {
 pub enum Reason {
     /// The leader has stepped down on purpose.
     HandOver,
+    /// The leader has committed a configuration that needs another leader.
+    Reconfiguration,
     /// A connection has ended without notice. The process at its other end may have crashed.
     Disconnected,
     /// The leader, or on the leader a quorum, was not heard in time.

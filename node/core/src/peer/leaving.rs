@@ -8,13 +8,19 @@ use crate::proto::election::PeerState;
 use crate::proto::quorum::Packet;
 use crate::zxid::{ServerId, Time};
 
-/// The reason if a role ends with this input, unless a leader resigns.
-pub(super) fn reason_for(input: &Input) -> Reason {
+/// The reason if a role under `leader` ends with this input, unless a leader resigns.
+pub(super) fn reason_for(input: &Input, leader: Option<ServerId>) -> Reason {
     match input {
-        Input::Packet {
-            packet: Packet::Farewell,
-            ..
-        } => Reason::HandOver,
+        Input::Packet { packet, .. } => match packet {
+            Packet::Farewell => Reason::HandOver,
+            Packet::CommitAndActivate { leader: next, .. }
+            | Packet::InformAndActivate { leader: next, .. }
+                if Some(*next) != leader =>
+            {
+                Reason::Reconfiguration
+            }
+            _ => Reason::Other,
+        },
         Input::LinkDown(_) => Reason::Disconnected,
         Input::Tick => Reason::Silence,
         Input::DiskBlocked(_) | Input::DiskOverrun => Reason::Disk,

@@ -182,7 +182,7 @@ impl Roles {
         if matches!(self.current, Role::Halted) {
             return;
         }
-        let reason = leaving::reason_for(&input);
+        let reason = leaving::reason_for(&input, self.leader(cx.local));
         if let Err(leave) = self.route(cx, input) {
             self.end_role(cx, leave, reason);
         }

@@ -78,9 +78,9 @@ without_leader:seconds | time() - 90 | 0 | are not scraped
 without_leader:seconds | time() - 90 | time() - 60 | only once a minute
 ensemble:zookeeper_leader_report | == ignoring | <= ignoring | while Prometheus restarts
 without_leader:seconds | and on (namespace, ensemble) up{member!=""} == 0 |  | a wrong operator
-LeaderFlapping | or last_over_time | or min_over_time | fail unseen
+LeaderFlapping | last_over_time | min_over_time | fail unseen
 SnapshotsFailing | < 3600000 |  | before the first scrape
-UnplannedLeaderChange | > count | < count | two scrapes are two
+UnplannedLeaderChange | max by | min by | two scrapes are two
 QuorumAtRisk | seconds > 10 | seconds < 0 | is no longer at risk
 DiskNotWritable | full|stuck | full | one disk is full
 LimitReached | writes|unknown_server | writes | keep reaching

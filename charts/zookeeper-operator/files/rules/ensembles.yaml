@@ -15,6 +15,7 @@ groups:
       # All operators report the count in the ensemble's status, so this series continues when one replaces another. It is
       # absent while the operator lags, so that a late count does not page again.
       - record: ensemble:zookeeper_failed_leaders:total
+        labels: {witness: operator}
         expr: |-
           max by (namespace, ensemble) (
             sum without (cause) (zookeeper_operator_leader_changes_total{planned="false", cause!="unknown"})
@@ -102,19 +103,16 @@ groups:
           > time() - 3600
 
       # Reports only cover the latest change at each scrape. The operator's count also has a crash that a handover has followed.
+      # Its label `witness` keeps it apart from the count of reports, and the greater one wins.
       # The old leader's gap in writes is left out: if it hung, it counts from the moment when it woke. Epochs are counted,
       # not series: after a restart of Prometheus, that of an earlier witness lingers.
       - alert: ZooKeeperUnplannedLeaderChange
         expr: |-
-          (
+          max by (namespace, ensemble) (
             last_over_time(ensemble:zookeeper_failed_leaders:total[15m]) - min_over_time(ensemble:zookeeper_failed_leaders:total[15m])
-              > count by (namespace, ensemble) (
-                group by (namespace, ensemble, epoch) (ensemble:zookeeper_leader_change:timestamp_seconds{planned="false"} > time() - 900)
-              )
             or count by (namespace, ensemble) (
               group by (namespace, ensemble, epoch) (ensemble:zookeeper_leader_change:timestamp_seconds{planned="false"} > time() - 900)
             )
-            or last_over_time(ensemble:zookeeper_failed_leaders:total[15m]) - min_over_time(ensemble:zookeeper_failed_leaders:total[15m])
           ) >= 1
         labels: {severity: warning}
         annotations:
@@ -146,15 +144,11 @@ groups:
 
       - alert: ZooKeeperLeaderFlapping
         expr: |-
-          (
+          max by (namespace, ensemble) (
             last_over_time(ensemble:zookeeper_failed_leaders:total[1h]) - min_over_time(ensemble:zookeeper_failed_leaders:total[1h])
-              > count by (namespace, ensemble) (
-                group by (namespace, ensemble, epoch) (ensemble:zookeeper_leader_change:timestamp_seconds{planned="false"} > time() - 3600)
-              )
             or count by (namespace, ensemble) (
               group by (namespace, ensemble, epoch) (ensemble:zookeeper_leader_change:timestamp_seconds{planned="false"} > time() - 3600)
             )
-            or last_over_time(ensemble:zookeeper_failed_leaders:total[1h]) - min_over_time(ensemble:zookeeper_failed_leaders:total[1h])
           ) >= 3
         labels: {severity: critical}
         annotations:

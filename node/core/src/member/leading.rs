@@ -19,7 +19,7 @@ use crate::proto::data::SessionTimeout;
 use crate::proto::quorum::{ForwardedRequest, Packet, Proposal};
 use crate::proto::txn::{TxnEntry, TxnHeader};
 use crate::replica::tree::ScanPosition;
-use crate::zxid::{ServerId, SessionId, Time, Zxid};
+use crate::zxid::{SessionId, Time, Zxid};
 
 /// The pause before the next batch of containers and TTL nodes, if there are more.
 const MORE_EXPIRED_MS: u64 = 100;
@@ -190,7 +190,7 @@ impl Member {
         let now = self.session_time(cx.clock.now);
         // Only a reconfiguration needs to know who is in sync.
         let synced = match request.op {
-            OpCode::Reconfig => self.synced(),
+            OpCode::Reconfig => self.peer.synced(),
             _ => BTreeSet::new(),
         };
         let Service::Leader(leading) = &mut self.service else {
@@ -222,18 +222,6 @@ impl Member {
         let entry = TxnEntry::new(request.session, request.xid, zxid, cx.clock.wall_ms, txn);
         let data = entry.encode();
         cx.inputs.push_back(Input::Propose(Proposal { zxid, data }));
-    }
-
-    /// The servers that count towards the quorum of a new configuration: the leader, and those that acknowledge
-    /// proposals. An observer does not, until the configuration that gives it a vote is committed; nor does a voter
-    /// that has lost some of its history.
-    fn synced(&self) -> BTreeSet<ServerId> {
-        let learners = self.peer.active_learners();
-        let followers = learners.filter(|(_, observer)| !observer || mutant!(ObserversCarry));
-        followers
-            .map(|(id, _)| id)
-            .chain([self.peer.my_id()])
-            .collect()
     }
 
     pub(super) fn learner_request(

@@ -1,5 +1,7 @@
 //! Read access to the state of a peer.
 
+use std::collections::BTreeSet;
+
 use std::sync::Arc;
 
 use super::{Peer, Role, Roles};
@@ -194,6 +196,16 @@ impl Peer {
             None
         };
         leader.into_iter().flat_map(Leader::active_learners)
+    }
+
+    /// On the leader: the servers that count towards the quorum of a new configuration. Those are itself, and the followers that will
+    /// acknowledge proposals. An observer will not, until the configuration that gives it a vote is committed; nor will a voter that has
+    /// lost some of its history, or a follower that was told to observe.
+    pub(crate) fn synced(&self) -> BTreeSet<ServerId> {
+        let Role::Leading(leader) = &self.roles.current else {
+            return BTreeSet::new();
+        };
+        leader.lasting_followers().chain([self.my_id()]).collect()
     }
 
     /// On the leader: when it sent the last ping that a learner has answered. That learner has received all earlier commits.

@@ -258,6 +258,11 @@ fn an_observer_gets_no_vote_that_is_needed_at_once() {
 }
 
 #[test]
+fn a_follower_that_was_demoted_carries_no_new_quorum() {
+    tell(&stories::DEMOTED);
+}
+
+#[test]
 fn who_watches_everything_hears_of_everything() {
     let setup = Setup {
         clients: 5,

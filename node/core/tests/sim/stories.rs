@@ -5,6 +5,7 @@ use node_core::peer::effect::Input;
 use node_core::zxid::ServerId;
 
 use crate::client::Mood;
+use crate::network::Port;
 use crate::reconfig::Part;
 use crate::scenario::{THREE, settle};
 use crate::world::{Setup, World};
@@ -115,6 +116,32 @@ pub(crate) const NEW_VOTER: Story = Story {
         world.run_for(100);
         let change = [(ServerId(4), Part::Votes)];
         assert!(!world.reconfigure(&change), "an observer is counted");
+    },
+};
+
+/// A follower becomes an observer, and hears of that late. It will close its connection, even if it has its vote back by then.
+pub(crate) const DEMOTED: Story = Story {
+    setup: Setup {
+        reconfig_enabled: true,
+        clients: 1,
+        ..THREE
+    },
+    tell: |world| {
+        settle(world);
+        world.mood = Mood::Quiet;
+        let leader = world.leader().unwrap();
+        let (late, other) = (followers(world)[0], followers(world)[1]);
+        come_to(world, 0, leader);
+        let until = world.now + 800;
+        world.net.stall(leader, late, Port::Quorum, until);
+        assert!(world.reconfigure(&[(late, Part::Observes)]));
+        let swap = [(late, Part::Votes), (other, Part::Leaves)];
+        assert!(!world.reconfigure(&swap), "an observer is counted");
+        assert!(world.reconfigure(&swap[..1]));
+        let is_counted = world.reconfigure(&swap[1..]);
+        assert!(!is_counted, "a connection that is about to end is counted");
+        world.run_for(5000);
+        assert!(world.reconfigure(&swap[1..]), "a voter is not counted");
     },
 };
 

@@ -7,7 +7,9 @@ use crate::peer::local::Local;
 use crate::peer::timing::{Silence, Timing};
 use crate::proto::quorum::{LearnerInfo, Packet};
 use crate::proto::txn::TxnHeader;
+use crate::quorum::config::QuorumConfig;
 use crate::zxid::{Epoch, ServerId, Time, Zxid};
+use zoo::server_list::Role;
 
 /// The state of one learner, named for what must happen next.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -31,6 +33,8 @@ pub(crate) enum LearnerState {
 pub(crate) struct LearnerLink {
     pub(crate) id: ServerId,
     pub(crate) observer: bool,
+    /// True if it was told to become an observer. It will close this connection, even if it has its vote back by then.
+    pub(crate) is_demoted: bool,
     /// See [`LearnerInfo`].
     pub(crate) late_syncs: bool,
     pub(crate) state: LearnerState,
@@ -68,6 +72,7 @@ impl LearnerLink {
         Self {
             id: info.id,
             observer,
+            is_demoted: false,
             late_syncs: info.late_syncs,
             state,
             silent_at,
@@ -97,6 +102,12 @@ impl LearnerLink {
         for (_, at) in self.unacked.iter_mut().flatten() {
             *at = self.silent_at;
         }
+    }
+
+    /// Notes a committed configuration. If it serves, it has been sent that.
+    pub(crate) fn note_config(&mut self, config: &QuorumConfig) {
+        let role = config.member(self.id).map(|member| member.role);
+        self.is_demoted |= self.state == LearnerState::Active && role == Some(Role::Observer);
     }
 
     /// Records its answer to the oldest open ping. It answers all of them in order.

@@ -4,9 +4,10 @@ use super::{Leader, Phase};
 use crate::peer::effect::{Effect, Effects, Leave, LogCommand, Notice};
 use crate::peer::local::{Context, Local};
 use crate::peer::zab;
+use crate::peer::zab::learner_link::{LearnerLink, LearnerState};
 use crate::proto::quorum::{Packet, Proposal};
 use crate::quorum::config::QuorumConfig;
-use crate::zxid::Time;
+use crate::zxid::{ServerId, Time};
 
 impl Leader {
     pub(crate) fn propose(
@@ -112,6 +113,14 @@ impl Leader {
         }
     }
 
+    /// The learners that will acknowledge the next proposals.
+    pub(crate) fn lasting_followers(&self) -> impl Iterator<Item = ServerId> {
+        let lasts = |l: &&LearnerLink| !(l.observer || l.is_demoted) || mutant!(ObserversCarry);
+        let serves = |l: &&LearnerLink| l.state == LearnerState::Active;
+        let learners = self.learners.values();
+        learners.filter(serves).filter(lasts).map(|l| l.id)
+    }
+
     /// Commits a reconfiguration, and hands over if the new configuration needs another leader.
     fn commit_reconfig(
         &mut self,
@@ -143,6 +152,9 @@ impl Leader {
             cx.effects,
         );
         cx.effects.push(Notice::Commit(proposal));
+        for learner in self.learners.values_mut() {
+            learner.note_config(&config);
+        }
         cx.local.activate_config(config.into(), cx.effects);
         if leader != cx.local.my_id {
             return Err(Leave::Resign(format!(

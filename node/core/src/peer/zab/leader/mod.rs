@@ -521,6 +521,7 @@ impl Leader {
     fn activate_learner(&mut self, cx: &mut Context<'_>, link: LinkId) {
         if let Some(learner) = self.learners.get_mut(&link) {
             learner.activate(cx.now, &cx.local.timing);
+            learner.note_config(cx.local.configs.committed());
             cx.effects.push(Effect::Send {
                 link,
                 packet: Packet::UpToDate,

@@ -109,7 +109,8 @@ groups:
       - alert: ZooKeeperUnplannedLeaderChange
         expr: |-
           max by (namespace, ensemble) (
-            last_over_time(ensemble:zookeeper_failed_leaders:total[15m]) - min_over_time(ensemble:zookeeper_failed_leaders:total[15m])
+            last_over_time(ensemble:zookeeper_failed_leaders:total{witness="operator"}[15m])
+              - min_over_time(ensemble:zookeeper_failed_leaders:total{witness="operator"}[15m])
             or count by (namespace, ensemble) (
               group by (namespace, ensemble, epoch) (ensemble:zookeeper_leader_change:timestamp_seconds{planned="false"} > time() - 900)
             )
@@ -145,7 +146,8 @@ groups:
       - alert: ZooKeeperLeaderFlapping
         expr: |-
           max by (namespace, ensemble) (
-            last_over_time(ensemble:zookeeper_failed_leaders:total[1h]) - min_over_time(ensemble:zookeeper_failed_leaders:total[1h])
+            last_over_time(ensemble:zookeeper_failed_leaders:total{witness="operator"}[1h])
+              - min_over_time(ensemble:zookeeper_failed_leaders:total{witness="operator"}[1h])
             or count by (namespace, ensemble) (
               group by (namespace, ensemble, epoch) (ensemble:zookeeper_leader_change:timestamp_seconds{planned="false"} > time() - 3600)
             )

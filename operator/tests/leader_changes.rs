@@ -264,14 +264,17 @@ fn a_change_that_uses_up_two_epochs_counts_once() {
     let mut story = Story::new();
     story.step(RESTART).elect(2, 3).pass(1);
     assert_eq!(story.counts(), "restart 1");
-    // The operator has seen the leader of the short epoch.
-    let mut story = Story::new();
-    story.step(RESTART).elect(2, 2).pass(1).elect(3, 3).pass(1);
-    assert_eq!(story.counts(), "restart 1");
     // Another operator has taken over in the middle.
     let mut story = Story::new();
     story.step(RESTART).new_operator().elect(2, 3).pass(20);
     assert_eq!(story.counts(), "restart 1");
+}
+
+#[test]
+fn a_restart_does_not_excuse_the_loss_of_the_next_leaders_followers() {
+    let mut story = Story::new();
+    story.step(RESTART).elect(2, 2).pass(1).elect(3, 3).pass(1);
+    assert_eq!(story.counts(), "restart 1, unknown 1");
 }
 
 #[test]

@@ -202,14 +202,6 @@ fn note_change(cx: &Sight<'_>, changes: &mut LeaderChanges, old_epoch: i64, epoc
     if epoch - old_epoch > 1 && cx.counts_by_epoch(change.cause) {
         return record_unseen(changes, change);
     }
-    let is_settling = |last: &&mut LeaderChange| {
-        cause.is_none() && !cx.observed.unwatched && seconds(last.time.0, cx.now) <= SETTLE_S
-    };
-    if let Some(last) = changes.history.last_mut().filter(is_settling) {
-        // A new leader gives up its epoch if a voter has promised a later one. That is still the same change.
-        (last.epoch, last.new_leader) = (epoch, change.new_leader);
-        return;
-    }
     match cause {
         None | Some(Cause::Partition) => decide(cx, changes, change),
         Some(Cause::Restart) if changes.stopped_in_epoch != Some(old_epoch) => {
@@ -323,7 +315,5 @@ const HISTORY_MAX: usize = 10;
 const BREAK_S: i64 = 15;
 /// How long the kubelet may take to report a crash.
 const DECIDE_S: i64 = 5;
-/// How long after a change another epoch may still belong to it.
-const SETTLE_S: i64 = 3;
 /// How old the status of a busy ensemble may be when another operator has taken over.
 const HAND_OVER_S: i64 = 90;

@@ -28,6 +28,8 @@ member:zookeeper_leader_report | != zookeeper_node_server_id |  | a leader with 
 leader_change:timestamp | epoch, old_leader) | epoch) | of an earlier leader that returns
 leader_change:timestamp | witness="operator" | witness="nobody" | evicted for memory
 leader_change:timestamp | , cause!="unknown" |  | a drain while no operator runs
+leader_change:timestamp | "members", planned="false" | "nobody" | before the operator has seen it
+leader_change:timestamp | unless on (namespace, ensemble, epoch, old_leader) | unless on (witness) | did not say goodbye
 leader_change:timestamp | cause="disk" | cause="none" | with a bad disk
 leader_change:timestamp | planned="true" | planned="false" | has missed the handover
 leader_change:timestamp | min by (namespace, ensemble, epoch) (min_ | max by (namespace, ensemble, epoch) (max_ | returns later

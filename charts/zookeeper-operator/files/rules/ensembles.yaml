@@ -82,11 +82,19 @@ groups:
 
       # One series for each leader change of the last hour. Its labels are those of the most reliable report, in the order
       # below. Its value is the earliest time that anyone has reported, so that a late witness does not make old news new.
+      # The operator's plan explains the loss of one leader. If the members have lost another, that one came and went between two passes.
       # A leader with a bad disk may return after several changes. So its report needs another that names it as the old leader.
       - record: ensemble:zookeeper_leader_change:timestamp_seconds
         expr: |-
           0 * bottomk by (namespace, ensemble, epoch) (1,
-            last_over_time(ensemble:zookeeper_leader_report:timestamp_seconds{witness="operator", cause!="unknown"}[1h])
+            last_over_time(ensemble:zookeeper_leader_report:timestamp_seconds{witness="operator", planned="false", cause!="unknown"}[1h])
+            or on (namespace, ensemble, epoch)
+              last_over_time(ensemble:zookeeper_leader_report:timestamp_seconds{witness="operator", planned="true"}[1h])
+              unless on (namespace, ensemble, epoch) (
+                last_over_time(ensemble:zookeeper_leader_report:timestamp_seconds{witness="members", planned="false"}[1h])
+                unless on (namespace, ensemble, epoch, old_leader)
+                  last_over_time(ensemble:zookeeper_leader_report:timestamp_seconds{witness="operator"}[1h])
+              )
             or on (namespace, ensemble, epoch)
               last_over_time(ensemble:zookeeper_leader_report:timestamp_seconds{witness="members", planned="true"}[1h])
             or on (namespace, ensemble, epoch)

@@ -1,0 +1,42 @@
+# Unit tests of the alert on leader changes, when the members contradict the operator's plan. See leader-changes.yaml.
+rule_files: [../files/rules/ensembles.yaml]
+evaluation_interval: 1m
+tests:
+  - name: the next leader crashes before the operator has seen it
+    interval: 1m
+    input_series:
+      - {series: 'zookeeper_node_epoch{namespace="s",ensemble="d",member="1"}', values: '5 7x1'}
+      - {series: 'zookeeper_node_without_leader_seconds{namespace="s",ensemble="d",member="1"}', values: '0x2'}
+      - {series: 'zookeeper_node_last_leader_change{namespace="s",ensemble="d",member="1",reason="disconnected",planned="false"}', values: '0 1x1'}
+      - {series: 'zookeeper_node_last_leader_change_timestamp_seconds{namespace="s",ensemble="d",member="1"}', values: '0 50x1'}
+      - {series: 'zookeeper_node_previous_leader_id{namespace="s",ensemble="d",member="1"}', values: '0 2x1'}
+      - {series: 'zookeeper_node_leader_id{namespace="s",ensemble="d",member="1"}', values: '3 1x1'}
+      - {series: 'zookeeper_operator_ensemble_epoch{namespace="s",ensemble="d",pod="a"}', values: '5 7x1'}
+      - {series: 'zookeeper_operator_last_leader_change_info{namespace="s",ensemble="d",pod="a",cause="restart",planned="true",old_leader="3",new_leader="1"}', values: '_ 1x1'}
+      - {series: 'zookeeper_operator_last_leader_change_timestamp_seconds{namespace="s",ensemble="d",pod="a"}', values: '0 50x1'}
+    alert_rule_test:
+      - eval_time: 2m
+        alertname: ZooKeeperUnplannedLeaderChange
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: s, ensemble: d}
+            exp_annotations:
+              summary: ZooKeeper ensemble s/d lost its leader
+              description: "Member 2 was the leader and closed its connections without a handover (cause: disconnected, according to the members). Member 1 took over in epoch 7. Unplanned changes in the last 15 minutes: 1."
+              runbook_url: docs/runbooks/ZooKeeperUnplannedLeaderChange.md
+
+  - name: a restart stays planned if its leader did not say goodbye
+    interval: 1m
+    input_series:
+      - {series: 'zookeeper_node_epoch{namespace="s",ensemble="d",member="1"}', values: '5 7x1'}
+      - {series: 'zookeeper_node_without_leader_seconds{namespace="s",ensemble="d",member="1"}', values: '0x2'}
+      - {series: 'zookeeper_node_last_leader_change{namespace="s",ensemble="d",member="1",reason="disconnected",planned="false"}', values: '0 1x1'}
+      - {series: 'zookeeper_node_last_leader_change_timestamp_seconds{namespace="s",ensemble="d",member="1"}', values: '0 50x1'}
+      - {series: 'zookeeper_node_previous_leader_id{namespace="s",ensemble="d",member="1"}', values: '0 3x1'}
+      - {series: 'zookeeper_node_leader_id{namespace="s",ensemble="d",member="1"}', values: '3 1x1'}
+      - {series: 'zookeeper_operator_ensemble_epoch{namespace="s",ensemble="d",pod="a"}', values: '5 7x1'}
+      - {series: 'zookeeper_operator_last_leader_change_info{namespace="s",ensemble="d",pod="a",cause="restart",planned="true",old_leader="3",new_leader="1"}', values: '_ 1x1'}
+      - {series: 'zookeeper_operator_last_leader_change_timestamp_seconds{namespace="s",ensemble="d",pod="a"}', values: '0 50x1'}
+    alert_rule_test:
+      - eval_time: 2m
+        alertname: ZooKeeperUnplannedLeaderChange
+        exp_alerts: []

@@ -30,7 +30,11 @@ struct Story {
 
 impl Story {
     fn new() -> Self {
-        let cluster = cluster("");
+        Self::with("")
+    }
+
+    fn with(spec: &str) -> Self {
+        let cluster = cluster(spec);
         let mut story = Self {
             world: at_rest(&cluster),
             cluster,
@@ -38,8 +42,7 @@ impl Story {
             vigil: Vigil::default(),
             now: "2026-01-01T00:00:00Z".parse().unwrap(),
         };
-        for id in 1..=3 {
-            let pod = &mut story.member(id).pod;
+        for (ServerId(id), Member { pod, .. }) in &mut story.world.members {
             (pod.name, pod.uid) = (Some(format!("demo-{id}")), Some(format!("uid-{id}")));
         }
         story.elect(1, 1).pass(0);
@@ -153,6 +156,30 @@ fn our_own_steps_are_planned_even_if_they_evict_the_pod() {
     assert_eq!(story.elect(3, 3).pass(1).counts(), "restart 1, scaling 1");
     let changes = &story.status.leader_changes;
     assert_eq!((changes.planned, changes.unplanned), (2, 0));
+}
+
+#[test]
+fn the_follower_of_two_voters_takes_the_epoch_with_it() {
+    const TWO: &str = "voters: {replicas: 2}, allowEvenVoters: true";
+    let restart = || Step::Restart { id: ServerId(2) };
+    for (spec, restarted, drained) in [
+        (TWO, "restart 1", "drain 1"),
+        ("", "unknown 1", "unknown 1"),
+    ] {
+        let mut story = Story::with(spec);
+        assert_eq!(
+            story.step(restart()).elect(1, 2).pass(1).counts(),
+            restarted
+        );
+        let mut story = Story::with(spec);
+        evicted(story.member(2));
+        story.first(|it| it.answer.as_mut().unwrap().state = State::NotServing);
+        story.pass(1).member(2).disruption = None;
+        assert_eq!(story.elect(1, 2).pass(5).counts(), drained);
+    }
+    let mut story = Story::with(TWO);
+    story.step(restart()).first(dead).pass(1);
+    assert_eq!(story.elect(2, 2).pass(1).counts(), "crash 1");
 }
 
 #[test]

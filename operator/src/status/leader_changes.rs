@@ -102,6 +102,17 @@ impl Sight<'_> {
         self.observed.members.get(&ServerId(id?))
     }
 
+    /// The other one of two voters. The leader has no quorum without it.
+    fn partner(&self, leader: Option<u32>) -> Option<u32> {
+        let known = self.observed.committed.as_ref();
+        let voters = known.or(self.observed.remembered.as_ref())?.voters();
+        let others: Vec<u32> = voters
+            .map(|id| id.0)
+            .filter(|id| Some(*id) != leader)
+            .collect();
+        others.first().copied().filter(|_| others.len() == 1)
+    }
+
     /// The cause to which a leader's state points. Silence points to a partition, until something else is known.
     fn fate(&self, id: Option<u32>) -> Option<Cause> {
         let before = self.previous.members.iter().find(|it| Some(it.id) == id);
@@ -173,7 +184,9 @@ fn note_fate(cx: &Sight<'_>, changes: &mut LeaderChanges) {
         }
         Some(_) | None => {}
     }
+    let partner = cx.fate(cx.partner(changes.last_leader));
     match (changes.suspected_cause, fate) {
+        (None, None) if partner == Some(Cause::Drain) => expect_drain(changes, epoch),
         (Some(Cause::Pressure), _) | (Some(Cause::Crash), Some(Cause::Drain)) | (_, None) => {}
         (_, Some(Cause::Drain)) => expect_drain(changes, epoch),
         (None | Some(Cause::Partition), fate) | (_, fate @ Some(Cause::Pressure)) => {
@@ -276,7 +289,11 @@ fn note_leader(
     changes.leaderless_since = None;
     let disruption = cx.member(Some(leader.0)).and_then(|it| it.disruption);
     changes.suspected_cause = disruption.map(cause_of).filter(|it| !it.is_planned());
-    if let Some(step) = plan.next.as_ref().filter(|step| step.disturbs(leader)) {
+    let disturbs = |step: &&Step| match step {
+        Step::Restart { id } if Some(id.0) == cx.partner(Some(leader.0)) => true,
+        _ => step.disturbs(leader),
+    };
+    if let Some(step) = plan.next.as_ref().filter(disturbs) {
         changes.expected_after_epoch = Some(epoch);
         changes.expected_cause = Some(match step {
             Step::Restart { .. } => Cause::Restart,

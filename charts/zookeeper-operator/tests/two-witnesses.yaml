@@ -1,4 +1,4 @@
-# Unit tests of the alert on leader changes, when the members contradict the operator's plan. See leader-changes.yaml.
+# Unit tests of the alert on leader changes, when the reports contradict each other. See leader-changes.yaml.
 rule_files: [../files/rules/ensembles.yaml]
 evaluation_interval: 1m
 tests:
@@ -14,6 +14,14 @@ tests:
       - {series: 'zookeeper_operator_ensemble_epoch{namespace="s",ensemble="d",pod="a"}', values: '5 7x1'}
       - {series: 'zookeeper_operator_last_leader_change_info{namespace="s",ensemble="d",pod="a",cause="restart",planned="true",old_leader="3",new_leader="1"}', values: '_ 1x1'}
       - {series: 'zookeeper_operator_last_leader_change_timestamp_seconds{namespace="s",ensemble="d",pod="a"}', values: '0 50x1'}
+      # An observer has slept through epoch 6.
+      - {series: 'zookeeper_node_epoch{namespace="s",ensemble="d",member="4"}', values: '5 7x1'}
+      - {series: 'zookeeper_node_previous_epoch{namespace="s",ensemble="d",member="4"}', values: '0 5x1'}
+      - {series: 'zookeeper_node_without_leader_seconds{namespace="s",ensemble="d",member="4"}', values: '0x2'}
+      - {series: 'zookeeper_node_last_leader_change{namespace="s",ensemble="d",member="4",reason="handover",planned="true"}', values: '0 1x1'}
+      - {series: 'zookeeper_node_last_leader_change_timestamp_seconds{namespace="s",ensemble="d",member="4"}', values: '0 50x1'}
+      - {series: 'zookeeper_node_previous_leader_id{namespace="s",ensemble="d",member="4"}', values: '0 3x1'}
+      - {series: 'zookeeper_node_leader_id{namespace="s",ensemble="d",member="4"}', values: '3 1x1'}
     alert_rule_test:
       - eval_time: 2m
         alertname: ZooKeeperUnplannedLeaderChange
@@ -36,6 +44,28 @@ tests:
       - {series: 'zookeeper_operator_ensemble_epoch{namespace="s",ensemble="d",pod="a"}', values: '5 7x1'}
       - {series: 'zookeeper_operator_last_leader_change_info{namespace="s",ensemble="d",pod="a",cause="restart",planned="true",old_leader="3",new_leader="1"}', values: '_ 1x1'}
       - {series: 'zookeeper_operator_last_leader_change_timestamp_seconds{namespace="s",ensemble="d",pod="a"}', values: '0 50x1'}
+    alert_rule_test:
+      - eval_time: 2m
+        alertname: ZooKeeperUnplannedLeaderChange
+        exp_alerts: []
+
+  - name: a handover counts for the very next epoch
+    interval: 1m
+    input_series:
+      - {series: 'zookeeper_node_epoch{namespace="s",ensemble="d",member="1"}', values: '6 7x1'}
+      - {series: 'zookeeper_node_previous_epoch{namespace="s",ensemble="d",member="1"}', values: '0 6x1'}
+      - {series: 'zookeeper_node_without_leader_seconds{namespace="s",ensemble="d",member="1"}', values: '0x2'}
+      - {series: 'zookeeper_node_last_leader_change{namespace="s",ensemble="d",member="1",reason="disconnected",planned="false"}', values: '0 1x1'}
+      - {series: 'zookeeper_node_last_leader_change_timestamp_seconds{namespace="s",ensemble="d",member="1"}', values: '0 50x1'}
+      - {series: 'zookeeper_node_previous_leader_id{namespace="s",ensemble="d",member="1"}', values: '0 3x1'}
+      - {series: 'zookeeper_node_leader_id{namespace="s",ensemble="d",member="1"}', values: '3 1x1'}
+      - {series: 'zookeeper_node_epoch{namespace="s",ensemble="d",member="4"}', values: '6 7x1'}
+      - {series: 'zookeeper_node_previous_epoch{namespace="s",ensemble="d",member="4"}', values: '0 6x1'}
+      - {series: 'zookeeper_node_without_leader_seconds{namespace="s",ensemble="d",member="4"}', values: '0x2'}
+      - {series: 'zookeeper_node_last_leader_change{namespace="s",ensemble="d",member="4",reason="handover",planned="true"}', values: '0 1x1'}
+      - {series: 'zookeeper_node_last_leader_change_timestamp_seconds{namespace="s",ensemble="d",member="4"}', values: '0 50x1'}
+      - {series: 'zookeeper_node_previous_leader_id{namespace="s",ensemble="d",member="4"}', values: '0 3x1'}
+      - {series: 'zookeeper_node_leader_id{namespace="s",ensemble="d",member="4"}', values: '3 1x1'}
     alert_rule_test:
       - eval_time: 2m
         alertname: ZooKeeperUnplannedLeaderChange

@@ -52,7 +52,8 @@ struct Outage {
 pub(crate) struct Change {
     /// Its place in [`REASONS`].
     pub(crate) reason: usize,
-    pub(crate) previous: ServerId,
+    /// The epoch in which this server had served before, and its leader.
+    pub(crate) previous: (Epoch, ServerId),
     pub(crate) at: Instant,
     pub(crate) gap: Duration,
 }
@@ -112,7 +113,7 @@ impl Leadership {
         self.serving_since = now;
         let change = before
             .filter(|before| *before != term)
-            .map(|(_, previous)| Change {
+            .map(|previous| Change {
                 reason: outage.reason,
                 previous,
                 at: now,
@@ -164,7 +165,7 @@ mod tests {
         account.lost(Reason::HandOver, at(9000), at(9000));
         serve(&mut account, 4, 9010);
         assert_eq!(account.changes, [1, 1, 0, 1, 0, 0]);
-        assert_eq!(account.last.unwrap().previous, ServerId(3));
+        assert_eq!(account.last.unwrap().previous, (Epoch(3), ServerId(3)));
         assert_eq!(account.without_leader(at(9999)), Duration::ZERO);
     }
 }

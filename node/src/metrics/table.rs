@@ -168,7 +168,8 @@ table! {
         Counter, "zookeeper_node_leader_changes", "Leader changes that it has seen, by `reason` and `planned`. Its first election is none.", |s| s.by_reason(|reason| s.leadership.changes[reason] as f64);
         Gauge, "zookeeper_node_last_leader_change", "1 for the `reason` of the last one.", |s| s.by_reason(|reason| s.leadership.last.is_some_and(|last| last.reason == reason).into());
         Gauge, "zookeeper_node_last_leader_change_timestamp_seconds", "When that ended, or 0.", |s| s.leadership.last.map_or(0.0, |last| s.timestamp(last.at));
-        Gauge, "zookeeper_node_previous_leader_id", "The leader before it, or 0.", |s| s.leadership.last.map_or(0, |last| last.previous.0);
+        Gauge, "zookeeper_node_previous_leader_id", "The leader before it, or 0.", |s| s.leadership.last.map_or(0, |last| last.previous.1.0);
+        Gauge, "zookeeper_node_previous_epoch", "The epoch in which this server had served before it, or 0.", |s| s.leadership.last.map_or(0, |last| last.previous.0.0);
         Gauge, "zookeeper_node_last_write_gap_seconds", "How long writes stood still then.", |s| s.leadership.last.map(|last| last.gap).unwrap_or_default();
         Histogram, "zookeeper_node_election_seconds", "As `election_time`.", |s| &s.metrics.counted.election_time;
         Gauge, "quorum_size", "Voters of the ensemble.", |s| (!s.status.standalone).then_some(s.status.quorum_size);

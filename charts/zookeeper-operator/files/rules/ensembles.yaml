@@ -42,7 +42,8 @@ groups:
             max by (namespace, ensemble) (zookeeper_operator_ensemble_epoch) > ensemble:zookeeper_epoch:median
 
       # Each member's report on the latest change. A process that has only seen its first election has none. Neither has a
-      # follower that has left because of its own disk.
+      # follower that has left because of its own disk, or a member that has missed an epoch since a handover: that one's leader
+      # may have crashed.
       - record: member:zookeeper_leader_report:timestamp_seconds
         expr: |-
           max by (namespace, ensemble, member, epoch, planned, cause, old_leader, new_leader) (
@@ -59,6 +60,8 @@ groups:
           unless on (namespace, ensemble, member) (
             zookeeper_node_last_leader_change{reason="disk"} == 1
             and ignoring (reason, planned) zookeeper_node_previous_leader_id != zookeeper_node_server_id
+            or zookeeper_node_last_leader_change{planned="true"} == 1
+            and ignoring (reason, planned) zookeeper_node_epoch > zookeeper_node_previous_epoch + 1
           )
 
       # A single member can miss a handover. So "unplanned" waits until most members have reported, and up to 90 s for an

@@ -70,3 +70,17 @@ tests:
       - eval_time: 2m
         alertname: ZooKeeperUnplannedLeaderChange
         exp_alerts: []
+
+  - name: a member that was changing its role is no witness
+    interval: 1m
+    input_series:
+      - {series: 'zookeeper_node_epoch{namespace="s",ensemble="d",member="4"}', values: '5 6x1'}
+      - {series: 'zookeeper_node_without_leader_seconds{namespace="s",ensemble="d",member="4"}', values: '0x2'}
+      - {series: 'zookeeper_node_last_leader_change{namespace="s",ensemble="d",member="4",reason="role",planned="false"}', values: '0 1x1'}
+      - {series: 'zookeeper_node_last_leader_change_timestamp_seconds{namespace="s",ensemble="d",member="4"}', values: '0 50x1'}
+      - {series: 'zookeeper_node_previous_leader_id{namespace="s",ensemble="d",member="4"}', values: '0 3x1'}
+      - {series: 'zookeeper_node_leader_id{namespace="s",ensemble="d",member="4"}', values: '3 1x1'}
+    alert_rule_test:
+      - eval_time: 2m
+        alertname: ZooKeeperUnplannedLeaderChange
+        exp_alerts: []

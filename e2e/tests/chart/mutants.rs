@@ -25,6 +25,7 @@ ensemble:zookeeper_leader_report | and on (namespace, ensemble) zookeeper_operat
 member:zookeeper_leader_report | and zookeeper_node_without_leader_seconds == 0 |  | still joining
 member:zookeeper_leader_report | != zookeeper_node_server_id | < 0 | the bad disk of a follower
 member:zookeeper_leader_report | != zookeeper_node_server_id |  | a leader with a bad disk
+member:zookeeper_leader_report | "role" | "none" | changing its role
 member:zookeeper_leader_report | epoch + 1 | epoch + 2 | before the operator has seen it
 member:zookeeper_leader_report | epoch + 1 | epoch | the very next epoch
 leader_change:timestamp | epoch, old_leader) | epoch) | of an earlier leader that returns

@@ -14,12 +14,13 @@ use node_core::peer::effect::Reason;
 use node_core::zxid::{Epoch, ServerId};
 
 /// The values of the labels `reason` and `planned`.
-pub(crate) const REASONS: [[&str; 2]; 6] = [
+pub(crate) const REASONS: [[&str; 2]; 7] = [
     ["handover", "true"],
     ["reconfiguration", "true"],
     ["disconnected", "false"],
     ["silence", "false"],
     ["disk", "false"],
+    ["role", "false"],
     ["other", "false"],
 ];
 
@@ -89,7 +90,8 @@ impl Leadership {
             Reason::Disconnected => (2, now),
             Reason::Silence => (3, heard_at.clamp(self.serving_since, now)),
             Reason::Disk => (4, now),
-            Reason::Other => (5, now),
+            Reason::NewRole => (5, now),
+            Reason::Other => (6, now),
         };
         self.outage = Some(Outage {
             reason,
@@ -164,7 +166,7 @@ mod tests {
         serve(&mut account, 3, 5050);
         account.lost(Reason::HandOver, at(9000), at(9000));
         serve(&mut account, 4, 9010);
-        assert_eq!(account.changes, [1, 1, 0, 1, 0, 0]);
+        assert_eq!(account.changes, [1, 1, 0, 1, 0, 0, 0]);
         assert_eq!(account.last.unwrap().previous, (Epoch(3), ServerId(3)));
         assert_eq!(account.without_leader(at(9999)), Duration::ZERO);
     }

@@ -42,8 +42,8 @@ groups:
             max by (namespace, ensemble) (zookeeper_operator_ensemble_epoch) > ensemble:zookeeper_epoch:median
 
       # Each member's report on the latest change. A process that has only seen its first election has none. Neither has a
-      # follower that has left because of its own disk, or a member that has missed an epoch since a handover: that one's leader
-      # may have crashed.
+      # follower that has left because of its own disk or role, or a member that has missed an epoch since a handover: that
+      # one's leader may have crashed.
       - record: member:zookeeper_leader_report:timestamp_seconds
         expr: |-
           max by (namespace, ensemble, member, epoch, planned, cause, old_leader, new_leader) (
@@ -60,6 +60,7 @@ groups:
           unless on (namespace, ensemble, member) (
             zookeeper_node_last_leader_change{reason="disk"} == 1
             and ignoring (reason, planned) zookeeper_node_previous_leader_id != zookeeper_node_server_id
+            or zookeeper_node_last_leader_change{reason="role"} == 1
             or zookeeper_node_last_leader_change{planned="true"} == 1
             and ignoring (reason, planned) zookeeper_node_epoch > zookeeper_node_previous_epoch + 1
           )

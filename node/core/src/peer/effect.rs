@@ -365,6 +365,8 @@ pub enum Reason {
     HandOver,
     /// The leader has committed a configuration that needs another leader.
     Reconfiguration,
+    /// This server has left to return as a follower or an observer. It knows nothing of what became of the leader.
+    NewRole,
     /// A connection has ended without notice. The process at its other end may have crashed.
     Disconnected,
     /// The leader, or on the leader a quorum, was not heard in time.

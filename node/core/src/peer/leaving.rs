@@ -14,11 +14,10 @@ pub(super) fn reason_for(input: &Input, leader: Option<ServerId>) -> Reason {
         Input::Packet { packet, .. } => match packet {
             Packet::Farewell => Reason::HandOver,
             Packet::CommitAndActivate { leader: next, .. }
-            | Packet::InformAndActivate { leader: next, .. }
-                if Some(*next) != leader =>
-            {
-                Reason::Reconfiguration
-            }
+            | Packet::InformAndActivate { leader: next, .. } => match Some(*next) == leader {
+                true => Reason::NewRole,
+                false => Reason::Reconfiguration,
+            },
             _ => Reason::Other,
         },
         Input::LinkDown(_) => Reason::Disconnected,

@@ -6,7 +6,9 @@ mod snapshots;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use node_core::peer::effect::{Answer, Effect, Effects, Input, LinkId, LogCommand, Notice, Output};
+use node_core::peer::effect::{
+    Answer, Effect, Effects, Input, LinkId, LogCommand, Notice, Output, Reason,
+};
 use node_core::peer::{Peer, PeerConfig, Recovered, Timing};
 use node_core::proto::election::PeerState;
 use node_core::proto::quorum::{Packet, Proposal};
@@ -46,6 +48,8 @@ pub(crate) struct Server {
     waiting: Option<Zxid>,
     /// The reasons for which it looked for a leader.
     pub(crate) looked: Vec<String>,
+    /// The reasons for which it stopped serving, as its metrics have them.
+    pub(crate) lost: Vec<Reason>,
     pub(crate) serving: bool,
     /// Questions of learners, each with the round of pings that a quorum must answer first.
     questions: Vec<(u64, LinkId, SessionId)>,
@@ -143,6 +147,7 @@ impl Net {
             saved_epoch: None,
             waiting: None,
             looked: Vec::new(),
+            lost: Vec::new(),
             serving: false,
             questions: Vec::new(),
             applied: Vec::new(),
@@ -470,6 +475,9 @@ impl Net {
                     assert_eq!(first, id, "two leaders of epoch {}", role.epoch);
                 }
             }
+            Output::Effect(Effect::LeaderLost(why)) => {
+                self.servers.get_mut(&id).unwrap().lost.push(why)
+            }
             Output::Effect(Effect::Halt(why)) => panic!("{id} halted: {why}"),
             other => self.change_tree(id, other, inputs),
         }
@@ -499,34 +507,6 @@ impl Net {
             self.at(after_ms, id, What::Input(Input::LinkDown(link)));
         }
         self.send(id, other.0, What::Packet((id, link), other.1, packet));
-    }
-
-    fn change_tree(&mut self, id: ServerId, output: Output, inputs: &mut VecDeque<Input>) {
-        let server = self.servers.get_mut(&id).unwrap();
-        let applied = &mut server.applied;
-        match output {
-            Output::Effect(Effect::SaveCurrentEpoch(epoch)) => server.saved_epoch = Some(epoch),
-            Output::Notice(Notice::Commit(proposal)) => {
-                applied.push(proposal.zxid);
-                if let Some(text) = proposal.reconfig().unwrap() {
-                    let config = QuorumConfig::parse(&text).unwrap();
-                    self.committed_configs.insert(proposal.zxid, config);
-                }
-            }
-            Output::Log(LogCommand::Truncate(zxid)) => {
-                applied.retain(|at| *at <= zxid);
-                inputs.push_back(Input::Truncated(zxid));
-            }
-            Output::Effect(Effect::InstallSnapshot { link, rest, .. }) => {
-                *applied = self.snapshots.remove(&(id, link)).unwrap();
-                applied.extend(rest.iter().map(|proposal| proposal.zxid));
-            }
-            Output::Log(LogCommand::Replace(zxid)) => inputs.push_back(Input::SnapshotSaved(zxid)),
-            Output::Effect(Effect::SendSnapshot { link, zxid, .. }) => {
-                self.send_snapshot((id, link), zxid)
-            }
-            _ => {}
-        }
     }
 
     /// The leader with the latest epoch.

@@ -3,7 +3,7 @@
 
 use bytes::Bytes;
 use node_core::peer::Recovered;
-use node_core::peer::effect::Input;
+use node_core::peer::effect::{Input, Reason};
 use node_core::proto::code::ErrorCode;
 use node_core::proto::quorum::Proposal;
 use node_core::proto::txn::{Txn, TxnEntry};
@@ -169,6 +169,17 @@ fn a_write_behind_a_reconfiguration_is_committed() {
     for zxid in [behind, later] {
         assert!(has_applied(&net, B, zxid), "{zxid} is not committed");
     }
+}
+
+#[test]
+fn a_server_that_changes_its_role_does_not_judge_its_leader() {
+    let mut net = Net::reconfigurable(4, &[A, B, C, D].map(voter).concat());
+    net.ids().into_iter().for_each(|id| net.start(id));
+    assert!(net.run_until(3_000, |net| net.serving() == 4));
+    reconfigure(&mut net, B, &([A, B, C].map(voter).concat() + &observer(D)));
+    net.run_for(5_000);
+    assert_eq!(net.servers[&D].lost, [Reason::NewRole]);
+    assert_eq!(net.servers[&C].lost, []);
 }
 
 /// A server without a vote has promised a later epoch than its leader's, from when it still had a vote.

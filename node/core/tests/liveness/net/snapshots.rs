@@ -1,12 +1,48 @@
-//! Snapshots on their way to a learner.
+//! A server's tree, and its snapshots on their way to a learner.
 
-use node_core::peer::effect::Input;
+use std::collections::VecDeque;
+
+use node_core::peer::effect::{Effect, Input, LogCommand, Notice, Output};
 use node_core::proto::quorum::{Packet, Proposal};
-use node_core::zxid::Zxid;
+use node_core::quorum::config::QuorumConfig;
+use node_core::zxid::{ServerId, Zxid};
 
 use super::{End, Net, What};
 
 impl Net {
+    pub(super) fn change_tree(
+        &mut self,
+        id: ServerId,
+        output: Output,
+        inputs: &mut VecDeque<Input>,
+    ) {
+        let server = self.servers.get_mut(&id).unwrap();
+        let applied = &mut server.applied;
+        match output {
+            Output::Effect(Effect::SaveCurrentEpoch(epoch)) => server.saved_epoch = Some(epoch),
+            Output::Notice(Notice::Commit(proposal)) => {
+                applied.push(proposal.zxid);
+                if let Some(text) = proposal.reconfig().unwrap() {
+                    let config = QuorumConfig::parse(&text).unwrap();
+                    self.committed_configs.insert(proposal.zxid, config);
+                }
+            }
+            Output::Log(LogCommand::Truncate(zxid)) => {
+                applied.retain(|at| *at <= zxid);
+                inputs.push_back(Input::Truncated(zxid));
+            }
+            Output::Effect(Effect::InstallSnapshot { link, rest, .. }) => {
+                *applied = self.snapshots.remove(&(id, link)).unwrap();
+                applied.extend(rest.iter().map(|proposal| proposal.zxid));
+            }
+            Output::Log(LogCommand::Replace(zxid)) => inputs.push_back(Input::SnapshotSaved(zxid)),
+            Output::Effect(Effect::SendSnapshot { link, zxid, .. }) => {
+                self.send_snapshot((id, link), zxid)
+            }
+            _ => {}
+        }
+    }
+
     pub(super) fn send_snapshot(&mut self, end: End, zxid: Zxid) {
         let Some(other) = self.links.get(&end).copied() else {
             return;

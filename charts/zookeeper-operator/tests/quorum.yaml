@@ -426,3 +426,24 @@ tests:
       - expr: *minutes
         eval_time: 6m
         exp_samples: [{labels: '{alertname="ZooKeeperEnsembleWithoutLeader"}', value: 2}]
+
+  - name: a member with an empty disk does not make its ensemble new
+    interval: 1m
+    input_series:
+      - {series: 'zookeeper_node_epoch{namespace="s",ensemble="d",member="1"}', values: '5x2 0x6'}
+      - {series: 'zookeeper_node_without_leader_seconds{namespace="s",ensemble="d",member="1"}', values: '0x2 10+60x6'}
+    promql_expr_test:
+      - expr: count(ALERTS{alertname="ZooKeeperEnsembleWithoutLeader", alertstate="firing"})
+        eval_time: 8m
+        exp_samples: [{labels: '{}', value: 1}]
+
+  - name: an ensemble that the operator creates again is new
+    interval: 1m
+    input_series:
+      - {series: 'zookeeper_node_epoch{namespace="s",ensemble="d",member="1"}', values: '5x2 0x6'}
+      - {series: 'zookeeper_node_without_leader_seconds{namespace="s",ensemble="d",member="1"}', values: '0x2 10+60x6'}
+      - {series: 'zookeeper_operator_ensemble_epoch{namespace="s",ensemble="d"}', values: '5x2 0x6'}
+    promql_expr_test:
+      - expr: count(ALERTS{alertname="ZooKeeperEnsembleWithoutLeader", alertstate="firing"})
+        eval_time: 8m
+        exp_samples: []

@@ -47,6 +47,8 @@ without_leader:seconds | min by | max by | cut off for a while
 without_leader:seconds | time() - 120 | 0 | has stopped looking
 EnsembleWithoutLeader | < 600 | < 0 | has ten minutes
 EnsembleWithoutLeader | == 0 | >= 0 | a lost quorum
+EnsembleWithoutLeader | max_over_time | last_over_time | does not make its ensemble new
+EnsembleWithoutLeader | unless on (namespace, ensemble) | unless | creates again is new
 EnsembleUnreachable | unless ensemble:zookeeper_without_leader:seconds |  | alone reports the loss
 QuorumAtRisk | < last_over_time | <= last_over_time | a single voter
 QuorumAtRisk | 150s | 1s | failed scrapes of the leader

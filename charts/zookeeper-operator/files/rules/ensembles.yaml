@@ -189,12 +189,17 @@ groups:
           )
 
       # The delay is in `for`, because a member that keeps crashing keeps resetting the seconds. A new ensemble gets ten minutes.
+      # Members with empty disks look like one. So without the operator's word, the epochs of the last hour count.
       - alert: ZooKeeperEnsembleWithoutLeader
         expr: |-
           ensemble:zookeeper_without_leader:seconds > 0
           unless (
             ensemble:zookeeper_without_leader:seconds < 600
-            and max by (namespace, ensemble) (zookeeper_node_epoch or zookeeper_operator_ensemble_epoch) == 0
+            and max by (namespace, ensemble) (
+              max_over_time(zookeeper_node_epoch[1h]) unless on (namespace, ensemble) zookeeper_operator_ensemble_epoch
+              or zookeeper_node_epoch
+              or zookeeper_operator_ensemble_epoch
+            ) == 0
           )
         for: 1m
         labels: {severity: critical}

@@ -38,7 +38,7 @@ tests:
           - exp_labels: {severity: warning, namespace: shop, ensemble: demo}
             exp_annotations:
               summary: ZooKeeper ensemble shop/demo lost its leader
-              description: "Member 3 was the leader and crashed (cause: crash, according to the operator). Member 2 took over in epoch 6. Writes stood still for 250ms. Unplanned changes in the last 15 minutes: 1."
+              description: "Member 3 was the leader and crashed (cause: crash, according to the operator). Member 2 took over in epoch 6. Writes stood still for 300ms. Unplanned changes in the last 15 minutes: 1."
               runbook_url: docs/runbooks/ZooKeeperUnplannedLeaderChange.md
 
   - name: without an operator the members tell it, for 15 minutes, even if they restart meanwhile

@@ -84,3 +84,30 @@ tests:
       - eval_time: 2m
         alertname: ZooKeeperUnplannedLeaderChange
         exp_alerts: []
+
+  - name: an observer that has slept does not shorten the gap in writes
+    interval: 1m
+    input_series:
+      - {series: 'zookeeper_node_epoch{namespace="s",ensemble="d",member="1"}', values: '5 6x1'}
+      - {series: 'zookeeper_node_without_leader_seconds{namespace="s",ensemble="d",member="1"}', values: '0x2'}
+      - {series: 'zookeeper_node_last_leader_change{namespace="s",ensemble="d",member="1",reason="silence",planned="false"}', values: '0 1x1'}
+      - {series: 'zookeeper_node_last_leader_change_timestamp_seconds{namespace="s",ensemble="d",member="1"}', values: '0 51x1'}
+      - {series: 'zookeeper_node_previous_leader_id{namespace="s",ensemble="d",member="1"}', values: '0 3x1'}
+      - {series: 'zookeeper_node_leader_id{namespace="s",ensemble="d",member="1"}', values: '3 1x1'}
+      - {series: 'zookeeper_node_last_write_gap_seconds{namespace="s",ensemble="d",member="1"}', values: '0 1.5x1'}
+      - {series: 'zookeeper_node_epoch{namespace="s",ensemble="d",member="4"}', values: '5 6x1'}
+      - {series: 'zookeeper_node_without_leader_seconds{namespace="s",ensemble="d",member="4"}', values: '0x2'}
+      - {series: 'zookeeper_node_last_leader_change{namespace="s",ensemble="d",member="4",reason="disconnected",planned="false"}', values: '0 1x1'}
+      - {series: 'zookeeper_node_last_leader_change_timestamp_seconds{namespace="s",ensemble="d",member="4"}', values: '0 54x1'}
+      - {series: 'zookeeper_node_previous_leader_id{namespace="s",ensemble="d",member="4"}', values: '0 3x1'}
+      - {series: 'zookeeper_node_leader_id{namespace="s",ensemble="d",member="4"}', values: '3 1x1'}
+      - {series: 'zookeeper_node_last_write_gap_seconds{namespace="s",ensemble="d",member="4"}', values: '0 0.02x1'}
+    alert_rule_test:
+      - eval_time: 2m
+        alertname: ZooKeeperUnplannedLeaderChange
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: s, ensemble: d}
+            exp_annotations:
+              summary: ZooKeeper ensemble s/d lost its leader
+              description: "Member 3 was the leader and stopped answering (cause: silence, according to the members). Member 1 took over in epoch 6. Writes stood still for 1.5s. Unplanned changes in the last 15 minutes: 1."
+              runbook_url: docs/runbooks/ZooKeeperUnplannedLeaderChange.md

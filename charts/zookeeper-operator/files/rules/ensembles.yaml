@@ -116,8 +116,9 @@ groups:
 
       # Reports only cover the latest change at each scrape. The operator's count also has a crash that a handover has followed.
       # Its label `witness` keeps it apart from the count of reports, and the greater one wins.
-      # The old leader's gap in writes is left out: if it hung, it counts from the moment when it woke. Epochs are counted,
-      # not series: after a restart of Prometheus, that of an earlier witness lingers.
+      # A member that hung counts the gap in writes from the moment when it woke. So the old leader's is left out, and the new
+      # leader's is the least that the text names. Epochs are counted, not series: after a restart of Prometheus, that of an
+      # earlier witness lingers.
       - alert: ZooKeeperUnplannedLeaderChange
         expr: |-
           max by (namespace, ensemble) (
@@ -148,8 +149,10 @@ groups:
             {{- else }}was lost{{ end }}
             (cause: {{ .Labels.cause }}, according to the {{ .Labels.witness }}).
             Member {{ .Labels.new_leader }} took over in epoch {{ .Labels.epoch }}.
-            {{- $reports := printf "member:zookeeper_leader_report:timestamp_seconds{%s, epoch=%q, member!=%q}" $of .Labels.epoch .Labels.old_leader }}
-            {{- range printf "min(zookeeper_node_last_write_gap_seconds{%s} > 0 and on (member) %s)" $of $reports | query }}
+            {{- $reports := printf "member:zookeeper_leader_report:timestamp_seconds{%s, epoch=%q}" $of .Labels.epoch }}
+            {{- $gap := "(zookeeper_node_last_write_gap_seconds{%s, member%s%q} > 0 and on (member) %s)" }}
+            {{- $of_new := printf $gap $of "=" .Labels.new_leader $reports }}
+            {{- range printf "max(%s or min%s)" $of_new (printf $gap $of "!=" .Labels.old_leader $reports) | query }}
             Writes stood still for {{ .Value | humanizeDuration }}.{{ end }}
             {{- else }}A leader failed, and the leader has changed again since.{{ end }}
             Unplanned changes in the last 15 minutes: {{ $value }}.

@@ -447,3 +447,25 @@ tests:
       - expr: count(ALERTS{alertname="ZooKeeperEnsembleWithoutLeader", alertstate="firing"})
         eval_time: 8m
         exp_samples: []
+
+  - name: the last member of a lost quorum keeps crashing
+    interval: 1m
+    input_series:
+      - {series: 'zookeeper_node_epoch{namespace="s",ensemble="d",member="1"}', values: '5 stale 5 stale 5 stale'}
+      - {series: 'zookeeper_node_without_leader_seconds{namespace="s",ensemble="d",member="1"}', values: '10 stale 10 stale 10 stale'}
+      - {series: 'up{namespace="s",ensemble="d",member="1"}', values: '1 0 1 0 1 0'}
+    promql_expr_test:
+      - expr: group(count_over_time(ALERTS{alertname="ZooKeeperEnsembleWithoutLeader", alertstate="firing"}[1h]))
+        eval_time: 5m
+        exp_samples: [{labels: '{}', value: 1}]
+
+  - name: an ensemble is deleted, and its last member has no leader
+    interval: 1m
+    input_series:
+      - {series: 'zookeeper_node_epoch{namespace="s",ensemble="d",member="1"}', values: '5 stale'}
+      - {series: 'zookeeper_node_without_leader_seconds{namespace="s",ensemble="d",member="1"}', values: '10 stale'}
+      - {series: 'up{namespace="s",ensemble="d",member="1"}', values: '1 stale'}
+    promql_expr_test:
+      - expr: group(count_over_time(ALERTS{alertname="ZooKeeperEnsembleWithoutLeader", alertstate="firing"}[1h]))
+        eval_time: 5m
+        exp_samples: []

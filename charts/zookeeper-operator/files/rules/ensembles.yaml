@@ -193,11 +193,13 @@ groups:
 
       # The delay is in `for`, because a member that keeps crashing keeps resetting the seconds. A new ensemble gets ten minutes.
       # Members with empty disks look like one. So without the operator's word, the epochs of the last hour count.
+      # While nobody answers, the last word counts until the next alert takes over, unless the targets have been removed.
       - alert: ZooKeeperEnsembleWithoutLeader
         expr: |-
-          ensemble:zookeeper_without_leader:seconds > 0
+          last_over_time(ensemble:zookeeper_without_leader:seconds[5m]) > 0
+          and on (namespace, ensemble) (ensemble:zookeeper_without_leader:seconds or up{member!=""})
           unless (
-            ensemble:zookeeper_without_leader:seconds < 600
+            last_over_time(ensemble:zookeeper_without_leader:seconds[5m]) < 600
             and max by (namespace, ensemble) (
               max_over_time(zookeeper_node_epoch[1h]) unless on (namespace, ensemble) zookeeper_operator_ensemble_epoch
               or zookeeper_node_epoch

@@ -469,3 +469,27 @@ tests:
       - expr: group(count_over_time(ALERTS{alertname="ZooKeeperEnsembleWithoutLeader", alertstate="firing"}[1h]))
         eval_time: 5m
         exp_samples: []
+
+  - name: the member that does not serve is the last whose scrapes fail
+    interval: 1m
+    input_series:
+      - {series: 'zookeeper_node_epoch{namespace="s",ensemble="d",member="1"}', values: '5 5 stale'}
+      - {series: 'zookeeper_node_without_leader_seconds{namespace="s",ensemble="d",member="1"}', values: '10 70 stale'}
+      - {series: 'up{namespace="s",ensemble="d",member="1"}', values: '1 1 0x8'}
+      - {series: 'zookeeper_node_without_leader_seconds{namespace="s",ensemble="d",member="2"}', values: '0 stale'}
+    promql_expr_test:
+      - expr: count_over_time(ALERTS{alertname="ZooKeeperEnsembleWithoutLeader", alertstate="firing"}[1h])
+        eval_time: 9m
+        exp_samples: []
+
+  - name: the operator stops before the first member has started
+    interval: 1m
+    input_series:
+      - {series: 'up{namespace="s",ensemble="d",member="1"}', values: '0x9'}
+      - {series: 'zookeeper_operator_ensemble_epoch{namespace="s",ensemble="d"}', values: '0 stale'}
+      - {series: 'zookeeper_operator_ensemble_leaderless_seconds{namespace="s",ensemble="d"}', values: '20 stale'}
+      - {series: 'zookeeper_operator_ensemble_last_pass_timestamp_seconds{namespace="s",ensemble="d"}', values: '0 stale'}
+    promql_expr_test:
+      - expr: count_over_time(ALERTS{alertname="ZooKeeperEnsembleWithoutLeader", alertstate="firing"}[1h])
+        eval_time: 9m
+        exp_samples: []

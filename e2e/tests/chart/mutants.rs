@@ -49,8 +49,10 @@ EnsembleWithoutLeader | < 600 | < 0 | has ten minutes
 EnsembleWithoutLeader | == 0 | >= 0 | a lost quorum
 EnsembleWithoutLeader | max_over_time | last_over_time | does not make its ensemble new
 EnsembleWithoutLeader | unless on (namespace, ensemble) | unless | creates again is new
-EnsembleWithoutLeader | or up{member!=""} |  | lost quorum keeps crashing
-EnsembleWithoutLeader | or up{member!=""} | or last_over_time(up[5m]) | its last member has no leader
+EnsembleWithoutLeader | member!="" | member="" | lost quorum keeps crashing
+EnsembleWithoutLeader | and on (namespace, ensemble) up{member!=""} |  | its last member has no leader
+EnsembleWithoutLeader | min_over_time | last_over_time | the last whose scrapes fail
+EnsembleWithoutLeader | [7m] | [1s] | before the first member has started
 EnsembleUnreachable | unless ensemble:zookeeper_without_leader:seconds |  | alone reports the loss
 QuorumAtRisk | < last_over_time | <= last_over_time | a single voter
 QuorumAtRisk | 150s | 1s | failed scrapes of the leader

@@ -193,17 +193,21 @@ groups:
 
       # The delay is in `for`, because a member that keeps crashing keeps resetting the seconds. A new ensemble gets ten minutes.
       # Members with empty disks look like one. So without the operator's word, the epochs of the last hour count.
-      # While nobody answers, the last word counts until the next alert takes over, unless the targets have been removed.
+      # While no target answers, it goes on if nobody has seen a leader for six minutes. The last word alone would not do: when
+      # scrapes begin to fail, it may be that of the one member that does not serve.
       - alert: ZooKeeperEnsembleWithoutLeader
         expr: |-
-          last_over_time(ensemble:zookeeper_without_leader:seconds[5m]) > 0
-          and on (namespace, ensemble) (ensemble:zookeeper_without_leader:seconds or up{member!=""})
+          (
+            ensemble:zookeeper_without_leader:seconds
+            or min_over_time(ensemble:zookeeper_without_leader:seconds[6m]) and on (namespace, ensemble) up{member!=""}
+          ) > 0
           unless (
-            last_over_time(ensemble:zookeeper_without_leader:seconds[5m]) < 600
+            last_over_time(ensemble:zookeeper_without_leader:seconds[6m]) < 600
             and max by (namespace, ensemble) (
-              max_over_time(zookeeper_node_epoch[1h]) unless on (namespace, ensemble) zookeeper_operator_ensemble_epoch
+              max_over_time(zookeeper_node_epoch[1h])
+                unless on (namespace, ensemble) last_over_time(zookeeper_operator_ensemble_epoch[7m])
               or zookeeper_node_epoch
-              or zookeeper_operator_ensemble_epoch
+              or last_over_time(zookeeper_operator_ensemble_epoch[7m])
             ) == 0
           )
         for: 1m

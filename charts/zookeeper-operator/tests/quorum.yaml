@@ -493,3 +493,25 @@ tests:
       - expr: count_over_time(ALERTS{alertname="ZooKeeperEnsembleWithoutLeader", alertstate="firing"}[1h])
         eval_time: 9m
         exp_samples: []
+
+  - name: another operator creates the ensemble again
+    interval: 1m
+    input_series:
+      - {series: 'zookeeper_operator_ensemble_epoch{namespace="s",ensemble="d",pod="a"}', values: '5 stale'}
+      - {series: 'zookeeper_operator_ensemble_epoch{namespace="s",ensemble="d",pod="b"}', values: '_ 0x4'}
+      - {series: 'zookeeper_node_without_leader_seconds{namespace="s",ensemble="d",member="1"}', values: '_ 10+60x4'}
+    promql_expr_test:
+      - expr: group(count_over_time(ALERTS{alertname="ZooKeeperEnsembleWithoutLeader", alertstate="firing"}[1h]))
+        eval_time: 5m
+        exp_samples: []
+
+  - name: a member that restarts does not keep its ensemble new
+    interval: 1m
+    input_series:
+      - {series: 'zookeeper_node_epoch{namespace="s",ensemble="d",member="1"}', values: '0x12'}
+      - {series: 'zookeeper_node_without_leader_seconds{namespace="s",ensemble="d",member="1"}', values: '10+60x12'}
+      - {series: 'zookeeper_node_without_leader_seconds{namespace="s",ensemble="d",member="2"}', values: '10+60x5 10+60x6'}
+    promql_expr_test:
+      - expr: group(count_over_time(ALERTS{alertname="ZooKeeperEnsembleWithoutLeader", alertstate="firing"}[1h]))
+        eval_time: 12m
+        exp_samples: [{labels: '{}', value: 1}]

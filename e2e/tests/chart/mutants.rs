@@ -48,7 +48,8 @@ without_leader:seconds | time() - 120 | 0 | has stopped looking
 EnsembleWithoutLeader | < 600 | < 0 | has ten minutes
 EnsembleWithoutLeader | == 0 | >= 0 | a lost quorum
 EnsembleWithoutLeader | max_over_time | last_over_time | does not make its ensemble new
-EnsembleWithoutLeader | unless on (namespace, ensemble) | unless | creates again is new
+EnsembleWithoutLeader | or on (namespace, ensemble) | or | creates again is new
+EnsembleWithoutLeader | max by | min by | does not keep its ensemble new
 EnsembleWithoutLeader | member!="" | member="" | lost quorum keeps crashing
 EnsembleWithoutLeader | and on (namespace, ensemble) up{member!=""} |  | its last member has no leader
 EnsembleWithoutLeader | min_over_time | last_over_time | the last whose scrapes fail

@@ -202,12 +202,16 @@ groups:
             or min_over_time(ensemble:zookeeper_without_leader:seconds[6m]) and on (namespace, ensemble) up{member!=""}
           ) > 0
           unless (
-            last_over_time(ensemble:zookeeper_without_leader:seconds[6m]) < 600
+            (
+              max by (namespace, ensemble) (zookeeper_node_without_leader_seconds or zookeeper_operator_ensemble_leaderless_seconds)
+              or last_over_time(ensemble:zookeeper_without_leader:seconds[6m])
+            ) < 600
             and max by (namespace, ensemble) (
-              max_over_time(zookeeper_node_epoch[1h])
-                unless on (namespace, ensemble) last_over_time(zookeeper_operator_ensemble_epoch[7m])
+              zookeeper_operator_ensemble_epoch
+              or on (namespace, ensemble) (
+                max_over_time(zookeeper_node_epoch[1h]) or last_over_time(zookeeper_operator_ensemble_epoch[7m])
+              )
               or zookeeper_node_epoch
-              or last_over_time(zookeeper_operator_ensemble_epoch[7m])
             ) == 0
           )
         for: 1m

@@ -155,7 +155,10 @@ fn fail(
     say(format!("paged: {}", page.text));
     ensure!(page.severity == "critical");
     for pod in &stalled {
-        faults.go_on(namespace, pod, CONTAINER)?;
+        // Its liveness probe fails at about this time. While the kubelet restarts it, there is no process to signal.
+        till.wait("a process that goes on", AT_REST, |_| {
+            faults.go_on(namespace, pod, CONTAINER).ok()
+        })?;
     }
     stack.wait_page(&till.name, NO_LEADER, "resolved")?;
     say("resolved after the repair");

@@ -1,7 +1,6 @@
 //! Read access to the state of a peer.
 
 use std::collections::BTreeSet;
-
 use std::sync::Arc;
 
 use super::{Peer, Role, Roles};

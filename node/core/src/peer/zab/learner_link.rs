@@ -3,13 +3,14 @@
 use std::collections::VecDeque;
 
 use super::lease;
+use zoo::server_list::Role;
+
 use crate::peer::local::Local;
 use crate::peer::timing::{Silence, Timing};
 use crate::proto::quorum::{LearnerInfo, Packet};
 use crate::proto::txn::TxnHeader;
 use crate::quorum::config::QuorumConfig;
 use crate::zxid::{Epoch, ServerId, Time, Zxid};
-use zoo::server_list::Role;
 
 /// The state of one learner, named for what must happen next.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

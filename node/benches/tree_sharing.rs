@@ -4,7 +4,7 @@
 //! - `btree`: a `BTreeMap` from paths behind the same lock;
 //! - `imbl-ord`, `imbl-hash`: a persistent map; the writer publishes a new version after each batch, readers take no lock.
 //!
-//! `cargo bench -p node --bench tree_sharing` prints the tables of `docs/performance.md`. Every variant runs in a process
+//! `cargo bench -p node --bench tree_sharing` prints the tables of `docs/reference/performance.md`. Every variant runs in a process
 //! of its own, so that memory can be told apart.
 
 use std::collections::BTreeMap;

@@ -1,4 +1,4 @@
-//! Checks `docs/configuration.md` and the end of `docs/monitoring.md` against the server's own tables. `UPDATE_EXPECT=1` rewrites them.
+//! Checks `docs/reference/configuration.md` and the end of `docs/guide/monitoring.md` against the server's own tables. `UPDATE_EXPECT=1` rewrites them.
 
 use std::fmt::Write as _;
 
@@ -10,7 +10,7 @@ use zoo::keys::{FAMILIES, KEYS, Key, Support};
 #[test]
 fn the_table_of_metrics_is_fresh() {
     const HEADING: &str = "| metric of a server | type | meaning |\n|---|---|---|\n";
-    let file = expect_file!["../../docs/monitoring.md"];
+    let file = expect_file!["../../docs/guide/monitoring.md"];
     let old = file.data();
     let (before, _) = old.split_once(HEADING).expect("the table is there");
     let mut text = format!("{before}{HEADING}");
@@ -53,7 +53,7 @@ fn the_table_of_keys_is_fresh() {
         };
         row(&mut text, &format!("`{prefix}…`"), outcome);
     }
-    expect_file!["../../docs/configuration.md"].assert_eq(&text);
+    expect_file!["../../docs/reference/configuration.md"].assert_eq(&text);
 }
 
 fn section(text: &mut String, introduction: &str, belongs: impl Fn(Support) -> bool) {
@@ -99,7 +99,7 @@ a warning that names it, and the one that was probably meant.
 
 The membership is not in the tables: `server.N=host:2888:3888[:participant|:observer][;[address:]2181]`, `group.N=a:b:c`
 and `weight.N=n`, in `zoo.cfg` or in the file that `dynamicConfigFile` names. With `serve ZOO_CFG --home DIR` the server keeps
-it in `DIR/conf`, see [operations.md](operations.md#servers-by-hand).
+it in `DIR/conf`, see [operations.md](../operations.md#servers-by-hand).
 ";
 
 const USED: &str = "\n## Used\n";

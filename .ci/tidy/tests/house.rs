@@ -1,4 +1,4 @@
-//! Checks the rules for imports. The diagrams in `docs/architecture.md` show the imports; `UPDATE_EXPECT=1` redraws them.
+//! Checks the rules for imports. The diagrams in `docs/internals/architecture.md` show the imports; `UPDATE_EXPECT=1` redraws them.
 
 use std::fs;
 
@@ -65,7 +65,7 @@ fn strangers_stay_strangers() {
 
 #[test]
 fn the_pictures_show_the_imports() {
-    let path = root().join("docs/architecture.md");
+    let path = root().join("docs/internals/architecture.md");
     let before = fs::read_to_string(&path).unwrap();
     let sources = sources();
     let mut text = before.clone();
@@ -85,6 +85,6 @@ fn the_pictures_show_the_imports() {
         .find(|(new, old)| new != old);
     assert!(
         text == before,
-        "docs/architecture.md does not show the current imports. If they are as intended, run with UPDATE_EXPECT=1: {drawn:?}"
+        "docs/internals/architecture.md does not show the current imports. If they are as intended, run with UPDATE_EXPECT=1: {drawn:?}"
     );
 }

@@ -1,11 +1,11 @@
-//! Checks that all citations of `docs/protocol.md`, and the links within it, lead to existing sections.
+//! Checks that all citations of `docs/reference/protocol.md`, and the links within it, lead to existing sections.
 
 use std::collections::BTreeMap;
 
 use tidy::{Source, check, sources};
 
 /// Path of the description. In a citation, the section sign and a number follow it, or a range of two sections.
-const PROTOCOL: &str = "docs/protocol.md";
+const PROTOCOL: &str = "docs/reference/protocol.md";
 const SECTION: char = '\u{a7}';
 
 /// The sections of the protocol's description: their numbers, and the anchors that GitHub generates from their headings.

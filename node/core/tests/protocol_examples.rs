@@ -1,4 +1,4 @@
-//! Checks the examples in docs/protocol.md: each one decodes, encodes to the same bytes, and occurs in the recordings
+//! Checks the examples in docs/reference/protocol.md: each one decodes, encodes to the same bytes, and occurs in the recordings
 //! of genuine servers, unless only our own servers send it.
 
 #![expect(clippy::unwrap_used, reason = "tests may panic")]
@@ -50,7 +50,7 @@ fn line_bytes(line: &str, out: &mut Vec<u8>) {
 }
 
 fn examples() -> Vec<Example> {
-    let book = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/protocol.md");
+    let book = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/reference/protocol.md");
     let text = fs::read_to_string(book).unwrap();
     let mut lines = text.lines().zip(1..);
     let mut examples = Vec::new();
@@ -157,10 +157,17 @@ fn messages_in_the_protocols_description_are_genuine() {
         if ["log", "snapshot"].contains(&kind.as_str()) {
             continue;
         }
-        assert_eq!(again(&kind, &bytes), bytes, "docs/protocol.md:{line}");
+        assert_eq!(
+            again(&kind, &bytes),
+            bytes,
+            "docs/reference/protocol.md:{line}"
+        );
         let hex: String = bytes.iter().map(|byte| format!("{byte:02x}")).collect();
         let known = kind == "own packet" || recorded.contains(&format!("\"{hex}\""));
-        assert!(known, "docs/protocol.md:{line}: no server has sent this");
+        assert!(
+            known,
+            "docs/reference/protocol.md:{line}: no server has sent this"
+        );
         count += 1;
     }
     assert!(count > 15, "only {count} examples were found");

@@ -1,4 +1,4 @@
-//! The commands of the AdminServer, with Apache's names and keys (docs/protocol.md §8.3). `snapshot` and `restore` need more than
+//! The commands of the AdminServer, with Apache's names and keys (docs/reference/protocol.md §8.3). `snapshot` and `restore` need more than
 //! JSON, so the port handles them itself.
 
 use std::collections::BTreeMap;

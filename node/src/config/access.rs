@@ -1,4 +1,4 @@
-//! The settings for identities: how clients and servers prove who they are, and who may do everything (docs/protocol.md §10).
+//! The settings for identities: how clients and servers prove who they are, and who may do everything (docs/reference/protocol.md §10).
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

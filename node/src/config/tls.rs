@@ -1,4 +1,4 @@
-//! The settings for TLS: which port takes it, and with which stores (docs/protocol.md §10.1). The stores themselves are read later,
+//! The settings for TLS: which port takes it, and with which stores (docs/reference/protocol.md §10.1). The stores themselves are read later,
 //! and again whenever they change.
 
 use std::path::PathBuf;

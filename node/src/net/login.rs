@@ -1,4 +1,4 @@
-//! SASL between servers (docs/protocol.md §10.4). On the quorum port it comes first, on the election port after the introduction.
+//! SASL between servers (docs/reference/protocol.md §10.4). On the quorum port it comes first, on the election port after the introduction.
 
 use std::io;
 use std::sync::Arc;

@@ -66,7 +66,7 @@ pub(super) fn allow_removals(dir: &Dir, mut known: Known) -> Result<Known, Stora
     };
     let mut reader = LogFileReader::open(dir, &file.path)?;
     while reader.last() < known.flushed && matches!(reader.next_record()?, Next::Record(_)) {}
-    // A truncation cuts a file right after a record (docs/protocol.md §5.4).
+    // A truncation cuts a file right after a record (docs/reference/protocol.md §5.4).
     let lacks_end = (file.zxid..known.flushed).contains(&reader.last());
     if !lacks_end || reader.position() != reader.len() {
         return Ok(known);

@@ -1,4 +1,4 @@
-//! The format of one log file: a header, then records, then nothing or zeros (docs/protocol.md §5.2).
+//! The format of one log file: a header, then records, then nothing or zeros (docs/reference/protocol.md §5.2).
 //!
 //! A reader must tell the end of the log from damage. If a record is broken, one of three things happened:
 //! - A crash cut off a batch before it was flushed. The file is short there, or still has zeros that were never

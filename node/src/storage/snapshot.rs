@@ -1,4 +1,4 @@
-//! Snapshot files (docs/protocol.md §5.5): a header, a body, and seals over everything before them.
+//! Snapshot files (docs/reference/protocol.md §5.5): a header, a body, and seals over everything before them.
 //!
 //! Callers produce and parse the body (sessions, ACLs and nodes, up to and including the final path "/") in pieces,
 //! so a snapshot is never in memory as a whole. The file gets its name when it is completely on disk, so a crash

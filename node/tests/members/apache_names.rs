@@ -72,8 +72,11 @@ fn all_that_apache_tells_is_there_or_has_its_reason_in_the_docs() {
         }
     }
     println!("missing: {}", missing.join(" "));
-    let docs = include_str!("../../../docs/compatibility.md");
+    let docs = include_str!("../../../docs/reference/compatibility.md");
     let (_, reasons) = docs.split_once("| missing JSON keys |").unwrap();
     missing.retain(|name| !reasons.contains(&format!("`{name}`")));
-    assert_eq!(missing, [""; 0], "docs/compatibility.md does not say why");
+    assert_eq!(
+        missing, [""; 0],
+        "docs/reference/compatibility.md does not say why"
+    );
 }

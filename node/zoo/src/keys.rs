@@ -22,7 +22,7 @@ pub struct Key {
     pub allowed: Allowed,
     /// How well this server supports the key.
     pub support: Support,
-    /// The meaning, for users. `docs/configuration.md` is made from it.
+    /// The meaning, for users. `docs/reference/configuration.md` is made from it.
     pub meaning: &'static str,
 }
 

@@ -1,4 +1,4 @@
-//! Wrong certificates and tokens on each port. The outcomes must be the tables in docs/security.md.
+//! Wrong certificates and tokens on each port. The outcomes must be the tables in docs/reference/security.md.
 
 use std::io::{self, ErrorKind, Read, Write};
 use std::net::{SocketAddr, TcpStream};
@@ -177,8 +177,8 @@ fn check_table(rows: &[(&str, Vec<String>)]) -> Result<()> {
         .map(|(name, cells)| format!("| {name} | {} |\n", cells.join(" | ")))
         .collect();
     ensure!(
-        include_str!("../../../../docs/security.md").contains(&table),
-        "docs/security.md lacks these rows:\n{table}"
+        include_str!("../../../../docs/reference/security.md").contains(&table),
+        "docs/reference/security.md lacks these rows:\n{table}"
     );
     Ok(())
 }

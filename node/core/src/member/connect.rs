@@ -1,5 +1,5 @@
 //! Handshakes: for a new session, or for a client that reconnects with its session, which it may have had at another
-//! member (docs/protocol.md §1.3).
+//! member (docs/reference/protocol.md §1.3).
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! The messages on the election port (docs/protocol.md §3.1–§3.2).
+//! The messages on the election port (docs/reference/protocol.md §3.1–§3.2).
 //!
 //! There is one connection per pair of servers. The caller sends an [`Introduction`]. Then both sides send
 //! [`Notification`]s, each after its length.

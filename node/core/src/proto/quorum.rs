@@ -1,4 +1,4 @@
-//! The messages between a leader and its learners on the quorum port (docs/protocol.md §4.1).
+//! The messages between a leader and its learners on the quorum port (docs/reference/protocol.md §4.1).
 //!
 //! The stream is a plain sequence of `QuorumPacket` records without a length in front. So [`decode_packet`] measures a
 //! record before it reads it.
@@ -211,7 +211,7 @@ pub enum Packet {
     },
     /// leader → learner: a quorum has the history, so start serving.
     UpToDate,
-    /// leader → learner, only among our servers: I step down on purpose (docs/protocol.md §4.13).
+    /// leader → learner, only among our servers: I step down on purpose (docs/reference/protocol.md §4.13).
     Farewell,
     /// leader → learner: your history is a prefix of mine; what is missing follows.
     Diff(Zxid),

@@ -1,5 +1,5 @@
 //! Access control lists (ACLs): the permission check, the schemes, and the cleanup of lists that clients send
-//! (docs/protocol.md §2.6).
+//! (docs/reference/protocol.md §2.6).
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,4 @@
-//! Validates and splits the paths of znodes (docs/protocol.md §2.1).
+//! Validates and splits the paths of znodes (docs/reference/protocol.md §2.1).
 
 use crate::proto::code::ErrorCode;
 

@@ -1,4 +1,4 @@
-//! Answers reads from the current tree (docs/protocol.md §2.6–§2.8).
+//! Answers reads from the current tree (docs/reference/protocol.md §2.6–§2.8).
 //!
 //! [`read`] answers every read request and registers its watch in the same step. [`read_plainly`] is the fast path: it
 //! answers the most common reads directly from request bytes to reply bytes.

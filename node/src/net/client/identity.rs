@@ -1,4 +1,4 @@
-//! A client proves who it is: by a certificate when it connects, or by SASL later (docs/protocol.md §10.2, docs/protocol.md §10.5).
+//! A client proves who it is: by a certificate when it connects, or by SASL later (docs/reference/protocol.md §10.2, docs/reference/protocol.md §10.5).
 
 use std::io::{self, ErrorKind};
 use std::sync::LazyLock;

@@ -1,4 +1,4 @@
-//! `reconfig`: a new configuration of the ensemble as a transaction (docs/protocol.md §6.3).
+//! `reconfig`: a new configuration of the ensemble as a transaction (docs/reference/protocol.md §6.3).
 
 use std::collections::{BTreeMap, BTreeSet};
 

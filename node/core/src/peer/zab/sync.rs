@@ -1,4 +1,4 @@
-//! Brings a learner up to date (docs/protocol.md §4.5). The decision is one pure function, [`plan_sync`].
+//! Brings a learner up to date (docs/reference/protocol.md §4.5). The decision is one pure function, [`plan_sync`].
 
 use super::history::History;
 use super::learner_link::LearnerLink;

@@ -1,4 +1,4 @@
-//! The client port: handshake, requests, replies and watch events (docs/protocol.md §1.3–§1.8).
+//! The client port: handshake, requests, replies and watch events (docs/reference/protocol.md §1.3–§1.8).
 
 mod connect;
 pub mod multi;
@@ -167,7 +167,7 @@ pub enum EventType {
 /// SyncConnected, the only state that a server reports in an event.
 pub const STATE_SYNC_CONNECTED: i32 = 3;
 
-/// Appends the complete frame of a watch event (docs/protocol.md §1.8). `zxid` is the transaction's, or −1 for a change
+/// Appends the complete frame of a watch event (docs/reference/protocol.md §1.8). `zxid` is the transaction's, or −1 for a change
 /// that the client missed.
 pub fn write_event(zxid: Zxid, event: EventType, path: &str, out: &mut BytesMut) {
     write_frame(out, |out| {

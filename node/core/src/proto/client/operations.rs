@@ -1,4 +1,4 @@
-//! The table of all operations: everything that is known of each, in one place (docs/protocol.md §1.5).
+//! The table of all operations: everything that is known of each, in one place (docs/reference/protocol.md §1.5).
 //!
 //! To add one, add a row. The compiler then asks for the code that performs it: a read in `replica::read`, a write in
 //! `member::prep`.
@@ -50,7 +50,7 @@ macro_rules! operations {
 
         /// A decoded request.
         #[derive(Clone, Debug, PartialEq, Eq)]
-        #[expect(missing_docs, reason = "the fields are those of the records in docs/protocol.md §1.5")]
+        #[expect(missing_docs, reason = "the fields are those of the records in docs/reference/protocol.md §1.5")]
         pub enum Request {
             $($(#[$doc])* $name $({ $($field: $type),* })?,)*
             /// `create` and its variants.

@@ -294,7 +294,7 @@ impl DataTree {
     }
 
     /// Iterates over the containers and TTL nodes, starting at `from`. Each comes with its path if it may be deleted by
-    /// now (docs/protocol.md §2.5). `never_used_ms` is how long a container may wait for its first child; 0 means
+    /// now (docs/reference/protocol.md §2.5). `never_used_ms` is how long a container may wait for its first child; 0 means
     /// forever.
     pub fn expiring(
         &self,

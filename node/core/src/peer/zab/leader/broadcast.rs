@@ -1,4 +1,4 @@
-//! The leader's broadcast: sends proposals at once, and commits them in order (docs/protocol.md §4.8).
+//! The leader's broadcast: sends proposals at once, and commits them in order (docs/reference/protocol.md §4.8).
 
 use super::{Leader, Phase};
 use crate::peer::effect::{Effect, Effects, Leave, LogCommand, Notice};

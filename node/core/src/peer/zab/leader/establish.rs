@@ -1,5 +1,5 @@
 //! Establishes an epoch: a quorum connects, promises to follow it, and gets the leader's history
-//! (docs/protocol.md §4.3–§4.7).
+//! (docs/reference/protocol.md §4.3–§4.7).
 
 use bytes::Bytes;
 

@@ -1,5 +1,5 @@
 //! A follower or an observer. It takes over its leader's history, then logs what the leader proposes and applies what
-//! the leader commits (docs/protocol.md §4.2–§4.8).
+//! the leader commits (docs/reference/protocol.md §4.2–§4.8).
 //!
 //! Nothing is applied before UPTODATE, because only then is it certain that a quorum has the history. The exception is
 //! what follows a snapshot: it becomes part of the new tree, which nobody reads before UPTODATE. Synchronization ends in

@@ -1,7 +1,5 @@
 //! Wrong calls of `zookeeper-node`: exit code 2 and a message that helps.
 
-#![expect(clippy::unwrap_used, reason = "tests may panic")]
-
 use std::fs;
 use std::process::Command;
 

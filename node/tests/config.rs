@@ -1,7 +1,5 @@
 //! Reading configurations, good and bad: the values, and the messages that a person gets.
 
-#![expect(clippy::unwrap_used, reason = "tests may panic")]
-
 use std::fs;
 use std::path::Path;
 use std::time::Duration;

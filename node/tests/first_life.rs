@@ -1,7 +1,5 @@
 //! The files that a crash leaves at the beginning of an epoch do not count as damaged.
 
-#![expect(clippy::unwrap_used, reason = "tests may panic")]
-
 use std::path::Path;
 use std::sync::Arc;
 

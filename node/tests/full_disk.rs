@@ -1,7 +1,5 @@
 //! A full disk: the operations that it refuses, those that wait, and those that need no room.
 
-#![expect(clippy::unwrap_used, reason = "tests may panic")]
-
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, channel};

@@ -1,7 +1,5 @@
 //! `serve --home --id`: the settings and the membership that a server starts with.
 
-#![expect(clippy::unwrap_used, reason = "tests may panic")]
-
 use std::fs;
 use std::path::PathBuf;
 use std::sync::Arc;

@@ -1,7 +1,5 @@
 //! The log thread: it reports nothing before it is flushed, and a failure once.
 
-#![expect(clippy::unwrap_used, reason = "tests may panic")]
-
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::sync::mpsc::{Receiver, channel};

@@ -1,7 +1,5 @@
 //! `zookeeper-node ready` and `alive`, against a real server and against other programs.
 
-#![expect(clippy::unwrap_used, reason = "tests may panic")]
-
 use std::fs;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream};

@@ -1,7 +1,5 @@
 //! The simulated disk itself: what a crash keeps of flushed and of unflushed data.
 
-#![expect(clippy::unwrap_used, reason = "tests may panic")]
-
 use std::collections::BTreeSet;
 use std::path::Path;
 

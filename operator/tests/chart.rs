@@ -1,8 +1,6 @@
 //! Tests the chart's generated files, and that its values, schema and README agree. `UPDATE_EXPECT=1` regenerates the
 //! files. `e2e` tests what helm makes of them.
 
-#![expect(clippy::unwrap_used, reason = "tests may panic")]
-
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::fs;

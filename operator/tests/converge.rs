@@ -1,11 +1,6 @@
 //! The planner in a closed loop with a model of an ensemble, under random edits and faults. It must never break a
 //! quorum that exists, must always reach what the manifest asks for, and must then rest.
 
-#![allow(clippy::unwrap_used, reason = "tests may panic")]
-
-#[allow(unreachable_pub)]
-mod model;
-
 use operator::membership::{Role, ServerId};
 use operator::observed::Condemned;
 use operator::plan::{Step, next};
@@ -14,7 +9,7 @@ use operator::wanted::desired::desired;
 use operator::wanted::validate::{parse, validate};
 use proptest::prelude::*;
 
-use model::World;
+use crate::model::World;
 
 /// Something that happens while the operator works.
 #[derive(Clone, Debug)]
@@ -138,7 +133,7 @@ fn can_be_spared(world: &World, id: ServerId) -> bool {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 300, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: depth::pick(20, 300), failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
     fn it_converges_and_never_costs_a_quorum(events in events()) {

@@ -1,7 +1,5 @@
 //! Every manifest that the operator accepts must let a server start: tries every key with valid and invalid values.
 
-#![expect(clippy::unwrap_used, reason = "tests may panic")]
-
 use std::fs;
 use std::path::Path;
 

@@ -1,7 +1,5 @@
 //! Checks generated files that are kept in the repository.
 
-#![allow(clippy::unwrap_used, reason = "tests may panic")]
-
 use std::path::Path;
 
 #[test]

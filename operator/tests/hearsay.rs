@@ -1,10 +1,6 @@
 //! The planner with outdated, wrong or incomplete information from members and caches. Each test starts with an
 //! ensemble at rest, changes the manifest, and distorts what the planner sees.
 
-#![allow(clippy::unwrap_used, reason = "tests may panic")]
-
-mod demo;
-
 use expect_test::{Expect, expect};
 use node::status::Status;
 use node::status::VERSION;
@@ -18,11 +14,11 @@ use operator::wanted::desired::desired;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpListener;
 
-use demo::cluster;
+use crate::demo::cluster;
 
 /// An ensemble as `from` describes it, in pods that the kubelet finds ready.
 fn at_rest(from: &str) -> Observed {
-    let mut world = demo::at_rest(&cluster(from));
+    let mut world = crate::demo::at_rest(&cluster(from));
     for member in world.members.values_mut() {
         member.pod.ready = Some(true);
     }

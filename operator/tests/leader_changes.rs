@@ -1,9 +1,5 @@
 //! Leader changes: how many are counted, with which cause, and what the metrics say about them.
 
-#![allow(clippy::unwrap_used, reason = "tests may panic")]
-
-mod demo;
-
 use expect_test::expect;
 use k8s_openapi::jiff::SignedDuration;
 use operator::crd::ZooKeeperEnsembleStatus;
@@ -17,7 +13,7 @@ use operator::status::{Now, Vigil, compute};
 use operator::wanted::cluster::Cluster;
 use operator::wanted::desired::desired;
 
-use demo::{at_rest, cluster};
+use crate::demo::{at_rest, cluster};
 
 /// Three voters, of which member 1 leads epoch 1, and an operator that has seen that.
 struct Story {

@@ -1,8 +1,6 @@
 //! Runs `zookeeper-operator local` with a stand-in for the server: how it treats its members' processes, its folder and
 //! its input. `e2e` tests it with real servers.
 
-#![allow(clippy::unwrap_used, reason = "tests may panic")]
-
 use std::fs;
 use std::io::{BufRead, BufReader, Write};
 use std::net::TcpStream;

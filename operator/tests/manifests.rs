@@ -1,7 +1,5 @@
 //! Invalid manifests, each with the complete error output.
 
-#![allow(clippy::unwrap_used, reason = "tests may panic")]
-
 use expect_test::{Expect, expect};
 use operator::wanted::cluster::Cluster;
 use operator::wanted::validate::{beyond_the_pod, parse, validate};

@@ -1,7 +1,5 @@
 //! The Kubernetes objects of an ensemble, as YAML.
 
-#![allow(clippy::unwrap_used, reason = "tests may panic")]
-
 use expect_test::{Expect, expect, expect_file};
 use operator::crd::ZooKeeperEnsemble;
 use operator::kubernetes::Settings;

@@ -1,10 +1,6 @@
 //! The planner around a promotion, with answers in the members' own words. `node/tests/members/membership.rs` checks
 //! that servers say them.
 
-#![allow(clippy::unwrap_used, reason = "tests may panic")]
-
-mod demo;
-
 use operator::contact::Contact;
 use operator::membership::{Role, ServerId};
 use operator::observed::query::ask;
@@ -14,7 +10,7 @@ use operator::wanted::desired::desired;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpListener;
 
-use demo::{at_rest, cluster};
+use crate::demo::{at_rest, cluster};
 
 async fn answer(listener: TcpListener, srvr: &str, conf: &str) {
     loop {

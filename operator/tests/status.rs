@@ -1,9 +1,5 @@
 //! The status: conditions with reasons, and when a status is worth writing.
 
-#![allow(clippy::unwrap_used, reason = "tests may panic")]
-
-mod demo;
-
 use expect_test::{Expect, expect};
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use operator::crd::ZooKeeperEnsembleStatus;
@@ -14,7 +10,7 @@ use operator::status::{blocked, compute, worth_writing};
 use operator::wanted::cluster::Cluster;
 use operator::wanted::desired::desired;
 
-use demo::{at_rest, cluster};
+use crate::demo::{at_rest, cluster};
 
 fn start() -> Timestamp {
     "2026-01-01T00:00:00Z".parse().unwrap()

@@ -1,7 +1,5 @@
 //! Updates to a new release of the operator: what they change, and when.
 
-#![allow(clippy::unwrap_used, reason = "tests may panic")]
-
 use expect_test::{Expect, expect};
 use operator::observed::{Observed, Turn};
 use operator::plan::{carry_out, plan};

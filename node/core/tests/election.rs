@@ -1,7 +1,5 @@
 //! Cases about votes that are too rare for the simulator to be sure to meet them.
 
-#![expect(clippy::unwrap_used, reason = "tests may panic")]
-
 use node_core::peer::effect::{Effect, Effects, Input, LinkId, Output};
 use node_core::peer::{Peer, PeerConfig, Recovered, Timing};
 use node_core::proto::election::{Notification, PeerState};

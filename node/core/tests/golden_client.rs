@@ -1,8 +1,6 @@
 //! Replays conversations recorded from genuine servers: every frame of the client port decodes, and encodes to the same
 //! bytes.
 
-#![expect(clippy::unwrap_used, reason = "tests may panic")]
-
 use std::collections::BTreeMap;
 use std::path::Path;
 

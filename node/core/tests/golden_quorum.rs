@@ -1,8 +1,6 @@
 //! Replays conversations recorded from genuine servers: every message of the quorum and the election port decodes, and
 //! encodes to the same bytes.
 
-#![expect(clippy::unwrap_used, reason = "tests may panic")]
-
 use std::path::Path;
 
 use bytes::{Bytes, BytesMut};

@@ -1,7 +1,5 @@
 //! Loads snapshots and replays logs of genuine servers: the result is the tree that those servers showed.
 
-#![expect(clippy::unwrap_used, reason = "tests may panic")]
-
 use std::collections::BTreeMap;
 
 use bytes::Bytes;

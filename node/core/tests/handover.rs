@@ -1,8 +1,6 @@
 //! A leader that hands over while one of Apache's learners forwards requests. Such a learner passes the answer to a sync on to
 //! its client, even if an earlier write has no answer yet.
 
-#![expect(clippy::unwrap_used, reason = "tests may panic")]
-
 use bytes::BytesMut;
 use node_core::member::prep::PrepSettings;
 use node_core::member::session::SessionIds;

@@ -1,8 +1,6 @@
 //! Checks the examples in docs/reference/protocol.md: each one decodes, encodes to the same bytes, and occurs in the recordings
 //! of genuine servers, unless only our own servers send it.
 
-#![expect(clippy::unwrap_used, reason = "tests may panic")]
-
 use std::fs;
 use std::path::{Path, PathBuf};
 

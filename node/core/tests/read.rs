@@ -1,7 +1,5 @@
 //! Tests reads: their answers, their refusals, and that the fast path answers the same as the general one.
 
-#![expect(clippy::unwrap_used, reason = "tests may panic")]
-
 use bytes::{BufMut, Bytes, BytesMut};
 use node_core::jute::Jute;
 use node_core::limits;

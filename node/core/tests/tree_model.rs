@@ -1,8 +1,6 @@
 //! Compares the tree with a naive one. Random histories give the same results and the same nodes. Snapshots are
 //! consistent, however much is written while they are taken. Replaying what is already there changes nothing.
 
-#![expect(clippy::unwrap_used, reason = "tests may panic")]
-
 use std::collections::BTreeMap;
 
 use bytes::Bytes;

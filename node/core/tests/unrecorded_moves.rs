@@ -2,8 +2,6 @@
 //! of the move. The simulator has no such leader, so these tests play its part. They also play one of ours, where the order
 //! of its packets matters.
 
-#![expect(clippy::unwrap_used, reason = "tests may panic")]
-
 use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};

@@ -15,11 +15,11 @@ use node_core::replica::Replica;
 use node_core::replica::tree::TreeOptions;
 use node_core::zxid::{Epoch, SessionId, Zxid};
 
-use crate::backups::history;
-use crate::coincidences::{nothing_is_lost_if_member_3_is_late, start};
-use crate::ensemble::{DATA, DATA_LOG, Ensemble, LOG, MEMBERS, options};
-use crate::mounts::{copy, has_all, live, stopped};
-use crate::stories::newest_log;
+use crate::damage::backups::history;
+use crate::damage::coincidences::{nothing_is_lost_if_member_3_is_late, start};
+use crate::damage::ensemble::{DATA, DATA_LOG, Ensemble, LOG, MEMBERS, options};
+use crate::damage::mounts::{copy, has_all, live, stopped};
+use crate::damage::stories::newest_log;
 
 pub(crate) fn open(disk: &SimDisk, is_alone: bool) -> Result<Opened, StorageError> {
     let files: Arc<dyn FileSystem> = Arc::new(disk.clone());

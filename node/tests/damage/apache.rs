@@ -9,11 +9,11 @@ use node::storage::store;
 use node_core::peer::standing::Standing;
 use node_core::zxid::Epoch;
 
-use crate::alone;
-use crate::coincidences::{nothing_is_lost_if_member_3_is_late, start, without_member_2};
-use crate::ensemble::{DATA, DATA_LOG, Ensemble, MEMBERS, options};
-use crate::mounts::{copy, mount, starts_whole_whenever_the_power_fails};
-use crate::stories::newest_log;
+use crate::damage::alone;
+use crate::damage::coincidences::{nothing_is_lost_if_member_3_is_late, start, without_member_2};
+use crate::damage::ensemble::{DATA, DATA_LOG, Ensemble, MEMBERS, options};
+use crate::damage::mounts::{copy, mount, starts_whole_whenever_the_power_fails};
+use crate::damage::stories::newest_log;
 
 /// Writes a member's epoch files as Apache's server does.
 pub(crate) fn begin_epoch(ensemble: &Ensemble, id: i64, epoch: i64) {

@@ -10,10 +10,10 @@ use node::storage::store::{self, StoreOptions};
 use node_core::peer::standing::Standing;
 use node_core::zxid::Zxid;
 
-use crate::coincidences::start;
-use crate::ensemble::{DATA, DATA_LOG, Ensemble, MEMBERS, options};
-use crate::mounts::{copy, live, mount, starts_whole_whenever_the_power_fails, stopped};
-use crate::stories::newest_log;
+use crate::damage::coincidences::start;
+use crate::damage::ensemble::{DATA, DATA_LOG, Ensemble, MEMBERS, options};
+use crate::damage::mounts::{copy, live, mount, starts_whole_whenever_the_power_fails, stopped};
+use crate::damage::stories::newest_log;
 
 fn is_note(path: &Path) -> bool {
     path.to_string_lossy().contains("zookeeper-node.")

@@ -7,7 +7,7 @@ use node::storage::simulated::{Keep, SimDisk};
 use node_core::peer::standing::Standing;
 use node_core::zxid::{Epoch, Zxid};
 
-use crate::ensemble::{Ensemble, MEMBERS};
+use crate::damage::ensemble::{Ensemble, MEMBERS};
 
 /// Size of a disk's sector.
 const SECTOR: usize = 512;
@@ -371,9 +371,11 @@ fn every_damage_is_found_and_repaired_or_told() {
     let worlds: Vec<World> = (0..6).map(World::new).collect();
     let cases = cases(&worlds);
     println!("{} cases are generated", cases.len());
+    // A prime, so that the share does not fall into step with the kinds of damage.
+    let apart = depth::pick(11, 1);
     let share = |nth: usize| {
         let mut counts = Counts::new();
-        for case in cases.iter().skip(nth).step_by(2) {
+        for case in cases.iter().step_by(apart).skip(nth).step_by(2) {
             if let Some(outcome) = play(&worlds[case.world], case) {
                 *counts.entry((outcome, group(&case.file))).or_default() += 1;
             }
@@ -386,7 +388,7 @@ fn every_damage_is_found_and_repaired_or_told() {
     }
     let played: usize = counts.values().sum();
     println!("{played} cases");
-    assert!(played >= 2_000, "only {played} cases");
+    assert!(played >= 2_000 / apart, "only {played} cases");
     counts.retain(|(outcome, _), _| *outcome == Outcome::RepairedByLeader);
     assert!(!counts.is_empty());
 }

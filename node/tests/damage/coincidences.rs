@@ -12,9 +12,9 @@ use node_core::peer::standing::Standing;
 use node_core::proto::txn::{Txn, TxnEntry};
 use node_core::zxid::{Epoch, SessionId, Zxid};
 
-use crate::ensemble::{DATA, DATA_LOG, Ensemble, LOG, MEMBERS, options};
-use crate::mounts::{has_all, stopped};
-use crate::stories::newest_log;
+use crate::damage::ensemble::{DATA, DATA_LOG, Ensemble, LOG, MEMBERS, options};
+use crate::damage::mounts::{has_all, stopped};
+use crate::damage::stories::newest_log;
 
 pub(crate) fn start(ensemble: &mut Ensemble, members: &[i64]) {
     members.iter().for_each(|id| ensemble.start(*id));

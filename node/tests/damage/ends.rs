@@ -13,11 +13,11 @@ use node_core::peer::standing::Standing;
 use node_core::proto::txn::{Txn, TxnEntry};
 use node_core::zxid::{SessionId, Zxid};
 
-use crate::alone;
-use crate::coincidences::{nothing_is_lost_if_member_3_is_late, start, without_member_2};
-use crate::ensemble::{DATA, DATA_LOG, Ensemble, LOG, MEMBERS, options};
-use crate::mounts::{copy, live, stopped};
-use crate::stories::newest_log;
+use crate::damage::alone;
+use crate::damage::coincidences::{nothing_is_lost_if_member_3_is_late, start, without_member_2};
+use crate::damage::ensemble::{DATA, DATA_LOG, Ensemble, LOG, MEMBERS, options};
+use crate::damage::mounts::{copy, live, stopped};
+use crate::damage::stories::newest_log;
 
 fn list() -> PathBuf {
     Path::new(DATA_LOG).join("version-2").join(log_ends::FILE)

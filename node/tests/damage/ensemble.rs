@@ -26,8 +26,8 @@ use node_core::replica::Replica;
 use node_core::replica::tree::{ImageReader, TreeOptions};
 use node_core::zxid::{ServerId, SessionId, Time, Zxid};
 
-pub(crate) use crate::peers::MEMBERS;
-use crate::peers::peer_config;
+pub(crate) use crate::damage::peers::MEMBERS;
+use crate::damage::peers::peer_config;
 
 pub(crate) const LOG: LogOptions = LogOptions {
     preallocate_bytes: 4096,

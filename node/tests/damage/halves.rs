@@ -9,11 +9,11 @@ use node::storage::store::{self, Opened, StoreOptions};
 use node::storage::txn_log::TxnLog;
 use node_core::peer::standing::Standing;
 
-use crate::backups::history;
-use crate::coincidences::start;
-use crate::ensemble::{DATA, DATA_LOG, Ensemble, LOG, MEMBERS, options};
-use crate::mounts::{has_all, live, mount, stopped};
-use crate::stories::newest_log;
+use crate::damage::backups::history;
+use crate::damage::coincidences::start;
+use crate::damage::ensemble::{DATA, DATA_LOG, Ensemble, LOG, MEMBERS, options};
+use crate::damage::mounts::{has_all, live, mount, stopped};
+use crate::damage::stories::newest_log;
 
 fn open(disk: &SimDisk) -> Opened {
     let files: Arc<dyn FileSystem> = Arc::new(disk.clone());

@@ -11,8 +11,8 @@ use node_core::peer::standing::Standing;
 use node_core::proto::txn::{Txn, TxnEntry};
 use node_core::zxid::{SessionId, Zxid};
 
-use crate::ensemble::{DATA_LOG, LOG, options};
-use crate::mounts::live;
+use crate::damage::ensemble::{DATA_LOG, LOG, options};
+use crate::damage::mounts::live;
 
 fn open(disk: &SimDisk) -> Result<Opened, StorageError> {
     let files: Arc<dyn FileSystem> = Arc::new(disk.clone());

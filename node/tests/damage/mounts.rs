@@ -12,9 +12,9 @@ use node_core::peer::standing::Standing;
 use node_core::proto::txn::{Txn, TxnEntry};
 use node_core::zxid::{Epoch, SessionId, Zxid};
 
-use crate::coincidences::start;
-use crate::ensemble::{DATA, DATA_LOG, Ensemble, LOG, MEMBERS, options};
-use crate::stories::newest_log;
+use crate::damage::coincidences::start;
+use crate::damage::ensemble::{DATA, DATA_LOG, Ensemble, LOG, MEMBERS, options};
+use crate::damage::stories::newest_log;
 
 /// Replaces everything below `dir` by what `from` has there.
 pub(crate) fn mount(disk: &SimDisk, dir: &str, from: &SimDisk) {

@@ -8,10 +8,10 @@ use node::storage::store;
 use node_core::peer::standing::Standing;
 use node_core::zxid::Epoch;
 
-use crate::coincidences::start;
-use crate::ensemble::{DATA_LOG, Ensemble, MEMBERS, options};
-use crate::mounts::{live, mount};
-use crate::peers::OBSERVER;
+use crate::damage::coincidences::start;
+use crate::damage::ensemble::{DATA_LOG, Ensemble, MEMBERS, options};
+use crate::damage::mounts::{live, mount};
+use crate::damage::peers::OBSERVER;
 
 const ALL: [i64; 4] = [1, 2, 3, OBSERVER];
 

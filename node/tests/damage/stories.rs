@@ -6,7 +6,7 @@ use node::storage::not_voting;
 use node::storage::simulated::{Keep, SimDisk};
 use node_core::peer::standing::Standing;
 
-use crate::ensemble::{DATA, Ensemble, MEMBERS};
+use crate::damage::ensemble::{DATA, Ensemble, MEMBERS};
 
 fn started(members: &[i64]) -> Ensemble {
     let mut ensemble = Ensemble::new();

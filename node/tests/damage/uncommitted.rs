@@ -4,11 +4,11 @@ use node::storage::simulated::{Keep, SimDisk};
 use node_core::proto::txn::{Txn, TxnEntry};
 use node_core::zxid::SessionId;
 
-use crate::apache::begin_epoch;
-use crate::coincidences::start;
-use crate::ensemble::{Ensemble, MEMBERS};
-use crate::mounts::{copy, has_all, mount, stopped};
-use crate::stories::newest_log;
+use crate::damage::apache::begin_epoch;
+use crate::damage::coincidences::start;
+use crate::damage::ensemble::{Ensemble, MEMBERS};
+use crate::damage::mounts::{copy, has_all, mount, stopped};
+use crate::damage::stories::newest_log;
 
 /// Member 3 leads, logs the first write of its epoch, and crashes before it has sent it.
 fn crash_after_logging(ensemble: &mut Ensemble, txn: Txn) {

@@ -11,12 +11,12 @@ use node::storage::{StorageError, marks, not_voting};
 use node_core::peer::standing::Standing;
 use node_core::zxid::Zxid;
 
-use crate::apache::begin_epoch;
-use crate::backups::history;
-use crate::coincidences::{nothing_is_lost_if_member_3_is_late, start, without_member_2};
-use crate::ensemble::{DATA, DATA_LOG, Ensemble, LOG, MEMBERS, options};
-use crate::mounts::{copy, has_all, mount, stopped};
-use crate::stories::newest_log;
+use crate::damage::apache::begin_epoch;
+use crate::damage::backups::history;
+use crate::damage::coincidences::{nothing_is_lost_if_member_3_is_late, start, without_member_2};
+use crate::damage::ensemble::{DATA, DATA_LOG, Ensemble, LOG, MEMBERS, options};
+use crate::damage::mounts::{copy, has_all, mount, stopped};
+use crate::damage::stories::newest_log;
 
 fn open(disk: &SimDisk, options: &StoreOptions) -> Result<Opened, StorageError> {
     let files: Arc<dyn FileSystem> = Arc::new(disk.clone());

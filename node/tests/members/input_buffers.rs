@@ -2,7 +2,6 @@
 
 use std::io::{Read, Write};
 use std::net::TcpStream;
-use std::process::Command;
 use std::time::Duration;
 
 use bytes::{BufMut, BytesMut};
@@ -10,27 +9,14 @@ use node_core::proto::client::{OpCode, Request, write_frame};
 
 use crate::ensemble::{Ensemble, TIMEOUT, wait};
 use crate::memory::outstanding;
+use crate::own_process::{alone, bytes_of};
 use crate::turns::create;
 
 const CLIENTS: usize = 150;
 const SETTINGS: &str = "maxClientCnxns=0\nclientMemoryLimitInMb=8\n";
 
-/// Runs the current test in a process of its own, whose memory can be measured.
-fn alone(test: impl FnOnce()) {
-    if std::env::var_os("TEST_IS_ALONE").is_some() {
-        return test();
-    }
-    let mut command = Command::new(std::env::current_exe().unwrap());
-    command.args(["--exact", std::thread::current().name().unwrap()]);
-    let output = command.env("TEST_IS_ALONE", "1").output().unwrap();
-    let text = String::from_utf8_lossy(&output.stdout);
-    assert!(text.contains(" 1 passed"), "{text}");
-}
-
 fn peak_mib() -> usize {
-    let status = std::fs::read_to_string("/proc/self/status").unwrap();
-    let mut words = status.split_once("VmHWM:").unwrap().1.split_whitespace();
-    words.next().unwrap().parse::<usize>().unwrap() / 1024
+    bytes_of("VmHWM:") >> 20
 }
 
 fn connect(ensemble: &Ensemble) -> TcpStream {

@@ -204,7 +204,8 @@ fn work(client: &mut Client, root: String, seed: u64, ended: &AtomicBool) -> usi
 fn answers_are_those_of_a_server_that_does_one_thing_after_the_other() {
     let mut ensemble = Ensemble::start(3);
     let ended = AtomicBool::new(false);
-    let seconds = std::env::var("PIPELINE_SECONDS").map_or(10, |text| text.parse().unwrap());
+    let seconds =
+        std::env::var("PIPELINE_SECONDS").map_or(depth::pick(2, 10), |text| text.parse().unwrap());
     let begin = Instant::now();
     let mut round = 0;
     while begin.elapsed() < Duration::from_secs(seconds) {

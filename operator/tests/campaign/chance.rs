@@ -220,7 +220,7 @@ fn cases() -> u64 {
     let cases = std::env::var("CAMPAIGN_CASES")
         .ok()
         .and_then(|cases| cases.parse().ok());
-    cases.unwrap_or(CASES)
+    cases.unwrap_or(depth::pick(2, 36))
 }
 
 #[test]
@@ -231,8 +231,6 @@ fn random_changes_and_faults_end_as_the_last_spec_says() {
     in_parallel("random changes", &seeds, |seed| run(story(*seed))).finish();
 }
 
-/// Number of stories in a quick run.
-const CASES: u64 = 36;
 const CHANGES: u64 = 60;
 const PASSES_BETWEEN_MAX: usize = 9;
 const NODES: usize = 5;

@@ -125,10 +125,9 @@ fn rounds() -> u64 {
     let rounds = std::env::var("CAMPAIGN_DUELS")
         .ok()
         .and_then(|rounds| rounds.parse().ok());
-    rounds.unwrap_or(ROUNDS)
+    rounds.unwrap_or(depth::pick(1, 2))
 }
 
 const BURST_MAX: usize = 24;
 const DUEL_PASSES: u64 = 25;
-const ROUNDS: u64 = 2;
 const YIELDS: usize = 30;

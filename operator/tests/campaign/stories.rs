@@ -175,8 +175,11 @@ fn voters_starts(sim: &Sim) -> BTreeMap<ServerId, u64> {
 fn play_whole(scenario: &Scenario) -> Tally {
     let begun = std::time::Instant::now();
     let tally = super::model::run(async {
-        let mut tally = play(scenario, Watch::Fresh, true).await;
-        tally += play(scenario, Watch::Gappy, false).await;
+        let deep = depth::is_long() || std::env::var_os("CAMPAIGN_CRASHES").is_some();
+        let mut tally = play(scenario, Watch::Fresh, deep).await;
+        if deep {
+            tally += play(scenario, Watch::Gappy, false).await;
+        }
         tally
     });
     let Counts {

@@ -12,7 +12,7 @@ use operator::wanted::desired::{Desired, desired};
 
 /// The true state.
 #[derive(Clone, Debug, Default)]
-pub struct World {
+pub(crate) struct World {
     pub initial: Option<Membership>,
     pub committed: Membership,
     pub members: BTreeMap<ServerId, Node>,
@@ -24,7 +24,7 @@ pub struct World {
 
 /// A member.
 #[derive(Clone, Debug)]
-pub struct Node {
+pub(crate) struct Node {
     pub role: Role,
     pub founder: bool,
     pub retired: bool,
@@ -46,7 +46,7 @@ pub struct Node {
 
 impl World {
     /// True if a member currently takes part in a quorum.
-    pub fn serves(&self, id: ServerId) -> bool {
+    pub(crate) fn serves(&self, id: ServerId) -> bool {
         self.leader.is_some()
             && self
                 .members
@@ -55,7 +55,7 @@ impl World {
     }
 
     /// The number of voters of the committed membership that serve, and the size of a quorum.
-    pub fn voters(&self) -> (usize, usize) {
+    pub(crate) fn voters(&self) -> (usize, usize) {
         (
             self.committed
                 .voters()
@@ -66,7 +66,7 @@ impl World {
     }
 
     /// Lets one moment pass.
-    pub fn tick(&mut self) {
+    pub(crate) fn tick(&mut self) {
         for node in self.members.values_mut() {
             if node.stopping {
                 (node.running, node.stopping) = (false, false);
@@ -112,7 +112,7 @@ impl World {
     }
 
     /// The state as the planner observes it.
-    pub fn observe(&self) -> Observed {
+    pub(crate) fn observe(&self) -> Observed {
         let mut observed = Observed {
             initial: self.initial.clone(),
             remembered: (self.zxid > 0).then(|| self.committed.clone()),
@@ -157,7 +157,7 @@ impl World {
     }
 
     /// Takes a step, as a backend would.
-    pub fn execute(&mut self, cluster: &Cluster, step: &Step) {
+    pub(crate) fn execute(&mut self, cluster: &Cluster, step: &Step) {
         let desired = desired(cluster);
         match step {
             Step::Bootstrap { voters, observers } => {
@@ -283,7 +283,7 @@ impl World {
     }
 
     /// Kills or stops a member.
-    pub fn stop(&mut self, id: ServerId) {
+    pub(crate) fn stop(&mut self, id: ServerId) {
         let node = self.members.get_mut(&id).unwrap();
         node.stopping = node.running;
         node.warm_up = u32::MAX;

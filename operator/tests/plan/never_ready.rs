@@ -3,8 +3,10 @@
 
 use operator::observed::{Instance, Observed, State};
 
-use crate::member;
-use crate::unheard::{CHANGED, NO_STEP, answer, at_rest, before_promotion, seems_failed, step};
+use crate::plan::member;
+use crate::plan::unheard::{
+    CHANGED, NO_STEP, answer, at_rest, before_promotion, seems_failed, step,
+};
 
 /// Gives these members the wrong template. The others have been seen serving since it was asked for.
 fn updated(mut world: Observed, ids: &[u32]) -> Observed {

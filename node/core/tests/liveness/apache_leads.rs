@@ -2,8 +2,8 @@
 
 use node_core::peer::standing::Standing;
 
-use crate::net::Net;
-use crate::promises::{
+use crate::liveness::net::Net;
+use crate::liveness::promises::{
     CANDIDATE, LEADER, LOSER, LOYAL, OTHER, come_back, is_served_by, led_by_the_leader, peer,
     power_off, start_without_disk,
 };

@@ -4,10 +4,10 @@ use node_core::peer::Recovered;
 use node_core::peer::effect::Input;
 use node_core::peer::standing::Standing;
 
-use crate::net::Net;
-use crate::promises::peer;
-use crate::reconfig::{observer, voter, write};
-use crate::{FOUR, ONE, THREE, TWO};
+use crate::liveness::net::Net;
+use crate::liveness::promises::peer;
+use crate::liveness::reconfig::{observer, voter, write};
+use crate::liveness::{FOUR, ONE, THREE, TWO};
 
 /// Each flush takes 10 ms, and another write arrives in that time. So the disk never has the whole history.
 #[test]

@@ -6,9 +6,9 @@ use node_core::peer::{Recovered, Timing};
 use node_core::proto::quorum::Proposal;
 use node_core::zxid::{ServerId, Zxid};
 
-use crate::net::Net;
-use crate::promises::power_off;
-use crate::{FIVE, FOUR, ONE, SERVES_WITHIN_MS, STUCK_MS, THREE, TWO, slowest};
+use crate::liveness::net::Net;
+use crate::liveness::promises::power_off;
+use crate::liveness::{FIVE, FOUR, ONE, SERVES_WITHIN_MS, STUCK_MS, THREE, TWO, slowest};
 
 /// Of seven servers, only 1, 2 and 7 run for a while. Then 3 and 4 start, and with 1 and 2 they are a quorum in which all
 /// are well. Server 7 reaches only server 1.

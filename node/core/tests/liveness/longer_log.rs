@@ -2,10 +2,10 @@
 
 use node_core::proto::election::PeerState;
 
-use crate::net::Net;
-use crate::promises::peer;
-use crate::reconfig::write;
-use crate::{ONE, THREE, TWO};
+use crate::liveness::net::Net;
+use crate::liveness::promises::peer;
+use crate::liveness::reconfig::write;
+use crate::liveness::{ONE, THREE, TWO};
 
 /// Server 3 leads, and is suspended with two writes under way. Server 2 has logged the first. Server 1 promises to follow
 /// server 2, and begins to flush that write. Then server 3 wakes, and calls server 2 as well.

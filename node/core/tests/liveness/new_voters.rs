@@ -5,12 +5,12 @@ use node_core::peer::standing::Standing;
 use node_core::peer::{Recovered, Timing};
 use node_core::zxid::{Epoch, ServerId};
 
-use crate::net::Net;
-use crate::promises::{
+use crate::liveness::net::Net;
+use crate::liveness::promises::{
     CANDIDATE, LEADER, LOSER, LOYAL, OTHER, acknowledges, changes_sides, heal, peer,
     votes_for_a_moment,
 };
-use crate::reconfig::{observer, reconfigure, voter, write};
+use crate::liveness::reconfig::{observer, reconfigure, voter, write};
 
 /// It observes, and shall get a vote.
 const NEW: ServerId = ServerId(6);

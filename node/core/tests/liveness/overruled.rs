@@ -4,10 +4,10 @@ use node_core::peer::standing::Standing;
 use node_core::peer::{Recovered, Timing};
 use node_core::zxid::Epoch;
 
-use crate::net::Net;
-use crate::promises::{peer, start_without_disk};
-use crate::reconfig::{reconfigure, voter, write};
-use crate::{FOUR, ONE, THREE, TWO};
+use crate::liveness::net::Net;
+use crate::liveness::promises::{peer, start_without_disk};
+use crate::liveness::reconfig::{reconfigure, voter, write};
+use crate::liveness::{FOUR, ONE, THREE, TWO};
 
 /// Server 1 got its history from a leader, and has run ever since. With its later epoch it would win any election.
 #[test]

@@ -5,7 +5,7 @@ use node_core::peer::{Recovered, Timing};
 use node_core::proto::quorum::Proposal;
 use node_core::zxid::{Epoch, ServerId, Zxid};
 
-use crate::net::{NOTICED_MS, Net};
+use crate::liveness::net::{NOTICED_MS, Net};
 
 /// A disk with this many writes. With none, it was lost.
 fn disk(writes: u64) -> Recovered {
@@ -71,7 +71,7 @@ fn time_without_leader(seed: u64) -> u64 {
 fn servers_that_reach_few_others_do_not_keep_a_quorum_from_electing() {
     // These networks once had no leader for minutes.
     let hard = [141, 259, 413, 1163, 1258, 1315, 1576, 1931, 2625, 2863];
-    for seed in hard.into_iter().chain(0..100) {
+    for seed in hard.into_iter().chain(depth::share(0..100)) {
         let ms = time_without_leader(seed);
         assert!(ms < 15_000, "{ms} ms with seed {seed}");
     }
@@ -171,7 +171,7 @@ fn time_after_long_search(seed: u64) -> u64 {
 fn a_quorum_elects_soon_after_it_is_complete_however_long_its_servers_have_searched() {
     // These once had no leader for 25 s to minutes.
     let hard = [29, 515, 641, 1139, 3317, 3440, 12275, 14111, 15083, 15605];
-    for seed in hard.into_iter().chain(0..100) {
+    for seed in hard.into_iter().chain(depth::share(0..100)) {
         let ms = time_after_long_search(seed);
         assert!(ms < 15_000, "{ms} ms with seed {seed}");
     }

@@ -6,7 +6,7 @@ use node_core::proto::election::PeerState;
 use node_core::proto::quorum::Proposal;
 use node_core::zxid::{Epoch, ServerId, Zxid};
 
-use crate::net::Net;
+use crate::liveness::net::Net;
 
 /// The server that loses its disk.
 pub(crate) const LOSER: ServerId = ServerId(1);

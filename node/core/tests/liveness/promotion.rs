@@ -1,9 +1,9 @@
 //! A server that has only just joined gets a vote, and another one dies meanwhile.
 
-use crate::net::Net;
-use crate::promises::start_without_disk;
-use crate::reconfig::{observer, reconfigure, voter, write};
-use crate::{FOUR, ONE, THREE, TWO};
+use crate::liveness::net::Net;
+use crate::liveness::promises::start_without_disk;
+use crate::liveness::reconfig::{observer, reconfigure, voter, write};
+use crate::liveness::{FOUR, ONE, THREE, TWO};
 
 /// The next leader needs the promise of server 4, which may not know yet that it is to vote.
 #[test]

@@ -10,7 +10,7 @@ use node_core::proto::txn::{Txn, TxnEntry};
 use node_core::quorum::config::QuorumConfig;
 use node_core::zxid::{Epoch, ServerId, SessionId, Zxid};
 
-use crate::net::Net;
+use crate::liveness::net::Net;
 
 /// The server that joins.
 const D: ServerId = ServerId(1);
@@ -275,7 +275,7 @@ fn whoever_is_needed_by_two_configurations_agrees_on_a_leader() {
         ..Recovered::default()
     };
     let mut late = Vec::new();
-    for seed in 0..100 {
+    for seed in depth::share(0..100) {
         let mut net = Net::reconfigurable(5, &old);
         net.seed(seed);
         net.delay_ms = 1 + net.random(30);
@@ -296,7 +296,7 @@ fn whoever_is_needed_by_two_configurations_agrees_on_a_leader() {
             late.push(seed);
         }
     }
-    assert_eq!(late, [], "no leader in ten minutes");
+    assert_eq!(late, [0_u64; 0], "no leader in ten minutes");
 }
 
 /// Three of seven voters are gone. Of the others, one has a transaction more, and all four are needed. Two of them do not
@@ -306,7 +306,7 @@ fn four_of_seven_that_reach_each_other_again_find_a_leader() {
     let ids = [1, 2, 3, 4].map(ServerId);
     let all: String = (1..=7).map(|id| voter(ServerId(id))).collect();
     let mut late = Vec::new();
-    for seed in 0..100 {
+    for seed in depth::share(0..100) {
         let mut net = Net::reconfigurable(7, &(all.clone() + "version=400000004"));
         net.seed(seed);
         net.block_both(ids[0], ids[2]);
@@ -329,7 +329,7 @@ fn four_of_seven_that_reach_each_other_again_find_a_leader() {
             late.push(seed);
         }
     }
-    assert_eq!(late, [], "no leader in ten minutes");
+    assert_eq!(late, [0_u64; 0], "no leader in ten minutes");
 }
 
 /// Repairs the connection between two servers. Returns true if there is a leader within ten minutes.

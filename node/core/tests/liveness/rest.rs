@@ -9,8 +9,8 @@ use node_core::proto::election::{Notification, PeerState};
 use node_core::quorum::config::QuorumConfig;
 use node_core::zxid::{Epoch, ServerId, Time, Zxid};
 
-use crate::net::{NOTICED_MS, Net};
-use crate::{FIVE, FOUR, ONE, THREE, TWO};
+use crate::liveness::net::{NOTICED_MS, Net};
+use crate::liveness::{FIVE, FOUR, ONE, THREE, TWO};
 
 #[test]
 fn an_empty_server_that_reaches_only_the_leader_has_no_busy_timer() {

@@ -4,10 +4,10 @@ use node_core::peer::effect::Input;
 use node_core::peer::standing::Standing;
 use node_core::proto::election::PeerState;
 
-use crate::net::Net;
-use crate::promises::{heal, peer, start_without_disk};
-use crate::reconfig::{observer, reconfigure, voter, write};
-use crate::{FIVE, FOUR, ONE, THREE, TWO};
+use crate::liveness::net::Net;
+use crate::liveness::promises::{heal, peer, start_without_disk};
+use crate::liveness::reconfig::{observer, reconfigure, voter, write};
+use crate::liveness::{FIVE, FOUR, ONE, THREE, TWO};
 
 /// Server 4 shall replace server 2. All have logged that when they lose the leader, server 3, which does not notice yet.
 /// Server 4 begins the next epoch, and is cut off before it has told anybody.

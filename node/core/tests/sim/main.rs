@@ -83,7 +83,8 @@ fn seeds(default: Range<u64>) -> Range<u64> {
 /// Runs a story under each seed; a failure names the seed.
 fn for_each_seed(default: Range<u64>, setup: &Setup, story: impl Fn(&mut World) + Sync) {
     let traced = setting("SIM_TRACE").is_some();
-    run_all(seeds(default), None, |seed| {
+    let quick = default.start..default.end.min(default.start + depth::QUICK_CASES);
+    run_all(seeds(depth::pick(quick, default)), None, |seed| {
         run_seed(seed, setup, traced, &story)
     });
 }
@@ -99,7 +100,11 @@ fn every_promise_is_kept_under_faults() {
     let traced = setting("SIM_TRACE").is_some();
     let name = setting("SIM_SCENARIO");
     let time = setting("SIM_SECONDS").map(|s| Duration::from_secs(s.parse().unwrap()));
-    let default = if time.is_some() { 0..u64::MAX } else { 0..400 };
+    let default = if time.is_some() {
+        0..u64::MAX
+    } else {
+        0..depth::pick(depth::QUICK_CASES, 400)
+    };
     let run = |seed| run_mixed(seed, name.as_deref(), traced);
     if setting("SIM_SEEDS").is_none() {
         for seed in FOUND {

@@ -338,7 +338,7 @@ fn late_news_of_a_client_make_its_session_live_no_longer() {
 fn a_session_does_not_end_before_it_has_begun() {
     const TIMEOUT_MS: i32 = 400;
     let mut late = 0;
-    for seed in 0..100 {
+    for seed in depth::share(0..100) {
         let mut world = story(3, TIMEOUT_MS);
         world.rng = crate::rng::Rng::new(seed);
         rest(&mut world);

@@ -8,10 +8,10 @@ use serde_json::{Value, json};
 
 use super::{applied, play, running};
 use crate::api_model::{Key, World};
-use crate::process::Watch;
-use crate::scenarios::{delete, observers, spec, voters};
-use crate::sim::{Sim, ensemble_key};
-use crate::tls::{plain, with_tls};
+use crate::campaign::process::Watch;
+use crate::campaign::scenarios::{delete, observers, spec, voters};
+use crate::campaign::sim::{Sim, ensemble_key};
+use crate::campaign::tls::{plain, with_tls};
 
 impl Sim {
     fn tls(&self) -> Value {

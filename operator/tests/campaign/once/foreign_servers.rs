@@ -7,8 +7,8 @@ use operator::reconfigure::Change;
 use serde_json::json;
 
 use super::{play, running};
-use crate::scenarios::{observers, spec};
-use crate::sim::Sim;
+use crate::campaign::scenarios::{observers, spec};
+use crate::campaign::sim::Sim;
 
 /// The manifest alone decides who is a member.
 #[test]

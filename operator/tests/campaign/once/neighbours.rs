@@ -5,8 +5,8 @@ use operator::membership::ServerId;
 use serde_json::json;
 
 use super::{applied, play, running};
-use crate::scenarios::{delete_pod, observers, spec};
-use crate::sim::Sim;
+use crate::campaign::scenarios::{delete_pod, observers, spec};
+use crate::campaign::sim::Sim;
 
 #[test]
 fn an_ensemble_that_is_named_like_a_member_keeps_its_config_map() {

@@ -8,9 +8,9 @@ use serde_json::{Value, json};
 
 use super::{NODES, applied, play, running};
 use crate::api_model::{CUSTOM, Key, World};
-use crate::process::{Operator, Watch};
-use crate::scenarios::{delete_pod, observers, spec};
-use crate::sim::{Sim, ensemble_key};
+use crate::campaign::process::{Operator, Watch};
+use crate::campaign::scenarios::{delete_pod, observers, spec};
+use crate::campaign::sim::{Sim, ensemble_key};
 
 #[test]
 fn a_new_operator_starts_a_dead_member_though_a_key_is_mistyped() {

@@ -4,8 +4,8 @@ use operator::kubernetes::objects::names;
 use serde_json::{Value, json};
 
 use super::{applied, play, running};
-use crate::scenarios::{kill, spec};
-use crate::sim::Sim;
+use crate::campaign::scenarios::{kill, spec};
+use crate::campaign::sim::Sim;
 
 #[test]
 fn one_lost_packet_changes_no_condition() {

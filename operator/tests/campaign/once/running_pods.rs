@@ -5,8 +5,8 @@ use operator::plan_between;
 use serde_json::{Value, json};
 
 use super::{play, running};
-use crate::scenarios::{kill, spec};
-use crate::sim::Sim;
+use crate::campaign::scenarios::{kill, spec};
+use crate::campaign::sim::Sim;
 
 #[test]
 fn new_labels_annotations_and_tolerations_restart_nobody() {

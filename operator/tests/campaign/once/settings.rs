@@ -5,9 +5,9 @@ use operator::membership::ServerId;
 use serde_json::json;
 
 use super::{applied, play, running};
-use crate::process::Watch;
-use crate::scenarios::{observers, spec};
-use crate::sim::Sim;
+use crate::campaign::process::Watch;
+use crate::campaign::scenarios::{observers, spec};
+use crate::campaign::sim::Sim;
 
 #[test]
 fn members_find_each_other_once_the_cluster_domain_is_corrected() {

@@ -1,9 +1,5 @@
 //! Plans as text: a current ensemble, a target manifest, and every step from one to the other.
 
-#![allow(clippy::unwrap_used, reason = "tests may panic")]
-
-#[path = "../demo/mod.rs"]
-mod demo;
 mod never_ready;
 mod replacements;
 mod restarts;
@@ -17,7 +13,7 @@ use operator::observed::{Instance, Member, Observed};
 use operator::plan::{carry_out, next, plan};
 use operator::wanted::desired::desired;
 
-use demo::{at_rest, cluster};
+use crate::demo::{at_rest, cluster};
 
 /// All steps from one manifest to another.
 fn check(from: &str, to: &str, expected: Expect) {

@@ -1,8 +1,6 @@
 //! Single passes against a small API server: which requests are sent, in which order, and what happens when one is
 //! rejected.
 
-#![allow(clippy::unwrap_used, reason = "tests may panic")]
-
 mod api;
 mod certificates;
 mod homes;

@@ -1,8 +1,6 @@
 //! Tests that a lost server is noticed soon, that a slow one is not taken for lost, and that servers elect a leader
 //! whenever they can.
 
-#![expect(clippy::unwrap_used, reason = "tests may panic")]
-
 mod apache_leads;
 mod growth;
 mod long_faults;
@@ -35,7 +33,7 @@ const SERVES_WITHIN_MS: u64 = 2_000;
 
 /// The longest of these times, with the number of its case.
 fn slowest(cases: std::ops::Range<u64>, time_ms: impl Fn(u64) -> u64) -> (u64, u64) {
-    let times = cases.map(|case| (time_ms(case), case));
+    let times = depth::share(cases).map(|case| (time_ms(case), case));
     times.max().unwrap()
 }
 
@@ -217,7 +215,7 @@ fn a_leader_whose_port_nobody_gets_to_is_not_waited_for_long() {
 /// The leader dies. While the other two begin a new epoch, their connection is reset. Both are well all the time.
 #[test]
 fn a_leader_that_loses_its_only_follower_before_it_serves_does_not_wait_for_it() {
-    for at_ms in 0..150 {
+    for at_ms in depth::share(0..150) {
         let mut net = Net::started(3);
         net.delay_ms = 20;
         net.kill(THREE);
@@ -421,7 +419,7 @@ fn any_network(seed: u64) -> (bool, u64) {
 #[test]
 fn where_a_quorum_is_connected_it_serves() {
     let mut all = [Vec::new(), Vec::new()];
-    for seed in 0..400 {
+    for seed in depth::share(0..400) {
         let (is_known, ms) = any_network(seed);
         all[usize::from(is_known)].push((ms, seed));
     }

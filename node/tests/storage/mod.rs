@@ -1,7 +1,5 @@
 //! Logs and snapshots: those of genuine Apache servers, and ours after crashes and corruption.
 
-#![expect(clippy::unwrap_used, reason = "tests may panic")]
-
 mod damaged_logs;
 mod recovery;
 mod snapshots;

@@ -2,11 +2,10 @@
 //! request, stale and incomplete caches, rejected and lost requests, two operators at once, and random changes of the
 //! spec.
 
-#![allow(clippy::unwrap_used, reason = "tests may panic")]
 #![allow(unreachable_pub)]
 
-#[path = "../api_model/mod.rs"]
-mod api_model;
+use crate::api_model;
+
 mod budgets;
 mod chance;
 mod late_requests;

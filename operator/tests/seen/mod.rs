@@ -1,8 +1,6 @@
 //! Tests the conclusions that the operator draws from a cluster's objects. Each case changes a few fields of real objects, and
 //! shows the result.
 
-#![allow(clippy::unwrap_used, reason = "tests may panic")]
-
 mod adoption;
 mod failed_pods;
 mod first_members;

@@ -1,0 +1,16 @@
+//! The server's tests, except those with whole ensembles in real time, which are in `members`.
+
+#![expect(clippy::unwrap_used, reason = "tests may panic")]
+
+mod calls;
+mod config;
+mod configuration;
+mod crash_prefixes;
+mod damage;
+mod first_life;
+mod full_disk;
+mod home;
+mod log_writer;
+mod probe;
+mod simulated_disk;
+mod storage;

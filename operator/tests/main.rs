@@ -1,0 +1,23 @@
+//! The operator's tests. They are one program, because each program is linked and run by itself.
+
+#![expect(clippy::unwrap_used, reason = "tests may panic")]
+
+mod api_model;
+mod campaign;
+mod chart;
+mod converge;
+mod demo;
+mod every_key;
+mod generated;
+mod hearsay;
+mod kubernetes_pass;
+mod leader_changes;
+mod local;
+mod manifests;
+mod model;
+mod objects;
+mod plan;
+mod promotions;
+mod seen;
+mod status;
+mod update;

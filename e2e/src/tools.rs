@@ -15,6 +15,7 @@ use crate::report::say;
 
 /// The Apache release that our server is compared with.
 pub const APACHE_VERSION: &str = "3.9.5";
+const PROFILE_DIRS: [&str; 4] = ["debug", "release", "dist", "quick"];
 const KAZOO: &str = "kazoo==2.11.*";
 const BROWSER: [&str; 2] = ["playwright==1.66.*", "axe-playwright-python==0.1.8"];
 const DEPENDENCY_PLUGIN: &str =
@@ -92,13 +93,13 @@ fn environment(name: &str, packages: &[&str]) -> Result<PathBuf> {
     Ok(dir.join("bin/python"))
 }
 
-/// Our server's binary: the file in `ZOOKEEPER_NODE`, or else a release build made with cargo.
+/// Our server's binary: the file in `ZOOKEEPER_NODE`, or else one that cargo builds.
 pub fn node() -> Result<&'static Path> {
     static NODE: OnceLock<PathBuf> = OnceLock::new();
     once(&NODE, || own_binary("ZOOKEEPER_NODE", "zookeeper-node")).map(PathBuf::as_path)
 }
 
-/// The operator's binary: the file in `ZOOKEEPER_OPERATOR`, or else a release build made with cargo.
+/// The operator's binary: the file in `ZOOKEEPER_OPERATOR`, or else one that cargo builds.
 pub fn operator() -> Result<&'static Path> {
     static OPERATOR: OnceLock<PathBuf> = OnceLock::new();
     once(&OPERATOR, || {
@@ -199,16 +200,17 @@ fn own_binary(variable: &str, name: &str) -> Result<PathBuf> {
         return Ok(path);
     }
     build()?;
-    Ok(target_dir()?.join("release").join(name))
+    Ok(profile_dir()?.join(name))
 }
 
-/// Builds both of our programs as they are shipped, once per process. Cargo's own lock keeps other processes out.
+/// Builds both of our programs with the profile of the running one, once per process. So the tests reuse the build of the
+/// README's first command, and a benchmark with `--profile dist` measures what ships.
 fn build() -> Result<()> {
     static BUILT: OnceLock<()> = OnceLock::new();
     once(&BUILT, || {
         let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
         cargo
-            .current_dir(env!("CARGO_MANIFEST_DIR"))
+            .current_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/.."))
             .env("CARGO_TARGET_DIR", target_dir()?);
         // Remove the variables that cargo sets for a test. With them, some build scripts would run again, and
         // everything that depends on them would be rebuilt.
@@ -218,15 +220,10 @@ fn build() -> Result<()> {
                 cargo.env_remove(&name);
             }
         }
-        cargo.args([
-            "build",
-            "--release",
-            "-p",
-            "node",
-            "-p",
-            "operator",
-            "--bins",
-        ]);
+        cargo.args(["build", "--bins"]);
+        if let Some(profile) = profile_dir()?.file_name().filter(|name| *name != "debug") {
+            cargo.arg("--profile").arg(profile);
+        }
         say("building zookeeper-node and zookeeper-operator");
         run(&mut cargo)
     })?;
@@ -235,12 +232,17 @@ fn build() -> Result<()> {
 
 /// Cargo's target folder, which contains the running program.
 fn target_dir() -> Result<PathBuf> {
+    let mut dir = profile_dir()?;
+    dir.pop();
+    Ok(dir)
+}
+
+/// The folder of the profile with which the running program is built.
+fn profile_dir() -> Result<PathBuf> {
     let program = std::env::current_exe()?;
-    let profile = program
-        .ancestors()
-        .find(|dir| dir.ends_with("release") || dir.ends_with("debug"));
-    let target = profile.and_then(Path::parent).map(Path::to_path_buf);
-    target.with_context(|| format!("{} is not in a target folder of cargo", program.display()))
+    let is_profile = |dir: &&Path| PROFILE_DIRS.iter().any(|name| dir.ends_with(name));
+    let dir = program.ancestors().find(is_profile).map(Path::to_path_buf);
+    dir.with_context(|| format!("{} is not in a target folder of cargo", program.display()))
 }
 
 fn cache_dir() -> Result<PathBuf> {

@@ -109,7 +109,7 @@ fn random_faults_break_no_promise() -> Result<()> {
     let kept = campaign::run(&Campaign {
         kind: Kind::chosen()?,
         voters: Some(3),
-        time: Duration::from_secs(30),
+        time: Duration::from_secs(depth::pick(10, 30)),
         seed: 1,
         keep: None,
     })?;

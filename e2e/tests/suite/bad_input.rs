@@ -15,13 +15,13 @@ const MIB: u64 = 1 << 20;
 /// Acceptable growth of memory between the first quarter of the test and its end.
 const GROWTH: u64 = 16 * MIB;
 
-/// Duration of the test: `ZK_E2E_SECONDS`, or a minute.
+/// Duration of the test: `ZK_E2E_SECONDS`, or by the depth.
 fn seconds() -> Result<u64> {
     match std::env::var("ZK_E2E_SECONDS") {
         Ok(text) => text
             .parse()
             .with_context(|| format!("ZK_E2E_SECONDS is {text:?}, which is not a number")),
-        Err(_) => Ok(60),
+        Err(_) => Ok(depth::pick(12, 60)),
     }
 }
 

@@ -1,4 +1,4 @@
-//! Two rare things at once. Each test is a bug that a review has found.
+//! Two rare things at once.
 
 use k8s_openapi::jiff::SignedDuration;
 use operator::membership::{Role, ServerId};

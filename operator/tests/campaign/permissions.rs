@@ -32,12 +32,21 @@ fn allowed(part: &str) -> Calls {
     pairs.collect()
 }
 
-/// Compares the role with all calls so far.
-pub fn check() {
+fn called_and_allowed() -> (Calls, Calls) {
     let called = calls().lock().unwrap().clone();
-    let allowed = &allowed("ensembles") | &allowed("nodes");
+    (called, &allowed("ensembles") | &allowed("nodes"))
+}
+
+/// Checks that the role allows all calls so far.
+pub fn check_all_allowed() {
+    let (called, allowed) = called_and_allowed();
     let refused: Vec<_> = called.difference(&allowed).collect();
     assert!(refused.is_empty(), "called, and not allowed: {refused:?}");
+}
+
+/// Checks that the role allows no more than the calls so far. Every scenario must have been played.
+pub fn check_all_needed() {
+    let (called, allowed) = called_and_allowed();
     // The watches are not part of a pass.
     let idle: Vec<_> = allowed
         .difference(&called)

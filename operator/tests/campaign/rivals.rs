@@ -111,13 +111,17 @@ fn two_operators_do_no_harm_and_call_what_the_role_allows() {
     let scenarios = all();
     let duels: Vec<(&Scenario, u64)> = scenarios
         .iter()
+        .step_by(depth::pick(13, 1))
         .flat_map(|scenario| (1..=rounds()).map(move |seed| (scenario, seed)))
         .collect();
     let tally = in_parallel("two operators", &duels, |(scenario, seed)| {
         run(duel(scenario, *seed))
     });
     tally.finish();
-    super::permissions::check();
+    super::permissions::check_all_allowed();
+    if depth::is_long() {
+        super::permissions::check_all_needed();
+    }
 }
 
 /// The number of rounds for each scenario; `CAMPAIGN_DUELS` overrides it.

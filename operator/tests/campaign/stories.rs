@@ -76,7 +76,7 @@ async fn play(scenario: &Scenario, watch: Watch, crashes: bool) -> Tally {
     tally
 }
 
-/// How the next operator's caches behave after a crash. A quick campaign tries some crash points, each with one
+/// How the next operator's caches behave after a crash. The campaign tries some crash points, each with one
 /// behaviour; `CAMPAIGN_CRASHES=all` tries each with all of them.
 fn watches(point: usize, before: u64) -> Vec<Watch> {
     let ways = [Watch::Fresh, Watch::Stale(before), Watch::Gappy];
@@ -171,13 +171,12 @@ fn voters_starts(sim: &Sim) -> BTreeMap<ServerId, u64> {
         .collect()
 }
 
-/// Plays a scenario with all its crash points.
-fn play_whole(scenario: &Scenario) -> Tally {
+/// Plays a scenario once. With `crashes`, also plays it from its crash points, and with incomplete caches.
+fn play_whole(scenario: &Scenario, crashes: bool) -> Tally {
     let begun = std::time::Instant::now();
     let tally = super::model::run(async {
-        let deep = depth::is_long() || std::env::var_os("CAMPAIGN_CRASHES").is_some();
-        let mut tally = play(scenario, Watch::Fresh, deep).await;
-        if deep {
+        let mut tally = play(scenario, Watch::Fresh, crashes).await;
+        if crashes {
             tally += play(scenario, Watch::Gappy, false).await;
         }
         tally
@@ -204,10 +203,14 @@ fn every_scenario_survives_a_crash_after_every_request() {
         .iter()
         .filter(|scenario| scenario.name.contains(&only))
         .collect();
-    in_parallel("scenarios", &scenarios, |scenario| play_whole(scenario)).finish();
+    // In a quick run, the operator crashes only in the first scenario.
+    let everywhere = depth::is_long() || std::env::var_os("CAMPAIGN_CRASHES").is_some();
+    let play = |it: &&Scenario| play_whole(it, everywhere || it.name == scenarios[0].name);
+    in_parallel("scenarios", &scenarios, play).finish();
+    super::permissions::check_all_allowed();
 }
 
-/// A quick campaign only crashes at every ninth request.
+/// Without `CAMPAIGN_CRASHES`, the operator crashes at every ninth request.
 const CRASHES_APART: usize = 9;
 /// More failures of the same scenario would reveal nothing new.
 const FAILURES_MAX: usize = 4;

@@ -24,7 +24,7 @@ pub(crate) struct Args {
         required_if_eq("systems", "before")
     )]
     pub(crate) before: Option<PathBuf>,
-    /// Add this etcd to the part `failover`; `e2e/cluster/build etcd` builds one
+    /// Add this etcd to the part `failover`; `.ci/packages etcd` fetches one
     #[arg(long, value_name = "PATH")]
     pub(crate) etcd: Option<PathBuf>,
     /// Number of rounds; the tables show the medians

@@ -1,0 +1,7 @@
+//! Checks the project's own rules. Each module has one kind of rule.
+
+mod house;
+mod protocol;
+mod sizes;
+mod unused;
+mod words;

@@ -1,4 +1,4 @@
-//! Checks `docs/reference/configuration.md` and the end of `docs/guide/monitoring.md` against the server's own tables. `UPDATE_EXPECT=1` rewrites them.
+//! Checks `docs/reference/configuration.md` and the end of `docs/reference/metrics.md` against the server's own tables. `UPDATE_EXPECT=1` rewrites them.
 
 use std::fmt::Write as _;
 
@@ -10,7 +10,7 @@ use zoo::keys::{FAMILIES, KEYS, Key, Support};
 #[test]
 fn the_table_of_metrics_is_fresh() {
     const HEADING: &str = "| metric of a server | type | meaning |\n|---|---|---|\n";
-    let file = expect_file!["../../docs/guide/monitoring.md"];
+    let file = expect_file!["../../docs/reference/metrics.md"];
     let old = file.data();
     let (before, _) = old.split_once(HEADING).expect("the table is there");
     let mut text = format!("{before}{HEADING}");
@@ -89,8 +89,7 @@ fn row(text: &mut String, first: &str, second: &str) {
 const INTRODUCTION: &str = "\
 # Configuration: every key of `zoo.cfg`
 
-Made from the server's own table (`node/zoo/src/keys.rs`) by a test; `UPDATE_EXPECT=1 cargo test -p node --test
-configuration` writes it anew.
+A test makes this page from `node/zoo/src/keys.rs`. `UPDATE_EXPECT=1 cargo test -p node is_fresh` writes it anew.
 
 `zoo.cfg` is a Java properties file: `=`, `:` or a blank between key and value, `#` before a comment. Each key may be
 written with or without `zookeeper.` before it, so what Apache takes as a Java system property stands in the file too.
@@ -99,7 +98,7 @@ a warning that names it, and the one that was probably meant.
 
 The membership is not in the tables: `server.N=host:2888:3888[:participant|:observer][;[address:]2181]`, `group.N=a:b:c`
 and `weight.N=n`, in `zoo.cfg` or in the file that `dynamicConfigFile` names. With `serve ZOO_CFG --home DIR` the server keeps
-it in `DIR/conf`, see [operations.md](../operations.md#servers-by-hand).
+it in `DIR/conf`, see [the server](server.md#read-only-zoocfg).
 ";
 
 const USED: &str = "\n## Used\n";

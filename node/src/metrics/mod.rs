@@ -1,5 +1,5 @@
 //! The server's metrics, and their forms as text. [`table`] has a line for each metric; `/metrics`, `mntr` and the table in
-//! docs/guide/monitoring.md are made from it.
+//! docs/reference/metrics.md are made from it.
 //!
 //! Metrics that Apache has, too, keep Apache's names and units. The names of all others begin with `zookeeper_node_`.
 

@@ -5,7 +5,7 @@
 //! lease relative to the arrival of that answer. The learner counts from when it sent the answer, which was no later.
 //!
 //! A confirmation is one ping interval old before the next is due, or two if the leader relays it from its quorum. Leases
-//! are dated ahead by that much, and sessions expire later to make up for it: see "Sessions" in docs/internals/architecture.md.
+//! are dated ahead by that much, and sessions expire later to make up for it: see "Sessions" in docs/internals/guarantees.md.
 
 use std::collections::VecDeque;
 

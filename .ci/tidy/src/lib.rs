@@ -4,6 +4,7 @@
 
 pub mod house;
 pub mod imports;
+pub mod markdown;
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -27,6 +28,18 @@ pub fn root() -> PathBuf {
 /// All handwritten files of the repository, sorted by path.
 #[must_use]
 pub fn sources() -> Vec<Source> {
+    read(|name, extension| name == "run" || WRITTEN.contains(&extension))
+}
+
+/// The [`sources`], and also scripts, templates, dashboards and workflows.
+#[must_use]
+pub fn texts() -> Vec<Source> {
+    let others = ["", "html", "json", "sh", "tpl", "yml"];
+    read(|_, extension| WRITTEN.contains(&extension) || others.contains(&extension))
+}
+
+/// Reads the files that are wanted by their name and extension.
+fn read(is_wanted: impl Fn(&str, &str) -> bool) -> Vec<Source> {
     let root = root();
     let mut sources = Vec::new();
     let mut folders = vec![root.clone()];
@@ -35,17 +48,17 @@ pub fn sources() -> Vec<Source> {
             let path = entry.unwrap().path();
             let name = path.file_name().unwrap().to_string_lossy().into_owned();
             if path.is_dir() {
-                let hidden = name.starts_with('.') && name != ".ci";
+                let hidden = name.starts_with('.') && name != ".ci" && name != ".github";
                 let made = ["golden", "target", "__pycache__"].contains(&name.as_str());
                 if !hidden && !made && !name.ends_with(".zke") {
                     folders.push(path);
                 }
                 continue;
             }
-            let written = ["rs", "toml", "md", "py", "yaml", "txt"];
-            let extension = path.extension().map(|e| e.to_string_lossy().into_owned());
-            if name == "run" || extension.is_some_and(|e| written.contains(&e.as_str())) {
-                let text = fs::read_to_string(&path).unwrap();
+            let extension = path.extension().unwrap_or_default().to_string_lossy();
+            if is_wanted(&name, &extension) {
+                // A file without an extension may be binary, such as an input for fuzzing.
+                let text = String::from_utf8_lossy(&fs::read(&path).unwrap()).into_owned();
                 let path = path.strip_prefix(&root).unwrap();
                 let path = path.to_string_lossy().into_owned();
                 sources.push(Source { path, text });
@@ -76,3 +89,5 @@ pub fn code(text: &str) -> impl Iterator<Item = (usize, &str)> {
 pub fn check(problems: &[String]) {
     assert!(problems.is_empty(), "\n{}\n", problems.join("\n"));
 }
+
+const WRITTEN: &[&str] = &["rs", "toml", "md", "py", "yaml", "txt"];

@@ -1,6 +1,7 @@
 //! Checks the project's own rules. Each module has one kind of rule.
 
 mod house;
+mod links;
 mod protocol;
 mod sizes;
 mod unused;

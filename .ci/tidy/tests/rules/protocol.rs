@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use tidy::markdown::anchor;
 use tidy::{Source, check, sources};
 
 /// Path of the description. In a citation, the section sign and a number follow it, or a range of two sections.
@@ -13,13 +14,8 @@ fn protocol_sections(text: &str) -> BTreeMap<&str, String> {
     let headings = text.lines().filter(|line| line.starts_with("##"));
     let titles = headings.map(|line| line.trim_start_matches('#').trim());
     let numbered = titles.filter(|title| title.starts_with(|c: char| c.is_ascii_digit()));
-    let section = |title: &'_ str| {
-        let kept = |c: &char| c.is_alphanumeric() || " -_".contains(*c);
-        let anchor: String = title.to_lowercase().chars().filter(kept).collect();
-        anchor.replace(' ', "-")
-    };
     numbered
-        .map(|title| (section_number(title), section(title)))
+        .map(|title| (section_number(title), anchor(title)))
         .collect()
 }
 

@@ -1,6 +1,9 @@
 //! Checks generated files that are kept in the repository.
 
+use std::fmt::Write as _;
 use std::path::Path;
+
+use serde_json::Value;
 
 #[test]
 fn the_crd_file_equals_what_the_types_give() {
@@ -23,3 +26,76 @@ fn every_example_manifest_is_valid() {
     }
     assert!(count > 0);
 }
+
+#[test]
+fn the_page_of_fields_is_fresh() {
+    const RULES: &str = "## Rules\n\n";
+    let crd: Value = serde_yaml::from_str(&operator::crd::crd_yaml()).unwrap();
+    let schema = &crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"];
+    let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/reference/manifest.md");
+    let old = std::fs::read_to_string(&file).unwrap();
+    let (introduction, _) = old.split_once(RULES).unwrap();
+    let mut text = format!("{introduction}{RULES}");
+    for level in [schema, &schema["properties"]["spec"]] {
+        for rule in level["x-kubernetes-validations"].as_array().unwrap() {
+            writeln!(text, "- {}", plain(&rule["message"])).unwrap();
+        }
+    }
+    for part in ["spec", "status"] {
+        writeln!(text, "\n## `{part}`\n").unwrap();
+        text.push_str("| field | type | default | meaning |\n|---|---|---|---|\n");
+        write_fields(&mut text, "", &schema["properties"][part]);
+    }
+    expect_test::expect_file![file].assert_eq(&text);
+}
+
+/// Writes a row for each field below `parent`. The fields of Kubernetes' own types have no description, and get no row.
+fn write_fields(text: &mut String, prefix: &str, parent: &Value) {
+    for (name, field) in parent["properties"].as_object().into_iter().flatten() {
+        let Some(meaning) = field["description"].as_str() else {
+            continue;
+        };
+        let meaning = meaning.replace('\n', " ").replace('|', "\\|");
+        let path = format!("{prefix}{name}");
+        let default = match &field["default"] {
+            Value::Null | Value::Object(_) => String::new(),
+            Value::String(text) if text.is_empty() => String::new(),
+            value => format!("`{}`", plain(value)),
+        };
+        let kind = type_of(field);
+        writeln!(text, "| `{path}` | {kind} | {default} | {meaning} |").unwrap();
+        if !FOLDED.contains(&path.as_str()) {
+            write_fields(text, &format!("{path}."), field);
+            write_fields(text, &format!("{path}[]."), &field["items"]);
+        }
+    }
+}
+
+fn type_of(field: &Value) -> String {
+    if let Some(choices) = field["enum"].as_array() {
+        let choices = choices.iter().filter_map(Value::as_str);
+        let choices: Vec<_> = choices.map(|it| format!("`{it}`")).collect();
+        return choices.join(", ");
+    }
+    match (field["minimum"].as_f64(), field["maximum"].as_f64()) {
+        (Some(least), Some(most)) => format!("{least} to {most}"),
+        _ => plain(&field["type"]),
+    }
+}
+
+/// A value as text, without the quotes of a string.
+fn plain(value: &Value) -> String {
+    value.as_str().map_or(value.to_string(), str::to_owned)
+}
+
+/// Fields whose parts get no rows, because another field or another page has the same.
+const FOLDED: &[&str] = &[
+    "observers.pod",
+    "observers.storage",
+    "voters.pod",
+    "voters.storage",
+    "services.observers",
+    "acceptedSpec",
+    "conditions",
+    "leaderChanges.undecided",
+];

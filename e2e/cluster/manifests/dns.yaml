@@ -23,9 +23,10 @@ apiVersion: v1
 kind: ConfigMap
 metadata: {name: coredns, namespace: kube-system}
 data:
-  # The name of a recreated pod leads to its new address within a second. Names outside the cluster fail at once.
+  # The name of a recreated pod leads to its new address within a second. Names outside the cluster fail at once. They need
+  # a block of their own, because CoreDNS runs `template` before `kubernetes`.
   Corefile: |
-    .:53 {
+    cluster.local:53 in-addr.arpa:53 ip6.arpa:53 {
         errors
         health :8080 {
             lameduck 1s
@@ -41,6 +42,8 @@ data:
             denial 1024 1
         }
         loadbalance
+    }
+    .:53 {
         template IN ANY . {
             rcode NXDOMAIN
         }

@@ -83,13 +83,14 @@ tests:
         eval_time: 40m
         exp_samples: []
 
+  # A sample at the very start of a range counts in Prometheus 2, but not in 3. So the deciding one lies at a half minute.
   - name: a rolling restart of many observers takes an hour, and then stands still
-    interval: 1m
+    interval: 30s
     input_series:
-      - {series: 'zookeeper_operator_lease_held{namespace="zk",job="zk/operator",pod="a"}', values: '1x100'}
-      - {series: 'zookeeper_operator_ensemble_observers{namespace="shop",ensemble="demo",state="wanted"}', values: '70x100'}
-      - {series: 'zookeeper_operator_ensemble_observers{namespace="shop",ensemble="demo",state="ready"}', values: '69x100'}
-      - {series: 'zookeeper_operator_steps_total{namespace="shop",ensemble="demo",kind="RestartMember",outcome="done"}', values: '1+1x59 60x40'}
+      - {series: 'zookeeper_operator_lease_held{namespace="zk",job="zk/operator",pod="a"}', values: '1x200'}
+      - {series: 'zookeeper_operator_ensemble_observers{namespace="shop",ensemble="demo",state="wanted"}', values: '70x200'}
+      - {series: 'zookeeper_operator_ensemble_observers{namespace="shop",ensemble="demo",state="ready"}', values: '69x200'}
+      - {series: 'zookeeper_operator_steps_total{namespace="shop",ensemble="demo",kind="RestartMember",outcome="done"}', values: '1+1x116 117x83'}
     promql_expr_test:
       - expr: *minutes
         eval_time: 100m

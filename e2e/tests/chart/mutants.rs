@@ -1,4 +1,4 @@
-//! Puts mistakes into the rules. Their unit tests must find each.
+//! Puts mistakes into the rules. Their unit tests must find each. A quick run tries only a share of the mistakes.
 
 use std::fs;
 use std::process::Command;
@@ -104,7 +104,7 @@ OperatorBlind | == 0 | == 1 | a right is missing
 #[test]
 fn the_unit_tests_find_mistakes_in_the_expressions() -> Result<()> {
     let lab = Lab::new()?;
-    for line in MISTAKES.trim().lines() {
+    for (index, line) in MISTAKES.trim().lines().enumerate() {
         let [rule, right, wrong, test] = line.split(" | ").collect::<Vec<_>>()[..] else {
             anyhow::bail!("{line:?} does not have four parts");
         };
@@ -112,6 +112,9 @@ fn the_unit_tests_find_mistakes_in_the_expressions() -> Result<()> {
             rule["expr"] = text(&rule["expr"]).replace(right, wrong).into();
         });
         let mutant = mutant.context(line)?;
+        if !is_tried(index) {
+            continue;
+        }
         let found = lab.finds(&mutant, |it| text(&it["name"]).contains(test));
         ensure!(found.context(line)?, "not found: {line}");
     }
@@ -121,10 +124,9 @@ fn the_unit_tests_find_mistakes_in_the_expressions() -> Result<()> {
 #[test]
 fn the_unit_tests_find_a_wrong_delay_or_threshold_in_every_alert() -> Result<()> {
     let lab = Lab::new()?;
-    for rule in rules(&lab.rules) {
-        let Some(name) = rule["alert"].as_str() else {
-            continue;
-        };
+    let alerts = rules(&lab.rules).filter(|rule| rule["alert"].is_string());
+    for (_, rule) in alerts.enumerate().filter(|(index, _)| is_tried(*index)) {
+        let name = text(&rule["alert"]);
         let delay = if rule["for"].is_null() { "3m" } else { "0m" };
         let mut changes = vec![("for", delay.to_owned())];
         if let Some((start, threshold)) = threshold(text(&rule["expr"])) {
@@ -138,6 +140,11 @@ fn the_unit_tests_find_a_wrong_delay_or_threshold_in_every_alert() -> Result<()>
         }
     }
     Ok(())
+}
+
+/// True if the mistake with this index is tried at the depth of this run.
+fn is_tried(index: usize) -> bool {
+    depth::is_long() || index.is_multiple_of(10)
 }
 
 /// All rules as one file, and all unit tests.

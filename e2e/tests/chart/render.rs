@@ -1,10 +1,9 @@
 //! Runs helm and promtool, and parses the objects that the chart renders.
 
 use std::path::{Path, PathBuf};
-use std::process::Command;
-use std::sync::Mutex;
+use std::process::{Command, Stdio};
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, bail};
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -22,34 +21,11 @@ pub(crate) fn chart() -> PathBuf {
     repository().join("charts/zookeeper-operator")
 }
 
-/// Path of helm or promtool. Builds the program if it is missing.
+/// Path of helm or promtool. Fetches the program if it is missing.
 pub(crate) fn tool(name: &str) -> Result<PathBuf> {
-    static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
-    let _guard = ONE_AT_A_TIME
-        .lock()
-        .unwrap_or_else(std::sync::PoisonError::into_inner);
-    let cache = match std::env::var_os("ZK_E2E_CACHE") {
-        Some(cache) => PathBuf::from(cache),
-        None => PathBuf::from(std::env::var_os("HOME").context("HOME is not set")?)
-            .join(".cache/zk-e2e-cluster"),
-    };
-    let path = cache.join("bin").join(name);
-    if !path.exists() {
-        let build = repository().join("e2e/cluster/build");
-        let status = Command::new(&build).arg(name).status().with_context(|| {
-            format!(
-                "{name} is missing: {} does not exist, and {} cannot be run",
-                path.display(),
-                build.display()
-            )
-        })?;
-        ensure!(
-            status.success(),
-            "{} {name} failed ({status})",
-            build.display()
-        );
-    }
-    Ok(path)
+    let mut packages = Command::new(repository().join(".ci/packages"));
+    let folder = output(packages.arg(name).stderr(Stdio::inherit()))?;
+    Ok(Path::new(folder.trim_end()).join(name))
 }
 
 /// Runs a program and returns its output. If it fails, the error contains the output.

@@ -92,7 +92,7 @@ impl Cluster {
             }
             (None, None) => {
                 say(
-                    "SKIPPED: no cluster. Set KUBECONFIG, or ZK_E2E_KUBERNETES=1 to create one here (needs root and Go)",
+                    "SKIPPED: no cluster. Set KUBECONFIG, or ZK_E2E_KUBERNETES=1 to create one here (needs root)",
                 );
                 return Ok(None);
             }
@@ -167,6 +167,30 @@ impl Cluster {
             run(Command::new(script("node")).args(tag), "")?;
         }
         Ok(other.to_owned())
+    }
+
+    /// The id of the user as which a pod's first container runs. Debian's containerd does not report it to the kubelet,
+    /// so on the project's own cluster it is read from the process.
+    pub fn user_of(&self, pod: &Value) -> Result<u64> {
+        let container = &pod["status"]["containerStatuses"][0];
+        if !self.own {
+            let user = container["user"]["linux"]["uid"].as_u64();
+            return user.with_context(|| format!("the cluster reports no user in {container}"));
+        }
+        let node = pod["spec"]["nodeName"]
+            .as_str()
+            .context("the pod has no node")?;
+        let id = container["containerID"]
+            .as_str()
+            .context("the pod has no container")?;
+        let id = id.trim_start_matches("containerd://");
+        let pid_file =
+            format!("/run/containerd/io.containerd.runtime.v2.task/k8s.io/{id}/init.pid");
+        let ask = format!("ps -o uid= -p $(cat {pid_file})");
+        let exec = ["exec", node.trim_start_matches('n'), "sh", "-c", &ask];
+        Ok(run(Command::new(script("node")).args(exec), "")?
+            .trim()
+            .parse()?)
     }
 
     /// Runs kubectl and returns its output.
@@ -255,7 +279,7 @@ fn unanswered(error: &anyhow::Error) -> bool {
     signs.iter().any(|sign| text.contains(sign))
 }
 
-/// The folder in which `e2e/cluster/build` puts kubectl and helm, in the versions that match the cluster.
+/// The folder in which `.ci/packages` puts kubectl and helm, in the versions that match the cluster.
 fn tools_dir() -> PathBuf {
     let cache = std::env::var_os("ZK_E2E_CACHE").map_or_else(
         || {

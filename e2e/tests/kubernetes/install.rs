@@ -99,8 +99,8 @@ fn check_objects(ensemble: &Ensemble<'_>) -> Result<()> {
 fn runs_as_nobody_special(namespace: &Namespace<'_>) -> Result<()> {
     for pod in namespace.list("pods", "zookeeper.ensemble.dev/ensemble=demo")? {
         let name = pod["metadata"]["name"].as_str().unwrap_or_default();
-        let user = &pod["status"]["containerStatuses"][0]["user"]["linux"];
-        ensure!(user["uid"] == 1000, "{name} runs as user {user}");
+        let user = namespace.cluster.user_of(&pod)?;
+        ensure!(user == 1000, "{name} runs as user {user}");
         ensure!(
             pod["spec"]["automountServiceAccountToken"] == false,
             "{name} has a service account token"

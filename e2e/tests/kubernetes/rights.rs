@@ -162,8 +162,8 @@ fn the_operators_rights_are_those_that_the_code_asks_for() -> Result<()> {
         at_home.values().map(BTreeSet::len).sum::<usize>()
     ));
     for pod in &pods {
-        let user = &pod["status"]["containerStatuses"][0]["user"]["linux"]["uid"];
-        ensure!(*user == 1000, "{NAME} runs as user {user}");
+        let user = stage.operator.cluster.user_of(pod)?;
+        ensure!(user == 1000, "{NAME} runs as user {user}");
     }
     stage.passed()
 }

@@ -70,7 +70,24 @@ fn a_pod_keeps_its_volume_and_is_found_by_name_before_it_is_ready() -> Result<()
         page.ends_with("served\n"),
         "the forwarded port answered {page:?}"
     );
+    if cluster.is_own() {
+        volume_grows_and_goes(&namespace)?;
+    }
     namespace.passed()
+}
+
+/// Checks the project's own provisioner. The storage of other clusters may be unable to grow, or may keep its volumes.
+fn volume_grows_and_goes(namespace: &Namespace<'_>) -> Result<()> {
+    let (cluster, max_wait) = (namespace.cluster, Duration::from_secs(60));
+    namespace.apply(&CLAIM.replace("16Mi", "32Mi"))?;
+    let volume = namespace.wait("a grown claim", ["pvc", "data"], max_wait, |claim| {
+        let volume = claim["spec"]["volumeName"].as_str()?.to_owned();
+        (claim["status"]["capacity"]["storage"] == "32Mi").then_some(volume)
+    })?;
+    namespace.kubectl(&["delete", "pod/peer-1", "pvc/data"])?;
+    cluster.wait("the volume to be deleted", max_wait, || {
+        Ok(cluster.get(&["pv", &volume])?.is_none().then_some(()))
+    })
 }
 
 /// Fetches a page from outside the cluster, through a forwarded port.

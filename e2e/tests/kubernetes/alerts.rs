@@ -29,7 +29,7 @@ fn counted(stage: &Stage) -> Result<(f64, f64)> {
 #[test]
 fn a_killed_leader_is_counted_once_and_a_rolling_restart_never() -> Result<()> {
     let title = "leader changes after a kill and after a rolling restart";
-    let Some(stage) = Stage::set(title, "alerts")? else {
+    let Some(stage) = Stage::set_for_all(title, "alerts")? else {
         return Ok(());
     };
     let Some(faults) = stage.operator.cluster.faults() else {

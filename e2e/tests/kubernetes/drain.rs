@@ -13,7 +13,7 @@ use crate::{AT_REST, Stage};
 
 #[test]
 fn evictions_are_refused_when_they_would_cost_the_quorum() -> Result<()> {
-    let Some(stage) = Stage::set("evictions through the API", "evict")? else {
+    let Some(stage) = Stage::set_for_all("evictions through the API", "evict")? else {
         return Ok(());
     };
     let ensemble = stage.ensemble(3, 1)?;
@@ -86,7 +86,7 @@ fn evict(ensemble: &Ensemble<'_>, id: u32) -> Result<()> {
 
 #[test]
 fn every_node_is_drained_in_turn() -> Result<()> {
-    let Some(stage) = Stage::set("kubectl drain of every node in turn", "drain")? else {
+    let Some(stage) = Stage::set_for_all("kubectl drain of every node in turn", "drain")? else {
         return Ok(());
     };
     let cluster = stage.operator.cluster;

@@ -132,7 +132,11 @@ fn break_things(faults: Faults, namespace: &Namespace<'_>, load: &Load<'_>) -> R
 
 #[test]
 fn a_load_in_a_pod_outlives_every_fault_of_three_servers_by_hand() -> Result<()> {
-    let _alone = crate::alone("three servers without an operator, under load");
+    let title = "three servers without an operator, under load";
+    if crate::skips_long(title) {
+        return Ok(());
+    }
+    let _alone = crate::alone(title);
     let Some(cluster) = Cluster::find()? else {
         return Ok(());
     };

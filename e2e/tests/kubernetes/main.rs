@@ -2,7 +2,7 @@
 //! either, the tests are skipped and say so.
 //!
 //!     ZK_E2E_KUBERNETES=1   cargo test -p e2e --test kubernetes     short tests
-//!     ZK_E2E_KUBERNETES=all cargo test -p e2e --test kubernetes     all tests
+//!     ZK_E2E_KUBERNETES=all cargo test -p e2e --test kubernetes     all tests; `ZK_TEST_DEPTH=long` also turns `1` into `all`
 //!
 //! The operator is installed once, by its chart, and has only the permissions that the chart grants. At the end, each test
 //! searches the operator's log for refused requests. Each test has its own namespace, which enforces the restricted Pod
@@ -54,9 +54,16 @@ fn alone(name: &str) -> MutexGuard<'static, ()> {
     guard
 }
 
-/// True if the tests that take too long for every build are to run as well.
-fn all() -> bool {
-    std::env::var("ZK_E2E_KUBERNETES").is_ok_and(|value| value == "all")
+/// True if a test that takes too long for every build is to be left out. Prints that it is.
+fn skips_long(title: &str) -> bool {
+    let all =
+        depth::is_long() || std::env::var("ZK_E2E_KUBERNETES").is_ok_and(|value| value == "all");
+    if !all {
+        say(format!(
+            "=== {title}\n    SKIPPED: set ZK_E2E_KUBERNETES=all to run it"
+        ));
+    }
+    !all
 }
 
 /// The environment of a test: the operator, and a namespace for this test only.
@@ -87,10 +94,7 @@ impl Stage {
 
     /// Does the same for a test that takes too long for every build. Returns `None` if only short tests are to run.
     fn set_for_all(title: &str, namespace: &str) -> Result<Option<Self>> {
-        if !all() {
-            say(format!(
-                "=== {title}\n    SKIPPED: set ZK_E2E_KUBERNETES=all to run it"
-            ));
+        if skips_long(title) {
             return Ok(None);
         }
         Self::set(title, namespace)

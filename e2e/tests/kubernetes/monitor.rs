@@ -24,7 +24,7 @@ spec:
 
 #[test]
 fn a_pod_monitor_comes_and_goes_with_the_spec_and_restarts_nobody() -> Result<()> {
-    let Some(stage) = Stage::set("an ensemble's own PodMonitor", "monitor")? else {
+    let Some(stage) = Stage::set_for_all("an ensemble's own PodMonitor", "monitor")? else {
         return Ok(());
     };
     let (cluster, namespace) = (stage.operator.cluster, stage.namespace());

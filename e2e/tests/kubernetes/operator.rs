@@ -31,7 +31,7 @@ fn begin_to_roll(ensemble: &Ensemble<'_>, when: &str) -> Result<()> {
 #[test]
 fn another_replica_takes_over_in_the_midst_of_a_rolling_restart() -> Result<()> {
     let title = "the operator is killed during a rolling restart";
-    let Some(stage) = Stage::set(title, "operator")? else {
+    let Some(stage) = Stage::set_for_all(title, "operator")? else {
         return Ok(());
     };
     let operator = stage.operator;

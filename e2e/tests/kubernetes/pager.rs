@@ -15,13 +15,34 @@ use e2e::prometheus::{NO_LEADER, PAGE_WITHIN, Stack, UNPLANNED};
 use e2e::report::say;
 use serde_json::{Value, json};
 
+use crate::served::{LOST_LEADER, Served};
 use crate::{AT_REST, Stage, drain};
+
+#[test]
+fn a_killed_leader_pages_and_loses_no_write() -> Result<()> {
+    let Some(stage) = Stage::set("a killed leader pages", "page")? else {
+        return Ok(());
+    };
+    with_pager(stage, |stage, stack, faults| {
+        let shop = create_scraped(stage, stack, "shop")?;
+        let mut served = Served::start(stage, &shop)?;
+        served.through("kill -9 of the leader", LOST_LEADER, || {
+            kill_leader(stack, faults, &shop, "crash, according to the operator")
+        })?;
+        served.end()
+    })
+}
 
 #[test]
 fn failures_page_once_and_restarts_upgrades_and_drains_never() -> Result<()> {
     let Some(stage) = Stage::set_for_all("pages from a real cluster", "pager")? else {
         return Ok(());
     };
+    with_pager(stage, play)
+}
+
+/// Runs `story` while Prometheus scrapes the stage's pods, and ends the test.
+fn with_pager(stage: Stage, story: fn(&Stage, &Stack, Faults) -> Result<()>) -> Result<()> {
     let Some(faults) = stage.operator.cluster.faults() else {
         return stage.passed();
     };
@@ -44,7 +65,7 @@ fn failures_page_once_and_restarts_upgrades_and_drains_never() -> Result<()> {
             }
             Ok(())
         });
-        let played = play(&stage, &stack, faults);
+        let played = story(&stage, &stack, faults);
         is_over.store(true, Ordering::Relaxed);
         played.and(discovery.join().expect("discovery does not panic"))
     });
@@ -55,15 +76,18 @@ fn failures_page_once_and_restarts_upgrades_and_drains_never() -> Result<()> {
     stage.passed()
 }
 
+/// Creates three voters, and waits until Prometheus knows them.
+fn create_scraped<'a>(stage: &'a Stage, stack: &Stack, name: &str) -> Result<Ensemble<'a>> {
+    let ensemble = Ensemble::create(stage.namespace(), name, &Wanted::new(3, 0))?;
+    ensemble.wait_at_rest(AT_REST)?;
+    stack.wait_data(&format!(
+        "count(zookeeper_node_epoch{{ensemble='{name}'}}) == 3"
+    ))?;
+    Ok(ensemble)
+}
+
 fn play(stage: &Stage, stack: &Stack, faults: Faults) -> Result<()> {
-    let create = |name| -> Result<Ensemble<'_>> {
-        let ensemble = Ensemble::create(stage.namespace(), name, &Wanted::new(3, 0))?;
-        ensemble.wait_at_rest(AT_REST)?;
-        stack.wait_data(&format!(
-            "count(zookeeper_node_epoch{{ensemble='{name}'}}) == 3"
-        ))?;
-        Ok(ensemble)
-    };
+    let create = |name| create_scraped(stage, stack, name);
     let shop = create("shop")?;
     change_as_planned(stage, stack, &shop)?;
     let till = create("till")?;
@@ -143,13 +167,7 @@ fn fail(
     for pod in &stalled {
         faults.stall(namespace, pod, CONTAINER)?;
     }
-    let (old, killed_at) = (leader(shop)?, Instant::now());
-    faults.kill(namespace, &shop.pod(old), CONTAINER)?;
-    let page = stack.wait_page(&shop.name, UNPLANNED, "firing")?;
-    let took = page.at.saturating_duration_since(killed_at);
-    say(format!("paged after {took:.1?}: {}", page.text));
-    let names_old = page.text.contains(&format!("Member {old} was the leader"));
-    ensure!(took < PAGE_WITHIN && names_old && page.text.contains(cause));
+    kill_leader(stack, faults, shop, cause)?;
 
     let page = stack.wait_page(&till.name, NO_LEADER, "firing")?;
     say(format!("paged: {}", page.text));
@@ -164,6 +182,18 @@ fn fail(
     say("resolved after the repair");
     let pages = stack.pages(&shop.name);
     ensure!(pages.len() == 1, "{pages:#?}");
+    Ok(())
+}
+
+/// Kills the leader, and checks that a page names it and the cause in time.
+fn kill_leader(stack: &Stack, faults: Faults, ensemble: &Ensemble<'_>, cause: &str) -> Result<()> {
+    let (old, killed_at) = (leader(ensemble)?, Instant::now());
+    faults.kill(&ensemble.namespace.name, &ensemble.pod(old), CONTAINER)?;
+    let page = stack.wait_page(&ensemble.name, UNPLANNED, "firing")?;
+    let took = page.at.saturating_duration_since(killed_at);
+    say(format!("paged after {took:.1?}: {}", page.text));
+    let names_old = page.text.contains(&format!("Member {old} was the leader"));
+    ensure!(took < PAGE_WITHIN && names_old && page.text.contains(cause));
     Ok(())
 }
 

@@ -17,7 +17,7 @@ const SESSION: Duration = Duration::from_secs(40);
 
 #[test]
 fn a_member_without_a_free_connection_stays_alive_and_ready() -> Result<()> {
-    let Some(stage) = Stage::set("clients use up all connections", "probes")? else {
+    let Some(stage) = Stage::set_for_all("clients use up all connections", "probes")? else {
         return Ok(());
     };
     let ensemble = stage.ensemble_as(&Wanted {

@@ -17,7 +17,7 @@ const PATIENCE: Duration = Duration::from_secs(30);
 
 #[test]
 fn a_namespace_that_may_not_be_watched_is_reported_and_stops_no_other() -> Result<()> {
-    let Some(stage) = Stage::set("a namespace that may not be watched", "watched")? else {
+    let Some(stage) = Stage::set_for_all("a namespace that may not be watched", "watched")? else {
         return Ok(());
     };
     let open = stage.namespace();
@@ -52,7 +52,7 @@ fn a_namespace_that_may_not_be_watched_is_reported_and_stops_no_other() -> Resul
 
 #[test]
 fn a_release_with_a_long_name_and_labels_of_its_own_passes_helm_test() -> Result<()> {
-    let Some(stage) = Stage::set("a long release name, and helm test", "release")? else {
+    let Some(stage) = Stage::set_for_all("a long release name, and helm test", "release")? else {
         return Ok(());
     };
     let release = Release::install(&stage, r"commonLabels.app\.kubernetes\.io/part-of=shop")?;

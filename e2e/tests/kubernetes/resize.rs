@@ -17,7 +17,7 @@ const GAP_MAX: Duration = Duration::from_secs(5);
 #[test]
 fn voters_and_observers_come_and_go_under_load() -> Result<()> {
     let title = "1-3-5-3-1-3 voters and 0-4-2 observers under load";
-    let Some(stage) = Stage::set(title, "resize")? else {
+    let Some(stage) = Stage::set_for_all(title, "resize")? else {
         return Ok(());
     };
     let ensemble = stage.ensemble(1, 0)?;

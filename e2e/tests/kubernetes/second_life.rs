@@ -13,7 +13,7 @@ use crate::{AT_REST, Stage};
 #[test]
 fn an_ensemble_that_is_deleted_and_applied_again_has_its_data_and_its_votes() -> Result<()> {
     let title = "1-3-5 voters, deleted and applied again";
-    let Some(stage) = Stage::set(title, "second-life")? else {
+    let Some(stage) = Stage::set_for_all(title, "second-life")? else {
         return Ok(());
     };
     let ensemble = stage.ensemble(1, 0)?;

@@ -50,7 +50,7 @@ fn a_wrong_spec_costs_a_running_ensemble_one_member_and_the_right_one_gives_it_b
 {
     let title =
         "a wrong image, impossible resources and an unsupported setting on a running ensemble";
-    let Some(stage) = Stage::set(title, "spec-running")? else {
+    let Some(stage) = Stage::set_for_all(title, "spec-running")? else {
         return Ok(());
     };
     let ensemble = stage.ensemble(3, 0)?;
@@ -140,7 +140,7 @@ fn refuse_setting(stage: &Stage, ensemble: &Ensemble<'_>) -> Result<()> {
 #[test]
 fn an_ensemble_that_was_made_with_a_wrong_spec_comes_up_with_the_right_one() -> Result<()> {
     let title = "new ensembles with a wrong image and with impossible resources";
-    let Some(stage) = Stage::set(title, "spec-new")? else {
+    let Some(stage) = Stage::set_for_all(title, "spec-new")? else {
         return Ok(());
     };
     for (place, case) in wrongs().iter().enumerate() {

@@ -23,7 +23,7 @@ fn a_follower_of(ensemble: &Ensemble<'_>) -> Result<u32> {
 #[test]
 fn deleted_pods_killed_processes_and_deleted_volumes() -> Result<()> {
     let title = "deleted pods, kill -9, deleted volumes";
-    let Some(stage) = Stage::set(title, "trouble")? else {
+    let Some(stage) = Stage::set_for_all(title, "trouble")? else {
         return Ok(());
     };
     let namespace = stage.namespace();

@@ -4,6 +4,16 @@
 //! `Terminal::run` or `Terminal::start`. Blocks for Kubernetes run if there is a cluster, as in `tests/kubernetes`.
 
 mod page;
+mod stage;
 mod terminal;
+mod znodes;
 
+mod backup;
+mod kubernetes;
+mod local;
+mod monitoring;
 mod readme;
+mod tls;
+mod troubleshooting;
+mod upgrade;
+mod without_kubernetes;

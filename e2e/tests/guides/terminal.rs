@@ -63,7 +63,12 @@ impl Terminal {
 
     /// A terminal with our programs and kazoo's Python on `PATH`. The usual ports become free ones.
     pub(crate) fn with_programs() -> Result<Self> {
-        let mut bash = Command::new("bash");
+        Self::with_programs_in(Command::new("bash"))
+    }
+
+    /// The same for a `bash` that brings its environment.
+    pub(crate) fn with_programs_in(mut bash: Command) -> Result<Self> {
+        need_tools()?;
         bash.env("NODE", tools::node()?)
             .env("OPERATOR", tools::operator()?)
             .env("PYTHON", tools::python()?);
@@ -104,6 +109,18 @@ impl Terminal {
     pub(crate) fn save(&mut self, words: &str, file: &str) -> Result<()> {
         let block = self.advance(words)?;
         Ok(fs::write(self.path(file), self.fill_in(&block))?)
+    }
+
+    /// Adds the fields of a block that begins with `spec:` to `demo.yaml`.
+    pub(crate) fn add_to_spec(&mut self, words: &str) -> Result<()> {
+        self.save(words, "spec.yaml")?;
+        self.shell("tail -n +2 spec.yaml >> demo.yaml").map(drop)
+    }
+
+    /// Runs the block that contains `words` with Python.
+    pub(crate) fn python(&mut self, words: &str) -> Result<String> {
+        self.save(words, "example.py")?;
+        self.shell("python3 example.py")
     }
 
     /// Runs commands that are not on the page, and returns their output.
@@ -213,6 +230,16 @@ pub(crate) fn shows(output: &str, wanted: &[&str]) -> Result<()> {
         ensure!(output.contains(words), "{words:?} is missing in:\n{output}");
     }
     Ok(())
+}
+
+/// Installs the common programs that the guides use. Debian allows one installation at a time.
+fn need_tools() -> Result<()> {
+    static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
+    let _guard = ONE_AT_A_TIME.lock().unwrap_or_else(PoisonError::into_inner);
+    tools::need("curl", "curl")?;
+    tools::need("jq", "jq")?;
+    tools::need("nc", "netcat-openbsd")?;
+    tools::need("pgrep", "procps")
 }
 
 /// The common digits of ten free ports that differ only in the last one.

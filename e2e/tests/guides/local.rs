@@ -3,7 +3,7 @@
 use anyhow::{Result, ensure};
 use e2e::servers::srvr;
 
-use crate::readme::{next_epoch, serving};
+use crate::readme::{next_epoch, serving, wait_status};
 use crate::terminal::{Terminal, shows};
 use crate::znodes;
 
@@ -48,5 +48,8 @@ pub(crate) fn with_manifest() -> Result<Terminal> {
 pub(crate) fn start(terminal: &mut Terminal) -> Result<()> {
     terminal.open(PAGE)?;
     terminal.start("--base-port")?;
-    serving(terminal, 3, 2).map(drop)
+    wait_status(terminal, "five members", |it| {
+        it["readyVoters"] == 3 && it["readyObservers"] == 2
+    })
+    .map(drop)
 }

@@ -144,7 +144,7 @@ impl Terminal {
 
     /// Repeats a command until it succeeds.
     pub(crate) fn until(&mut self, command: &str) -> Result<()> {
-        self.shell(&format!("until {command}; do sleep 0.1; done"))
+        self.shell(&format!("until {command}; do sleep 0.3; done"))
             .map(drop)
     }
 

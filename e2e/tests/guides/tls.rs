@@ -2,6 +2,7 @@
 
 use anyhow::{Result, ensure};
 use e2e::kube::forward::Forward;
+use e2e::servers::srvr;
 
 use crate::local;
 use crate::stage::{CHANGE, Stage};
@@ -17,6 +18,7 @@ fn one_line_gives_a_local_ensemble_tls() -> Result<()> {
     local::start(&mut terminal)?;
     terminal.open(PAGE)?;
     shows(&terminal.python("KazooClient")?, &["['zookeeper']"])?;
+    ensure!(srvr(terminal.address(2181)).is_none());
     terminal.passed()
 }
 

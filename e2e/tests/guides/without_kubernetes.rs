@@ -88,5 +88,5 @@ fn leader_last(terminal: &Terminal) -> [u16; 3] {
     ids
 }
 
-const APACHE: &str = "java -cp 'JARS' -Dzookeeper.db.autocreate=false -Dzookeeper.admin.enableServer=false \
+const APACHE: &str = "java -cp 'JARS' -Dzookeeper.admin.enableServer=false \
     org.apache.zookeeper.server.quorum.QuorumPeerMain zoo$id.cfg 2>> $id.log & echo $! > $id.pid";

@@ -13,6 +13,7 @@ mod launch;
 mod manifest;
 mod ports;
 mod process;
+mod server;
 mod web;
 
 use std::net::SocketAddr;
@@ -44,7 +45,7 @@ pub struct Options {
     pub dir: Option<PathBuf>,
     /// The client port of member N is this plus N.
     pub base_port: Option<u16>,
-    /// The server's program. By default the one beside this program.
+    /// The server's program. By default the one beside this program, or else the one on `PATH`.
     pub node_binary: Option<PathBuf>,
     /// Where to serve the page and `/metrics`. By default a free port of 127.0.0.1.
     pub http: Option<SocketAddr>,
@@ -210,20 +211,12 @@ fn tell(console: &mut Console, trouble: &mut Option<String>, words: String) {
 /// Finds the server's program.
 fn node_binary(given: Option<&Path>) -> Result<PathBuf, StartError> {
     let found = match given {
-        Some(path) => path.to_owned(),
-        None => {
-            let own =
-                std::env::current_exe().map_err(BackendError::io("the path of this program"))?;
-            own.with_file_name("zookeeper-node")
-        }
+        Some(path) => server::named(path),
+        None => server::Places::of_this_process()
+            .map_err(BackendError::io("the path of this program"))?
+            .search(),
     };
-    std::path::absolute(&found)
-        .ok()
-        .filter(|path| path.is_file())
-        .ok_or_else(|| {
-            let cure = "build it (cargo build --bin zookeeper-node) or name it with --node-binary";
-            StartError::Usage(vec![format!("no server at {}: {cure}", found.display())])
-        })
+    found.map_err(|problem| StartError::Usage(vec![problem]))
 }
 
 struct Signals {

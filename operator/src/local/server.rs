@@ -1,0 +1,117 @@
+//! Finds the server's program.
+
+use std::ffi::{OsStr, OsString};
+use std::path::{Path, PathBuf};
+
+use rustix::fs::{Access, access};
+
+/// The places in which the server is looked for, in this order.
+pub(super) struct Places {
+    /// This program's file, after all symbolic links. The server beside it is most likely of the same release.
+    own: PathBuf,
+    /// This program as it was called, which may be a symbolic link.
+    called: PathBuf,
+    /// The value of `PATH`.
+    path: OsString,
+}
+
+impl Places {
+    pub(super) fn of_this_process() -> std::io::Result<Self> {
+        Ok(Self {
+            own: std::env::current_exe()?,
+            called: std::env::args_os().next().unwrap_or_default().into(),
+            path: std::env::var_os("PATH").unwrap_or_default(),
+        })
+    }
+
+    /// Returns the first server that can be run, or says what to do.
+    pub(super) fn search(&self) -> Result<PathBuf, String> {
+        [&self.own, &self.called]
+            .into_iter()
+            .filter_map(|program| program.parent().map(Path::to_owned))
+            .chain(std::env::split_paths(&self.path))
+            // A call by the bare name, or an empty PATH, must not run a program from the current folder.
+            .filter(|folder| folder != OsStr::new(""))
+            .find_map(|folder| runnable(&folder.join(NAME)))
+            .ok_or_else(|| {
+                format!(
+                    "no server at {} or on PATH: copy {NAME} there from the release archive, \
+                     install it from a clone (cargo install --locked --path node), or name it with --node-binary",
+                    self.own.with_file_name(NAME).display()
+                )
+            })
+    }
+}
+
+/// Checks the server that `--node-binary` names.
+pub(super) fn named(path: &Path) -> Result<PathBuf, String> {
+    runnable(path).ok_or_else(|| {
+        let cure = "--node-binary must name an executable file";
+        format!("no server at {}: {cure}", path.display())
+    })
+}
+
+/// The path of an executable file. It is absolute, because each member runs in its own folder.
+fn runnable(path: &Path) -> Option<PathBuf> {
+    let path = std::path::absolute(path).ok()?;
+    (path.is_file() && access(&path, Access::EXEC_OK).is_ok()).then_some(path)
+}
+
+const NAME: &str = "zookeeper-node";
+
+#[cfg(test)]
+mod tests {
+    use std::fs::{self, Permissions};
+    use std::os::unix::fs::PermissionsExt as _;
+
+    use super::*;
+
+    fn places(root: &Path) -> Places {
+        Places {
+            own: root.join("own/zookeeper-operator"),
+            called: root.join("link/zookeeper-operator"),
+            path: std::env::join_paths([root.join("first"), root.join("second")]).unwrap(),
+        }
+    }
+
+    fn server(root: &Path, folder: &str, mode: u32) -> PathBuf {
+        let file = root.join(folder).join(NAME);
+        fs::create_dir(root.join(folder)).unwrap();
+        fs::write(&file, "").unwrap();
+        fs::set_permissions(&file, Permissions::from_mode(mode)).unwrap();
+        file
+    }
+
+    #[test]
+    fn beside_the_program_comes_first_then_beside_its_link_then_path() {
+        let root = tempfile::tempdir().unwrap();
+        for folder in ["second", "first", "link", "own"] {
+            let better = server(root.path(), folder, 0o755);
+            assert_eq!(places(root.path()).search(), Ok(better));
+        }
+    }
+
+    #[test]
+    fn folders_and_files_that_cannot_be_run_are_no_servers() {
+        let root = tempfile::tempdir().unwrap();
+        let plain = server(root.path(), "own", 0o644);
+        fs::create_dir_all(root.path().join("first").join(NAME)).unwrap();
+        let good = server(root.path(), "second", 0o755);
+        assert!(named(&plain).unwrap_err().contains("an executable file"));
+        assert_eq!(named(&good), Ok(good.clone()));
+        assert_eq!(places(root.path()).search(), Ok(good));
+    }
+
+    #[test]
+    fn without_a_server_the_error_names_the_places_and_the_cures() {
+        let root = tempfile::tempdir().unwrap();
+        let said = places(root.path()).search().unwrap_err();
+        for words in [
+            "own/zookeeper-node or on PATH",
+            "cargo install",
+            "--node-binary",
+        ] {
+            assert!(said.contains(words), "{said}");
+        }
+    }
+}

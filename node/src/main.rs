@@ -5,7 +5,8 @@ use std::os::unix::process::CommandExt;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-use clap::{Parser, Subcommand};
+use clap::{CommandFactory as _, Parser, Subcommand};
+use clap_complete::Shell;
 use node::config::ConfigError;
 use node::probe::{self, Question};
 use node::serve::Call;
@@ -16,6 +17,7 @@ use tracing_subscriber::EnvFilter;
 
 /// A server allocates many small objects that live briefly. In the benchmark of `create`, the system's allocator took clearly
 /// more CPU time. A thread of its own gives free memory back to the system, which can take longer than a turn of the driver may.
+/// Its settings are in `jemalloc.c`.
 #[global_allocator]
 static ALLOCATOR: Jemalloc = Jemalloc;
 
@@ -64,6 +66,12 @@ enum Command {
         #[arg(value_name = "ADDRESS", default_value = CLIENT_PORT, value_parser = address)]
         address: String,
     },
+    /// Print the script that completes this program's commands in a shell.
+    #[command(after_help = "Example, for ~/.bashrc:\n  source <(zookeeper-node completions bash)")]
+    Completions {
+        /// The shell.
+        shell: Shell,
+    },
 }
 
 fn main() -> ExitCode {
@@ -71,6 +79,7 @@ fn main() -> ExitCode {
         Command::Serve { zoo_cfg, home, id } => serve(Call { zoo_cfg, home, id }),
         Command::Ready { address } => probe(Question::Ready, &address),
         Command::Alive { address } => probe(Question::Alive, &address),
+        Command::Completions { shell } => completions(shell),
     }
 }
 
@@ -139,6 +148,17 @@ fn probe(question: Question, address: &str) -> ExitCode {
             eprintln!("zookeeper-node: {why}");
             ExitCode::FAILURE
         }
+    }
+}
+
+fn completions(shell: Shell) -> ExitCode {
+    // The generator would panic on a closed pipe.
+    let mut script = Vec::new();
+    let name = env!("CARGO_BIN_NAME");
+    clap_complete::generate(shell, &mut Arguments::command(), name, &mut script);
+    match std::io::stdout().write_all(&script) {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(_) => ExitCode::FAILURE,
     }
 }
 

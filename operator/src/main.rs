@@ -6,7 +6,8 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use clap::{Args, Parser, Subcommand, ValueEnum};
+use clap::{Args, CommandFactory as _, Parser, Subcommand, ValueEnum};
+use clap_complete::Shell;
 use operator::check;
 use operator::kubernetes::Settings;
 use operator::kubernetes::context::Crash;
@@ -40,7 +41,7 @@ enum Command {
         /// Client port of member N is P+N [default: free ports, which stay the same from run to run].
         #[arg(long, value_name = "P", value_parser = clap::value_parser!(u16).range(1..=BASE_PORT_MAX))]
         base_port: Option<u16>,
-        /// The server's program [default: zookeeper-node beside this program].
+        /// The server's program [default: zookeeper-node beside this program, or else on PATH].
         #[arg(long, value_name = "PATH")]
         node_binary: Option<PathBuf>,
         /// Address for the page and /metrics [default: a free port of 127.0.0.1, which stays the same from run to run].
@@ -63,6 +64,14 @@ enum Command {
         /// The manifest to start from [default: no ensemble yet].
         #[arg(long, value_name = "OLD")]
         from: Option<PathBuf>,
+    },
+    /// Print the script that completes this program's commands in a shell.
+    #[command(
+        after_help = "Example, for ~/.bashrc:\n  source <(zookeeper-operator completions bash)"
+    )]
+    Completions {
+        /// The shell.
+        shell: Shell,
     },
     /// Test a cluster's operator: create an ensemble of one server, write and read a znode, remove the ensemble.
     ///
@@ -197,6 +206,7 @@ fn main() -> ExitCode {
             Ok(steps) => print(&steps),
             Err(problems) => wrong(&problems),
         },
+        Command::Completions { shell } => print(&completions(shell)),
         Command::Check {
             namespace,
             name,
@@ -300,6 +310,18 @@ fn run_kubernetes(call: RunCall) -> ExitCode {
             ExitCode::FAILURE
         }
     }
+}
+
+/// The script for a shell. The generator would offer hidden commands too, so it gets only the others.
+fn completions(shell: Shell) -> String {
+    let name = env!("CARGO_BIN_NAME");
+    let all = Call::command();
+    let mut visible = clap::Command::new(name)
+        .version(env!("CARGO_PKG_VERSION"))
+        .subcommands(all.get_subcommands().filter(|it| !it.is_hide_set()));
+    let mut script = Vec::new();
+    clap_complete::generate(shell, &mut visible, name, &mut script);
+    String::from_utf8(script).expect("the script is made of strings")
 }
 
 /// Starts logging. RUST_LOG sets the level, for example `RUST_LOG=operator=debug`.

@@ -9,6 +9,7 @@ mod terminal;
 mod znodes;
 
 mod backup;
+mod install;
 mod kubernetes;
 mod local;
 mod monitoring;

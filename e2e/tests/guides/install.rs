@@ -1,0 +1,238 @@
+//! Installs from a clone and from a release, in an empty folder outside the checkout.
+//!
+//! The release is the folder `ZK_RELEASE`, given by its absolute path. Without that, it is made from the programs of the
+//! tests' images.
+
+use std::collections::BTreeSet;
+use std::env::consts::ARCH;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::sync::LazyLock;
+use std::time::Duration;
+
+use anyhow::{Context, Result, anyhow, ensure};
+use e2e::config::{free_port, loopback};
+use e2e::kube::forward::Forward;
+use e2e::kube::program::{run, show};
+use e2e::report::say;
+use e2e::tools;
+use serde_json::Value;
+use tempfile::TempDir;
+
+use crate::page::{Page, REPOSITORY};
+use crate::readme::serving;
+use crate::stage::{Stage, is_long};
+use crate::terminal::{Terminal, shows};
+use crate::znodes;
+
+#[test]
+fn the_programs_from_cargo_install_run_the_manifest() -> Result<()> {
+    if !is_long("install") {
+        return Ok(());
+    }
+    let mut terminal = Terminal::new(Command::new("bash"))?;
+    let _outside = go_outside(&mut terminal)?;
+    terminal.replace("CLONE", r#""$(realpath "$REPOSITORY")""#);
+    terminal.shell("export CARGO_INSTALL_ROOT=$PWD PATH=$PWD/bin:$PATH; unset CARGO_TARGET_DIR")?;
+    terminal.max_wait = Duration::from_secs(3600);
+    say("cargo install --git: compiling the last commit, which takes some minutes");
+    terminal.run("cargo install")?;
+    terminal.shell(&format!("cat > demo.yaml << END\n{}END", manifest()?))?;
+    check_programs(&mut terminal)?;
+    terminal.passed()
+}
+
+#[test]
+fn the_programs_from_the_archive_run_the_manifest() -> Result<()> {
+    let mut terminal = Terminal::new(Command::new("bash"))?;
+    let _outside = unpack(&mut terminal)?;
+    assert_eq!(
+        serde_yaml::from_str::<Value>(&terminal.shell("cat demo.yaml")?)?,
+        serde_yaml::from_str::<Value>(&manifest()?)?
+    );
+    check_programs(&mut terminal)?;
+    terminal.passed()
+}
+
+#[test]
+fn a_release_has_completions_the_crd_and_the_licences_of_all_in_its_sbom() -> Result<()> {
+    let mut terminal = Terminal::new(Command::new("bash"))?;
+    let _outside = unpack(&mut terminal)?;
+    terminal.shell(CHECK_FILES)?;
+    let licences = terminal.shell("cat licenses/third-party/crates.txt")?;
+    shows(&licences, &["=== kube ", "--- jemalloc/COPYING"])?;
+    ensure!(!licences.contains("=== proptest "), "only tests use it");
+
+    let sbom: Value = serde_json::from_str(&terminal.shell("cat *.cdx.json")?)?;
+    let components = sbom["components"].as_array().context("an empty SBOM")?;
+    ensure!(components.iter().any(|it| it["name"] == "libc6-dev"));
+    let heading = |component: &Value| {
+        let purl = component["purl"].as_str()?;
+        let (name, _) = purl.strip_prefix("pkg:cargo/")?.split_once('@')?;
+        Some(format!("=== {name} {}", component["version"].as_str()?))
+    };
+    let listed: BTreeSet<String> = components.iter().filter_map(heading).collect();
+    let licensed = licences.lines().filter(|line| line.starts_with("=== "));
+    let licensed = licensed.filter_map(|line| Some(line.split_once(" (")?.0.to_owned()));
+    assert_eq!(listed, licensed.collect());
+    terminal.passed()
+}
+
+#[test]
+fn a_registry_takes_the_images_under_the_names_that_the_chart_asks_for() -> Result<()> {
+    let mut packages = Command::new(Path::new(REPOSITORY).join(".ci/packages"));
+    let folder = run(packages.args(["docker-registry", "helm", "skopeo"]), "")?;
+    let mut bash = Command::new("bash");
+    bash.env("TOOLS", folder.trim());
+    let mut terminal = Terminal::new(bash)?;
+    let _outside = unpack(&mut terminal)?;
+    let registry = loopback(free_port()?);
+    terminal.replace("REGISTRY", &registry.to_string());
+    terminal.shell(START_REGISTRY)?;
+    terminal.until("grep -q 'listening on' registry.log")?;
+    terminal.run("skopeo copy")?;
+    let objects = terminal.shell("helm template ./*.tgz --set image.registry=REGISTRY")?;
+    for program in ["zookeeper-node", "zookeeper-operator"] {
+        let image = format!("{registry}/{program}:{VERSION}");
+        shows(&objects, &[&image])?;
+        let config = terminal.shell(&format!("skopeo inspect --config docker://{image}"))?;
+        shows(&config, &[&format!("\"/{program}\""), "1000:1000"])?;
+    }
+    terminal.passed()
+}
+
+#[test]
+fn on_the_cluster_the_packaged_chart_and_the_images_run_the_manifest() -> Result<()> {
+    let Some((stage, mut terminal)) = Stage::set("install")? else {
+        return Ok(());
+    };
+    if !stage.operator.cluster.is_own() || !stage.may_use_helm() {
+        say("SKIPPED: a release is installed only on the cluster of e2e/cluster");
+        stage.namespace.passed()?;
+        return terminal.passed();
+    }
+    let _outside = unpack(&mut terminal)?;
+    let mut load = Command::new(Path::new(REPOSITORY).join("e2e/cluster/load"));
+    let images = terminal.shell("realpath ./*.oci.tar")?;
+    show(load.args(images.lines()))?;
+    terminal.replace("REGISTRY", "localhost");
+    terminal.shell(UNINSTALL)?;
+    terminal.run("helm install")?;
+
+    let seen = stage.at_rest()?;
+    assert_eq!(
+        ["leader", "follower", "observer"].map(|it| seen.count(it)),
+        [1, 2, 2]
+    );
+    let image =
+        terminal.shell("kubectl get pod demo-1 -o 'jsonpath={.spec.containers[0].image}'")?;
+    assert_eq!(image, format!("localhost/zookeeper-node:{VERSION}"));
+    let forward = |target| Forward::start(&stage.namespace, target, 2181);
+    znodes::create(forward("pod/demo-1")?.address, "/kept")?;
+    ensure!(znodes::list(forward("service/demo-observers")?.address)? == ["kept"]);
+    stage.operator.check_rights()?;
+
+    // The other tests expect the operator with the tests' images.
+    terminal.shell("kubectl delete zke demo")?;
+    terminal.shell(UNINSTALL)?;
+    stage.operator.install()?;
+    stage.passed(terminal)
+}
+
+/// Checks the installed programs: the ensemble, the allocator's settings and the completions.
+fn check_programs(terminal: &mut Terminal) -> Result<()> {
+    terminal.shell(r#"[[ $(command -v zookeeper-operator) == "$PWD"/* ]]"#)?;
+    terminal.start("local demo.yaml")?;
+    serving(terminal, 3, 2)?;
+    let settings =
+        terminal.shell("_RJEM_MALLOC_CONF=confirm_conf:true zookeeper-node --version")?;
+    shows(
+        &settings,
+        &["value: narenas:1", "value: cache_oblivious:false"],
+    )?;
+
+    terminal.run("completions bash")?;
+    terminal.shell(TAB)?;
+    // The hidden command `launch` is not offered.
+    assert_eq!(terminal.shell("tab zookeeper-operator l")?, "local\n");
+    assert_eq!(
+        terminal.shell("tab zookeeper-operator local --b")?,
+        "--base-port\n"
+    );
+    assert_eq!(terminal.shell("tab zookeeper-node serve --ho")?, "--home\n");
+    Ok(())
+}
+
+/// Opens the guide in an empty folder outside the checkout. A link lets `serving` find the ensemble there.
+fn go_outside(terminal: &mut Terminal) -> Result<TempDir> {
+    let outside = tempfile::tempdir()?;
+    let path = outside.path().display();
+    terminal.shell(&format!("ln -s '{path}/demo.zke' .; cd '{path}'"))?;
+    terminal.open("docs/guide/install.md")?;
+    Ok(outside)
+}
+
+/// Copies the release to a folder outside, which also serves as the home folder, and installs its programs.
+fn unpack(terminal: &mut Terminal) -> Result<TempDir> {
+    static RELEASE: LazyLock<Result<PathBuf>> = LazyLock::new(release);
+    let release = RELEASE.as_ref().map_err(|error| anyhow!("{error:#}"))?;
+    let outside = go_outside(terminal)?;
+    terminal.shell(&format!("cp '{}'/* .; HOME=$PWD", release.display()))?;
+    terminal.shell("diff <(ls -I SHA256SUMS) <(cut -d ' ' -f 3 SHA256SUMS | sort)")?;
+    terminal.replace("VERSION", VERSION);
+    terminal.replace("ARCH", ARCH);
+    terminal.run("sha256sum")?;
+    Ok(outside)
+}
+
+fn release() -> Result<PathBuf> {
+    if let Some(folder) = std::env::var_os("ZK_RELEASE") {
+        return fs::canonicalize(folder)
+            .context("ZK_RELEASE must be the absolute path of a release");
+    }
+    let folder = tools::work_dir()?.join("installed-release");
+    let mut bash = Command::new("bash");
+    bash.current_dir(REPOSITORY).env("FOLDER", &folder);
+    show(bash.args(["-euc", MAKE_RELEASE]))?;
+    Ok(folder)
+}
+
+/// The README's manifest.
+fn manifest() -> Result<String> {
+    let readme = Page::read("README.md")?;
+    Ok(readme.block("kind: ZooKeeperEnsemble")?.text.clone())
+}
+
+const VERSION: &str = env!("CARGO_PKG_VERSION");
+
+const UNINSTALL: &str =
+    "helm uninstall zookeeper-operator -n zookeeper-operator --ignore-not-found --wait";
+
+/// Asks for the same programs as `e2e/cluster/images`, so that one build serves both.
+const MAKE_RELEASE: &str = r#"programs=$(.ci/static release zookeeper-node zookeeper-operator load instructions)
+rm -rf "$FOLDER"
+ZK_PROGRAMS=$programs .ci/release "$FOLDER""#;
+
+const CHECK_FILES: &str = r#"cmp zookeeper-operator-VERSION.crd.yaml "$REPOSITORY"/crds/*.yaml
+cmp licenses/LICENSE "$REPOSITORY/LICENSE"
+ls licenses/third-party/{rust-standard-library.html,libc6-dev.txt,LGPL-2.1}
+for program in zookeeper-node zookeeper-operator; do
+  grep "complete .* $program" ~/.local/share/{bash-completion/completions/$program,fish/vendor_completions.d/$program.fish}
+  grep "compdef $program" ~/.local/share/zsh/site-functions/_$program
+done"#;
+
+/// A registry without TLS, and skopeo's permission to use it.
+const START_REGISTRY: &str = r#"PATH=$TOOLS:$PATH
+mkdir -p ~/.config/containers
+echo '{"default": [{"type": "insecureAcceptAnything"}]}' > ~/.config/containers/policy.json
+echo 'registry = [{location = "REGISTRY", insecure = true}]' > ~/.config/containers/registries.conf
+echo "{version: 0.1, http: {addr: 'REGISTRY'}, storage: {filesystem: {rootdirectory: '$PWD/registry'}}}" > registry.yaml
+OTEL_TRACES_EXPORTER=none docker-registry serve registry.yaml &> registry.log &"#;
+
+/// A function that prints what bash offers for the last of its arguments.
+const TAB: &str = r#"tab() {
+  COMP_WORDS=("$@") COMP_CWORD=$(($# - 1))
+  "$(complete -p "$1" | sed 's/.*-F \([^ ]*\).*/\1/')" "$1" "${@: -1}" "${@: -2:1}"
+  echo "${COMPREPLY[*]}"
+}"#;

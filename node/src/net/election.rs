@@ -245,6 +245,11 @@ impl ElectionPort {
     }
 
     fn keep(&mut self, from: ServerId, wire: Wire, rest: BytesMut) {
+        // If this counted as a link, our vote would make us call again. The peer would then give up its next call, too, while
+        // that waits for optional SASL, and so on for ever.
+        if rest.is_empty() && wire.has_hung_up() {
+            return;
+        }
         let ack_timeout = Duration::from_millis(limits::PEER_UNACKNOWLEDGED_MS);
         if let Err(error) = super::guard(wire.socket(), ack_timeout) {
             tracing::debug!(peer = %from, %error, "an election connection broke at once");
@@ -421,13 +426,19 @@ mod tests {
         (election, reports)
     }
 
-    /// Lets server 2 call. Returns its end of the connection.
-    async fn call(election: &mut ElectionPort) -> TcpStream {
+    /// The caller's end of a connection, and ours.
+    async fn connection() -> (TcpStream, TcpStream) {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let caller = TcpStream::connect(listener.local_addr().unwrap());
         let (caller, accepted) = tokio::join!(caller, listener.accept());
-        election.keep(TWO, Wire::Plain(accepted.unwrap().0), BytesMut::new());
-        caller.unwrap()
+        (caller.unwrap(), accepted.unwrap().0)
+    }
+
+    /// Lets server 2 call. Returns its end of the connection.
+    async fn call(election: &mut ElectionPort) -> TcpStream {
+        let (caller, accepted) = connection().await;
+        election.keep(TWO, Wire::Plain(accepted), BytesMut::new());
+        caller
     }
 
     fn links(reports: &mut mpsc::UnboundedReceiver<Message>) -> Vec<bool> {
@@ -454,6 +465,19 @@ mod tests {
         election.lost(TWO, 1);
         election.dialled(TWO, Err(std::io::ErrorKind::TimedOut.into()));
         assert_eq!(links(&mut reports), [false, false]);
+    }
+
+    #[tokio::test]
+    async fn a_call_that_was_given_up_is_no_link_and_replaces_none() {
+        let (mut election, mut reports) = election();
+        let mut live = call(&mut election).await;
+        let (caller, mut accepted) = connection().await;
+        drop(caller);
+        assert_eq!(accepted.read(&mut [0]).await.unwrap(), 0);
+        election.keep(TWO, Wire::Plain(accepted), BytesMut::new());
+        assert_eq!(links(&mut reports), [true]);
+        election.send(TWO, &vote(1));
+        assert_eq!(heard(&mut live).await, vote(1));
     }
 
     fn vote(round: i64) -> Notification {

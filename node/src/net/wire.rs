@@ -4,6 +4,7 @@ use std::io;
 use std::time::Duration;
 
 use node_core::limits::{self, Limit};
+use rustix::net::{RecvFlags, recv};
 use rustls::pki_types::{CertificateDer, ServerName};
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
 use tokio::net::TcpStream;
@@ -102,6 +103,12 @@ impl Wire {
             Self::Plain(stream) => stream,
             Self::Tls(stream) => stream.get_ref().0,
         }
+    }
+
+    /// True if the other side has closed the connection, and the socket holds nothing more to read.
+    pub(super) fn has_hung_up(&self) -> bool {
+        let flags = RecvFlags::PEEK | RecvFlags::DONTWAIT;
+        matches!(recv(self.socket(), &mut [0_u8; 1], flags), Ok((_, 0)))
     }
 
     pub(super) fn stream(&mut self) -> &mut dyn Stream {

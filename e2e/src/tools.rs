@@ -6,7 +6,7 @@
 
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::process::{Command, Stdio};
 use std::sync::OnceLock;
 
 use anyhow::{Context, Result, bail, ensure};
@@ -117,18 +117,25 @@ pub fn genuine_clients(parts: &[&str]) -> Result<()> {
     run(command.arg("--only-ours").args(parts))
 }
 
+/// A program from the table in `.ci/packages`, which fetches it if it is missing.
+pub fn packaged(name: &str) -> Result<PathBuf> {
+    let mut packages = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../.ci/packages"));
+    let output = packages.arg(name).stderr(Stdio::inherit()).output()?;
+    ensure!(output.status.success(), "cannot fetch {name}; see above");
+    Ok(Path::new(String::from_utf8(output.stdout)?.trim_end()).join(name))
+}
+
 /// Debian's Prometheus.
 pub fn prometheus() -> Result<PathBuf> {
-    Ok(unpack("prometheus")?.join("usr/bin/prometheus"))
+    packaged("prometheus")
 }
 
 /// Debian's Alertmanager. It reads two templates from a fixed place. If they are missing, putting them there needs root.
 pub fn alertmanager() -> Result<PathBuf> {
-    const TEMPLATES: &str = "usr/share/prometheus/alertmanager";
-    let (dir, fixed) = (
-        unpack("prometheus-alertmanager")?,
-        Path::new("/").join(TEMPLATES),
-    );
+    const TEMPLATES: &str = "share/prometheus/alertmanager";
+    let program = packaged("prometheus-alertmanager")?.canonicalize()?;
+    let dir = program.with_file_name("..");
+    let fixed = Path::new("/usr").join(TEMPLATES);
     for name in ["default.tmpl", "email.tmpl"] {
         if !fixed.join(name).is_file() {
             fs::create_dir_all(&fixed)
@@ -138,26 +145,7 @@ pub fn alertmanager() -> Result<PathBuf> {
                 )?;
         }
     }
-    Ok(dir.join("usr/bin/prometheus-alertmanager"))
-}
-
-/// A folder with the files of a Debian package. Installing the package would start its service.
-fn unpack(package: &str) -> Result<PathBuf> {
-    let dir = cache_dir()?.join(package);
-    provision(&dir, || {
-        say(format!("downloading the Debian package {package}"));
-        fs::create_dir_all(&dir)?;
-        let download = tempfile::tempdir_in(&dir)?;
-        let apt = |args: &[&str]| run(Command::new("apt-get").current_dir(&download).args(args));
-        if apt(&["download", package]).is_err() {
-            apt(&["update", "-q"])?;
-            apt(&["download", package])?;
-        }
-        let file = fs::read_dir(&download)?.next();
-        let file = file.context("apt-get has downloaded nothing")??.path();
-        run(Command::new("dpkg-deb").arg("-x").arg(file).arg(&dir))
-    })?;
-    Ok(dir)
+    Ok(program)
 }
 
 /// The folder for the servers' data and logs. It is in the target folder, on a disk and never in memory, so that fsync

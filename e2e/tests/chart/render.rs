@@ -1,9 +1,10 @@
 //! Runs helm and promtool, and parses the objects that the chart renders.
 
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Command;
 
 use anyhow::{Context, Result, bail};
+pub(crate) use e2e::tools::packaged as tool;
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -19,13 +20,6 @@ fn repository() -> PathBuf {
 /// The chart's folder.
 pub(crate) fn chart() -> PathBuf {
     repository().join("charts/zookeeper-operator")
-}
-
-/// Path of helm or promtool. Fetches the program if it is missing.
-pub(crate) fn tool(name: &str) -> Result<PathBuf> {
-    let mut packages = Command::new(repository().join(".ci/packages"));
-    let folder = output(packages.arg(name).stderr(Stdio::inherit()))?;
-    Ok(Path::new(folder.trim_end()).join(name))
 }
 
 /// Runs a program and returns its output. If it fails, the error contains the output.

@@ -17,10 +17,20 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use e2e::report::say;
 
-/// Waits for the previous test. Tests run one at a time, because each uses all cores and measures times.
+/// Waits for the previous test that puts load on servers. These run one at a time, because each uses all cores and measures times.
 fn alone(name: &str) -> MutexGuard<'static, ()> {
-    static LOCK: Mutex<()> = Mutex::new(());
-    let guard = LOCK.lock().unwrap_or_else(PoisonError::into_inner);
+    static BUSY: Mutex<()> = Mutex::new(());
+    line_up(&BUSY, name)
+}
+
+/// Waits for the previous test that mostly waits in real time. One of these runs beside the busy ones.
+fn beside(name: &str) -> MutexGuard<'static, ()> {
+    static WAITING: Mutex<()> = Mutex::new(());
+    line_up(&WAITING, name)
+}
+
+fn line_up(line: &'static Mutex<()>, name: &str) -> MutexGuard<'static, ()> {
+    let guard = line.lock().unwrap_or_else(PoisonError::into_inner);
     say(format!("=== {name}"));
     guard
 }

@@ -18,7 +18,8 @@ const LIFETIME: Duration = Duration::from_secs(20);
 
 #[test]
 fn tls_comes_is_renewed_and_goes_and_nothing_is_lost() -> Result<()> {
-    let _alone = crate::alone("plain, TLS, new certificates, a new CA, plain, while clients write");
+    let _beside =
+        crate::beside("plain, TLS, new certificates, a new CA, plain, while clients write");
     let mut operator = Operator::start(&manifest(1, PLAIN), Kind::Ours)?;
     let status = operator.wait_converged(&manifest(1, PLAIN), |_| ())?;
     let writers = Writers::start(&status.serving(), 4)?;
@@ -51,7 +52,7 @@ fn tls_comes_is_renewed_and_goes_and_nothing_is_lost() -> Result<()> {
 
 #[test]
 fn with_tls_only_the_operator_gets_in_and_plain_clients_do_not() -> Result<()> {
-    let _alone = crate::alone("an ensemble that accepts only TLS grows");
+    let _beside = crate::beside("an ensemble that accepts only TLS grows");
     let mut operator = Operator::start(&manifest(0, "{}"), Kind::Ours)?;
     operator.wait_converged(&manifest(0, "{}"), |_| ())?;
     operator.edit(&manifest(1, "{}"))?;

@@ -25,7 +25,7 @@ const WRITE_EVERY: Duration = Duration::from_millis(200);
 
 #[test]
 fn failures_page_once_and_planned_changes_never() -> Result<()> {
-    let _alone = crate::alone("alerts from Prometheus and Alertmanager");
+    let _beside = crate::beside("alerts from Prometheus and Alertmanager");
     if Kind::chosen()? == Kind::Apache {
         say("Apache's servers do not have the metrics that the rules need");
         return Ok(());

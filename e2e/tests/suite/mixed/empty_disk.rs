@@ -18,8 +18,8 @@ const ELECTION: Duration = Duration::from_secs(3);
 /// "looking, with no history".
 #[test]
 fn an_emptied_server_does_not_take_old_votes_for_a_new_ensemble() -> Result<()> {
-    let _alone =
-        crate::alone("one of our servers loses its disk and receives old votes from Apache's");
+    let _beside =
+        crate::beside("one of our servers loses its disk and receives old votes from Apache's");
     let members = vec![
         (Kind::chosen()?, Role::Voter),
         (Kind::Apache, Role::Voter),

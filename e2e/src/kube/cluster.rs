@@ -83,6 +83,10 @@ impl Cluster {
             Ok(PathBuf::from(path.trim()))
         };
         let kubeconfig = match (set("KUBECONFIG"), set("ZK_E2E_KUBERNETES")) {
+            (_, Some(wanted)) if wanted == "no" => {
+                say("SKIPPED: ZK_E2E_KUBERNETES=no");
+                return Ok(None);
+            }
             (Some(path), _) => PathBuf::from(path),
             (None, Some(_)) => {
                 let nodes = set("NODES").unwrap_or_else(|| "3".into());

@@ -107,8 +107,7 @@ fn on_the_cluster_the_packaged_chart_and_the_images_run_the_manifest() -> Result
     let Some((stage, mut terminal)) = Stage::set("install")? else {
         return Ok(());
     };
-    if !stage.operator.cluster.is_own() || !stage.may_use_helm() {
-        say("SKIPPED: a release is installed only on the cluster of e2e/cluster");
+    if !stage.may_use_helm() {
         stage.namespace.passed()?;
         return terminal.passed();
     }

@@ -2,7 +2,7 @@
 
 use anyhow::{Result, ensure};
 use e2e::kube::forward::Forward;
-use e2e::kube::operator::{NAME, NAMESPACE};
+use e2e::kube::operator::{NAME, NAMESPACE, Operator};
 use e2e::servers::four_letter_word;
 
 use crate::stage::{Stage, is_long};
@@ -32,6 +32,8 @@ fn on_the_cluster_an_ensemble_is_created_changed_and_deleted() -> Result<()> {
         );
         terminal.open(PAGE)?;
         terminal.run("helm install")?;
+    } else {
+        Operator::find()?;
     }
     create(&mut terminal)?;
     shows(&terminal.run("get configmap")?, &[&stage.demo().address(3)])?;

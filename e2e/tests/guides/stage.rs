@@ -79,12 +79,15 @@ impl Stage {
         self.demo().wait_at_rest(CHANGE)
     }
 
-    /// True unless the operator is somebody else's, whose release no test may change.
+    /// True unless the operator may be somebody else's, whose release no test may change.
     pub(crate) fn may_use_helm(&self) -> bool {
-        if self.operator.is_given() {
-            say("SKIPPED: the commands with helm, because ZK_E2E_OPERATOR is set");
+        let is_ours = self.operator.cluster.is_own() && !self.operator.is_given();
+        if !is_ours {
+            say(
+                "SKIPPED: commands with helm run only on the cluster of e2e/cluster, without ZK_E2E_OPERATOR",
+            );
         }
-        !self.operator.is_given()
+        is_ours
     }
 
     /// Ends a successful test.

@@ -294,6 +294,9 @@ fn install(package: &str) -> Result<()> {
         bail!("please install the Debian package {package}, or its equivalent: the tests need it");
     }
     say(format!("installing {package}"));
+    // A second apt-get fails instead of waiting. `e2e/cluster/build` takes the same lock.
+    let lock = File::open("/var/lib/apt")?;
+    lock.lock()?;
     let apt = |args: &[&str]| {
         run(Command::new("apt-get")
             .env("DEBIAN_FRONTEND", "noninteractive")

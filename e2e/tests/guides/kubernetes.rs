@@ -55,8 +55,10 @@ fn on_the_cluster_an_ensemble_is_created_changed_and_deleted() -> Result<()> {
     }
     terminal.run("afterNodeLost")?;
     shows(
-        &stage.at_rest()?.0["status"]["acceptedSpec"].to_string(),
-        &["10m"],
+        stage.at_rest()?.0["status"]["acceptedSpec"]
+            .as_str()
+            .unwrap_or_default(),
+        &[r#""afterNodeLost":{"secs":600"#],
     )?;
     ensure!(znodes::list(forward("service/demo-observers")?.address)? == ["kept"]);
 

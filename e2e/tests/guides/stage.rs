@@ -32,12 +32,12 @@ impl Stage {
         };
         say(format!("=== the guide {name} on the cluster"));
         let namespace = Namespace::create(cluster, &format!("guide-{name}"))?;
-        let mut terminal = Terminal::with_programs_in(cluster.command("bash", &[]))?;
+        let mut bash = cluster.command("bash", &[]);
+        bash.env("OWN_NAMESPACE", &namespace.name);
+        let mut terminal = Terminal::with_programs_in(bash)?;
         terminal.max_wait = CHANGE;
-        terminal.shell(&format!(
-            r#"shopt -s expand_aliases; alias kubectl='kubectl -n {}'; ln -s "$REPOSITORY/charts" ."#,
-            namespace.name
-        ))?;
+        terminal.shell("shopt -s expand_aliases; alias kubectl='kubectl -n $OWN_NAMESPACE'")?;
+        terminal.shell(r#"ln -s "$REPOSITORY/charts" ."#)?;
         // Only this machine's end of a forwarded port moves.
         let port = terminal.address(8080).port();
         terminal.replace(&format!("{port}:{port}"), &format!("{port}:8080"));

@@ -3,6 +3,8 @@
 //! It counts, for each connection, answers and events that the client has not read, a partly received request,
 //! identities and watches. If they take up too much together, those that hold the most are closed at once.
 
+use std::fs;
+use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering, fence};
 
 use node_core::limits;
@@ -54,18 +56,36 @@ pub struct Memory {
 
 /// Memory that this process may use: that of the machine, or the limit of its control group.
 fn of_system() -> u64 {
-    let groups = [
-        "/sys/fs/cgroup/memory.max",
-        "/sys/fs/cgroup/memory/memory.limit_in_bytes",
-    ];
-    let limits = groups.iter().filter_map(|path| {
-        let text = std::fs::read_to_string(path).ok()?;
-        text.trim().parse::<u64>().ok()
-    });
+    // Without this file, only the top is looked at.
+    let groups = fs::read_to_string("/proc/self/cgroup").unwrap_or_default();
+    let limit = of_groups(Path::new("/sys/fs/cgroup"), &groups);
     let system = rustix::system::sysinfo();
     // The width of these numbers depends on the machine.
     let machine = system.totalram as u64 * u64::from(system.mem_unit);
-    limits.fold(machine, u64::min)
+    limit.map_or(machine, |limit| limit.min(machine))
+}
+
+/// The lowest limit of a process's control group and of those above it, in either version. `groups` has lines of the
+/// form `ID:CONTROLLERS:PATH`. A container may see its own group at the top, whatever the path says.
+fn of_groups(mount: &Path, groups: &str) -> Option<u64> {
+    let lowest = |controller: &str, file: &str| {
+        let own = groups.lines().find_map(|line| {
+            let (controllers, path) = line.split_once(':')?.1.split_once(":/")?;
+            controllers
+                .split(',')
+                .any(|it| it == controller)
+                .then_some(path)
+        });
+        let limits = Path::new(own.unwrap_or_default())
+            .ancestors()
+            .filter_map(|group| {
+                let text =
+                    fs::read_to_string(mount.join(controller).join(group).join(file)).ok()?;
+                text.trim().parse::<u64>().ok()
+            });
+        limits.min()
+    };
+    lowest("", "memory.max").or_else(|| lowest("memory", "memory.limit_in_bytes"))
 }
 
 impl Memory {
@@ -140,6 +160,36 @@ impl Memory {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_lowest_limit_on_the_way_to_the_own_control_group_counts() {
+        for (start, top, file, none) in [
+            ("0::", "", "memory.max", "max"),
+            (
+                "4:memory:",
+                "memory",
+                "memory.limit_in_bytes",
+                "9223372036854771712",
+            ),
+        ] {
+            let mount = tempfile::tempdir().unwrap();
+            let limit =
+                |path: &str| of_groups(mount.path(), &format!("1:cpu:/a/low\n{start}{path}\n"));
+            assert_eq!(limit("/a"), None);
+            for (group, text) in [
+                ("", "900"),
+                ("a", "500"),
+                ("a/low", "100"),
+                ("a/free", none),
+            ] {
+                let dir = mount.path().join(top).join(group);
+                fs::create_dir_all(&dir).unwrap();
+                fs::write(dir.join(file), format!("{text}\n")).unwrap();
+            }
+            let found = ["/a/low", "/a/free", "/", "/docker/unseen"].map(limit);
+            assert_eq!(found, [100, 500, 900, 900].map(Some));
+        }
+    }
 
     #[test]
     fn a_closed_connection_no_longer_counts_and_an_idle_one_is_not_closed() {

@@ -7,7 +7,7 @@
 use std::fmt::Debug;
 use std::fs::{self, File, OpenOptions, TryLockError};
 use std::io::{self, Read, Seek, SeekFrom, Write};
-use std::os::unix::fs::FileExt;
+use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -72,12 +72,12 @@ pub trait FileSystem: Debug + Send + Sync {
 
 /// A held lock. It ends when this value is dropped, or when the process ends in any way.
 #[derive(Debug)]
-pub struct Lock(#[expect(dead_code, reason = "the lock is held by the open file")] Option<File>);
+pub struct Lock(#[expect(dead_code, reason = "the lock is held by the open files")] Vec<File>);
 
 impl Lock {
     /// Lock of a disk that no other process can reach.
     pub(crate) fn private() -> Self {
-        Self(None)
+        Self(Vec::new())
     }
 }
 
@@ -330,7 +330,13 @@ impl FileSystem for RealFiles {
             Open::Empty => options.create(true).truncate(true),
             Open::Existing => &mut options,
         };
-        Ok(Box::new(options.open(path)?))
+        match options.open(path) {
+            Err(error) if is_denied(&error) && path.is_file() => {
+                take_ownership(path)?;
+                Ok(Box::new(options.open(path)?))
+            }
+            file => Ok(Box::new(file?)),
+        }
     }
 
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
@@ -371,36 +377,76 @@ impl FileSystem for RealFiles {
     }
 
     fn lock(&self, path: &Path) -> Result<Lock, StorageError> {
-        let mut file = OpenOptions::new()
+        let dir = parent(path);
+        let hold = |file: io::Result<File>| {
+            let file = file.map_err(StorageError::io("lock", path))?;
+            match file.try_lock() {
+                Ok(()) => Ok(file),
+                Err(TryLockError::WouldBlock) => Err(StorageError::Locked {
+                    dir: dir.to_owned(),
+                    lock: path.to_owned(),
+                    // Without the holder's process id, the message is only less helpful.
+                    holder: fs::read_to_string(path).unwrap_or_default(),
+                }),
+                Err(TryLockError::Error(e)) => Err(StorageError::io("lock", path)(e)),
+            }
+        };
+        // NFS locks only files that are open for writing. The directory's own lock is for users who may not write there.
+        let opened = OpenOptions::new()
             .create(true)
-            .read(true)
             .write(true)
             .truncate(false)
-            .open(path)
-            .map_err(StorageError::io("create", path))?;
-        match file.try_lock() {
-            Ok(()) => {}
-            Err(TryLockError::WouldBlock) => {
-                let mut holder = String::new();
-                // Without the holder's process id, the message is only less helpful.
-                let _ = file.read_to_string(&mut holder);
-                return Err(StorageError::Locked {
-                    dir: parent(path).to_owned(),
-                    lock: path.to_owned(),
-                    holder,
-                });
-            }
-            Err(TryLockError::Error(e)) => return Err(StorageError::io("lock", path)(e)),
+            .open(path);
+        if opened.as_ref().is_err_and(is_denied) {
+            let places = [path, dir].into_iter().filter(|place| place.exists());
+            return places
+                .map(|place| hold(File::open(place)))
+                .collect::<Result<_, _>>()
+                .map(Lock);
         }
+        let mut file = hold(Ok(opened.map_err(StorageError::io("create", path))?))?;
+        let of_dir = match hold(File::open(dir)) {
+            Err(error @ StorageError::Locked { .. }) => return Err(error),
+            // Where directories cannot be locked, no other server relies on that.
+            held => held.ok(),
+        };
         let written = file
             .set_len(0)
-            .and_then(|()| file.rewind())
             .and_then(|()| writeln!(file, "{}", std::process::id()))
             .map_err(StorageError::io("write", path));
         match written {
             // The process id only makes a message more helpful, so a server can start on a full disk without it.
             Err(error) if !error.is_full() => Err(error),
-            _ => Ok(Lock(Some(file))),
+            _ => Ok(Lock(of_dir.into_iter().chain([file]).collect())),
         }
     }
+}
+
+fn is_denied(error: &io::Error) -> bool {
+    matches!(
+        error.kind(),
+        io::ErrorKind::PermissionDenied | io::ErrorKind::ReadOnlyFilesystem
+    )
+}
+
+/// Replaces a file that this user may only read by a copy, durably. One start as root leaves such files.
+fn take_ownership(path: &Path) -> io::Result<()> {
+    // Apache would take `log.1.tmp` for a log file.
+    let name = path.file_name().unwrap_or_default().display();
+    let tmp = path.with_file_name(format!(".copy-of.{name}"));
+    let mut old = File::open(path)?;
+    let mode = old.metadata()?.mode() & 0o666 | 0o600;
+    let mut copy = OpenOptions::new()
+        .create(true)
+        .write(true)
+        .truncate(true)
+        .mode(mode)
+        .open(&tmp)?;
+    if let Err(error) = io::copy(&mut old, &mut copy).and_then(|_| copy.sync_all()) {
+        fs::remove_file(&tmp)?;
+        return Err(error);
+    }
+    fs::rename(&tmp, path)?;
+    tracing::warn!(file = %path.display(), "this user may not write to the file: replaced it by a copy");
+    RealFiles.sync_dir(parent(path))
 }

@@ -237,6 +237,14 @@ pub enum StorageError {
         /// The log's directory.
         log_dir: PathBuf,
     },
+    /// No snapshot was written to its end, but the log seems to begin with the first transaction.
+    #[error(
+        "{damage}; if you know that the log begins with the first transaction, set snapshot.trust.empty=true for one start"
+    )]
+    SnapshotsUnfinished {
+        /// The problem with the snapshots.
+        damage: Box<Self>,
+    },
     /// An epoch file does not hold a number.
     #[error("{} must hold an epoch (a whole number), but holds {found:?}", path.display())]
     EpochFile {
@@ -341,6 +349,7 @@ impl StorageError {
             | Self::SnapshotInvalid { .. }
             | Self::NoSnapshotLoads { .. }
             | Self::SnapshotMissing { .. }
+            | Self::SnapshotsUnfinished { .. }
             | Self::EpochFile { .. }
             | Self::EpochMismatch { .. }
             | Self::Replay { .. }

@@ -6,15 +6,15 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use node_core::proto::quorum::Proposal;
-use node_core::zxid::Zxid;
+use node_core::zxid::{Epoch, Zxid};
 
-use super::dirs::DataDirs;
+use super::dirs::{self, DataDirs};
 use super::files::Dir;
 use super::log_file::LogRecord;
 use super::log_reader::LogReader;
 use super::marks::Known;
 use super::snapshot::{self, Loaded, SnapshotBody};
-use super::{ConsumerError, StorageError, epoch};
+use super::{ConsumerError, StorageError, epoch, not_voting};
 
 /// The data that a server starts from.
 #[derive(Debug)]
@@ -38,14 +38,22 @@ impl<B> Start<B> {
     }
 }
 
-/// Loads the newest whole snapshot into a `fresh` body. A log without any snapshot is an error unless `trust_empty`.
+/// Loads the newest whole snapshot into a `fresh` body. A log without a finished snapshot is an error unless `trust_empty`.
 pub fn load<B: SnapshotBody>(
     dirs: &DataDirs,
     trust_empty: bool,
     fresh: impl FnMut() -> B,
 ) -> Result<Start<B>, StorageError> {
-    if let Some(loaded) = snapshot::load_newest(dirs.snap_dir(), fresh)? {
-        return Ok(Start::Snapshot(loaded));
+    match snapshot::load_newest(dirs.snap_dir(), fresh) {
+        Ok(Some(loaded)) => return Ok(Start::Snapshot(loaded)),
+        Ok(None) => {}
+        Err(damage @ StorageError::NoSnapshotLoads { .. }) if may_log_suffice(dirs)? => {
+            let damage = Box::new(damage);
+            return trust_empty
+                .then_some(Start::LogOnly)
+                .ok_or(StorageError::SnapshotsUnfinished { damage });
+        }
+        Err(error) => return Err(error),
     }
     match LogReader::open(dirs.log_dir(), Zxid::ZERO)?
         .next()
@@ -58,6 +66,24 @@ pub fn load<B: SnapshotBody>(
             log_dir: dirs.log_dir().path().to_owned(),
         }),
     }
+}
+
+/// True if no snapshot was finished, and the log begins like that of a new server or ensemble. People leave
+/// `snapshot.trust.empty` on for years, so it must not pass over a snapshot that holds what a purge took from the log.
+fn may_log_suffice(dirs: &DataDirs) -> Result<bool, StorageError> {
+    let first = dirs::log_files(dirs.log_dir())?
+        .first()
+        .map(|file| file.zxid);
+    let is_first = first.is_some_and(|zxid| zxid.counter() == 1 && zxid.epoch() <= Epoch(1));
+    Ok(is_first && snapshot::plausible(dirs.snap_dir(), 1)?.is_empty())
+}
+
+/// Keeps the snapshots that [`Start::LogOnly`] has passed over under other names. The caller flushes the directory.
+pub(super) fn keep_unfinished(dir: &Dir) -> Result<(), StorageError> {
+    let names = dir.names()?.into_iter();
+    names
+        .filter(|name| dirs::zxid_of(name, dirs::SNAPSHOT).is_some())
+        .try_for_each(|name| not_voting::keep(dir, "unfinished.", &name))
 }
 
 /// Result of a replay.

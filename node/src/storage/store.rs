@@ -81,6 +81,7 @@ pub struct Recovered {
     /// The end of the log.
     pub recent: VecDeque<Proposal>,
     effort: Effort,
+    is_log_only: bool,
     /// The snapshot after which the log was replayed, or zero.
     pub from: Zxid,
 }
@@ -129,6 +130,9 @@ pub fn open(files: &Arc<dyn FileSystem>, options: &StoreOptions) -> Result<Opene
                 not_voting::clear(&dirs)?;
             }
             Ok((recovered, epochs, marks)) => {
+                if recovered.is_log_only {
+                    anchor_log(&dirs, options)?;
+                }
                 initialize::remove(&dirs, "this server has data")?;
                 return Ok(Opened {
                     dirs,
@@ -144,6 +148,14 @@ pub fn open(files: &Arc<dyn FileSystem>, options: &StoreOptions) -> Result<Opene
         }
     }
     begin(dirs, options)
+}
+
+/// Gives a trusted log the snapshot that it starts from. That is the empty tree: the log's end may not be committed.
+fn anchor_log(dirs: &DataDirs, options: &StoreOptions) -> Result<(), StorageError> {
+    recovery::keep_unfinished(dirs.snap_dir())?;
+    save(dirs, &mut Replica::new(options.tree))?;
+    tracing::warn!("trusted the log and wrote a snapshot: remove snapshot.trust.empty");
+    Ok(())
 }
 
 /// Sets damaged files aside, so that a leader repairs them. Fails if no leader can.
@@ -169,6 +181,11 @@ fn give_up(
         "this server's data is damaged: it keeps the files under names that begin with {}, and asks the leader for everything; until it has that, it does not vote",
         not_voting::ASIDE
     );
+    if let StorageError::SnapshotMissing { .. } | StorageError::SnapshotsUnfinished { .. } = error {
+        tracing::error!(
+            "use snapshot.trust.empty only if no leader comes. First stop the server, remove all but these files from version-2, and give them their old names"
+        );
+    }
     not_voting::set_aside(dirs, &error.to_string())
 }
 
@@ -447,6 +464,7 @@ pub fn recover(
             lost: known.base,
         });
     }
+    let is_log_only = matches!(start, Start::LogOnly);
     let mut replica = match start {
         // A running server has no snapshot while it waits for its first history.
         Start::Empty if known.flushed > Zxid::ZERO => {
@@ -492,6 +510,7 @@ pub fn recover(
         replica,
         recent,
         effort: Effort::of(began, snapshot, replayed),
+        is_log_only,
         from,
     })
 }
@@ -568,5 +587,7 @@ pub fn snapshots(dirs: &DataDirs) -> Result<Vec<Zxid>, StorageError> {
     Ok(files.into_iter().map(|file| file.zxid).collect())
 }
 
+#[cfg(test)]
+mod inherited_files;
 #[cfg(test)]
 mod tests;

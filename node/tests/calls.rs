@@ -79,12 +79,15 @@ fn a_file_that_cannot_be_read_is_named_once() {
 
 #[test]
 fn everything_that_is_wrong_in_the_file_is_said_at_once() {
-    let zoo_cfg = "clientPort=abc\ntickTime=0\noraclePath=oracle\nssl.crl=true\n";
+    let zoo_cfg = "clientPort=abc\ntickTime=0\noraclePath=oracle\nssl.crl=true\nsecureClientPort=2281\n\
+        server.1=a:1:2\nstandaloneEnabled=false\n";
     wrong(
         &["serve", "zoo.cfg"],
         zoo_cfg,
         expect![[r#"
             zookeeper-node: zoo.cfg: dataDir is missing; add a line like dataDir=/var/lib/zookeeper
+            zookeeper-node: zoo.cfg: ssl.keyStore.location is missing: TLS needs a file with this server's key and certificate
+            zookeeper-node: zoo.cfg: ssl.trustStore.location is missing: it names the CAs whose certificates callers must have
             zookeeper-node: zoo.cfg:1: clientPort is "abc", but it must be a whole number from 0 to 65535
             zookeeper-node: zoo.cfg:2: tickTime is "0", but it must be a whole number of milliseconds from 1 to 2147483647
             zookeeper-node: zoo.cfg:3: oraclePath=oracle is not supported yet; remove it, if this server may run without it
@@ -106,15 +109,16 @@ fn a_mistyped_key_is_named_beside_the_one_that_is_missing() {
 }
 
 #[test]
-fn two_servers_cannot_have_the_same_port() {
+fn two_servers_with_the_same_port_are_named() {
     let zoo_cfg = "dataDir=.\nclientPort=2181\ninitLimit=10\nsyncLimit=5\n\
         server.1=a:2888:3888\nserver.2=a:2889:3888\nserver.3=b:2888:3888\n";
     wrong(
         &["serve", "zoo.cfg"],
         zoo_cfg,
         expect![[r#"
-        zookeeper-node: zoo.cfg:6: server.2 and server.1 have the same port a:3888
-    "#]],
+            zookeeper-node: zoo.cfg:6: server.2 and server.1 have the same port a:3888, so only one of them can run
+            zookeeper-node: ./myid: the file is missing; it must hold this server's number in the server list (1, 2, 3): echo N > ./myid
+        "#]],
     );
 }
 

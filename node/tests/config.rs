@@ -211,13 +211,13 @@ fn everything_that_is_wrong_is_reported_at_once() {
             DIR/zoo.cfg: dataDir is missing; add a line like dataDir=/var/lib/zookeeper
             DIR/zoo.cfg:1: tickTime is "fast", but it must be a whole number of milliseconds from 1 to 2147483647
             DIR/zoo.cfg:2: clientPort is "99999", but it must be a whole number from 0 to 65535
-            DIR/zoo.cfg:3: maxClientCnxns is "-1", but it must be a whole number of connections from 0 to 2147483647
+            DIR/zoo.cfg:3: maxClientCnxns is "-1", but it must be a whole number of connections from 0 to 2147483647; it counts as 0
             DIR/zoo.cfg:4: standaloneEnabled is "maybe", but it must be true or false
-            DIR/zoo.cfg:5: leaderServes is "true", but it must be yes or no
-            DIR/zoo.cfg:6: autopurge.snapRetainCount is "1", but it must be a whole number of snapshots from 3 to 2147483647
+            DIR/zoo.cfg:5: leaderServes is "true", but it must be yes or no; it counts as yes
+            DIR/zoo.cfg:6: autopurge.snapRetainCount is "1", but it must be a whole number of snapshots from 3 to 2147483647; it counts as 3
             DIR/zoo.cfg:7: autopurge.purgeInterval is "1w", but it must be a whole number of hours, or one with a unit: ms, s, m, h or d
             DIR/zoo.cfg:8: peerType is "leader", but it must be one of: participant, observer
-            DIR/zoo.cfg:9: snapCount has no value; it must be a whole number of transactions from 2 to 2147483647"#]],
+            DIR/zoo.cfg:9: snapCount has no value; it must be a whole number of transactions from 2 to 2147483647; it counts as 100000"#]],
     );
 }
 
@@ -344,14 +344,16 @@ fn keys_for_protection_are_honoured_or_refused_and_show_no_secret() {
          ssl.trustStore.location=t\nssl.trustStore.pasword=hunter2\nssl.enabledProtocols=TLSv1.1\n\
          ssl.ciphersuites=TLS_AES_128_GCM_SHA256,TLS_RSA_WITH_AES_128_CBC_SHA\nssl.quorum.hostnameVerification=false\nssl.ocsp=true\n\
          client.plainFrom=::1\nenforce.auth.enabled=true\nquorum.auth.serverRequireSasl=true\nauthProvider.1=com.example.Provider\n\
-         sessionSecretPath=DIR/none\nadmin.portUnification=true\nadmin.needClientAuth=true\n",
+         sessionSecretPath=DIR/none\nadmin.portUnification=true\nadmin.needClientAuth=true\nadmin.enableServer=true\n",
         None,
         expect![[r#"
-            DIR/zoo.cfg:5: ssl.keyStore.type is "BCFKS", but it must be one of: PEM, PKCS12, JKS
-            DIR/zoo.cfg:7: ssl.trustStore.pasword is unknown, and a key for protection is never ignored; did you mean ssl.trustStore.password?
+            DIR/zoo.cfg: ssl.quorum.keyStore.location is missing: TLS needs a file with this server's key and certificate
+            DIR/zoo.cfg: ssl.quorum.trustStore.location is missing: it names the CAs whose certificates callers must have
+            DIR/zoo.cfg:5: ssl.keyStore.type is "BCFKS", but it must be one of: PEM, PKCS12, JKS; it is ignored
+            DIR/zoo.cfg:7: the key ssl.trustStore.pasword is unknown and has no effect; did you mean ssl.trustStore.password?
             DIR/zoo.cfg:8: ssl.enabledProtocols has nothing that this server supports; it supports TLSv1.2 and TLSv1.3
             DIR/zoo.cfg:9: ssl.ciphersuites: this server never uses TLS_RSA_WITH_AES_128_CBC_SHA; it supports the suites of TLS 1.3, and those with ECDHE and GCM or CHACHA20
-            DIR/zoo.cfg:10: ssl.quorum.hostnameVerification=false is refused: a server could claim the id of any other; give each certificate its host as a subject alternative name
+            DIR/zoo.cfg:10: ssl.quorum.hostnameVerification=false has no effect: a server could claim the id of any other; give each certificate its host as a subject alternative name
             DIR/zoo.cfg:11: ssl.ocsp=true is refused: revocation is not checked here; use certificates with a short life
             DIR/zoo.cfg:12: client.plainFrom needs client.portUnification=true
             DIR/zoo.cfg:13: enforce.auth.enabled needs enforce.auth.schemes, a list of some of: sasl, x509, digest, ip
@@ -398,13 +400,14 @@ fn all_addresses_include_the_one_that_clients_are_told() {
 
 #[test]
 fn other_wrong_values_are_explained() {
-    wrong(
+    let files = Files::new(
         "dataDir=DIR/data\nclientPort=2181\nmetricsProvider.className=com.acme.Metrics\nDigestAuthenticationProvider.superDigest=secret\n",
         None,
-        expect![[r#"
-            DIR/zoo.cfg:3: metricsProvider.className is "com.acme.Metrics", but it must be org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider, org.apache.zookeeper.metrics.impl.DefaultMetricsProvider or …NullMetricsProvider
-            DIR/zoo.cfg:4: DigestAuthenticationProvider.superDigest must have the form super:DIGEST, with the base64 of the SHA-1 of super:PASSWORD"#]],
     );
+    expect![[r#"
+        warn DIR/zoo.cfg:3: metricsProvider.className is "com.acme.Metrics", but it must be org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider, org.apache.zookeeper.metrics.impl.DefaultMetricsProvider or …NullMetricsProvider; the metrics are off
+        warn DIR/zoo.cfg:4: DigestAuthenticationProvider.superDigest must have the form super:DIGEST, with the base64 of the SHA-1 of super:PASSWORD; nobody matches this one
+    "#]].assert_eq(&files.warnings());
     wrong(
         "a=\\u12",
         None,

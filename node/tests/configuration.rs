@@ -48,7 +48,9 @@ fn the_table_of_keys_is_fresh() {
         let outcome = match support {
             Support::Used => "used",
             Support::NotYet => "not yet: a warning",
-            Support::Refused => "an error",
+            Support::Refused => {
+                "a warning, or an error for a mistyped key that asks for protection"
+            }
             Support::Never(why) | Support::Meaningless(why) => why,
         };
         row(&mut text, &format!("`{prefix}…`"), outcome);
@@ -91,14 +93,49 @@ const INTRODUCTION: &str = "\
 
 A test makes this page from `node/zoo/src/keys.rs`. `UPDATE_EXPECT=1 cargo test -p node is_fresh` writes it anew.
 
-`zoo.cfg` is a Java properties file: `=`, `:` or a blank between key and value, `#` before a comment. Each key may be
+`zoo.cfg` is a Java properties file: `=`, `:` or a blank between key and value, `#` at the start of a comment line. Each key may be
 written with or without `zookeeper.` before it, so what Apache takes as a Java system property stands in the file too.
-Everything wrong in it is reported at once, with file and line; then the server ends with exit code 2. An unknown key is
-a warning that names it, and the one that was probably meant.
+The encoding is ISO 8859-1, with `\\uXXXX` for other characters. Byte order marks, UTF-16 and all line ends are read too, also in the
+dynamic file and in `myid`.
 
 The membership is not in the tables: `server.N=host:2888:3888[:participant|:observer][;[address:]2181]`, `group.N=a:b:c`
 and `weight.N=n`, in `zoo.cfg` or in the file that `dynamicConfigFile` names. With `serve ZOO_CFG --home DIR` the server keeps
 it in `DIR/conf`, see [the server](server.md#read-only-zoocfg).
+
+## What causes a warning
+
+Where Apache 3.9 starts, this server starts and means the same ([differences](compatibility.md#configuration)). It warns where Apache
+is silent, and says what counts. The operator is stricter: a new manifest must keep to the tables below.
+
+| in the file | what counts |
+|---|---|
+| an unknown key | nothing; the warning suggests a key |
+| a key or a server line twice | the last one |
+| a word other than `true` or `false` | `false` |
+| a number below the least, where that has a meaning: `autopurge.snapRetainCount=2`, `maxClientCnxns=-1` | the least |
+| another value that is not allowed: `preAllocSize=64M`, `skipACL=true` | the default |
+| a comment or quotes in a text | all of it, as the value |
+| a key of an unused feature: `ssl.crl` without TLS, `oraclePath` without an ensemble | nothing |
+
+## What stops a start
+
+All causes are reported at once, with file and line, and the exit code is 2. As with Apache, these are:
+
+- a missing `dataDir`, a broken server list, a wrong `myid`, or keys that contradict each other;
+- a value without a meaning for `clientPort`, `secureClientPort`, `tickTime`, `initLimit`, `syncLimit`, `minSessionTimeout`,
+  `maxSessionTimeout`, `maxClientCnxns`, `peerType`, `syncEnabled`, `electionAlg`, `quorumListenOnAllIPs`, `standaloneEnabled`,
+  `reconfigEnabled`, `sslQuorum`, `portUnification`, `autopurge.snapRetainCount`, `autopurge.purgeInterval`,
+  `quorum.auth.enableSasl`, `quorum.auth.learnerRequireSasl` or `quorum.auth.serverRequireSasl`.
+
+Apache may start in the following cases, and this server does not. `ssl.` also stands for `ssl.quorum.`.
+
+| cause | keys |
+|---|---|
+| Protection that this server lacks | `ssl.crl`, `ssl.ocsp`, `ssl.authProvider`, `ssl.context.supplier.class`, `security.auth_to_local`, `oraclePath`; another `DigestAuthenticationProvider.digestAlg` |
+| Protection without what it needs | TLS without usable stores, versions or suites; SASL without a usable JAAS file; a short or unreadable secret; `admin.needClientAuth` without `admin.forceHttps`; `client.plainFrom` without `client.portUnification` |
+| A wrong value that seems to ask for protection, such as `yes` for `true` | `sessionRequireClientSASLAuth`, `enforce.auth.enabled`, `admin.forceHttps`, `admin.needClientAuth`, `ssl.protocol`, `ssl.hostnameVerification`, `ssl.clientHostnameVerification`, `metricsProvider.httpsPort`, `metricsProvider.ssl.need.client.auth`, `quorum.allowFrom`, `client.plainFrom` |
+| A mistyped key that asks for protection, without the right one beside it | in the [families](#families) of TLS and SASL, such as `quorum.auth.enableSASL=true` |
+| Signs of a file that was cut off | a standalone server without any client port; a dynamic file that is empty or fails its checksum (exit code 3) |
 ";
 
 const USED: &str = "\n## Used\n";
@@ -112,13 +149,13 @@ The server goes on without them, with a warning wherever one is set to something
 const REFUSED: &str = "
 ## Refused
 
-Not there yet, and going on without would be unsafe or surprising: asking for one is an error.
+Not there yet, and going on without would be unsafe or surprising: asking for one is an error where it would have an effect.
 ";
 
 const NEVER: &str = "
 ## Fixed
 
-Any other value is an error.
+Another value [stops the start](#what-stops-a-start) if it asks for more protection. Otherwise it causes a warning.
 
 | key | value | why |
 |---|---|---|

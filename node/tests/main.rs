@@ -4,6 +4,7 @@
 
 mod calls;
 mod config;
+mod config_rule;
 mod configuration;
 mod crash_prefixes;
 mod damage;

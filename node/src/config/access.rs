@@ -9,6 +9,7 @@ use node_core::replica::acl::{DigestScheme, Hash};
 use sasl::jaas::Jaas;
 use sasl::{Acceptor, Initiator, Keytab, Password, Service, Shortening};
 
+use super::tls::Needs;
 use super::values::{Values, read_bytes};
 use super::{ConfigError, FourLetterWords, Place, Problem};
 
@@ -216,12 +217,12 @@ fn digest(values: &mut Values) -> Option<DigestScheme> {
     let super_digest = secret(values, KEY);
     if super_digest
         .as_ref()
-        .is_some_and(|digest| !digest.starts_with("super:"))
+        .is_some_and(|digest| !digest.contains(':'))
     {
         let text = format!(
-            "{KEY} must have the form super:DIGEST, with the base64 of the SHA-1 of super:PASSWORD"
+            "{KEY} must have the form super:DIGEST, with the base64 of the SHA-1 of super:PASSWORD; nobody matches this one"
         );
-        values.problem(values.line(KEY), text);
+        values.warn(values.line(KEY), text);
     }
     let hash = match values.word("DigestAuthenticationProvider.digestAlg") {
         Some("SHA-256" | "SHA256") => Hash::Sha256,
@@ -283,18 +284,18 @@ fn required_schemes(values: &mut Values) -> Vec<String> {
         return Vec::from_iter(only_sasl.then(|| "sasl".into()));
     }
     let text = values.text("enforce.auth.schemes").unwrap_or_default();
-    let schemes: Vec<String> = text
-        .split(',')
+    let (schemes, others): (Vec<String>, Vec<String>) = text
+        .split_terminator(',')
         .map(|scheme| scheme.trim().to_owned())
-        .collect();
-    if !schemes
-        .iter()
-        .all(|scheme| ["sasl", "x509", "digest", "ip"].contains(&&**scheme))
-    {
-        let line = values
-            .line("enforce.auth.schemes")
-            .or(values.line("enforce.auth.enabled"));
+        .partition(|scheme| ["sasl", "x509", "digest", "ip"].contains(&scheme.as_str()));
+    let line = values
+        .line("enforce.auth.schemes")
+        .or(values.line("enforce.auth.enabled"));
+    if schemes.is_empty() {
         values.problem(line, "enforce.auth.enabled needs enforce.auth.schemes, a list of some of: sasl, x509, digest, ip");
+    } else if !others.is_empty() {
+        let text = format!("enforce.auth.schemes: no client can authenticate with {others:?}");
+        values.warn(line, text);
     }
     schemes
 }
@@ -311,19 +312,8 @@ fn four_letter_words(list: &str) -> FourLetterWords {
     FourLetterWords::Only(words)
 }
 
-pub(super) fn sasl(values: &mut Values, access: &Access) -> Sasl {
-    let [is_enabled, as_learner, as_server] =
-        ["enableSasl", "learnerRequireSasl", "serverRequireSasl"]
-            .map(|end| values.flag(&format!("quorum.auth.{end}")));
-    if as_learner && !is_enabled || as_server && !as_learner {
-        let text = "quorum.auth.serverRequireSasl needs quorum.auth.learnerRequireSasl, and that needs quorum.auth.enableSasl";
-        values.problem(
-            values
-                .line("quorum.auth.serverRequireSasl")
-                .or(values.line("quorum.auth.learnerRequireSasl")),
-            text,
-        );
-    }
+pub(super) fn sasl(values: &mut Values, access: &Access, needs: &Needs) -> Sasl {
+    let [is_enabled, as_learner, as_server] = sasl_of_servers(values, needs);
     let Some(jaas) = jaas(values, is_enabled || access.requires("sasl")) else {
         return Sasl::default();
     };
@@ -368,6 +358,27 @@ pub(super) fn sasl(values: &mut Values, access: &Access) -> Sasl {
         values.problem(values.line(JAAS_FILE), "the sections for clients and for servers must name the same keyTab; merge the two with ktutil");
     }
     sasl
+}
+
+/// The switches for SASL between servers: at all, when calling, and when called.
+fn sasl_of_servers(values: &mut Values, needs: &Needs) -> [bool; 3] {
+    let switches @ [is_enabled, as_learner, as_server] =
+        ["enableSasl", "learnerRequireSasl", "serverRequireSasl"]
+            .map(|end| values.flag(&format!("quorum.auth.{end}")));
+    if as_learner && !is_enabled || as_server && !as_learner {
+        let text = "quorum.auth.serverRequireSasl needs quorum.auth.learnerRequireSasl, and that needs quorum.auth.enableSasl";
+        values.problem(
+            values
+                .line("quorum.auth.serverRequireSasl")
+                .or(values.line("quorum.auth.learnerRequireSasl")),
+            text,
+        );
+    }
+    if is_enabled && !needs.ensemble {
+        let text = "quorum.auth.enableSasl has no effect: this server runs alone";
+        values.warn(values.line("quorum.auth.enableSasl"), text);
+    }
+    switches.map(|is_on| is_on && needs.ensemble)
 }
 
 fn jaas(values: &mut Values, is_needed: bool) -> Option<Jaas> {

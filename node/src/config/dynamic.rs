@@ -18,9 +18,9 @@ use node_core::quorum::config::QuorumConfig;
 use node_core::zxid::Zxid;
 use zoo::server_list::is_member_key;
 
-use super::ConfigError;
 use super::properties::{Entry, line_of};
 use super::values::{parse, read_bytes, read_file};
+use super::{ConfigError, encoding};
 use crate::storage::{StorageError, marks, replace_file, replace_file_like};
 
 /// The version in a dynamic file's name, `….HEX`; zero if it has none.
@@ -43,7 +43,7 @@ fn seal(list: &[u8]) -> String {
 /// Reads the list of a dynamic file. If its checksum is wrong, the file is damaged. A file that was written by hand
 /// needs no checksum.
 pub(super) fn read_list(path: &Path) -> Result<Vec<Entry>, ConfigError> {
-    let bytes = read_bytes(path)?;
+    let bytes = encoding::plain(&read_bytes(path)?);
     let lost = |what: &str| {
         let (path, what) = (path.to_owned(), what.to_owned());
         Err(StorageError::MembershipLost { path, what }.into())

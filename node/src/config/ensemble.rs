@@ -7,9 +7,10 @@ use std::path::{Path, PathBuf};
 use node_core::zxid::{ServerId, Zxid};
 use zoo::server_list::{HostPort, Role};
 
+use super::home::written_id;
 use super::properties::Entry;
 use super::values::Values;
-use super::{ConfigError, Membership, Place, Problem, dynamic, members};
+use super::{ConfigError, Membership, Place, Problem, dynamic, encoding, members, rule};
 
 /// The content of the server list and of `myid`.
 pub(super) struct Ensemble {
@@ -21,8 +22,8 @@ pub(super) struct Ensemble {
 
 /// Meaning of the server list.
 pub(super) enum Mode {
-    /// There is no list, or one that does not make an ensemble.
-    Standalone,
+    /// There is no list, or one that does not make an ensemble. Holds the addresses for clients that its line gives.
+    Standalone([Option<HostPort>; 2]),
     /// An ensemble.
     Ensemble(Ensemble),
     /// The list is wrong, and the problems say how.
@@ -58,22 +59,27 @@ pub(super) fn read(
                 );
                 values.problem(Some(entry.line), text);
             }
-            (file.clone(), dynamic::read_list(file)?)
+            (file.clone(), read_dynamic(path, values, file)?)
         }
     };
-    let (mut membership, problems) = members::parse(&list_path, &entries);
+    let (mut membership, problems, warnings) = members::parse(&list_path, &entries);
     membership.version = dynamic_file
         .as_deref()
         .map_or(Zxid::ZERO, dynamic::version_of);
     let list_is_sound = problems.is_empty();
     values.extend(problems);
+    values.warnings.extend(warnings);
     let standalone = is_standalone(&list_path, &membership, values, list_is_sound);
     let peer_type = values.word("peerType");
     if !list_is_sound {
         return Ok(Mode::Wrong);
     }
     if standalone {
-        return Ok(Mode::Standalone);
+        return Ok(Mode::Standalone(lone_clients(
+            values,
+            &membership,
+            data_dir,
+        )));
     }
     let Some(my_id) = read_my_id(data_dir, &membership, &list_path, values) else {
         return Ok(Mode::Wrong);
@@ -102,6 +108,37 @@ pub(super) fn read(
         membership,
         proposed,
     }))
+}
+
+/// Reads the dynamic file. If its name is doubtful, an error says why.
+fn read_dynamic(zoo_cfg: &Path, values: &Values, file: &Path) -> Result<Vec<Entry>, ConfigError> {
+    let hint = rule::hint(&file.to_string_lossy());
+    dynamic::read_list(file).map_err(|error| match error {
+        ConfigError::Io { .. } if !hint.is_empty() => {
+            let (path, line) = (zoo_cfg.to_owned(), values.line("dynamicConfigFile"));
+            let (place, text) = (Place { path, line }, format!("{error}{hint}"));
+            ConfigError::Problems(vec![Problem { place, text }])
+        }
+        error => error,
+    })
+}
+
+/// The addresses for clients in the only line of a list. Beside `clientPort`, the line can only add the host to that
+/// port, and only if `myid` names it.
+fn lone_clients(values: &Values, list: &Membership, data_dir: &Path) -> [Option<HostPort>; 2] {
+    let Some(only) = list.servers.first() else {
+        return [None, None];
+    };
+    let port = values.number("clientPort");
+    if port.or(values.number("secureClientPort")).is_none() {
+        return [only.client.clone(), only.secure_client.clone()];
+    }
+    let counts = |client: &HostPort| {
+        port == Some(client.port.into())
+            && values.line("clientPortAddress").is_none()
+            && written_id(data_dir) == Some(only.id.0)
+    };
+    [only.client.clone().filter(counts), None]
 }
 
 fn with_article(role: Role) -> &'static str {
@@ -147,7 +184,7 @@ fn is_standalone(path: &Path, membership: &Membership, values: &mut Values, soun
         }
         0 => return true,
         1 if standalone_enabled => {
-            let text = "a list of one server means a standalone server, so the list is ignored; set standaloneEnabled=false for an ensemble of one";
+            let text = "a list of one server means a standalone server, which opens no ports for other servers; set standaloneEnabled=false for an ensemble of one";
             values.warn(None, text);
             return true;
         }
@@ -194,8 +231,8 @@ fn read_my_id(
         .map(|server| server.id.to_string())
         .collect();
     let ids = ids.join(", ");
-    let text = match fs::read(&path) {
-        Ok(bytes) => String::from_utf8_lossy(&bytes).into_owned(),
+    let written = match fs::read(&path) {
+        Ok(bytes) => encoding::first_line(&bytes),
         Err(e) if e.kind() == ErrorKind::NotFound => {
             return problem(format!(
                 "the file is missing; it must hold this server's number in the server list ({ids}): echo N > {}",
@@ -204,7 +241,6 @@ fn read_my_id(
         }
         Err(e) => return problem(format!("the file cannot be read: {e}")),
     };
-    let written = text.lines().next().unwrap_or("").trim();
     let Ok(id) = written.parse::<i64>() else {
         let written: String = written.chars().take(40).collect();
         return problem(format!(

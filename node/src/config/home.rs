@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::ffi::OsStr;
 use std::fmt::Display;
 use std::fs;
-use std::io::{self, ErrorKind};
+use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use node_core::zxid::{ServerId, Zxid};
@@ -17,7 +17,7 @@ use zoo::server_list::{Role, is_member_key};
 use super::properties::{Entry, line_of};
 use super::servers::ServerSpec;
 use super::values::{read_bytes, read_file};
-use super::{ConfigError, Place, Problem, dynamic};
+use super::{ConfigError, Place, Problem, dynamic, encoding, members};
 use crate::storage::dirs::VERSION_DIR;
 use crate::storage::files::Lock;
 use crate::storage::{StorageError, lock_dir, marks, replace_file, replace_file_like, sync_dir};
@@ -82,14 +82,14 @@ pub fn claim(zoo_cfg: &Path, id: i64) -> Result<(), ConfigError> {
     };
     let path = Path::new(data_dir).join("myid");
     let written = match fs::read(&path) {
-        Ok(bytes) => String::from_utf8_lossy(&bytes).trim().to_owned(),
+        Ok(bytes) => encoding::first_line(&bytes),
         Err(error) if error.kind() == ErrorKind::NotFound => String::new(),
         Err(error) => return Err(StorageError::io("read", &path)(error).into()),
     };
-    let written = written.lines().next().unwrap_or("").trim();
     let Ok(owner) = written.parse::<i64>() else {
         let dir = Path::new(data_dir);
-        if !dir.is_dir() && last(&given, "datadir.autocreate") != Some("false") {
+        let autocreate = last(&given, "datadir.autocreate");
+        if !dir.is_dir() && autocreate.is_none_or(|it| it.eq_ignore_ascii_case("true")) {
             fs::create_dir_all(dir).map_err(StorageError::io("create the directory", dir))?;
         }
         return Ok(replace_file(&path, format!("{id}\n").as_bytes())?);
@@ -192,7 +192,7 @@ fn servers(list: &[Entry]) -> Option<BTreeMap<i64, Role>> {
     for entry in list {
         if let Some(id) = entry.key.strip_prefix("server.") {
             let id = id.parse().ok()?;
-            let server = ServerSpec::parse(ServerId(id), &entry.value).ok()?;
+            let server = ServerSpec::parse(ServerId(id), &members::tidy(&entry.value)).ok()?;
             servers.insert(id, server.role);
         }
     }
@@ -214,8 +214,8 @@ fn was_led(given: &[Entry]) -> bool {
 /// This server's own line in the given file, as an observer.
 fn observer(given: &[Entry], id: i64) -> Option<Entry> {
     let own = format!("server.{id}");
-    let entry = given.iter().find(|entry| entry.key == own)?;
-    let mut server = ServerSpec::parse(ServerId(id), &entry.value).ok()?;
+    let entry = given.iter().rfind(|entry| entry.key == own)?;
+    let mut server = ServerSpec::parse(ServerId(id), &members::tidy(&entry.value)).ok()?;
     server.member.role = Role::Observer;
     Some(Entry {
         value: server.member.to_string(),
@@ -308,7 +308,7 @@ fn says_observer(given: &[Entry]) -> bool {
 }
 
 /// The number in `myid`, if it holds one.
-fn written_id(data_dir: &Path) -> Option<i64> {
-    let text: io::Result<String> = fs::read_to_string(data_dir.join("myid"));
-    text.ok()?.trim().parse().ok()
+pub(super) fn written_id(data_dir: &Path) -> Option<i64> {
+    let bytes = fs::read(data_dir.join("myid")).ok()?;
+    encoding::first_line(&bytes).parse().ok()
 }

@@ -8,27 +8,48 @@ use zoo::server_list::{Line, Role};
 
 use super::properties::Entry;
 use super::servers::ServerSpec;
-use super::{Membership, Place, Problem};
+use super::values::set_again;
+use super::{Membership, Place, Problem, Warning, encoding, rule};
 
-/// Reads all entries of a list. Returns their problems, too. The version is zero.
-pub(super) fn parse(path: &Path, entries: &[Entry]) -> (Membership, Vec<Problem>) {
-    let mut list = List::default();
-    let mut problems = Vec::new();
-    let mut problem = |line, text| {
+/// Reads the last entry of each key of a list. Returns their problems and warnings, too. The version is zero.
+pub(super) fn parse(path: &Path, entries: &[Entry]) -> (Membership, Vec<Problem>, Vec<Warning>) {
+    let at = |line, text| {
         let path = path.to_owned();
         let place = Place { path, line };
-        problems.push(Problem { place, text });
+        Problem { place, text }
     };
-    for entry in entries {
-        if let Err(text) = list.add(&entry.key, &entry.value) {
-            problem(Some(entry.line), text);
+    let (mut problems, mut doubts) = (Vec::new(), Vec::new());
+    let mut last = BTreeMap::new();
+    for Entry { line, key, .. } in entries {
+        if let Some(before) = last.insert(key, *line) {
+            doubts.push(at(Some(*line), set_again(key, before)));
+        }
+    }
+    let mut list = List::default();
+    for Entry { line, key, value } in entries.iter().filter(|it| last[&it.key] == it.line) {
+        match list.add(key, &tidy(value)) {
+            Ok(doubt) => doubts.extend(doubt.map(|text| at(Some(*line), text))),
+            Err(text) => {
+                let hint = rule::hint(if key.is_ascii() { value } else { key });
+                problems.push(at(Some(*line), encoding::as_typed(&text) + &hint));
+            }
         }
     }
     for id in list.ungrouped() {
         let text = format!("server.{id} is in no group, though there are groups");
-        problem(None, text);
+        problems.push(at(None, text));
     }
-    (list.membership(), problems)
+    let warnings = doubts.into_iter().map(|problem| Warning {
+        problem,
+        serious: true,
+    });
+    (list.membership(), problems, warnings.collect())
+}
+
+/// A value as Java sees it: empty fields at the end do not count, and an empty host for clients is this machine.
+pub(super) fn tidy(value: &str) -> String {
+    let value = value.trim_end_matches([';', ':']);
+    value.replace(":;", ";").replace(";:", ";localhost:")
 }
 
 #[derive(Default)]
@@ -40,16 +61,17 @@ struct List {
 }
 
 impl List {
-    fn add(&mut self, key: &str, value: &str) -> Result<(), String> {
+    /// Adds a line, and returns what is doubtful about it.
+    fn add(&mut self, key: &str, value: &str) -> Result<Option<String>, String> {
         match Line::of(key, value)? {
             Some(Line::Server(id, member)) => self.add_server(ServerSpec {
                 id: ServerId(id),
                 member,
             }),
-            Some(Line::Group(id, members)) => self.add_group(id, &members, value),
+            Some(Line::Group(id, members)) => self.add_group(id, &members, value).map(|()| None),
             Some(Line::Weight(id, _)) => {
                 self.weights.insert(id, value.to_owned());
-                Ok(())
+                Ok(None)
             }
             Some(Line::Version(_)) | None => Err(format!(
                 "{key} cannot be here: a dynamic configuration holds only server, group and weight lines"
@@ -57,7 +79,7 @@ impl List {
         }
     }
 
-    fn add_server(&mut self, server: ServerSpec) -> Result<(), String> {
+    fn add_server(&mut self, server: ServerSpec) -> Result<Option<String>, String> {
         let id = server.id;
         let shared = self.servers.values().find_map(|other| {
             let port = server
@@ -67,10 +89,10 @@ impl List {
         });
         match (self.servers.insert(id.0, server), shared) {
             (Some(_), _) => Err(format!("server.{id} is listed twice")),
-            (None, Some((other, host, port))) => Err(format!(
-                "server.{id} and server.{other} have the same port {host}:{port}"
-            )),
-            (None, None) => Ok(()),
+            (None, Some((other, host, port))) => Ok(Some(format!(
+                "server.{id} and server.{other} have the same port {host}:{port}, so only one of them can run"
+            ))),
+            (None, None) => Ok(None),
         }
     }
 

@@ -1,7 +1,7 @@
 //! The configuration of a server: `zoo.cfg`, the files that it names, and `myid`, read once into one [`Config`].
 //!
 //! No other module reads settings. All problems are reported at once, with file and line. Doubtful entries (an
-//! unknown key, or one without a meaning here) only cause a [`Warning`].
+//! unknown key, or one without a meaning here) only cause a [`Warning`]. The module `rule` draws the line.
 
 use std::fmt;
 use std::io;
@@ -20,10 +20,12 @@ pub use zoo::server_list::{HostPort, Role};
 
 mod access;
 pub mod dynamic;
+mod encoding;
 mod ensemble;
 pub mod home;
 mod members;
 pub mod properties;
+mod rule;
 mod servers;
 pub mod tls;
 mod values;

@@ -3,6 +3,8 @@
 //! Keys and values are trimmed, as in ZooKeeper. Order and duplicates are kept: the last duplicate wins, but the user
 //! should be told about the others.
 
+use super::encoding;
+
 /// One `key=value`, in any of the forms that Java allows.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Entry {
@@ -22,7 +24,7 @@ pub struct MalformedEscape {
     pub line: usize,
 }
 
-/// Parses a file's bytes (ISO-8859-1, as Java reads them).
+/// Parses a file's bytes (ISO-8859-1, as Java reads them; or UTF-16).
 pub fn parse(bytes: &[u8]) -> Result<Vec<Entry>, MalformedEscape> {
     let mut entries = Vec::new();
     let mut lines = natural_lines(bytes);
@@ -59,7 +61,7 @@ pub fn parse(bytes: &[u8]) -> Result<Vec<Entry>, MalformedEscape> {
 const BLANK: [char; 3] = [' ', '\t', '\x0c'];
 
 fn natural_lines(bytes: &[u8]) -> impl Iterator<Item = (usize, String)> {
-    let text: String = bytes.iter().map(|byte| char::from(*byte)).collect();
+    let text: String = encoding::plain(bytes).into_iter().map(char::from).collect();
     let text = text.replace("\r\n", "\n").replace('\r', "\n");
     let lines: Vec<String> = text.split('\n').map(str::to_owned).collect();
     lines
@@ -83,30 +85,31 @@ fn split(line: &str) -> (&str, &str) {
 }
 
 fn unescape(text: &str) -> Option<String> {
-    let mut out = String::with_capacity(text.len());
+    // Escapes are units of UTF-16, so two of them may make one character.
+    let mut units = Vec::with_capacity(text.len());
     let mut chars = text.chars();
     while let Some(c) = chars.next() {
-        if c != '\\' {
-            out.push(c);
-            continue;
-        }
-        match chars.next() {
-            None => {}
-            Some('t') => out.push('\t'),
-            Some('n') => out.push('\n'),
-            Some('r') => out.push('\r'),
-            Some('f') => out.push('\x0c'),
-            Some('u') => {
-                let digits: String = chars.by_ref().take(4).collect();
-                let valid =
-                    digits.len() == 4 && digits.bytes().all(|digit| digit.is_ascii_hexdigit());
-                let code = u32::from_str_radix(&digits, 16).ok().filter(|_| valid)?;
-                out.push(char::from_u32(code).unwrap_or(char::REPLACEMENT_CHARACTER));
-            }
-            Some(other) => out.push(other),
-        }
+        let c = match c {
+            '\\' => match chars.next() {
+                None => break,
+                Some('t') => '\t',
+                Some('n') => '\n',
+                Some('r') => '\r',
+                Some('f') => '\x0c',
+                Some('u') => {
+                    let digits: String = chars.by_ref().take(4).collect();
+                    let valid =
+                        digits.len() == 4 && digits.bytes().all(|digit| digit.is_ascii_hexdigit());
+                    units.push(u16::from_str_radix(&digits, 16).ok().filter(|_| valid)?);
+                    continue;
+                }
+                Some(other) => other,
+            },
+            plain => plain,
+        };
+        units.extend_from_slice(c.encode_utf16(&mut [0; 2]));
     }
-    Some(out)
+    Some(String::from_utf16_lossy(&units))
 }
 
 /// Encodes an entry as a line that [`parse`] reads back.
@@ -118,10 +121,11 @@ pub fn line_of(key: &str, value: &str) -> Vec<u8> {
             '\\' => out.extend(b"\\\\"),
             '\n' => out.extend(b"\\n"),
             '\r' => out.extend(b"\\r"),
-            c => match u8::try_from(c) {
-                Ok(byte) => out.push(byte),
-                Err(_) => out.extend(format!("\\u{:04x}", u32::from(c)).bytes()),
-            },
+            c => {
+                for unit in c.encode_utf16(&mut [0; 2]) {
+                    encoding::push(&mut out, *unit);
+                }
+            }
         }
     }
     out.push(b'\n');
@@ -188,7 +192,7 @@ mod tests {
         for (key, value) in [
             ("a", "super:x=y"),
             ("path", "c:\\data"),
-            ("b", "\u{e9}\u{20ac}"),
+            ("b", "\u{e9}\u{20ac}\u{1f4be}"),
             ("c", ""),
         ] {
             assert_eq!(

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use super::properties::{self, Entry};
+use super::rule::{self, Feature, Verdict};
 use super::{ConfigError, Place, Problem, Warning};
 use node_core::limits;
 use zoo::keys::{self, Allowed, Key, Support};
@@ -58,117 +59,81 @@ pub(super) struct Values {
     known: BTreeMap<&'static str, Entry>,
     /// The entries of families whose keys all count, such as `superUser.1`.
     numbered: Vec<Entry>,
+    /// Problems that count only if a feature is used, each with its entry.
+    refusals: Vec<(Feature, Entry, String)>,
     pub(super) problems: Vec<Problem>,
     pub(super) warnings: Vec<Warning>,
 }
 
 impl Values {
-    /// Takes the entries whose keys are in the table. Warns about all others.
+    /// Takes the last entry of each key, and applies the [`rule`] to it.
     pub(super) fn new(path: &Path, entries: Vec<Entry>) -> Self {
         let mut values = Self {
             path: path.to_owned(),
             known: BTreeMap::new(),
             numbered: Vec::new(),
+            refusals: Vec::new(),
             problems: Vec::new(),
             warnings: Vec::new(),
         };
+        let mut unknown = Vec::new();
         for entry in entries {
             let line = Some(entry.line);
             let Some(key) = keys::find(&entry.key) else {
-                values.unknown(&entry);
+                unknown.push(entry);
                 continue;
             };
-            values.check_support(key, &entry);
             if let Some(before) = values.known.insert(key.name, entry) {
-                values.warn(
-                    line,
-                    format!(
-                        "{} was already set on line {}; this one counts",
-                        key.name, before.line
-                    ),
-                );
+                values.warn(line, set_again(key.name, before.line));
             }
         }
-        values.check_values();
+        for (name, mut entry) in std::mem::take(&mut values.known) {
+            values.follow(rule::known(key(name), &entry.value), &mut entry);
+            values.known.insert(name, entry);
+        }
+        for mut entry in unknown {
+            let is_set = |name: &str| values.line(name).is_some();
+            let verdict = rule::unknown(&entry.key, &entry.value, is_set);
+            values.follow(verdict, &mut entry);
+            if keys::find_family(&entry.key) == Some(Support::Used) {
+                values.numbered.retain(|before| before.key != entry.key);
+                values.numbered.push(entry);
+            }
+        }
         values
     }
 
-    /// Reports the values that are not allowed, also of keys that this server does not use yet.
-    fn check_values(&mut self) {
-        let complaints = self.known.iter().filter_map(|(name, entry)| {
-            let key = key(name);
-            let counts = matches!(key.support, Support::Used | Support::NotYet);
-            let complaint = key.complaint(&entry.value).filter(|_| counts)?;
-            Some((entry.line, format!("{name} {complaint}")))
-        });
-        for (line, text) in complaints.collect::<Vec<_>>() {
-            self.problem(Some(line), text);
-        }
-    }
-
-    fn unknown(&mut self, entry: &Entry) {
-        let (line, key) = (Some(entry.line), &entry.key);
-        let hint = || {
-            keys::nearest(key)
-                .map(|near| format!("; did you mean {near}?"))
-                .unwrap_or_default()
-        };
-        match keys::find_family(key) {
-            Some(Support::Meaningless(why)) => {
-                self.note(line, format!("{key} has no meaning in this server: {why}"))
-            }
-            Some(Support::Used) => self.numbered.push(entry.clone()),
-            Some(Support::Refused) if keys::is_off(&entry.value) => {}
-            Some(Support::Refused) => self.problem(
-                line,
-                format!(
-                    "{key} is unknown, and a key for protection is never ignored{}",
-                    hint()
-                ),
-            ),
-            Some(_) => self.warn(
-                line,
-                format!("{key} is not supported yet and has no effect"),
-            ),
-            None => {
-                let hint = hint();
-                self.warn(
-                    line,
-                    format!("the key {key} is unknown and has no effect{hint}"),
-                );
-            }
-        }
-    }
-
-    fn check_support(&mut self, key: &Key, entry: &Entry) {
-        let (line, name) = (Some(entry.line), key.name);
-        let as_default = entry.value.eq_ignore_ascii_case(key.default);
-        match key.support {
-            Support::Used => {}
-            Support::Meaningless(why) => {
-                self.note(line, format!("{name} has no meaning in this server: {why}"))
-            }
-            Support::NotYet | Support::Refused | Support::Never(_) if as_default => {}
-            Support::Never(why) => {
-                self.problem(line, format!("{name}={} is refused: {why}", entry.value))
-            }
-            // The value itself is reported.
-            Support::NotYet if !key.allowed.admits(&entry.value) => {}
-            Support::NotYet => {
-                let text = format!(
-                    "{name}={} is not supported yet and has no effect",
-                    entry.value
-                );
+    fn follow(&mut self, verdict: Verdict, entry: &mut Entry) {
+        let line = Some(entry.line);
+        match verdict {
+            Verdict::Fine => {}
+            Verdict::Note(text) => self.note(line, text),
+            Verdict::Doubt(text) => self.warn(line, text),
+            Verdict::Instead(value, text) => {
+                value.clone_into(&mut entry.value);
                 self.warn(line, text);
             }
-            Support::Refused => {
-                let text = format!(
-                    "{name}={} is not supported yet; remove it, if this server may run without it",
-                    entry.value
-                );
-                self.problem(line, text);
+            Verdict::Refusal(feature, text) => self.refusals.push((feature, entry.clone(), text)),
+        }
+    }
+
+    /// Turns each refusal into a problem, or into a warning if there is a reason why its feature is unused.
+    pub(super) fn settle(&mut self, why_unused: impl Fn(Feature) -> Option<&'static str>) {
+        for (feature, Entry { line, key, .. }, text) in std::mem::take(&mut self.refusals) {
+            match why_unused(feature) {
+                Some(why) => self.warn(Some(line), format!("{key} has no effect: {why}")),
+                None => self.problem(Some(line), text),
             }
         }
+    }
+
+    /// The first line with a known key that begins like this.
+    pub(super) fn first_line(&self, start: &str) -> Option<usize> {
+        let found = self
+            .known
+            .iter()
+            .filter(|(name, _)| name.starts_with(start));
+        found.map(|(_, entry)| entry.line).min()
     }
 
     /// Adds a problem.
@@ -330,6 +295,11 @@ impl Values {
     pub(super) fn extend(&mut self, problems: Vec<Problem>) {
         self.problems.extend(problems);
     }
+}
+
+/// The warning for a key that an earlier line has set, too.
+pub(super) fn set_again(name: &str, before: usize) -> String {
+    format!("{name} was already set on line {before}; this one counts")
 }
 
 fn key(name: &str) -> &'static Key {

@@ -8,6 +8,7 @@ use zoo::server_list::is_member_key;
 use super::access::{access, sasl};
 use super::ensemble::{self, Ensemble, Mode};
 use super::properties::Entry;
+use super::rule::Feature;
 use super::tls::{self, Accepts, Needs};
 use super::values::{Values, read_file};
 use super::{
@@ -41,7 +42,7 @@ pub(super) fn read(path: &Path) -> Result<Config, ConfigError> {
     );
     let needs = Needs {
         secure_client_port: secure_client.is_some(),
-        ensemble: !matches!(mode, Mode::Standalone),
+        ensemble: !matches!(mode, Mode::Standalone(_)),
         admin: admin
             .as_ref()
             .is_some_and(|it| it.accepts != Accepts::Plain),
@@ -49,7 +50,7 @@ pub(super) fn read(path: &Path) -> Result<Config, ConfigError> {
     };
     let quorum = match mode {
         Mode::Ensemble(ensemble) => Some(quorum(&mut values, ensemble)),
-        Mode::Standalone | Mode::Wrong => None,
+        Mode::Standalone(_) | Mode::Wrong => None,
     };
     let config = Config {
         path: path.to_owned(),
@@ -61,7 +62,7 @@ pub(super) fn read(path: &Path) -> Result<Config, ConfigError> {
         client,
         secure_client,
         tls: tls::read(&mut values, &needs),
-        sasl: sasl(&mut values, &access),
+        sasl: sasl(&mut values, &access, &needs),
         quorum,
         sessions,
         storage,
@@ -79,7 +80,28 @@ pub(super) fn read(path: &Path) -> Result<Config, ConfigError> {
         shown: values.without_secrets(),
         warnings: Vec::new(),
     };
+    values.settle(|feature| why_unused(&config, &needs, feature));
     judge(path, config, values)
+}
+
+/// The reason why a configuration does not use a feature; `None` if it does.
+fn why_unused(config: &Config, needs: &Needs, feature: Feature) -> Option<&'static str> {
+    let (is_used, why) = match feature {
+        Feature::Always => return None,
+        Feature::Ensemble => (needs.ensemble, "this server runs alone"),
+        Feature::ClientTls => (
+            needs.secure_client_port || config.tls.client_port != Accepts::Plain,
+            "no port for clients uses TLS",
+        ),
+        Feature::QuorumTls => (
+            needs.admin || config.tls.server_ports != Accepts::Plain,
+            "no port for servers uses TLS",
+        ),
+        Feature::MetricsTls => (needs.metrics, "the metrics do not use TLS"),
+        Feature::Admin => (config.admin.is_some(), "the AdminServer is off"),
+        Feature::ClientSasl => (config.sasl.clients.is_some(), "clients cannot use SASL"),
+    };
+    (!is_used).then_some(why)
 }
 
 /// Adds the warnings to a configuration, or returns all problems.
@@ -118,8 +140,11 @@ fn sessions(values: &mut Values) -> Sessions {
         Some(n) if n > 0 => u32::try_from(n).unwrap_or(u32::MAX),
         _ => tick_time_ms.saturating_mul(ticks),
     };
-    let min_session_timeout_ms = timeout("minSessionTimeout", 2);
+    let mut min_session_timeout_ms = timeout("minSessionTimeout", 2);
     let max_session_timeout_ms = timeout("maxSessionTimeout", 20);
+    if values.number("minSessionTimeout") == Some(0) {
+        min_session_timeout_ms = min_session_timeout_ms.min(max_session_timeout_ms);
+    }
     if min_session_timeout_ms > max_session_timeout_ms {
         let line = values
             .line("maxSessionTimeout")
@@ -185,9 +210,9 @@ fn metrics(values: &mut Values) -> Vec<(HostPort, Accepts)> {
         "" | "DefaultMetricsProvider" | "NullMetricsProvider" => Vec::new(),
         _ => {
             let text = format!(
-                "metricsProvider.className is {class:?}, but it must be org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider, org.apache.zookeeper.metrics.impl.DefaultMetricsProvider or …NullMetricsProvider"
+                "metricsProvider.className is {class:?}, but it must be org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider, org.apache.zookeeper.metrics.impl.DefaultMetricsProvider or …NullMetricsProvider; the metrics are off"
             );
-            values.problem(values.line("metricsProvider.className"), text);
+            values.warn(values.line("metricsProvider.className"), text);
             Vec::new()
         }
     }
@@ -223,6 +248,17 @@ fn counter_names(values: &Values) -> CounterNames {
 }
 
 fn admin(values: &mut Values) -> Option<Admin> {
+    if !values.flag("admin.enableServer") {
+        if let (None, Some(line)) = (
+            values.line("admin.enableServer"),
+            values.first_line("admin."),
+        ) {
+            let text =
+                "the AdminServer is off, so its keys have no effect; set admin.enableServer=true";
+            values.warn(Some(line), text);
+        }
+        return None;
+    }
     let is_forced = values.flag("admin.forceHttps");
     let accepts = Accepts::of(
         !is_forced && values.flag("admin.portUnification"),
@@ -241,7 +277,7 @@ fn admin(values: &mut Values) -> Option<Admin> {
             .unwrap_or_default()
             .trim_matches('/')
     );
-    let admin = Admin {
+    Some(Admin {
         address: HostPort {
             host: values
                 .text("admin.serverAddress")
@@ -255,8 +291,7 @@ fn admin(values: &mut Values) -> Option<Admin> {
         snapshot_interval: Duration::from_millis(millis(
             values.number("admin.rateLimiterIntervalInMS"),
         )),
-    };
-    values.flag("admin.enableServer").then_some(admin)
+    })
 }
 
 fn audit(values: &Values) -> Option<Audit> {
@@ -268,16 +303,22 @@ fn audit(values: &Values) -> Option<Audit> {
 
 /// True if a host stands for all addresses of this machine.
 fn is_all_addresses(host: &str) -> bool {
-    let host = host.trim_start_matches('[').trim_end_matches(']');
     host.parse::<std::net::IpAddr>()
         .is_ok_and(|address| address.is_unspecified())
+}
+
+/// True if two addresses may be the same once their names are looked up, which is how Apache compares them.
+fn may_be_same(a: &HostPort, b: &HostPort) -> bool {
+    let ips = [a, b].map(|it| it.host.parse::<std::net::IpAddr>());
+    a.port == b.port && !matches!(ips, [Ok(a), Ok(b)] if a != b)
 }
 
 /// The addresses for clients: without TLS, and with it.
 fn clients(values: &mut Values, mode: &Mode) -> [Option<HostPort>; 2] {
     let [plain, secure] = match mode {
         Mode::Ensemble(ensemble) => ensemble.clients(),
-        Mode::Standalone | Mode::Wrong => Default::default(),
+        Mode::Standalone(clients) => clients.clone(),
+        Mode::Wrong => Default::default(),
     };
     let found = [
         client(values, "clientPort", plain),
@@ -292,7 +333,7 @@ fn clients(values: &mut Values, mode: &Mode) -> [Option<HostPort>; 2] {
             .line("clientPort")
             .or(values.line("secureClientPort"))
             .is_some() => {}
-        ([None, None], Mode::Standalone) => values.problem(
+        ([None, None], Mode::Standalone(_)) => values.problem(
             None,
             "clientPort is missing; add a line like clientPort=2181",
         ),
@@ -310,7 +351,9 @@ fn client(values: &mut Values, key: &str, by_list: Option<HostPort>) -> Option<H
     let host_key = format!("{key}Address");
     let line = values.line(key).or(values.line(&host_key));
     let port = values.number(key).and_then(|port| u16::try_from(port).ok());
-    let host = values.text(&host_key);
+    let host = values
+        .text(&host_key)
+        .map(|host| host.trim_matches(['[', ']']).to_owned());
     if host.is_some() && values.line(key).is_none() {
         values.problem(line, format!("{host_key} is set, but {key} is not"));
     }
@@ -321,6 +364,13 @@ fn client(values: &mut Values, key: &str, by_list: Option<HostPort>) -> Option<H
         // gets them, because the name in that line need not be known before there are clients.
         (Some(keys), Some(list)) if keys.port == list.port && is_all_addresses(&keys.host) => {
             Some(if all_named { keys } else { list })
+        }
+        (Some(keys), Some(list)) if keys != list && may_be_same(&keys, &list) => {
+            let text = format!(
+                "{key} and {host_key} say {keys}, and this server's own server line says {list}; it listens on {keys}"
+            );
+            values.warn(line, text);
+            Some(keys)
         }
         (Some(keys), Some(list)) if keys != list => {
             let text = format!(
@@ -341,9 +391,7 @@ fn quorum(values: &mut Values, ensemble: Ensemble) -> Quorum {
     let max_notification_interval_ms = values.count("fastleader.maxNotificationInterval");
     if min_notification_interval_ms > max_notification_interval_ms {
         let line = values.line("fastleader.minNotificationInterval");
-        values.problem(
-            line,
-            "fastleader.minNotificationInterval is above fastleader.maxNotificationInterval",
+        values.warn(line, "fastleader.minNotificationInterval is above fastleader.maxNotificationInterval; the maximum counts for both",
         );
     }
     let sync_key = if values.line("observer.syncEnabled").is_some() {
@@ -364,7 +412,8 @@ fn quorum(values: &mut Values, ensemble: Ensemble) -> Quorum {
         listen_on_all_ips: values.flag("quorumListenOnAllIPs"),
         election_port_bind_retry: values.count("electionPortBindRetry"),
         connect_timeout_ms: values.count("cnxTimeout"),
-        min_notification_interval_ms,
+        min_notification_interval_ms: min_notification_interval_ms
+            .min(max_notification_interval_ms),
         max_notification_interval_ms,
     }
 }

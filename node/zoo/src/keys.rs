@@ -56,7 +56,7 @@ pub enum Support {
     NotYet,
     /// Not supported yet, and ignoring it would be unsafe or surprising: an error if it is turned on.
     Refused,
-    /// Any other value than the default is an error, for this reason.
+    /// Only the default is supported, for this reason.
     Never(&'static str),
     /// Will never be supported, for this reason: it belongs to a part of Apache's server that this one does not have.
     Meaningless(&'static str),
@@ -131,7 +131,7 @@ impl Key {
         })
     }
 
-    /// True if the server would refuse this value, because it does not support the feature.
+    /// True if this value asks for something that the server does not support, and may refuse.
     #[must_use]
     pub fn is_refused(&self, value: &str) -> bool {
         matches!(self.support, Refused | Never(_)) && !value.eq_ignore_ascii_case(self.default)

@@ -4,7 +4,7 @@
 //! must still get in. So a few more connections are admitted for a short time. Only those of the super user may stay.
 
 use std::collections::HashMap;
-use std::net::{IpAddr, Ipv6Addr};
+use std::net::IpAddr;
 
 use node_core::limits;
 use parking_lot::Mutex;
@@ -86,8 +86,7 @@ impl Admission {
         Some(place)
     }
 
-    fn ordinary(&self, from: IpAddr, taken: &mut Taken) -> Option<Place> {
-        let address = network(from);
+    fn ordinary(&self, address: IpAddr, taken: &mut Taken) -> Option<Place> {
         let of_address = taken.by_address.get(&address).copied().unwrap_or(0);
         if of_address >= self.per_address || taken.all >= self.all {
             return None;
@@ -119,14 +118,6 @@ fn or_any(limit: u32) -> u32 {
     match limit {
         0 => u32::MAX,
         limit => limit,
-    }
-}
-
-/// The part of an address that is counted. A machine can use any number of IPv6 addresses in its network of 64 bits.
-fn network(address: IpAddr) -> IpAddr {
-    match address {
-        IpAddr::V6(ip) => IpAddr::V6(Ipv6Addr::from_bits(ip.to_bits() & !u128::from(u64::MAX))),
-        ip => ip,
     }
 }
 
@@ -162,10 +153,18 @@ mod tests {
         assert_eq!(from("10.0.0.3"), None);
     }
 
+    /// Kubernetes gives all pods of a node addresses from one /64 network.
     #[test]
-    fn a_machine_has_one_network_of_version_6() {
-        let network = |text: &str| network(text.parse().unwrap());
-        assert_eq!(network("2001:db8::1"), network("2001:db8::ffff:1"));
-        assert_ne!(network("2001:db8::1"), network("2001:db8:0:1::1"));
+    fn each_address_of_version_6_counts_by_itself() {
+        let admission = Admission {
+            per_address: 1,
+            all: 200,
+            taken: Mutex::default(),
+        };
+        let address = |n| IpAddr::from([0x2001, 0xdb8, 0, 0, 0, 0, 0, n]);
+        for from in (1..=100_u16).map(address) {
+            assert_eq!(admission.admit(from), Some(Place::Ordinary(from)));
+        }
+        assert_eq!(admission.admit(address(1)), Some(Place::Reserved));
     }
 }

@@ -278,7 +278,7 @@ keys! {
     "connectToLearnerMasterLimit", "0", "ticks", Number(0, INT), NotYet, "How long a learner tries to connect; 0 means initLimit.";
     "minSessionTimeout", "-1", "milliseconds", Number(-1, INT), Used, "The shortest session timeout that a client can get; -1 means two ticks.";
     "maxSessionTimeout", "-1", "milliseconds", Number(-1, INT), Used, "The longest session timeout that a client can get; -1 means twenty ticks.";
-    "maxClientCnxns", "60", "connections", Number(0, INT), Used, "The most connections from one address (for IPv6, from one /64 network); 0 means no limit.";
+    "maxClientCnxns", "60", "connections", Number(0, INT), Used, "The most connections from one address; 0 means no limit.";
     "maxCnxns", "0", "connections", Number(0, INT), Used, "The most connections in total; 0 means as many as the system lets the server open.";
     "clientMemoryLimitInMb", "0", "MiB", Number(0, INT), Used, "The most memory for all clients together: unread answers and events, unfinished requests, identities, watches. Above it, the connection that uses the most is closed. 0 means a quarter of the server's memory. Apache's server does not know this key.";
     "ephemeralLimitInKb", "2048", "KiB", Number(0, INT), Used, "The limit on the ephemeral nodes of one session. Each counts with the length of its path, but with at least 200 bytes and 25 for each level, so the default allows about 10,000 nodes. More are refused with `QuotaExceeded`, because all servers pause while they delete a session's nodes. 0 means no limit. The leader's value counts. Apache's server does not know this key.";

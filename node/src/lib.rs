@@ -6,6 +6,7 @@ pub mod threads;
 
 pub mod config;
 
+pub mod addresses;
 pub mod certificates;
 pub mod shared;
 mod signals;

@@ -1,5 +1,6 @@
 //! Opens the ports of a server, and starts the tasks that listen on them.
 
+use std::io::ErrorKind;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -16,6 +17,7 @@ use crate::config::tls::Accepts;
 use crate::inbox::Report;
 use crate::net::election::{self, ElectionCommand};
 use crate::net::gate::Gate;
+use crate::net::listeners::{Listeners, Port};
 use crate::net::{self, EVERYWHERE, admin_port, client, metrics_port, quorum};
 use crate::shared::Shared;
 
@@ -32,10 +34,7 @@ pub(crate) async fn open_quorum_ports(
     acceptors: &mut JoinSet<()>,
 ) -> anyhow::Result<mpsc::UnboundedSender<ElectionCommand>> {
     let quorum = shared.config.quorum.as_ref().context("an ensemble")?;
-    let own = ensemble.config.member(ensemble.my_id);
-    let addresses = own.map(|own| own.addresses.clone()).unwrap_or_default();
     let links = Arc::new(quorum::LinkNumbers::default());
-    let mut elections = Vec::new();
     let tick_ms = u64::from(shared.config.sessions.tick_time_ms);
     let sync_limit = Duration::from_millis(tick_ms * u64::from(quorum.sync_limit));
     let retries = match quorum.election_port_bind_retry {
@@ -44,28 +43,21 @@ pub(crate) async fn open_quorum_ports(
     };
     shared.status.lock().configs = vec![Arc::new(ensemble.config.clone())];
     let gate = Gate::new(shared.clone(), quorum.allow_from.clone(), sync_limit);
-    for address in &addresses {
-        let host = if quorum.listen_on_all_ips {
-            EVERYWHERE
-        } else {
-            address.host.as_str()
-        };
-        let listener = bind(host, address.quorum_port, "quorum", retries).await?;
-        acceptors.spawn(quorum::listen(
-            gate.clone(),
-            listener,
-            shared.clone(),
-            report.clone(),
-            links.clone(),
-            sync_limit,
-        ));
-        elections.push(bind(host, address.election_port, "election", retries).await?);
-    }
-    shared.status.lock().own_address = match &elections[..] {
-        [_] if quorum.listen_on_all_ips => addresses[0].host.parse().ok(),
-        [only] => Some(only.local_addr()?.ip()),
-        _ => None,
+    shared
+        .addresses
+        .note_hosts(ensemble.my_id, &ensemble.config);
+    // The lookups of all members run at the same time, and beside that for this server's ports.
+    acceptors.spawn(gate.clone().keep_addresses_fresh());
+    let listeners = bind_all(shared.clone(), Port::Quorum, retries).await?;
+    let serve = {
+        let (gate, shared, report) = (gate.clone(), shared.clone(), report.clone());
+        move |listener| {
+            let (gate, shared, report) = (gate.clone(), shared.clone(), report.clone());
+            quorum::listen(gate, listener, shared, report, links.clone(), sync_limit)
+        }
     };
+    acceptors.spawn(Listeners::new(shared.clone(), Port::Quorum, listeners, serve).follow());
+    let elections = bind_all(shared.clone(), Port::Election, retries).await?;
     let (commands, received) = mpsc::unbounded_channel();
     tokio::spawn(election::run(
         ensemble.my_id,
@@ -87,29 +79,26 @@ pub(crate) async fn open_client_ports(
 ) -> anyhow::Result<()> {
     // A port belongs to the threads that open it.
     let open = async |address: &HostPort, what: &'static str| {
-        let HostPort { host, port } = address.clone();
-        let open = workers.spawn(async move { bind(&host, port, what, 0).await });
+        let (shared, address) = (shared.clone(), address.clone());
+        let open = workers.spawn(async move { bind(&shared, &address, what, 0).await });
         open.await?
     };
     let numbers = Arc::new(client::Numbers::default());
     let config = &shared.config;
-    for (address, accepts, what) in [
-        (&config.client, config.tls.client_port, "client"),
-        (&config.secure_client, Accepts::Tls, "secure client"),
+    for (port, accepts) in [
+        (Port::Client, config.tls.client_port),
+        (Port::SecureClient, Accepts::Tls),
     ] {
-        let Some(address) = address else { continue };
-        let listener = open(address, what).await?;
-        tracing::info!(address = %listener.local_addr()?, "{what} port open");
-        acceptors.spawn_on(
-            client::listen(
-                listener,
-                accepts,
-                shared.clone(),
-                report.clone(),
-                numbers.clone(),
-            ),
-            workers,
-        );
+        let listeners = workers.spawn(bind_all(shared.clone(), port, 0)).await??;
+        for listener in &listeners {
+            tracing::info!(address = %listener.local_addr()?, "{} port open", port.name());
+        }
+        let serve = {
+            let (shared, report, numbers) = (shared.clone(), report.clone(), numbers.clone());
+            move |it| client::listen(it, accepts, shared.clone(), report.clone(), numbers.clone())
+        };
+        let _on_workers = workers.enter();
+        acceptors.spawn(Listeners::new(shared.clone(), port, listeners, serve).follow());
     }
     for (address, accepts) in &config.metrics {
         let listener = open(address, "metrics").await?;
@@ -133,19 +122,41 @@ pub(crate) async fn open_client_ports(
     Ok(())
 }
 
+/// Opens a port at each of its addresses.
+async fn bind_all(
+    shared: Arc<Shared>,
+    port: Port,
+    retries: u32,
+) -> anyhow::Result<Vec<TcpListener>> {
+    let mut listeners = Vec::new();
+    for address in port.at_start(&shared.config) {
+        listeners.push(bind(&shared, &address, port.name(), retries).await?);
+    }
+    Ok(listeners)
+}
+
 /// Opens a port. Retries up to `retries` times, once a second, because a predecessor may still hold the port.
-async fn bind(host: &str, port: u16, what: &str, retries: u32) -> anyhow::Result<TcpListener> {
+async fn bind(
+    shared: &Shared,
+    address: &HostPort,
+    what: &str,
+    retries: u32,
+) -> anyhow::Result<TcpListener> {
+    let (host, port) = (address.host.as_str(), address.port);
     let mut tried = 0;
     loop {
-        match net::open(host, port).await {
+        match net::open(&shared.addresses, host, port).await {
             Ok(listener) => return Ok(listener),
             Err(error) if tried < retries => {
                 tracing::warn!(host, port, %error, "cannot open the {what} port yet; retrying every second");
                 tried += 1;
-                tokio::time::sleep(Duration::from_secs(1)).await;
+                tokio::time::sleep(net::OPEN_AGAIN_AFTER).await;
             }
             Err(error) => {
                 let cure = match what {
+                    "quorum" | "election" if error.kind() == ErrorKind::NotFound => {
+                        " (if that name resolves only later, set quorumListenOnAllIPs=true or electionPortBindRetry=0)"
+                    }
                     "quorum" | "election" if host != EVERYWHERE => {
                         " (if that is not an address of this machine, set quorumListenOnAllIPs=true)"
                     }

@@ -26,6 +26,7 @@ use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use zoo::server_list::Member as ServerEntry;
 
+use crate::addresses::{self, Addresses, Resolver};
 use crate::admin::facts;
 use crate::certificates::Certificates;
 use crate::clients::admission::Admission;
@@ -78,9 +79,21 @@ pub async fn serve_on(
     workers: Handle,
     stop: impl Future<Output = ()> + Send + 'static,
 ) -> anyhow::Result<()> {
+    let resolver = Arc::new(addresses::ask_the_system);
+    serve_with(call, files, resolver, workers, stop).await
+}
+
+/// Like [`serve_on`], but looks up host names with any resolver.
+pub async fn serve_with(
+    call: Call,
+    files: Arc<dyn FileSystem>,
+    resolver: Resolver,
+    workers: Handle,
+    stop: impl Future<Output = ()> + Send + 'static,
+) -> anyhow::Result<()> {
     let mut stop = Box::pin(stop);
     let (driver, acceptors, messages, _home) = tokio::select! {
-        started = start(call, files, &workers) => started?,
+        started = start(call, files, resolver, &workers) => started?,
         () = &mut stop => {
             tracing::info!("told to stop before the start was complete: stopped");
             return Ok(());
@@ -102,13 +115,15 @@ pub async fn serve_on(
 async fn start(
     call: Call,
     files: Arc<dyn FileSystem>,
+    resolver: Resolver,
     workers: &Handle,
 ) -> anyhow::Result<Started> {
     let started = Instant::now();
     let mut is_logged = false;
     loop {
-        let (call, files) = (call.clone(), files.clone());
-        let loaded = tokio::task::spawn_blocking(move || load(&call, &files, started)).await?;
+        let (call, files, resolver) = (call.clone(), files.clone(), resolver.clone());
+        let loaded =
+            tokio::task::spawn_blocking(move || load(&call, &files, resolver, started)).await?;
         match loaded {
             Err(error) if disk::is_full(&error) => {
                 if !is_logged {
@@ -139,7 +154,12 @@ struct Loaded {
     started: Instant,
 }
 
-fn load(call: &Call, files: &Arc<dyn FileSystem>, started: Instant) -> anyhow::Result<Loaded> {
+fn load(
+    call: &Call,
+    files: &Arc<dyn FileSystem>,
+    resolver: Resolver,
+    started: Instant,
+) -> anyhow::Result<Loaded> {
     let (home, config) = read_config(call)?;
     let zoo_cfg = home.as_ref().map_or(call.zoo_cfg.as_path(), Home::zoo_cfg);
     let certificates = Certificates::load(&config.tls)?;
@@ -182,6 +202,8 @@ fn load(call: &Call, files: &Arc<dyn FileSystem>, started: Instant) -> anyhow::R
         next_word: Default::default(),
         outstanding: Default::default(),
         status: Mutex::new(first_status(&config, ensemble.my_id, &server)),
+        reconfigured: Default::default(),
+        addresses: Addresses::new(resolver),
         metrics: metrics(started, start.effort),
         admission: Admission::new(&config.sessions),
         memory: Memory::new(config.sessions.client_memory),

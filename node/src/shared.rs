@@ -13,8 +13,9 @@ use node_core::replica::tree::{SnapshotId, TreeOptions};
 use node_core::replica::watch::{ConnectionId, WatchTable};
 use node_core::zxid::{Time, Zxid};
 use parking_lot::{Mutex, RwLock};
-use tokio::sync::Notify;
+use tokio::sync::{Notify, watch};
 
+use crate::addresses::Addresses;
 use crate::certificates::Certificates;
 use crate::clients::admission::Admission;
 use crate::clients::memory::{Memory, Part};
@@ -65,6 +66,10 @@ pub struct Shared {
     pub memory: Memory,
     /// The status that the driver last published.
     pub status: Mutex<Status>,
+    /// Signals that the status has other configurations.
+    pub reconfigured: watch::Sender<()>,
+    /// The addresses of the other servers.
+    pub addresses: Arc<Addresses>,
     /// Counters.
     pub metrics: Metrics,
     /// Held while a long report for an administrator is made.

@@ -9,6 +9,7 @@ use node_core::proto::election::PeerState;
 use node_core::quorum::config::QuorumConfig;
 use node_core::zxid::{Epoch, ServerId, Zxid};
 use zoo::answers::{DISK, EPOCH, Mode, UNCONFIRMED};
+use zoo::server_list::HostPort;
 
 use crate::storage::log_writer::{DiskState, LogStats};
 
@@ -60,6 +61,10 @@ pub struct Status {
     pub configs: Vec<Arc<QuorumConfig>>,
     /// Its address in the configuration, if it has only one and knows it without a lookup.
     pub own_address: Option<IpAddr>,
+    /// The address at which it listens for clients. A reconfiguration can change it.
+    pub client: Option<HostPort>,
+    /// The same for the port that takes only TLS.
+    pub secure_client: Option<HostPort>,
 }
 
 /// A learner, as its leader sees it.
@@ -99,6 +104,8 @@ impl Default for Status {
             quorum_size: 0,
             configs: Vec::new(),
             own_address: None,
+            client: None,
+            secure_client: None,
         }
     }
 }

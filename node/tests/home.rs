@@ -119,6 +119,18 @@ fn a_later_start_takes_new_settings_and_keeps_the_membership() {
 }
 
 #[test]
+fn a_client_port_that_a_reconfiguration_has_moved_overrules_the_mounted_one() {
+    let volume = Volume::new(&format!("{MOUNTED}clientPortAddress=0.0.0.0\n"));
+    volume.start(1).unwrap();
+    for (version, listed, opened) in [(5, "a:2181", "0.0.0.0:2181"), (6, "a:2185", "a:2185")] {
+        volume.reconfigure(version, &format!("server.1=a:1:2;{listed}\nserver.2=b:1:2"));
+        volume.start(1).unwrap();
+        let config = Config::read(&volume.copy()).unwrap();
+        assert_eq!(config.client.unwrap().to_string(), opened);
+    }
+}
+
+#[test]
 fn a_server_that_was_taken_out_observes_those_that_stayed() {
     let volume = Volume::new(MOUNTED);
     volume.start(3).unwrap();

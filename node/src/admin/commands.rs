@@ -143,7 +143,7 @@ impl Call<'_> {
         let config = &self.shared.config;
         let ([data_dir, log_dir], sessions) = (facts::dir_names(config), &config.sessions);
         json!({
-            "client_port": config.client.as_ref().map_or(-1, |client| i32::from(client.port)),
+            "client_port": self.status.client.as_ref().map_or(-1, |client| i32::from(client.port)),
             "data_dir": data_dir,
             "data_log_dir": log_dir,
             "tick_time": sessions.tick_time_ms,
@@ -360,7 +360,7 @@ impl Call<'_> {
             "is_leader": status.leads(),
             "quorum_address": address(|it| it.quorum_port),
             "election_address": address(|it| it.election_port),
-            "client_address": self.shared.config.client.as_ref().map(ToString::to_string),
+            "client_address": status.client.as_ref().map(ToString::to_string),
             "voting": is_voter && !status.cannot_vote,
             "last_zxid": zxid.to_string(),
             "zab_epoch": zxid.epoch().0,

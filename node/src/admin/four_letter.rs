@@ -230,8 +230,8 @@ fn conf(shared: &Shared, status: &Status) -> String {
         let _ = writeln!(text, "{key}={value}");
     };
     for (key, address) in [
-        ("clientPort", &config.client),
-        ("secureClientPort", &config.secure_client),
+        ("clientPort", &status.client),
+        ("secureClientPort", &status.secure_client),
     ] {
         line(
             key,

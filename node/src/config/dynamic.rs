@@ -15,8 +15,8 @@ use std::path::{Path, PathBuf};
 
 use node_core::peer::{PeerConfig, Recovered};
 use node_core::quorum::config::QuorumConfig;
-use node_core::zxid::Zxid;
-use zoo::server_list::is_member_key;
+use node_core::zxid::{ServerId, Zxid};
+use zoo::server_list::{HostPort, Member, is_member_key};
 
 use super::ConfigError;
 use super::properties::{Entry, line_of};
@@ -176,6 +176,84 @@ pub fn activate(
     version: Zxid,
     gives_client_port: bool,
 ) -> Result<PathBuf, ConfigError> {
+    rewrite(zoo_cfg, text, version, |settings| {
+        if gives_client_port {
+            remove_port(settings, "clientPort");
+        }
+    })
+}
+
+/// Like [`activate`], and adapts the settings to the new line of server `my_id`, which has started with `first_line`.
+pub(crate) fn activate_for(
+    zoo_cfg: &Path,
+    config: &QuorumConfig,
+    my_id: ServerId,
+    first_line: Option<&Member>,
+) -> Result<PathBuf, ConfigError> {
+    rewrite(zoo_cfg, &config.to_string(), config.version, |settings| {
+        let (Some(first), Some(line)) = (first_line, config.member(my_id)) else {
+            return;
+        };
+        if first.client.is_some() && line.client.is_some() {
+            remove_port(settings, "clientPort");
+        }
+        remove_overruled_ports(settings, line);
+        // The line has the host that the others know. Behind NAT, this machine cannot listen there.
+        if first.has_wildcard() && !line.has_wildcard() {
+            let key = "quorumListenOnAllIPs".to_owned();
+            settings.retain(|entry| bare_key(entry) != key);
+            settings.push(Entry {
+                line: 0,
+                key,
+                value: "true".to_owned(),
+            });
+        }
+    })
+}
+
+/// Removes the keys of client ports that a reconfiguration has moved. No server starts if they contradict its `line`.
+pub(super) fn remove_overruled_ports(settings: &mut Vec<Entry>, line: &Member) {
+    for (key, listed) in [
+        ("clientPort", &line.client),
+        ("secureClientPort", &line.secure_client),
+    ] {
+        let value = |key: &str| {
+            settings
+                .iter()
+                .rfind(|entry| bare_key(entry) == key)
+                .map(|entry| entry.value.trim())
+        };
+        let (Some(listed), Some(Ok(port))) = (listed, value(key).map(str::parse)) else {
+            continue;
+        };
+        let host = value(&format!("{key}Address"))
+            .unwrap_or(&listed.host)
+            .to_owned();
+        let set = HostPort { host, port };
+        if !set.covers(listed) {
+            tracing::warn!(
+                "{key} says {set}, but the membership gives this server {listed}: the membership counts. Use reconfig to change it"
+            );
+            remove_port(settings, key);
+        }
+    }
+}
+
+/// Removes the key of a port, and that of its address.
+fn remove_port(settings: &mut Vec<Entry>, key: &str) {
+    settings.retain(|entry| !matches!(bare_key(entry).strip_prefix(key), Some("" | "Address")));
+}
+
+fn bare_key(entry: &Entry) -> &str {
+    entry.key.strip_prefix("zookeeper.").unwrap_or(&entry.key)
+}
+
+fn rewrite(
+    zoo_cfg: &Path,
+    text: &str,
+    version: Zxid,
+    adapt: impl FnOnce(&mut Vec<Entry>),
+) -> Result<PathBuf, ConfigError> {
     let absolute = std::path::absolute(zoo_cfg).map_err(io_error("resolve", zoo_cfg))?;
     let dynamic = with_suffix(&absolute, &format!(".dynamic.{:x}", version.0));
     let mut lines: Vec<&str> = text
@@ -186,18 +264,13 @@ pub fn activate(
     let list = lines.join("\n");
     write(&dynamic, (seal(list.as_bytes()) + &list).as_bytes())?;
 
-    let moved = |key: &str| {
-        let key = key.strip_prefix("zookeeper.").unwrap_or(key);
-        is_member_key(key)
-            || ["dynamicConfigFile", "peerType"].contains(&key)
-            || (gives_client_port && ["clientPort", "clientPortAddress"].contains(&key))
-    };
+    let moved = |key: &str| is_member_key(key) || ["dynamicConfigFile", "peerType"].contains(&key);
+    let mut settings = read_file(zoo_cfg)?;
+    settings.retain(|entry| !moved(bare_key(entry)));
+    adapt(&mut settings);
     // This line comes first, so that a file that is cut off does not become that of a standalone server.
     let mut rewritten = line_of("dynamicConfigFile", &dynamic.to_string_lossy());
-    for entry in read_file(zoo_cfg)?
-        .iter()
-        .filter(|entry| !moved(&entry.key))
-    {
+    for entry in settings {
         rewritten.extend(line_of(&entry.key, &entry.value));
     }
     replace_file_like(zoo_cfg, zoo_cfg, &rewritten)?;

@@ -12,7 +12,7 @@ use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
 use node_core::zxid::{ServerId, Zxid};
-use zoo::server_list::{Role, is_member_key};
+use zoo::server_list::{Member, Role, is_member_key};
 
 use super::properties::{Entry, line_of};
 use super::servers::ServerSpec;
@@ -38,7 +38,7 @@ impl Home {
     /// A server that a reconfiguration has removed observes the remaining ones: with the list in `zoo_cfg` it might
     /// elect itself and serve beside them. `id` is this server's number, if it is known without `myid`.
     pub fn prepare(zoo_cfg: &Path, dir: &Path, id: Option<i64>) -> Result<Self, ConfigError> {
-        let given = read_file(zoo_cfg)?;
+        let mut given = read_file(zoo_cfg)?;
         let copy = dir.join(COPY);
         let conf = copy.parent().unwrap_or(dir);
         if !conf.is_dir() {
@@ -49,7 +49,7 @@ impl Home {
         let lock = lock_dir(conf)?;
         let id = id.or_else(|| written_id(&last(&given, "dataDir").map(PathBuf::from)?));
         let mut text = match id.filter(|_| !says_observer(&given)) {
-            Some(id) => match kept(&copy, id, &given)? {
+            Some(id) => match kept(&copy, id, &mut given)? {
                 Some(membership) => with_membership(&given, &membership),
                 None => with_own_membership(&given)?,
             },
@@ -106,8 +106,9 @@ pub fn claim(zoo_cfg: &Path, id: i64) -> Result<(), ConfigError> {
     }]))
 }
 
-/// Membership lines of the copy, if it lists this server, or if a reconfiguration has removed this server.
-fn kept(copy: &Path, id: i64, given: &[Entry]) -> Result<Option<Vec<Entry>>, ConfigError> {
+/// Membership lines of the copy, if it lists this server, or if a reconfiguration has removed this server. If one has moved
+/// its client ports, `given` loses their keys.
+fn kept(copy: &Path, id: i64, given: &mut Vec<Entry>) -> Result<Option<Vec<Entry>>, ConfigError> {
     let lost = |what: &dyn Display| StorageError::MembershipLost {
         path: copy.to_owned(),
         what: what.to_string(),
@@ -164,7 +165,8 @@ fn kept(copy: &Path, id: i64, given: &[Entry]) -> Result<Option<Vec<Entry>>, Con
         return Ok(None);
     }
     let own = format!("server.{id}");
-    if list.iter().any(|entry| entry.key == own) {
+    if let Some(line) = list.iter().rfind(|entry| entry.key == own) {
+        follow_client_ports(given, line, version);
         return Ok(Some(membership));
     }
     // No reconfiguration writes a list without a version. It is from a mistake in the given file, corrected by now.
@@ -173,6 +175,16 @@ fn kept(copy: &Path, id: i64, given: &[Entry]) -> Result<Option<Vec<Entry>>, Con
         list.push(observer);
         list
     }))
+}
+
+/// Lets this server's own line overrule the given client ports, if a reconfiguration has written it.
+fn follow_client_ports(given: &mut Vec<Entry>, own: &Entry, version: Zxid) {
+    // Reading the configuration reports a wrong line.
+    if version > Zxid::ZERO
+        && let Ok(line) = Member::parse(&own.value)
+    {
+        dynamic::remove_overruled_ports(given, &line);
+    }
 }
 
 /// Last line for a copy with this text.

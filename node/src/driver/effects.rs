@@ -16,8 +16,7 @@ use crate::config::dynamic;
 use crate::disk::Disk;
 use crate::link::CatchUp;
 use crate::net::election::ElectionCommand;
-use crate::net::quorum;
-use crate::shared::Shared;
+use crate::net::{listeners, quorum};
 use crate::storage::StorageError;
 
 impl Driver {
@@ -172,7 +171,10 @@ impl Driver {
             .member(leader)
             .or_else(|| peer.config().member(leader));
         let addresses = member.map_or(&[][..], |member| &member.addresses);
-        let addresses = addresses.iter().map(|a| (a.host.clone(), a.quorum_port));
+        let known = &self.shared.addresses;
+        let addresses = addresses
+            .iter()
+            .map(|a| (known.host_of(leader, &a.host), a.quorum_port));
         tokio::spawn(quorum::dial(
             link,
             addresses.collect(),
@@ -184,14 +186,15 @@ impl Driver {
     async fn save_config(&mut self, config: &QuorumConfig) -> anyhow::Result<()> {
         let shared = self.shared.clone();
         if let Some(quorum) = &shared.config.quorum {
-            let gives_client_port = config
-                .member(quorum.my_id)
-                .is_some_and(|member| member.client.is_some())
-                && quorum_has_client(&shared);
-            let (path, text) = (shared.config.path.clone(), config.to_string());
-            let version = config.version;
+            shared.addresses.note_hosts(quorum.my_id, config);
+            let (shared, my_id, config) = (
+                shared.clone(),
+                quorum.my_id,
+                shared.addresses.locate(config),
+            );
             let activate = move || {
-                dynamic::activate(&path, &text, version, gives_client_port)?;
+                let first_line = listeners::first_line(&shared.config);
+                dynamic::activate_for(&shared.config.path, &config, my_id, first_line)?;
                 Ok(())
             };
             self.save(activate).await?;
@@ -220,13 +223,4 @@ impl Driver {
         tracing::info!(state = ?role.state, epoch = %role.epoch, leader, why = role.why, "role");
         self.count_role(role);
     }
-}
-
-/// True if this server's line in the configuration has a client address. Otherwise the listener was bound from the keys
-/// of the client port, and these stay in the static file.
-fn quorum_has_client(shared: &Shared) -> bool {
-    let quorum = shared.config.quorum.as_ref();
-    quorum
-        .and_then(|quorum| quorum.membership.server(quorum.my_id))
-        .is_some_and(|server| server.client.is_some())
 }

@@ -217,9 +217,16 @@ impl Driver {
         status.cannot_vote = peer.standing() != Standing::Whole;
         (status.epoch, status.accepted_epoch) = (peer.current_epoch(), peer.accepted_epoch());
         status.leader = peer.leader();
-        status.configs.clear();
         let configs = [peer.config(), peer.last_seen_config()];
-        status.configs.extend(configs.map(Arc::clone));
+        if !status
+            .configs
+            .iter()
+            .map(Arc::as_ptr)
+            .eq(configs.map(Arc::as_ptr))
+        {
+            status.configs = configs.map(Arc::clone).into();
+            self.shared.reconfigured.send_replace(());
+        }
         status.last_logged = peer.last_logged();
         (status.outstanding, status.pending_syncs) = (member.outstanding(), member.pending_syncs());
         if status.log.is_none() {

@@ -7,6 +7,7 @@
 //! take that for news.
 
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,10 +23,13 @@ use tokio::net::TcpListener;
 use tokio::sync::{Notify, mpsc};
 use tokio::task::JoinHandle;
 use tokio::time::MissedTickBehavior;
+use zoo::network::is_wildcard;
 
 use super::gate::{Admitted, Gate, Greeting};
+use super::listeners::{Listeners, Port};
 use super::login;
 use super::wire::{Reading, Wire, Writing};
+use crate::addresses;
 use crate::inbox::Report;
 use crate::link;
 use crate::shared::Shared;
@@ -64,6 +68,8 @@ struct Connection {
     number: u64,
     slot: Arc<Slot>,
     tasks: [JoinHandle<()>; 2],
+    /// The other end. While this lives, the peer is known to be there.
+    _address: Arc<IpAddr>,
 }
 
 impl Drop for Connection {
@@ -76,13 +82,19 @@ impl Drop for Connection {
 
 #[derive(Default)]
 struct Peer {
+    /// Its addresses in the configuration.
     addresses: Addresses,
+    /// The addresses that it gave when it last called.
+    announced: Addresses,
+    /// True if the log says that it cannot be reached.
+    is_missed: bool,
     connection: Option<Connection>,
     dialling: bool,
 }
 
 struct ElectionPort {
     my_id: ServerId,
+    known: Arc<addresses::Addresses>,
     dial: Dial,
     own_addresses: Addresses,
     peers: BTreeMap<ServerId, Peer>,
@@ -104,17 +116,18 @@ pub async fn run(
     report: Report,
 ) {
     let (events, mut happened) = mpsc::unbounded_channel();
-    let acceptors: Vec<_> = listeners
-        .into_iter()
-        .map(|listener| {
-            let events = events.clone();
-            // The owner lives until the server stops.
-            let enter = move |caller| drop(events.send(Event::Introduced(caller)));
-            tokio::spawn(gate.clone().listen(listener, enter))
-        })
-        .collect();
+    let callers = events.clone();
+    let serve = move |listener| {
+        let events = callers.clone();
+        // The owner lives until the server stops.
+        let enter = move |caller| drop(events.send(Event::Introduced(caller)));
+        gate.clone().listen(listener, enter)
+    };
+    let listeners = Listeners::new(shared.clone(), Port::Election, listeners, serve);
+    let acceptor = tokio::spawn(listeners.follow());
     let mut election = ElectionPort {
         my_id,
+        known: shared.addresses.clone(),
         dial: Box::new(move |to, introduction| Box::pin(dial(shared.clone(), to, introduction))),
         own_addresses: vec![],
         peers: BTreeMap::new(),
@@ -141,9 +154,7 @@ pub async fn run(
             },
         }
     }
-    for acceptor in acceptors {
-        acceptor.abort();
-    }
+    acceptor.abort();
 }
 
 impl ElectionPort {
@@ -152,7 +163,7 @@ impl ElectionPort {
             let addresses = member
                 .addresses
                 .iter()
-                .map(|a| (a.host.clone(), a.election_port))
+                .map(|a| (self.known.host_of(id, &a.host), a.election_port))
                 .collect();
             if id == self.my_id {
                 self.own_addresses = addresses;
@@ -191,7 +202,11 @@ impl ElectionPort {
         let Some(peer) = self.peers.get_mut(&to) else {
             return;
         };
-        if peer.connection.is_some() || peer.dialling || peer.addresses.is_empty() {
+        if peer.connection.is_some() || peer.dialling {
+            return;
+        }
+        let addresses = peer.next_addresses();
+        if addresses.is_empty() {
             return;
         }
         peer.dialling = true;
@@ -200,7 +215,7 @@ impl ElectionPort {
             addresses: self.own_addresses.clone(),
         }
         .encode();
-        let dial = (self.dial)(peer.addresses.clone(), introduction);
+        let dial = (self.dial)(addresses, introduction);
         let events = self.events.clone();
         tokio::spawn(async move {
             // The owner lives until the server stops.
@@ -213,6 +228,7 @@ impl ElectionPort {
             return;
         };
         peer.dialling = false;
+        peer.is_missed &= result.is_err();
         match result {
             // The smaller id hangs up. It has introduced itself, and the other server calls back.
             Ok((wire, _)) if self.my_id < to => drop(tokio::spawn(wire.hang_up())),
@@ -221,6 +237,9 @@ impl ElectionPort {
                 tracing::debug!(peer = %to, %error, "cannot reach the election port of a peer");
                 // The peer may have called in the meantime.
                 if peer.connection.is_none() {
+                    if !std::mem::replace(&mut peer.is_missed, true) {
+                        tracing::info!(peer = %to, addresses = ?peer.addresses, %error, "cannot reach a server's election port: trying again. If it runs, check its server.N line and the network");
+                    }
                     self.report.election_link(to, false);
                 }
             }
@@ -238,9 +257,8 @@ impl ElectionPort {
         drop(caller.wire);
         let peer = self.peers.entry(from).or_default();
         peer.connection = None;
-        if !caller.greeting.addresses.is_empty() {
-            peer.addresses = caller.greeting.addresses;
-        }
+        peer.announced = caller.greeting.addresses;
+        peer.announced.retain(|(host, _)| !is_wildcard(host));
         self.dial_if_needed(from);
     }
 
@@ -251,10 +269,13 @@ impl ElectionPort {
             return;
         }
         let ack_timeout = Duration::from_millis(limits::PEER_UNACKNOWLEDGED_MS);
-        if let Err(error) = super::guard(wire.socket(), ack_timeout) {
-            tracing::debug!(peer = %from, %error, "an election connection broke at once");
-            return;
-        }
+        let socket = wire.socket();
+        let address = match super::guard(socket, ack_timeout).and_then(|()| socket.peer_addr()) {
+            Ok(address) => Arc::new(address.ip().to_canonical()),
+            Err(error) => {
+                return tracing::debug!(peer = %from, %error, "an election connection broke at once");
+            }
+        };
         // Reported before anything that arrives through the connection, because its first message counts less.
         self.report.election_link(from, true);
         self.connections += 1;
@@ -276,10 +297,16 @@ impl ElectionPort {
             number,
             self.events.clone(),
         ));
-        self.peers.entry(from).or_default().connection = Some(Connection {
+        let peer = self.peers.entry(from).or_default();
+        for (host, _) in peer.addresses.iter().chain(&peer.announced) {
+            self.known.note_connection(host, &address);
+        }
+        peer.is_missed = false;
+        peer.connection = Some(Connection {
             number,
             slot,
             tasks: [reader, writer],
+            _address: address,
         });
     }
 
@@ -298,6 +325,21 @@ impl ElectionPort {
     }
 }
 
+impl Peer {
+    /// The addresses for the next call. Behind NAT, a server announces one that leads nowhere, or to somebody else. So the
+    /// configuration comes first. The announced ones get one try, because the configuration may be out of date.
+    fn next_addresses(&mut self) -> Addresses {
+        if self.addresses.is_empty() {
+            return self.announced.clone();
+        }
+        let others = self
+            .announced
+            .drain(..)
+            .filter(|it| !self.addresses.contains(it));
+        self.addresses.iter().cloned().chain(others).collect()
+    }
+}
+
 impl Slot {
     fn put(&self, message: Bytes) {
         *self.message.lock() = Some(message);
@@ -313,19 +355,11 @@ async fn dial(shared: Arc<Shared>, addresses: Addresses, introduction: Bytes) ->
         .expect("only an ensemble has an election port");
     let timeout = Duration::from_millis(quorum.connect_timeout_ms.into());
     let connect = async {
-        let mut failure = std::io::ErrorKind::NotFound.into();
-        for (host, port) in addresses {
-            match Wire::dial(&shared, &host, port, timeout).await {
-                Ok(mut wire) => {
-                    let mut rest = BytesMut::new();
-                    wire.send(&introduction).await?;
-                    login::prove(&shared, &host, &mut wire, &mut rest).await?;
-                    return Ok((wire, rest));
-                }
-                Err(error) => failure = error,
-            }
-        }
-        Err(failure)
+        let (host, mut wire) = Wire::dial(&shared, &addresses, timeout).await?;
+        let mut rest = BytesMut::new();
+        wire.send(&introduction).await?;
+        login::prove(&shared, &host, &mut wire, &mut rest).await?;
+        Ok((wire, rest))
     };
     tokio::time::timeout(timeout, connect).await?
 }
@@ -415,6 +449,7 @@ mod tests {
         let (events, _) = mpsc::unbounded_channel();
         let election = ElectionPort {
             my_id: ServerId(1),
+            known: addresses::Addresses::new(Arc::new(|_| Ok(vec![]))),
             dial: Box::new(|_, _| Box::pin(std::future::pending())),
             own_addresses: vec![],
             peers: BTreeMap::new(),
@@ -478,6 +513,19 @@ mod tests {
         assert_eq!(links(&mut reports), [true]);
         election.send(TWO, &vote(1));
         assert_eq!(heard(&mut live).await, vote(1));
+    }
+
+    #[test]
+    fn an_announced_address_gets_one_try_unless_there_is_no_other() {
+        let at = |host: &str| (host.to_owned(), 3888);
+        let mut peer = Peer {
+            announced: vec![at("inside")],
+            ..Peer::default()
+        };
+        assert_eq!(peer.next_addresses(), [at("inside")]);
+        peer.addresses = vec![at("outside")];
+        assert_eq!(peer.next_addresses(), [at("outside"), at("inside")]);
+        assert_eq!(peer.next_addresses(), [at("outside")]);
     }
 
     fn vote(round: i64) -> Notification {

@@ -5,9 +5,9 @@
 //! nothing of it. An address is weak proof. With TLS it does not count: the caller's certificate must name that server's host.
 //! SASL, if it is required, comes on top of either.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::io::ErrorKind;
-use std::net::{IpAddr, SocketAddr, ToSocketAddrs};
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -25,6 +25,9 @@ use super::login::{self, Steps};
 use super::wire::Wire;
 use crate::shared::Shared;
 
+/// How often to look for new members, and for answers that are older than [`limits::LOOKUP_KEPT`].
+const REFRESH_EVERY: Duration = Duration::from_secs(1);
+
 /// The check of callers; see the module.
 pub struct Gate {
     shared: Arc<Shared>,
@@ -32,10 +35,6 @@ pub struct Gate {
     steps: Steps,
     /// Maximum time for a caller to get in.
     timeout: Duration,
-    /// When each host was last looked up. Its lock is held while the next lookup runs.
-    hosts: Mutex<HashMap<String, Arc<tokio::sync::Mutex<Option<Instant>>>>>,
-    /// The addresses that were found. They can be read meanwhile.
-    resolved: Mutex<HashMap<String, Vec<IpAddr>>>,
     /// The address from which each server last got in, by the low byte of its id.
     familiar: Mutex<HashMap<u8, IpAddr>>,
 }
@@ -69,10 +68,23 @@ impl Gate {
             allowed,
             steps: Steps::new(2),
             timeout,
-            hosts: Mutex::default(),
-            resolved: Mutex::default(),
             familiar: Mutex::default(),
         })
+    }
+
+    /// Looks up in advance, for ever, the hosts that this server may call or be called from. Observers do not call each other.
+    pub(crate) async fn keep_addresses_fresh(self: Arc<Self>) {
+        loop {
+            let (my_id, configs) = {
+                let status = self.shared.status.lock();
+                (status.my_id, status.configs.clone())
+            };
+            let votes = |id| configs.iter().any(|config| config.is_voter(id));
+            let mut hosts = self.hosts_where(|id| id != my_id && (votes(id) || votes(my_id)));
+            hosts.extend(self.hosts_of_all());
+            self.shared.addresses.refresh(Instant::now(), &hosts);
+            tokio::time::sleep(REFRESH_EVERY).await;
+        }
     }
 
     /// Accepts connections for ever, and passes on those that get in.
@@ -126,50 +138,35 @@ impl Gate {
     }
 
     /// Begins to look up the hosts of all members. A server with a new address would otherwise be a stranger until it has got in.
-    fn look_up_members(self: &Arc<Self>) {
+    fn look_up_members(&self) {
         for host in self.listed_hosts() {
-            let last = self.hosts.lock().entry(host.clone()).or_default().clone();
-            let Ok(mut last) = last.try_lock_owned() else {
-                continue;
-            };
-            if last.is_none_or(|at| at.elapsed() >= limits::LOOKUP_PAUSE) {
-                let gate = self.clone();
-                tokio::task::spawn_blocking(move || gate.look_up(host, &mut last));
-            }
+            self.shared.addresses.doubt(&host);
         }
     }
 
-    /// Asks the system, and blocks meanwhile.
-    fn look_up(&self, host: String, last: &mut Option<Instant>) {
-        let found = (&*host, 0).to_socket_addrs();
-        let found =
-            found.inspect_err(|error| tracing::debug!(host, %error, "cannot look up a server"));
-        let addresses = found.into_iter().flatten().map(|it| it.ip().to_canonical());
-        self.resolved.lock().insert(host, addresses.collect());
-        *last = Some(Instant::now());
+    fn listed_hosts(&self) -> BTreeSet<String> {
+        self.hosts_where(|_| true)
     }
 
-    fn listed_hosts(&self) -> Vec<String> {
+    /// The hosts of some members, in the committed and in the proposed configuration.
+    fn hosts_where(&self, counts: impl Fn(ServerId) -> bool) -> BTreeSet<String> {
         let configs = self.shared.status.lock().configs.clone();
         let members = configs.iter().flat_map(|config| config.members());
-        let listed = members.flat_map(|(_, member)| &member.addresses);
-        listed.map(|address| address.host.clone()).collect()
-    }
-
-    /// The addresses of a host, as far as they are known without a lookup.
-    fn known_addresses(&self, host: &str) -> Vec<IpAddr> {
-        match host.parse::<IpAddr>() {
-            Ok(literal) => vec![literal.to_canonical()],
-            Err(_) => self.resolved.lock().get(host).cloned().unwrap_or_default(),
+        let mut hosts = BTreeSet::new();
+        for (id, member) in members.filter(|(id, _)| counts(*id)) {
+            let listed = member.addresses.iter();
+            hosts.extend(listed.map(|it| self.shared.addresses.host_of(id, &it.host)));
         }
+        hosts
     }
 
-    /// The same for all servers.
+    /// The addresses of all servers, as far as they are known without a lookup.
     fn server_addresses(&self) -> Vec<IpAddr> {
         let hosts = self.listed_hosts();
         let mut all: Vec<_> = hosts
             .iter()
-            .flat_map(|host| self.known_addresses(host))
+            .flat_map(|host| self.shared.addresses.known(host).addresses)
+            .map(|address| address.ip())
             .collect();
         all.extend(self.familiar.lock().values());
         all
@@ -292,54 +289,37 @@ impl Gate {
         if self.allowed.networks.iter().any(|it| it.contains(from)) {
             return true;
         }
-        for host in self.hosts_of(id) {
-            if self.has_address(host, from).await {
+        let (addresses, mut hosts) = (&self.shared.addresses, self.names_of(id));
+        hosts.extend(self.hosts_of_all());
+        if hosts.iter().any(|host| addresses.known(host).has(from)) {
+            return true;
+        }
+        hosts.iter().for_each(|host| addresses.doubt(host));
+        for host in hosts {
+            if addresses.confirms(&host, from).await {
                 return true;
             }
         }
         false
     }
 
-    /// The hosts from which a server may call.
-    fn hosts_of(&self, id: ServerId) -> Vec<String> {
-        let of_all = self.allowed.hosts.iter().filter(|host| !host.contains(ID));
-        self.names_of(id)
-            .into_iter()
-            .chain(of_all.cloned())
-            .collect()
+    /// The hosts from which any server may call.
+    fn hosts_of_all(&self) -> impl Iterator<Item = String> {
+        self.allowed
+            .hosts
+            .iter()
+            .filter(|host| !host.contains(ID))
+            .cloned()
     }
 
     /// The hosts that are this server's own.
     fn names_of(&self, id: ServerId) -> Vec<String> {
-        let configs = self.shared.status.lock().configs.clone();
-        let members = configs.iter().filter_map(|config| config.member(id));
-        let listed = members.flat_map(|member| &member.addresses);
         // Callers choose the id, and must not make this server look up any number of names.
         let fits = |host: &&String| u8::try_from(id.0).is_ok() && host.contains(ID);
         let allowed = self.allowed.hosts.iter().filter(fits);
-        let mut hosts: Vec<String> = listed
-            .map(|address| address.host.clone())
-            .chain(allowed.map(|host| host.replace(ID, &id.to_string())))
-            .collect();
+        let mut hosts = Vec::from_iter(self.hosts_where(|member| member == id));
+        hosts.extend(allowed.map(|host| host.replace(ID, &id.to_string())));
         hosts.dedup();
         hosts
-    }
-
-    /// True if a host has this address. It may have got it a moment ago, as a pod does at each start.
-    async fn has_address(self: &Arc<Self>, host: String, address: IpAddr) -> bool {
-        let has = || self.known_addresses(&host).contains(&address);
-        if host.parse::<IpAddr>().is_ok() {
-            return has();
-        }
-        let last = self.hosts.lock().entry(host.clone()).or_default().clone();
-        let mut last = last.lock_owned().await;
-        let counts = |age| age < limits::LOOKUP_PAUSE || has() && age < limits::LOOKUP_KEPT;
-        if last.is_some_and(|at| counts(at.elapsed())) {
-            return has();
-        }
-        // The lock goes with the lookup, which runs on even if the caller is pushed out.
-        let (gate, host) = (self.clone(), host.clone());
-        let look_up = tokio::task::spawn_blocking(move || gate.look_up(host, &mut last));
-        look_up.await.is_ok() && has()
     }
 }

@@ -4,6 +4,7 @@ pub mod admin_port;
 pub mod client;
 pub mod election;
 pub mod gate;
+pub(crate) mod listeners;
 mod login;
 pub mod metrics_port;
 pub mod quorum;
@@ -23,9 +24,12 @@ use rustix::net::sockopt::{
     set_tcp_user_timeout,
 };
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
+use tokio::task::JoinSet;
+use zoo::network::is_wildcard;
 
 use node_core::limits::{self, Limit};
 
+use crate::addresses::{Addresses, Known};
 use crate::certificates::Watched;
 use crate::config::tls::Accepts;
 use crate::shared::Shared;
@@ -36,10 +40,23 @@ pub(crate) const EVERYWHERE: &str = "0.0.0.0";
 /// Number of connections that the system may hold until they are accepted.
 const BACKLOG: u32 = 1024;
 
-/// Opens a port. [`EVERYWHERE`] means every address of both IP versions, and needs no name lookup.
-pub(crate) async fn open(host: &str, port: u16) -> io::Result<TcpListener> {
-    if host != EVERYWHERE {
-        return TcpListener::bind((host, port)).await;
+/// The pause between two attempts to open a port.
+pub(crate) const OPEN_AGAIN_AFTER: Duration = Duration::from_secs(1);
+
+/// The head start of a call over that to the server's next address. Several fit into [`limits::LEADER_DIAL_MS`].
+const HEAD_START: Duration = Duration::from_millis(100);
+
+/// The time after which the log says that a port waits for a lookup.
+const SLOW_LOOKUP: Duration = Duration::from_secs(2);
+
+/// Opens a port. A wildcard means every address of both IP versions.
+pub(crate) async fn open(
+    addresses: &Arc<Addresses>,
+    host: &str,
+    port: u16,
+) -> io::Result<TcpListener> {
+    if !is_wildcard(host) {
+        return open_host(addresses, host, port).await;
     }
     match open_dual(port) {
         Err(error)
@@ -52,6 +69,29 @@ pub(crate) async fn open(host: &str, port: u16) -> io::Result<TcpListener> {
     }
 }
 
+/// Opens a port at the first address of a host that this machine has.
+async fn open_host(addresses: &Arc<Addresses>, host: &str, port: u16) -> io::Result<TcpListener> {
+    addresses.look_up(host);
+    let answer = || addresses.until(host, |it| !it.is_pending || !it.addresses.is_empty());
+    if tokio::time::timeout(SLOW_LOOKUP, answer()).await.is_err() {
+        tracing::warn!(
+            host,
+            port,
+            "DNS is slow: the port opens when its host name is resolved"
+        );
+    }
+    let known = answer().await;
+    let mut failure = known.error();
+    for mut address in known.addresses {
+        address.set_port(port);
+        match TcpListener::bind(address).await {
+            Err(error) if error.kind() != ErrorKind::AddrInUse => failure = error,
+            opened => return opened,
+        }
+    }
+    Err(failure)
+}
+
 fn open_dual(port: u16) -> io::Result<TcpListener> {
     let socket = TcpSocket::new_v6()?;
     set_ipv6_v6only(&socket, false)?;
@@ -62,18 +102,51 @@ fn open_dual(port: u16) -> io::Result<TcpListener> {
 
 /// Connects to another server. The call comes from `own`, this server's address in the configuration, because the other one's
 /// gate expects that. A machine with several addresses might choose another.
-pub(crate) async fn call(own: Option<IpAddr>, host: &str, port: u16) -> io::Result<TcpStream> {
-    let mut failure = ErrorKind::NotFound.into();
-    for to in tokio::net::lookup_host((host, port)).await? {
-        match call_address(own, to).await {
-            Ok(stream) => return Ok(stream),
-            Err(error) => failure = error,
+///
+/// Calls the remembered addresses at once, and new ones as soon as a lookup finds them. Fails when all have failed and no lookup runs.
+async fn call(
+    addresses: &Arc<Addresses>,
+    own: Option<IpAddr>,
+    host: &str,
+    port: u16,
+) -> io::Result<TcpStream> {
+    addresses.look_up(host);
+    let (mut calls, mut called, mut failed) = (JoinSet::new(), Vec::new(), Vec::new());
+    let mut failure = None;
+    loop {
+        let known = addresses.known(host);
+        let is_over =
+            |it: &Known| !it.is_pending && it.addresses.iter().all(|to| failed.contains(to));
+        if is_over(&known) {
+            return Err(failure.unwrap_or_else(|| known.error()));
+        }
+        if let Some(&to) = known.addresses.iter().find(|to| !called.contains(*to)) {
+            called.push(to);
+            calls.spawn(async move { (to, call_address(own, to, port).await) });
+        }
+        let is_news = |it: &Known| is_over(it) || it.addresses.iter().any(|to| !known.has(to.ip()));
+        tokio::select! {
+            Some(ended) = calls.join_next() => match ended? {
+                (_, Ok(stream)) => return Ok(stream),
+                (to, Err(error)) => {
+                    failed.push(to);
+                    failure = Some(error);
+                }
+            },
+            _ = addresses.until(host, is_news) => {}
+            () = tokio::time::sleep(HEAD_START) => {
+                // The server may be back at its old address long before a slow lookup ends.
+                if calls.is_empty() {
+                    called.clear();
+                    failed.clear();
+                }
+            }
         }
     }
-    Err(failure)
 }
 
-async fn call_address(own: Option<IpAddr>, to: SocketAddr) -> io::Result<TcpStream> {
+async fn call_address(own: Option<IpAddr>, mut to: SocketAddr, port: u16) -> io::Result<TcpStream> {
+    to.set_port(port);
     let socket = match to {
         SocketAddr::V4(_) => TcpSocket::new_v4()?,
         SocketAddr::V6(_) => TcpSocket::new_v6()?,

@@ -91,7 +91,7 @@ impl LinkNumbers {
     }
 }
 
-/// Connects to a leader. Tries each address once.
+/// Connects to a leader at one of its addresses.
 pub async fn dial(id: LinkId, addresses: Vec<(String, u16)>, shared: Arc<Shared>, report: Report) {
     let config = &shared.config;
     let most_ms = match config.tls.dials || config.sasl.learner.is_some() {
@@ -103,30 +103,20 @@ pub async fn dial(id: LinkId, addresses: Vec<(String, u16)>, shared: Arc<Shared>
         .as_ref()
         .map_or(u32::MAX, |it| it.connect_timeout_ms);
     let timeout = Duration::from_millis(most_ms.min(allowed_ms.into()));
-    for (host, port) in addresses {
-        let mut arrived = Arrived::default();
-        let call = async {
-            let mut wire = Wire::dial(
-                &shared,
-                &host,
-                port,
-                Duration::from_millis(limits::LEADER_DIAL_MS),
-            )
-            .await?;
-            login::prove(&shared, &host, &mut wire, &mut arrived.input).await?;
-            super::guard(
-                wire.socket(),
-                Duration::from_millis(limits::LEADER_UNACKNOWLEDGED_MS),
-            )
-            .map(|()| wire)
-        };
-        match tokio::time::timeout(timeout, call).await {
-            Ok(Ok(wire)) => return run(id, wire, arrived, shared, report).await,
-            Ok(Err(error)) => {
-                tracing::info!(%host, port, %error, "cannot reach the leader's quorum port yet")
-            }
-            Err(_) => tracing::info!(%host, port, "the leader's quorum port does not answer"),
+    let mut arrived = Arrived::default();
+    let call = async {
+        let tcp_timeout = Duration::from_millis(limits::LEADER_DIAL_MS);
+        let (host, mut wire) = Wire::dial(&shared, &addresses, tcp_timeout).await?;
+        login::prove(&shared, &host, &mut wire, &mut arrived.input).await?;
+        let ack_timeout = Duration::from_millis(limits::LEADER_UNACKNOWLEDGED_MS);
+        super::guard(wire.socket(), ack_timeout).map(|()| wire)
+    };
+    match tokio::time::timeout(timeout, call).await {
+        Ok(Ok(wire)) => return run(id, wire, arrived, shared, report).await,
+        Ok(Err(error)) => {
+            tracing::info!(?addresses, %error, "cannot reach the leader's quorum port yet")
         }
+        Err(_) => tracing::info!(?addresses, "the leader's quorum port does not answer"),
     }
     report.send(Message::Peer(Input::LinkDown(id)));
 }

@@ -1,6 +1,7 @@
 //! A connection between two servers, with or without TLS, before any message of the protocol.
 
 use std::io;
+use std::sync::Arc;
 use std::time::Duration;
 
 use node_core::limits::{self, Limit};
@@ -8,6 +9,7 @@ use rustix::net::{RecvFlags, recv};
 use rustls::pki_types::{CertificateDer, ServerName};
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
 use tokio::net::TcpStream;
+use tokio::task::JoinSet;
 use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream};
 
 use crate::config::tls::Accepts;
@@ -59,15 +61,43 @@ impl Wire {
         Ok(Self::Tls(Box::new(stream.into())))
     }
 
-    /// Connects to another server. The `timeout` is for TCP alone. With TLS, its certificate must name `host`.
+    /// Connects to another server at the first of its hosts that answers, and returns that host, too. The `timeout` is for TCP alone.
     pub(super) async fn dial(
+        shared: &Arc<Shared>,
+        hosts: &[(String, u16)],
+        timeout: Duration,
+    ) -> io::Result<(String, Self)> {
+        let mut calls = JoinSet::new();
+        let (mut hosts, mut failure) = (hosts.iter(), io::ErrorKind::NotFound.into());
+        loop {
+            if let Some((host, port)) = hosts.next().cloned() {
+                let shared = shared.clone();
+                calls.spawn(async move {
+                    let wire = Self::dial_host(&shared, &host, port, timeout).await;
+                    wire.map(|wire| (host, wire))
+                });
+            }
+            match tokio::time::timeout(super::HEAD_START, calls.join_next()).await {
+                Ok(Some(ended)) => match ended? {
+                    Ok(dialled) => return Ok(dialled),
+                    Err(error) => failure = error,
+                },
+                Ok(None) => return Err(failure),
+                Err(_) => {}
+            }
+        }
+    }
+
+    /// With TLS, the server's certificate must name `host`.
+    async fn dial_host(
         shared: &Shared,
         host: &str,
         port: u16,
         timeout: Duration,
     ) -> io::Result<Self> {
         let own = shared.status.lock().own_address;
-        let stream = tokio::time::timeout(timeout, super::call(own, host, port)).await??;
+        let call = super::call(&shared.addresses, own, host, port);
+        let stream = tokio::time::timeout(timeout, call).await??;
         stream.set_nodelay(true)?;
         if !shared.config.tls.dials {
             return Ok(Self::Plain(stream));

@@ -1,15 +1,15 @@
 //! Whole servers in this process, on loopback, each with a simulated disk; and a client for them.
 
+mod running;
+
 use std::collections::BTreeSet;
 use std::io::{self, Read, Write};
-use std::net::{Shutdown, TcpListener, TcpStream};
+use std::net::{Shutdown, TcpStream};
 use std::path::PathBuf;
-use std::sync::Arc;
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
 use bytes::{BufMut, Bytes, BytesMut};
-use node::serve::{self, Call};
 use node::storage::files::{FileSystem, Open};
 use node::storage::simulated::SimDisk;
 use node::threads;
@@ -26,6 +26,7 @@ use rustix::net::sockopt::{
     set_socket_recv_buffer_size, set_socket_send_buffer_size, set_tcp_cork,
 };
 use tempfile::TempDir;
+use tokio::net::TcpSocket;
 use tokio::sync::oneshot;
 
 /// Timeout for everything that has no limit of its own. The machine may be busy.
@@ -40,6 +41,7 @@ pub(crate) const SYNC_LIMIT: Duration = Duration::from_secs(3);
 struct Running {
     /// Tells the server to stop. If this is dropped, the server ends at once.
     stop: oneshot::Sender<()>,
+    kill: oneshot::Sender<()>,
     thread: JoinHandle<anyhow::Result<()>>,
 }
 
@@ -88,12 +90,13 @@ pub(crate) struct Ensemble {
 }
 
 /// Returns a port that nobody else in this process has got. The system hands out a port again as soon as it is free,
-/// even within one ensemble.
+/// even within one ensemble. The port is free at every address, because some servers use others than 127.0.0.1.
 pub(crate) fn free_port() -> u16 {
     static GIVEN: Mutex<BTreeSet<u16>> = Mutex::new(BTreeSet::new());
     loop {
-        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-        let port = listener.local_addr().unwrap().port();
+        let socket = TcpSocket::new_v4().unwrap();
+        socket.bind("0.0.0.0:0".parse().unwrap()).unwrap();
+        let port = socket.local_addr().unwrap().port();
         if GIVEN.lock().insert(port) {
             return port;
         }
@@ -263,29 +266,6 @@ impl Ensemble {
         format!("127.0.0.1:{port}")
     }
 
-    /// Starts a server.
-    pub(crate) fn run(&mut self, id: usize) {
-        let call = Call {
-            zoo_cfg: self.dir.path().join(format!("{id}/zoo.cfg")),
-            home: None,
-            id: None,
-        };
-        let (stop, stopped) = oneshot::channel();
-        let files = Arc::new(self.disk(id).clone());
-        let stopped = async {
-            // A dropped sender is a reason to stop, too.
-            let _ = stopped.await;
-        };
-        let processors = self.processors;
-        // Each server has the threads that a process of its own would have.
-        let thread = thread::spawn(move || {
-            threads::run(processors, |workers| {
-                serve::serve_on(call, files, workers, stopped)
-            })
-        });
-        self.servers[id - 1].running = Some(Running { stop, thread });
-    }
-
     /// Stops a server as SIGTERM does. It must end without an error.
     pub(crate) fn stop(&mut self, id: usize) {
         self.tell_to_stop(id).join().unwrap().unwrap();
@@ -293,7 +273,7 @@ impl Ensemble {
 
     /// Like `stop`, but does not wait for the server's end.
     pub(crate) fn tell_to_stop(&mut self, id: usize) -> JoinHandle<anyhow::Result<()>> {
-        let Running { stop, thread } = self.servers[id - 1].running.take().unwrap();
+        let Running { stop, thread, .. } = self.servers[id - 1].running.take().unwrap();
         stop.send(()).unwrap();
         thread
     }

@@ -32,7 +32,7 @@ fn is_answered(mut stream: TcpStream, bytes: &[u8]) -> bool {
 }
 
 /// Calls the leader's quorum port and the election port of server 1 as server `id`. Returns for each if it answers.
-fn answers(ensemble: &Ensemble, id: i64, from: Ipv4Addr) -> [bool; 2] {
+pub(crate) fn answers(ensemble: &Ensemble, id: i64, from: Ipv4Addr) -> [bool; 2] {
     let id = ServerId(id);
     let mut learner = BytesMut::new();
     let info = LearnerInfo {

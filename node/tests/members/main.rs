@@ -2,6 +2,7 @@
 
 #![expect(clippy::unwrap_used, reason = "tests may panic")]
 
+mod addresses;
 mod admin;
 mod apache_names;
 mod audit;
@@ -23,6 +24,7 @@ mod limits;
 mod membership;
 mod memory;
 mod moved;
+mod new_ports;
 mod own_process;
 mod pipelines;
 mod queued_handshakes;

@@ -73,6 +73,19 @@ impl Origins {
     }
 }
 
+/// The address that a host spells out, with or without brackets; `None` for a name.
+#[must_use]
+pub fn literal(host: &str) -> Option<IpAddr> {
+    let address: IpAddr = host.trim_matches(['[', ']']).parse().ok()?;
+    Some(address.to_canonical())
+}
+
+/// True for `0.0.0.0` and `::`. A server can listen there, but that does not tell others where it is.
+#[must_use]
+pub fn is_wildcard(host: &str) -> bool {
+    literal(host).is_some_and(|address| address.is_unspecified())
+}
+
 /// True for a host name. One without a letter is a mistyped address.
 fn is_host(text: &str) -> bool {
     let fits = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '-' | '_');

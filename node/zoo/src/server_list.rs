@@ -6,6 +6,8 @@
 use std::borrow::Cow;
 use std::fmt;
 
+use crate::network::is_wildcard;
+
 /// One line of the list.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Line {
@@ -154,6 +156,20 @@ impl Member {
             client,
             secure_client,
         })
+    }
+
+    /// True if a wildcard stands for its host.
+    #[must_use]
+    pub fn has_wildcard(&self) -> bool {
+        self.addresses.iter().all(|it| is_wildcard(&it.host))
+    }
+}
+
+impl HostPort {
+    /// True if a server that listens here can be reached at `other`.
+    #[must_use]
+    pub fn covers(&self, other: &Self) -> bool {
+        self.port == other.port && (self.host == other.host || is_wildcard(&self.host))
     }
 }
 

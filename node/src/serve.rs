@@ -179,6 +179,7 @@ fn load(call: &Call, files: &Arc<dyn FileSystem>, started: Instant) -> anyhow::R
         freshness: Freshness::new(started),
         write_queue: Default::default(),
         long_reports: Arc::default(),
+        long_reads: Default::default(),
         next_word: Default::default(),
         outstanding: Default::default(),
         status: Mutex::new(first_status(&config, ensemble.my_id, &server)),

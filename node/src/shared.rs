@@ -25,7 +25,7 @@ use crate::config::Config;
 use crate::metrics::Metrics;
 use crate::status::Status;
 use crate::storage::files::FileSystem;
-use node_core::limits::Limit;
+use node_core::limits::{self, Limit};
 
 /// Number of nodes that are read from the tree for a snapshot under one lock.
 const SNAPSHOT_NODES: usize = 256;
@@ -69,6 +69,8 @@ pub struct Shared {
     pub metrics: Metrics,
     /// Held while a long report for an administrator is made.
     pub long_reports: Arc<tokio::sync::Mutex<()>>,
+    /// Held while a reply is made in pieces.
+    pub long_reads: tokio::sync::Mutex<()>,
     /// When `mntr` may be answered next.
     pub next_word: tokio::sync::Mutex<Option<Instant>>,
     /// Options for building a tree.
@@ -91,6 +93,11 @@ impl Shared {
             self.metrics.reached(Limit::Memory, &most.peer);
             most.discard();
         }
+    }
+
+    /// See [`limits::answer_bytes`].
+    pub(crate) fn answer_bytes(&self) -> usize {
+        limits::answer_bytes(self.memory.limit(), self.config.sessions.frame_max_bytes)
     }
 
     /// Counts watches again, because those that have fired take up no memory any more.

@@ -193,23 +193,18 @@ impl Meter<'_> {
         (0..100).map(watcher).collect()
     }
 
-    /// A list that turns out to be too long only near its end.
+    /// A list that turns out to be too long for one step only near its end.
     fn long_names(&mut self, root: &str) -> Result<()> {
         let (path, watch) = (format!("{root}-names"), false);
         done(&mut self.client, &create(&path, 0, flags::PERSISTENT))?;
         let most = limits::LIST_BYTES / limits::CHILD_BYTES;
         let names = (0..most).map(|n| format!("{path}/{n:017}"));
-        let nodes = names
-            .clone()
-            .map(|path| ask_create(path, flags::PERSISTENT));
+        let nodes = names.map(|path| ask_create(path, flags::PERSISTENT));
         in_multis(&mut self.client, 1_000, nodes)?;
-        let path = path.clone();
-        self.refused("too long a list", &Ask::GetChildren { path, watch })?;
-        // The trees are compared at the end, and for that the list must fit.
-        let some = names
-            .take(most / 20)
-            .map(|path| Ask::Delete { path, version: -1 });
-        in_multis(&mut self.client, 1_000, some)
+        self.request(
+            "a list in pieces",
+            &Request::of(&Ask::GetChildren { path, watch }),
+        )
     }
 
     /// Requests and events that reach [`limits::ACL_CHECKED_ENTRIES`]. Each node has an ACL of its own, and only its last entry matches.

@@ -14,7 +14,7 @@ pub enum Limit {
     Identities,
     /// [`LEADERS_PER_REQUEST`]: the connection closes.
     LostLeaders,
-    /// [`ANSWER_FRAMES`]: the list of children fails, or the remaining reads of a `multiRead` do.
+    /// [`answer_bytes`]: the list of children fails, or the remaining reads of a `multiRead` do.
     Answer,
     /// `maxClientCnxns`, `maxCnxns`, or the system's limit of open files: a connection is closed, at once or soon.
     Connections,
@@ -93,7 +93,7 @@ impl Limit {
             }
             Self::Connections => "connection closed: too many from this address or in total",
             Self::Answer => {
-                "a list of children or reads of a multiRead refused: the reply would be too long. Raise jute.maxbuffer on this server to allow it"
+                "a list of children or reads of a multiRead refused: the reply would take more than half of the clients' memory. Raise clientMemoryLimitInMb"
             }
             Self::Request => {
                 "connection closed: a request is longer than jute.maxbuffer, or the client speaks another protocol"
@@ -227,15 +227,26 @@ pub const OUTBOX_PIECE_BYTES: usize = 8 * 1024;
 /// The largest buffer that a connection keeps after everything is sent.
 pub const OUTBOX_KEPT_BYTES: usize = 16 * 1024;
 
-/// The longest reply to a `multiRead`, as a multiple of `jute.maxbuffer`. Clients refuse replies longer than their own
-/// `jute.maxbuffer`, so hardly any could read more.
+/// The most bytes of names and data in a list of children or in the reply to a `multiRead`, if all clients together may use
+/// `client_memory` and a request may have `frame_max` bytes. The length of a frame has 31 bits.
+#[must_use]
+pub fn answer_bytes(client_memory: usize, frame_max: usize) -> usize {
+    (client_memory / 2)
+        .max(frame_max.saturating_mul(ANSWER_FRAMES))
+        .min(1 << 30)
+}
+
+/// Such a reply may have this multiple of `jute.maxbuffer`, however little memory the clients have.
 pub const ANSWER_FRAMES: usize = 4;
 
-/// A list of children may be as long as the reply to a `multiRead`, and this long in any case.
+/// Up to this size, such a reply is made in one step.
 pub const LIST_BYTES: usize = ANSWER_FRAMES * 1024 * 1024;
 
-/// A list may have one child for this many of its allowed bytes. So about 200,000 are listed by default.
+/// A child counts for at least this many of those bytes. So one step lists about 200,000.
 pub const CHILD_BYTES: usize = 20;
+
+/// A longer reply is made in pieces of this size, and others are served in between.
+pub const ANSWER_PIECE_BYTES: usize = OUTBOX_PAUSE_BYTES;
 
 /// Operations of one `multi` or `multiRead`, if a request may have `frame_max` bytes: about 10,000 by default.
 #[must_use]

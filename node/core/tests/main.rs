@@ -9,6 +9,7 @@ mod golden_quorum;
 mod golden_tree;
 mod handover;
 mod liveness;
+mod long_read;
 mod much_at_once;
 mod prep_model;
 mod protocol_examples;

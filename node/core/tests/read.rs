@@ -27,7 +27,7 @@ fn bob() -> Id {
     }
 }
 
-fn apply(replica: &mut Replica, txn: &Txn) {
+pub(crate) fn apply(replica: &mut Replica, txn: &Txn) {
     let zxid = Zxid(replica.last_zxid().0 + 1);
     let op = txn.op() as i32;
     let header = TxnHeader {
@@ -40,7 +40,7 @@ fn apply(replica: &mut Replica, txn: &Txn) {
     let _ = replica.apply(&header, txn).result.unwrap();
 }
 
-fn create(path: &str, data: Option<&'static [u8]>, acl: Acl, ephemeral: bool) -> Txn {
+pub(crate) fn create(path: &str, data: Option<&'static [u8]>, acl: Acl, ephemeral: bool) -> Txn {
     let data = data.map(Bytes::from_static);
     let (op, acl, parent_cversion) = (CreateOp::Create, vec![acl].into(), -1);
     Txn::Create(CreateTxn {
@@ -54,7 +54,7 @@ fn create(path: &str, data: Option<&'static [u8]>, acl: Acl, ephemeral: bool) ->
 }
 
 /// `/a` is open, `/a/null` has null data, `/a/e1` is ephemeral, and only Bob may use `/bob`.
-fn replica() -> Replica {
+pub(crate) fn replica() -> Replica {
     let mut replica = Replica::new(TreeOptions::default());
     apply(
         &mut replica,
@@ -94,7 +94,7 @@ fn frame(xid: i32, request: &Request) -> BytesMut {
     frame
 }
 
-fn plain(op: OpCode, path: &str) -> Request {
+pub(crate) fn plain(op: OpCode, path: &str) -> Request {
     let (path, watch) = (path.to_owned(), false);
     match op {
         OpCode::Exists => Request::Exists { path, watch },

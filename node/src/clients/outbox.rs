@@ -22,7 +22,7 @@ use crate::clients::unanswered::{Unanswered, Write};
 /// Frames that wait to be sent, and the answers that are still to come.
 #[derive(Debug, Default)]
 pub struct Outbox {
-    /// The newest frames, each of them whole. Empty only if nothing waits.
+    /// The newest bytes, up to the end of a frame. Empty only if nothing waits.
     pub bytes: BytesMut,
     /// Older frames, in pieces. One buffer would be copied whenever it grows, and those of all watchers grow in the same step.
     older: Option<Box<Pieces>>,
@@ -41,6 +41,8 @@ pub struct Outbox {
 struct Pieces {
     all: VecDeque<BytesMut>,
     bytes: usize,
+    /// The part of them up to the end of a long reply. It does not count towards [`limits::OUTBOX_CLOSE_BYTES`].
+    requested: usize,
 }
 
 impl Outbox {
@@ -57,10 +59,37 @@ impl Outbox {
         }
     }
 
+    /// Takes out all that waits, to [put it back](Self::put_first) with a long reply behind it.
+    pub(crate) fn take_all(&mut self) -> Vec<BytesMut> {
+        let older = self.older.take().unwrap_or_default().all;
+        let all = older.into_iter().chain([std::mem::take(&mut self.bytes)]);
+        all.filter(|piece| !piece.is_empty()).collect()
+    }
+
+    /// Puts pieces before all that waits.
+    pub(crate) fn put_first(&mut self, pieces: impl DoubleEndedIterator<Item = BytesMut>) {
+        for piece in pieces.rev() {
+            if self.bytes.is_empty() {
+                self.bytes = piece;
+                continue;
+            }
+            let older = self.older.get_or_insert_default();
+            older.bytes += piece.len();
+            older.requested += piece.len();
+            older.all.push_front(piece);
+        }
+    }
+
+    fn is_overfull(&self) -> bool {
+        let older = self.older.as_ref().map_or(0, |it| it.bytes - it.requested);
+        older + self.bytes.len() > limits::OUTBOX_CLOSE_BYTES
+    }
+
     fn take_oldest(&mut self) -> Option<BytesMut> {
         let older = self.older.as_mut()?;
         let piece = older.all.pop_front()?;
         older.bytes -= piece.len();
+        older.requested = older.requested.saturating_sub(piece.len());
         if older.all.is_empty() {
             self.older = None;
         }
@@ -263,7 +292,7 @@ impl Connection {
             older.all.push_back(std::mem::take(&mut outbox.bytes));
         }
         fill(&mut outbox.bytes);
-        if outbox.waiting() > limits::OUTBOX_CLOSE_BYTES {
+        if outbox.is_overfull() {
             outbox.discard();
             outbox.has_overflowed = true;
         }
@@ -371,6 +400,20 @@ mod tests {
             unsent.give_back(&mut outbox);
         }
         assert!(sent == all);
+    }
+
+    #[test]
+    fn a_long_reply_keeps_its_place_among_events_and_does_not_overflow() {
+        let connection = Connection::new(ConnectionId(1), "127.0.0.1:5".parse().unwrap());
+        connection.push(|out| out.extend_from_slice(b"1"));
+        let mut pieces = connection.outbox.lock().take_all();
+        connection.push(|out| out.extend_from_slice(b"22"));
+        pieces.push(BytesMut::zeroed(limits::OUTBOX_CLOSE_BYTES));
+        connection.outbox.lock().put_first(pieces.into_iter());
+        connection.push(|out| out.extend_from_slice(b"333"));
+        let all = connection.outbox.lock().take_all();
+        let lengths: Vec<_> = all.iter().map(BytesMut::len).collect();
+        assert_eq!(lengths, [1, limits::OUTBOX_CLOSE_BYTES, 5]);
     }
 
     #[test]

@@ -95,9 +95,20 @@ impl Reads {
         // A path that does not exist could be anything, and would use up the keys.
         let is_found = answer.get(16..20) == Some(&[0; 4]);
         let path = if is_found { path } else { &[] };
+        self.add_sized(metrics, request, path, answer.len());
+    }
+
+    /// Like `add`, with a path that exists or is empty, and the size of the frame.
+    #[inline]
+    pub(crate) fn add_sized(
+        &mut self,
+        metrics: &Metrics,
+        request: (i32, i32),
+        path: &[u8],
+        bytes: usize,
+    ) {
         let by_name = &metrics.counted.read_per_namespace;
-        self.sizes
-            .add(by_name, path, answer.len().saturating_sub(4));
+        self.sizes.add(by_name, path, bytes.saturating_sub(4));
         self.count += 1;
         self.last = request;
     }

@@ -95,14 +95,14 @@ impl OneRequest<'_> {
         self.shared.metrics.counted.sent.add(1);
     }
 
-    /// Answers a read. The caller counts it with the other `reads`.
+    /// Answers a read. The caller counts it with the other `reads`. Returns false, with nothing done, if the reply must be made in pieces.
     pub(super) fn read(
         &mut self,
         op: OpCode,
         frame: Bytes,
         replica: &Replica,
         reads: &mut Reads,
-    ) -> Result<(), ()> {
+    ) -> Result<bool, ()> {
         let mut input = Reader::new(frame).limit_operations(self.operations_max());
         let RequestHeader { mut xid, .. } = input.read().map_err(drop)?;
         let zxid = replica.last_zxid();
@@ -113,7 +113,21 @@ impl OneRequest<'_> {
                 Ok(None)
             }
             Err(_) => Err(ErrorCode::MARSHALLING_ERROR),
-            Ok(request) => self.look_up(request, replica).map(Some),
+            Ok(request) => {
+                let answer = self.look_up(request, replica);
+                if read::is_too_long(request, &answer) {
+                    if self.shared.answer_bytes() > limits::LIST_BYTES {
+                        return Ok(false);
+                    }
+                    report_refusal(
+                        self.shared,
+                        self.connection,
+                        Limit::Answer,
+                        path_of(request),
+                    );
+                }
+                answer.map(Some)
+            }
         };
         let err = answer.as_ref().err().map_or(0, |code| code.0);
         let body = answer.ok().flatten();
@@ -130,7 +144,7 @@ impl OneRequest<'_> {
             path,
             &self.outbox.bytes[start..],
         );
-        Ok(())
+        Ok(true)
     }
 
     /// Carries out a part of a `setWatches` that is not the last, and so gets no answer.
@@ -151,7 +165,7 @@ impl OneRequest<'_> {
             connection: connection.id,
             session: self.session(),
             ids: self.ids,
-            answer_bytes: limits::ANSWER_FRAMES * self.shared.config.sessions.frame_max_bytes,
+            answer_bytes: limits::LIST_BYTES,
         };
         let mut missed = Vec::new();
         let answer = if read::needs_watches(request) {
@@ -169,9 +183,6 @@ impl OneRequest<'_> {
         };
         for (event, path) in missed {
             write_event(Zxid(-1), event, &path, &mut self.outbox.bytes);
-        }
-        if read::is_too_long(request, &answer) {
-            self.shared.metrics.reached(Limit::Answer, &connection.peer);
         }
         answer
     }
@@ -262,8 +273,14 @@ impl OneRequest<'_> {
     }
 }
 
+/// Counts and logs a read that was refused. A `multiRead` has no `path`.
+pub(super) fn report_refusal(shared: &Shared, connection: &Connection, limit: Limit, path: &str) {
+    let who = format!("{} {path}", connection.peer);
+    shared.metrics.reached(limit, &who.trim_end());
+}
+
 /// The path of the node whose data or children a read is about, or nothing.
-fn path_of(request: &Request) -> &str {
+pub(super) fn path_of(request: &Request) -> &str {
     match request {
         Request::Exists { path, .. }
         | Request::GetData { path, .. }

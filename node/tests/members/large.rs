@@ -163,9 +163,14 @@ fn a_multi_with_too_many_operations_is_refused_unless_jute_maxbuffer_is_raised()
 }
 
 #[test]
-fn a_list_that_is_too_long_is_refused_unless_jute_maxbuffer_is_raised() {
+fn a_list_may_take_half_of_the_memory_of_clients() {
     let refused = ErrorCode::MARSHALLING_ERROR.0;
-    for (settings, expected) in [("", refused), ("jute.maxbuffer=2000000\n", 0)] {
+    for (settings, expected) in [
+        ("clientMemoryLimitInMb=8\n", refused),
+        ("clientMemoryLimitInMb=9\n", refused),
+        ("clientMemoryLimitInMb=8\njute.maxbuffer=2000000\n", 0),
+        ("clientMemoryLimitInMb=10\n", 0),
+    ] {
         let ensemble = Ensemble::start_with(1, settings);
         let mut client = ensemble.client(1);
         for n in 0..5 {

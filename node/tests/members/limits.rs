@@ -77,7 +77,7 @@ fn read_often(times: usize) -> Request {
 
 #[test]
 fn one_answer_holds_so_much_and_says_what_is_missing() {
-    let ensemble = Ensemble::start(1);
+    let ensemble = Ensemble::start_with(1, "clientMemoryLimitInMb=8\n");
     let mut client = ensemble.client(1);
     client.create("/a").unwrap();
     client.send(&read_often(1_000)).unwrap();

@@ -20,6 +20,7 @@ mod large;
 mod last_pings;
 mod leader_changes;
 mod limits;
+mod long_reads;
 mod membership;
 mod memory;
 mod moved;

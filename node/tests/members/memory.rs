@@ -98,24 +98,23 @@ fn the_writes_of_a_closed_connection_count_until_they_are_committed() {
 
 #[test]
 fn an_answer_counts_in_full_until_its_end_is_sent() {
-    const NAMES: usize = 24;
-    let ensemble = Ensemble::start_with(1, "jute.maxbuffer=8000000\n");
+    const MEGABYTES: usize = 24;
+    let ensemble = Ensemble::start_with(1, "jute.maxbuffer=25000000\n");
     let mut client = ensemble.client(1);
-    for n in 0..NAMES {
-        let path = format!("/{n}{}", "x".repeat(1_000_000));
-        client.send(&create(path, None)).unwrap();
-        assert_eq!(client.answer().unwrap(), 0);
-    }
+    let data = vec![7; MEGABYTES * 1_000_000];
+    client
+        .send(&create("/a".into(), Some(data.into())))
+        .unwrap();
+    assert_eq!(client.answer().unwrap(), 0);
     let mut reader = ensemble.client(1);
     reader.take_little_at_once().unwrap();
-    let (path, watch) = ("/".into(), false);
-    reader.send(&Request::GetChildren { path, watch }).unwrap();
+    reader.ask_for_data("/a").unwrap();
     let mut read = 0;
     while read < 12_000_000 {
         read += reader.read_some(64 * 1024).unwrap();
     }
     let counted = number_after(&ensemble.metrics(1), "client_memory_bytes");
-    assert!(counted >= Some(NAMES * 999_000), "{counted:?}");
+    assert!(counted >= Some(MEGABYTES * 999_000), "{counted:?}");
 }
 
 /// Each operation arrives in 17 bytes. All that wait can be committed, and so decoded, in one step.

@@ -30,7 +30,11 @@ fn clients_whose_requests_take_long_are_all_served() {
 #[test]
 fn a_refused_list_of_children_ends_its_clients_turn() {
     const GREEDY: u64 = 10;
-    let ensemble = Ensemble::start_on(2, 1);
+    let mut ensemble = Ensemble::start_on(2, 1);
+    ensemble.stop(1);
+    ensemble.configure(1, "clientMemoryLimitInMb=8\n");
+    ensemble.run(1);
+    ensemble.wait_until_serving(1);
     let mut modest = ensemble.client(1);
     for multi in 0..10 {
         let creates = (0..5_000).map(|n| create(format!("/{n}-{multi:090}"), None));

@@ -7,7 +7,7 @@ use node_core::proto::client::Request;
 use crate::ensemble::{Client, Ensemble};
 use crate::turns::create;
 
-/// A server whose root has so many children that their list is refused at its very end.
+/// A server whose root has so many children that their list is refused at its very end, if clients have little memory.
 fn with_a_long_list(settings: &str) -> Ensemble {
     let ensemble = Ensemble::start_with(1, &format!("maxClientCnxns=0\n{settings}"));
     let mut filler = ensemble.client(1);
@@ -32,7 +32,7 @@ fn clients(ensemble: &Ensemble, count: usize) -> Vec<Client> {
 #[test]
 fn a_client_keeps_its_session_while_its_request_waits() {
     const TIMEOUT: Duration = Duration::from_secs(1);
-    let ensemble = with_a_long_list("");
+    let ensemble = with_a_long_list("clientMemoryLimitInMb=8\n");
     for count in [100, 200, 400, 800] {
         let mut busy = clients(&ensemble, count);
         let mut patient = ensemble.client_for(1, TIMEOUT.as_millis() as i32);

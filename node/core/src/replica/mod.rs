@@ -4,6 +4,7 @@
 
 pub mod acl;
 mod index;
+pub mod long_read;
 pub mod path;
 pub mod read;
 mod slab;

@@ -18,7 +18,7 @@ use crate::replica::watch::{ConnectionId, WatchKind, WatchTable, WatcherType};
 use crate::zxid::SessionId;
 
 /// The error for a list of too many children. Every client knows this one.
-const TOO_LONG: ErrorCode = ErrorCode::MARSHALLING_ERROR;
+pub(super) const TOO_LONG: ErrorCode = ErrorCode::MARSHALLING_ERROR;
 
 /// The client that sent a request.
 #[derive(Clone, Copy, Debug)]
@@ -158,7 +158,7 @@ fn readable<'a>(
 }
 
 /// Like `readable`, but remembers the ACL checks of several reads.
-fn readable_cached<'a>(
+pub(super) fn readable_cached<'a>(
     replica: &'a Replica,
     caller: &Caller<'_>,
     path: &str,
@@ -279,7 +279,8 @@ fn multi_read(replica: &Replica, caller: &Caller<'_>, ops: &[Request]) -> Vec<Mu
     results
 }
 
-/// True if this answer says that the client has asked for too much at once.
+/// True if this answer says that the client has asked for too much for one step. It may still fit into a
+/// [`LongRead`](super::long_read::LongRead).
 #[must_use]
 pub fn is_too_long(request: &Request, answer: &Result<Response, ErrorCode>) -> bool {
     match (request.op(), answer) {

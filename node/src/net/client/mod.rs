@@ -5,6 +5,7 @@
 //! outbox holds everything in the order of the history.
 
 mod identity;
+mod long_read;
 mod requests;
 mod set_watches;
 mod socket;
@@ -106,6 +107,7 @@ pub async fn listen(
             unread: 0,
             unreadable: None,
             parts_done: 0,
+            is_long_read: false,
         };
         let ended = ended.clone();
         tokio::spawn(async move {
@@ -189,6 +191,8 @@ struct Task {
     unreadable: Option<i32>,
     /// The parts of the next request that are done, if it is a large `setWatches`.
     parts_done: usize,
+    /// True if the next request is a read whose reply has turned out to be too long for one step.
+    is_long_read: bool,
 }
 
 /// Reason why no more requests are processed for now.

@@ -156,13 +156,21 @@ impl Task {
 
     /// Takes the frame that [`next_op`](Self::next_op) has found.
     fn frame(&mut self) -> Bytes {
+        let frame = self.copy_frame();
+        self.skip_frame();
+        frame
+    }
+
+    /// Even a tiny part of the input would keep its whole buffer until the commit.
+    pub(super) fn copy_frame(&self) -> Bytes {
+        Bytes::copy_from_slice(&self.input[4..][..8 + self.body_len()])
+    }
+
+    pub(super) fn skip_frame(&mut self) {
         self.connection.received.fetch_add(1, Ordering::Relaxed);
         self.shared.metrics.counted.received.add(1);
         let len = self.input.get_u32() as usize;
-        // Even a tiny part of the input would keep its whole buffer until the commit.
-        let frame = Bytes::copy_from_slice(&self.input[..len]);
         self.input.advance(len);
-        frame
     }
 
     /// Processes a batch that begins at this time. Counts its reads, and passes its writes to the driver.
@@ -207,6 +215,12 @@ impl Task {
             if self.shared.is_serving() && !self.shared.freshness.is_fresh() {
                 return Pause::Freshness;
             }
+            if std::mem::take(&mut self.is_long_read) {
+                return match Box::pin(self.long_read()).await {
+                    Some(()) => Pause::Sending,
+                    None => self.end(),
+                };
+            }
             let outcome = self.take_batch(began, slow_line.take().is_some());
             if matches!(outcome, Ok(Batch::More | Batch::Paused(Pause::Sending))) {
                 tokio::task::yield_now().await;
@@ -230,7 +244,10 @@ impl Task {
 
     /// Waits for a turn. The client's pings are not read meanwhile, so whatever it has sent counts as a sign of life.
     /// `None` if the connection was closed for its memory, which must then be freed at once.
-    async fn in_line<T>(&self, mut turn: Pin<&mut impl Future<Output = T>>) -> Option<T> {
+    pub(super) async fn in_line<T>(
+        &self,
+        mut turn: Pin<&mut impl Future<Output = T>>,
+    ) -> Option<T> {
         while !self.connection.held.is_given_up() {
             tokio::select! {
                 biased;
@@ -310,7 +327,7 @@ impl Task {
             }
             // A list that is refused takes long, too, but does not fill the outbox.
             let is_list = matches!(op, Some(OpCode::GetChildren | OpCode::GetChildren2));
-            if is_costly || is_list && began.elapsed() >= TURN {
+            if is_costly || self.is_long_read || is_list && began.elapsed() >= TURN {
                 return Ok(Batch::Paused(Pause::Sending));
             }
             // The next request has other identities.
@@ -378,8 +395,12 @@ impl Task {
             }
             last => {
                 self.parts_done = 0;
-                let whole = self.frame();
-                request.read(op, last.unwrap_or(whole), replica, &mut taken.reads)
+                let frame = last.unwrap_or_else(|| self.copy_frame());
+                match request.read(op, frame, replica, &mut taken.reads)? {
+                    true => self.skip_frame(),
+                    false => self.is_long_read = true,
+                }
+                Ok(())
             }
         }
     }

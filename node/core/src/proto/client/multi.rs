@@ -22,7 +22,8 @@ record! {
     }
 }
 
-const END: MultiHeader = MultiHeader {
+/// The closing header.
+pub(crate) const END: MultiHeader = MultiHeader {
     op: -1,
     done: true,
     err: -1,
@@ -131,51 +132,56 @@ impl Jute for Vec<MultiResult> {
     }
 }
 
+/// Appends the header of a result that is no error.
+pub(crate) fn write_success(op: OpCode, out: &mut BytesMut) {
+    MultiHeader {
+        op: op as i32,
+        done: false,
+        err: 0,
+    }
+    .write(out);
+}
+
+/// Appends the result of an operation that has failed.
+pub(crate) fn write_error(code: ErrorCode, out: &mut BytesMut) {
+    MultiHeader {
+        op: OpCode::Error as i32,
+        done: false,
+        err: code.0,
+    }
+    .write(out);
+    code.0.write(out);
+}
+
 /// Appends the results and the closing header.
 pub fn write_results(results: &[MultiResult], out: &mut BytesMut) {
-    let header = |op: OpCode, out: &mut BytesMut| {
-        MultiHeader {
-            op: op as i32,
-            done: false,
-            err: 0,
-        }
-        .write(out)
-    };
     for result in results {
         match result {
             MultiResult::Create(path) => {
-                header(OpCode::Create, out);
+                write_success(OpCode::Create, out);
                 path.write(out);
             }
             MultiResult::Create2(path, stat) => {
-                header(OpCode::Create2, out);
+                write_success(OpCode::Create2, out);
                 path.write(out);
                 stat.write(out);
             }
-            MultiResult::Delete => header(OpCode::Delete, out),
+            MultiResult::Delete => write_success(OpCode::Delete, out),
             MultiResult::SetData(stat) => {
-                header(OpCode::SetData, out);
+                write_success(OpCode::SetData, out);
                 stat.write(out);
             }
-            MultiResult::Check => header(OpCode::Check, out),
+            MultiResult::Check => write_success(OpCode::Check, out),
             MultiResult::GetData(data, stat) => {
-                header(OpCode::GetData, out);
+                write_success(OpCode::GetData, out);
                 data.write(out);
                 stat.write(out);
             }
             MultiResult::GetChildren(names) => {
-                header(OpCode::GetChildren, out);
+                write_success(OpCode::GetChildren, out);
                 names.write(out);
             }
-            MultiResult::Error(code) => {
-                MultiHeader {
-                    op: OpCode::Error as i32,
-                    done: false,
-                    err: code.0,
-                }
-                .write(out);
-                code.0.write(out);
-            }
+            MultiResult::Error(code) => write_error(*code, out),
         }
     }
     END.write(out);

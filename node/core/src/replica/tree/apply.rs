@@ -7,7 +7,7 @@
 //! not change, because no deletion in the log would undo that.
 
 use super::znode::NodeId;
-use super::{DataTree, Owner};
+use super::{CACHED_HASH_MIN_BYTES, DataTree, Owner};
 use crate::proto::client::Response;
 use crate::proto::client::multi::MultiResult;
 use crate::proto::code::ErrorCode;
@@ -278,7 +278,9 @@ impl DataTree {
         let grown = data.unwrap_or_default().len() as i64 - before;
         self.update(id, path, |tree| {
             tree.nodes.set_data(id, data);
-            tree.content_hashes.remove(&id);
+            if before >= CACHED_HASH_MIN_BYTES as i64 {
+                tree.content_hashes.remove(&id);
+            }
             tree.nodes
                 .set_modified(id, version, header.zxid, header.time);
         });

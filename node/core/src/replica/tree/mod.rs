@@ -21,6 +21,8 @@ pub use image::{ImageError, ImageReader, Progress, Restored};
 pub use owner::{CONTAINER_OWNER, Owner, TTL_MS_MAX};
 pub use quota::{Quota, StatsTrack};
 pub use snapshot::SnapshotId;
+pub(super) use znode::NodeId;
+pub(super) use znode::frozen::{Frozen, FrozenView};
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
@@ -34,7 +36,7 @@ use crate::replica::path;
 use crate::zxid::{SessionId, Zxid};
 use acls::AclCache;
 use snapshot::Snapshots;
-use znode::{NodeId, Znodes};
+use znode::Znodes;
 
 /// From this many bytes of data on, looking up a cached hash is faster than computing it.
 const CACHED_HASH_MIN_BYTES: usize = 4 * 1024;
@@ -344,6 +346,15 @@ impl DataTree {
         self.nodes.set_modified(id, -1, version, time);
     }
 
+    /// Keeps these nodes readable as they are now, in place of any others.
+    pub(super) fn freeze(&mut self, frozen: Option<Frozen>) {
+        self.nodes.frozen = frozen.map(Box::new);
+    }
+
+    pub(super) fn frozen_view(&self) -> Option<FrozenView<'_>> {
+        self.nodes.frozen_view()
+    }
+
     /// Saves a node for the snapshots that have not written it yet. Call this before every change.
     fn before_change(&mut self, id: NodeId) {
         self.snapshots.before_change(&self.nodes, &self.acls, id);
@@ -490,6 +501,14 @@ impl<'a> Node<'a> {
     #[must_use]
     pub fn path(&self) -> String {
         self.tree.path_of(self.id)
+    }
+
+    pub(super) fn id(&self) -> NodeId {
+        self.id
+    }
+
+    pub(super) fn first_child(&self) -> Option<NodeId> {
+        self.tree.nodes.first_child(self.id)
     }
 }
 

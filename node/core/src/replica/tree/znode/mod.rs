@@ -3,6 +3,8 @@
 //! Most znodes never have a child, an owner or a second ACL. Such a znode takes one slot, and one allocation for name
 //! and data; the rest of its stat is implied. The others have a second slot, [`Extra`].
 
+pub(super) mod frozen;
+
 use crate::hash::Seed;
 use crate::proto::data::{Stat, StatPersisted};
 use crate::zxid::Zxid;
@@ -10,6 +12,7 @@ use crate::zxid::Zxid;
 use super::acls::AclId;
 use crate::replica::index::Index;
 use crate::replica::slab::Slab;
+use frozen::Frozen;
 
 /// A znode's slot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -171,6 +174,8 @@ pub(super) struct Znodes {
     extras: Slab<Extra>,
     index: Index<NodeId>,
     seed: Seed,
+    /// Set while a long read is in progress.
+    pub(super) frozen: Option<Box<Frozen>>,
 }
 
 impl Znodes {
@@ -181,6 +186,7 @@ impl Znodes {
             extras: Slab::default(),
             index: Index::default(),
             seed,
+            frozen: None,
         };
         let stat = StatPersisted::default();
         let root = nodes.new_slot(NodeId::NONE, b"", Some(b""), AclId::OPEN, &stat);
@@ -320,7 +326,10 @@ impl Znodes {
             self.extras.remove(extra, implied);
         }
         let vacant = Znode::new(NodeId::VACANT, AclId::OPEN, Payload(Box::default()));
-        self.slots.remove(id.0, vacant);
+        let node = self.slots.remove(id.0, vacant);
+        if let Some(frozen) = &mut self.frozen {
+            frozen.removed(id, node);
+        }
     }
 
     pub(super) fn child(&self, parent: NodeId, name: &[u8]) -> Option<NodeId> {
@@ -367,7 +376,11 @@ impl Znodes {
         if grown != 0 {
             self.count_above(id, 0, grown);
         }
-        self.node_mut(id).payload.set_data(data);
+        let payload = &mut self.slots[id.0].payload;
+        if let Some(frozen) = &mut self.frozen {
+            frozen.before_set(id, payload);
+        }
+        payload.set_data(data);
     }
 
     pub(super) fn set_modified(&mut self, id: NodeId, version: i32, zxid: Zxid, time: i64) {

@@ -107,9 +107,9 @@ impl Meter<'_> {
         self.request("delete", &Request::delete(&long))
     }
 
-    /// Multis with as many operations as are allowed, and with as many as fit into a request.
+    /// Multis with as many ordinary operations as fit into a request, and with the smallest ones.
     fn multis(&mut self, root: &str) -> Result<()> {
-        let most = limits::multi_operations(FRAME_BYTES);
+        let most = FRAME_BYTES / 100;
         let full = |make: fn(String) -> Ask| -> Vec<Ask> {
             (0..most).map(|n| make(format!("{root}/{n:045}"))).collect()
         };
@@ -123,17 +123,11 @@ impl Meter<'_> {
         self.request("multiRead", &Request::of(&Ask::MultiRead(full(get))))?;
         self.multi("a multi of deletes", full(delete))?;
         let reads = Ask::MultiRead(vec![get(root.to_owned()); BYTES / 16]);
-        self.refused("too long a multiRead", &reads)?;
-        let checks = Ask::Multi(vec![check(root.to_owned()); BYTES / 19]);
-        self.refused("too long a multi", &checks)
-    }
-
-    fn refused(&mut self, name: &str, request: &Ask) -> Result<()> {
-        self.measure(name, |client| {
-            let reply = client.call(&Request::of(request))?;
-            ensure!(reply.err != 0, "it was accepted");
-            Ok(())
-        })
+        self.request("the longest multiRead", &Request::of(&reads))?;
+        self.multi(
+            "the longest multi",
+            vec![check(root.to_owned()); BYTES / 19],
+        )
     }
 
     fn many_nodes(&mut self, root: &str) -> Result<()> {

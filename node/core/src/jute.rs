@@ -58,7 +58,7 @@ impl Reader {
         }
     }
 
-    /// Limits the operations of a multi. Merely to decode all that fit into a request would take too long.
+    /// Limits the operations of a multi.
     #[must_use]
     pub fn limit_operations(self, operations: usize) -> Self {
         Self { operations, ..self }

@@ -248,10 +248,11 @@ pub const CHILD_BYTES: usize = 20;
 /// A longer reply is made in pieces of this size, and others are served in between.
 pub const ANSWER_PIECE_BYTES: usize = OUTBOX_PAUSE_BYTES;
 
-/// Operations of one `multi` or `multiRead`, if a request may have `frame_max` bytes: about 10,000 by default.
+/// Operations of one `multi` or `multiRead`, if a request may have `frame_max` bytes. The smallest operation has 14 bytes, so
+/// all fit whose paths are valid. A leader can get more from a server with a larger `jute.maxbuffer`.
 #[must_use]
 pub fn multi_operations(frame_max: usize) -> usize {
-    frame_max.max(1_000_000) / 100
+    frame_max.max(1_000_000) / 14
 }
 
 /// An operation of a `multi` or `multiRead` counts once more for this many levels of its path, because each level is looked up.

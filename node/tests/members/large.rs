@@ -145,21 +145,32 @@ fn a_set_watches_in_several_parts_loses_no_path_and_has_one_answer() {
 }
 
 #[test]
-fn a_multi_with_too_many_operations_is_refused_unless_jute_maxbuffer_is_raised() {
-    let refused = ErrorCode::MARSHALLING_ERROR.0;
-    for (settings, expected) in [("", refused), ("jute.maxbuffer=2000000\n", 0)] {
-        let ensemble = Ensemble::start_with(1, settings);
-        let mut client = ensemble.client(1);
-        let mut checks = |levels: usize, count: usize| {
-            let (path, version) = ("/a".repeat(levels), -1);
-            let multi = Request::Multi(vec![Request::Check { path, version }; count]);
-            client.send(&multi).unwrap();
-            client.answer().unwrap()
-        };
-        assert_eq!(checks(7, 11_000), expected);
-        assert_eq!(checks(8, 6_000), expected);
-        assert_eq!(checks(7, 10_000), 0);
+fn a_multi_may_have_all_operations_that_fit_into_a_request() {
+    let ensemble = Ensemble::start(1);
+    let mut client = ensemble.client(1);
+    let mut checks = |path: String| {
+        let (count, version) = (1_048_000 / (17 + path.len()), -1);
+        let multi = Request::Multi(vec![Request::Check { path, version }; count]);
+        pipeline(&mut client, &[multi])[0]
+    };
+    for levels in [1, 7, 8, 800] {
+        assert_eq!(checks("/a".repeat(levels)), 0);
     }
+    assert_eq!(checks("/".repeat(800)), ErrorCode::MARSHALLING_ERROR.0);
+    check_reached(&ensemble, "multi", 1);
+}
+
+/// ClickHouse sends it for one insert into a KeeperMap table.
+#[test]
+fn a_multi_of_12_000_creates_is_applied_through_a_follower() {
+    let ensemble = Ensemble::start(3);
+    let mut client = ensemble.client(ensemble.leader().unwrap() % 3 + 1);
+    let creates = (0..12_000).map(|n| crate::turns::create(format!("/{n}"), Some("row".into())));
+    assert_eq!(
+        pipeline(&mut client, &[Request::Multi(creates.collect())]),
+        [0]
+    );
+    assert!(client.exists("/11999").unwrap());
 }
 
 #[test]
@@ -187,11 +198,11 @@ fn a_list_may_take_half_of_the_memory_of_clients() {
 }
 
 #[test]
-fn a_multi_read_with_too_many_reads_is_refused() {
+fn a_multi_read_may_have_all_reads_that_fit_into_a_request() {
     let ensemble = Ensemble::start(1);
     let mut client = ensemble.client(1);
-    for (count, expected) in [(11_000, ErrorCode::MARSHALLING_ERROR.0), (10_000, 0)] {
-        let (path, watch) = ("/".into(), false);
+    for (slashes, expected) in [(800, ErrorCode::MARSHALLING_ERROR.0), (1, 0)] {
+        let (path, watch, count) = ("/".repeat(slashes), false, 1_048_000 / (14 + slashes));
         let reads = vec![Request::GetData { path, watch }; count];
         client.send(&Request::MultiRead(reads)).unwrap();
         assert_eq!(client.answer().unwrap(), expected);

@@ -139,11 +139,18 @@ fn sessions(values: &mut Values) -> Sessions {
             0 => None,
             mib => Some(u64::from(mib) << 20),
         },
-        ephemeral_bytes: match values.count("ephemeralLimitInKb") {
-            0 => usize::MAX,
-            kib => kib as usize * 1024,
-        },
+        ephemeral_bytes: ephemeral_bytes(values),
         frame_max_bytes: values.count("jute.maxbuffer") as usize,
+    }
+}
+
+/// Apache ends a session with one transaction that lists its nodes and may have twice `jute.maxbuffer`. So people raise that key.
+fn ephemeral_bytes(values: &Values) -> usize {
+    let bytes = values.count("ephemeralLimitInKb") as usize * 1024;
+    match values.line("ephemeralLimitInKb") {
+        Some(_) if bytes == 0 => usize::MAX,
+        Some(_) => bytes,
+        None => bytes.max(2 * values.count("jute.maxbuffer") as usize),
     }
 }
 

@@ -10,7 +10,7 @@ use node_core::zxid::Zxid;
 
 use crate::ensemble::{Client, Ensemble};
 
-fn ephemeral(n: usize) -> Request {
+fn ephemeral(n: impl std::fmt::Display) -> Request {
     Request::Create(CreateRequest {
         op: OpCode::Create,
         path: format!("/{n}"),
@@ -77,6 +77,30 @@ fn a_session_has_only_so_many_ephemeral_nodes() {
     assert_eq!(client.create("/persistent").unwrap(), 0);
     assert_eq!(pipeline(&mut ensemble.client(1), &[ephemeral(11)]), [0]);
     check_reached(&ensemble, "ephemerals", 3);
+}
+
+/// ClickHouse takes a lock for each partition of a table that it mutates.
+#[test]
+fn a_session_may_have_12_000_locks() {
+    let ensemble = Ensemble::start(1);
+    let mut client = owner(&ensemble, 0, 12_000);
+    assert_eq!(pipeline(&mut client, &[Request::CloseSession]), [0]);
+    assert!(!ensemble.client(1).exists("/11999").unwrap());
+}
+
+#[test]
+fn the_limit_on_ephemeral_nodes_grows_with_jute_maxbuffer_unless_it_is_set() {
+    for (settings, megabytes) in [
+        ("", 25),
+        ("jute.maxbuffer=13600000\n", 27),
+        ("jute.maxbuffer=13600000\nephemeralLimitInKb=2048\n", 2),
+    ] {
+        let ensemble = Ensemble::start_with(1, settings);
+        let mut client = ensemble.client(1);
+        let long = |n| ephemeral(format!("{n}{}", "x".repeat(1_000_000)));
+        let refused = (0..30).position(|n| pipeline(&mut client, &[long(n)]) != [0]);
+        assert_eq!(refused, Some(megabytes));
+    }
 }
 
 #[test]

@@ -217,6 +217,7 @@ known:
 - tcpKeepAlive
 - tickTime
 - txnLogSizeLimitInKb
+- watchEventLimit
 - watchManagerName
 - znode.container.checkIntervalMs
 - znode.container.maxNeverUsedIntervalMs

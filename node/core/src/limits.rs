@@ -26,7 +26,7 @@ pub enum Limit {
     Request,
     /// [`OUTBOX_CLOSE_BYTES`]: the connection closes.
     Unread,
-    /// [`TRANSACTION_EVENTS`] or [`BACKLOG`]: connections that would get more events are closed.
+    /// `watchEventLimit` or [`BACKLOG`]: connections that would get more events are closed.
     Events,
     /// `ephemeralLimitInKb`: the request fails.
     Ephemerals,
@@ -111,7 +111,7 @@ impl Limit {
                 "multi refused: too many operations. Split it, or raise jute.maxbuffer on all servers"
             }
             Self::Events => {
-                "connections closed: watch events take too much work. Use smaller multis, fewer watches or shorter ACLs"
+                "connections closed: watch events take too much work. Raise watchEventLimit if one transaction causes them, or use fewer watches or shorter ACLs"
             }
             Self::UnknownServer => {
                 "connection to a server port closed: the configuration has no such server at this address. If it is one of yours, correct its server.N line or add its address to quorum.allowFrom"
@@ -291,12 +291,14 @@ pub const WEIGHT: usize = 64;
 
 /// Watch events that one transaction may cause on one server. A `multi` of 10,000 changes below a thousand recursive watches would
 /// cause 10 million. The clients that miss events lose their connections, and catch up as after any other lost connection.
-pub const TRANSACTION_EVENTS: usize = 100_000;
+///
+/// This is the default of `watchEventLimit`. A multiple of it multiplies the other limits on events, too.
+pub const TRANSACTION_EVENTS: usize = 1_000_000;
 
-/// The same for the bytes of the paths in these events.
+/// The same for the bytes of the paths in these events, beyond the first [`LONG_TEXT_BYTES`] of each.
 pub const TRANSACTION_EVENT_BYTES: usize = 16 * 1024 * 1024;
 
-/// The same for the watches that are examined to find these events. Many may be of another kind, or of the same connection.
+/// The same for the watches that are examined and cause no event, because they are of another kind, or of the same connection.
 /// As many again are examined to find the connections that miss events. Beyond that, all connections with watches are closed.
 pub const TRANSACTION_WATCHES: u64 = 2_000_000;
 

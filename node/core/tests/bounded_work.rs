@@ -213,12 +213,16 @@ struct Watchers {
     bytes: usize,
     events: usize,
     closed: usize,
+    events_max: usize,
 }
 
 impl Clients for Watchers {
     fn identities(&self, _: ConnectionId) -> Arc<[Id]> {
         self.checks.set(self.checks.get() + 1);
         (0..limits::IDENTITIES).map(user).collect()
+    }
+    fn events_max(&self) -> usize {
+        self.events_max
     }
     fn event(&mut self, to: &[ConnectionId], _: Zxid, _: EventType, path: &str) {
         self.events += to.len();
@@ -243,7 +247,19 @@ fn watched(leader: &mut Leader, count: u64, kind: WatchKind, ops: Vec<Request>) 
 }
 
 fn perform(leader: &mut Leader, watches: &mut WatchTable, ops: Vec<Request>) -> Watchers {
-    let mut watchers = Watchers::default();
+    perform_up_to(limits::TRANSACTION_EVENTS, leader, watches, ops)
+}
+
+fn perform_up_to(
+    events_max: usize,
+    leader: &mut Leader,
+    watches: &mut WatchTable,
+    ops: Vec<Request>,
+) -> Watchers {
+    let mut watchers = Watchers {
+        events_max,
+        ..Watchers::default()
+    };
     let apply = Work::Apply {
         entry: Box::new(leader.prepare(&Request::Multi(ops))),
         waiting: None,
@@ -282,6 +298,13 @@ fn events_check_only_so_many_short_acls() {
     );
     assert!(watchers.checks.get() < 2_500, "{:?}", watchers.checks);
     assert_eq!(watchers.closed, 50);
+}
+
+#[test]
+fn eighty_caches_hear_of_12_000_new_nodes() {
+    let creates = (0..12_000).map(|n| create(&format!("/{n:0100}"))).collect();
+    let watchers = watched(&mut Leader::new(), 80, WatchKind::Recursive, creates);
+    assert_eq!((watchers.events, watchers.closed), (960_000, 0));
 }
 
 #[test]
@@ -519,15 +542,13 @@ fn the_watches_of_connections_that_miss_events_are_left_for_later() {
         (0..300).for_each(|id| watches.add(ConnectionId(id), path, WatchKind::Data));
     }
     watches.add(ConnectionId(300), "/other", WatchKind::Data);
-    let watchers = perform(
+    let watchers = perform_up_to(
+        100_000,
         &mut leader,
         &mut watches,
         paths.iter().map(|path| set(path)).collect(),
     );
-    assert_eq!(
-        (watchers.events, watchers.closed),
-        (limits::TRANSACTION_EVENTS, 300)
-    );
+    assert_eq!((watchers.events, watchers.closed), (100_000, 300));
     assert!(watches.watch_count() > 199_000, "{}", watches.watch_count());
 }
 

@@ -213,6 +213,8 @@ pub struct Sessions {
     pub client_memory: Option<u64>,
     /// Bytes of ephemeral nodes that one session may have.
     pub ephemeral_bytes: usize,
+    /// Watch events that one transaction may cause.
+    pub events_max: usize,
     /// Length of the largest request in bytes (`jute.maxbuffer`).
     pub frame_max_bytes: usize,
 }

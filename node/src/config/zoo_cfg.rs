@@ -140,6 +140,10 @@ fn sessions(values: &mut Values) -> Sessions {
             mib => Some(u64::from(mib) << 20),
         },
         ephemeral_bytes: ephemeral_bytes(values),
+        events_max: match values.count("watchEventLimit") {
+            0 => usize::MAX,
+            events => events as usize,
+        },
         frame_max_bytes: values.count("jute.maxbuffer") as usize,
     }
 }

@@ -120,6 +120,10 @@ impl Clients for LocalClients {
         connection.map_or_else(Arc::default, |connection| connection.ids.lock().clone())
     }
 
+    fn events_max(&self) -> usize {
+        self.shared.config.sessions.events_max
+    }
+
     fn event(&mut self, to: &[ConnectionId], zxid: Zxid, event: EventType, path: &str) {
         let mut frame = BytesMut::new();
         write_event(zxid, event, path, &mut frame);

@@ -2,7 +2,6 @@
 
 use std::io::ErrorKind;
 
-use node_core::limits;
 use node_core::proto::client::{CreateRequest, OpCode, Request, SetWatches};
 use node_core::proto::code::ErrorCode;
 use node_core::proto::data::AclList;
@@ -105,7 +104,7 @@ fn the_limit_on_ephemeral_nodes_grows_with_jute_maxbuffer_unless_it_is_set() {
 
 #[test]
 fn watchers_that_miss_events_of_a_huge_transaction_lose_their_connections() {
-    let ensemble = Ensemble::start(1);
+    let ensemble = Ensemble::start_with(1, "watchEventLimit=100000\n");
     let watch = |path: &str| {
         let (mut client, path) = (ensemble.client(1), path.to_owned());
         assert_eq!(
@@ -117,7 +116,7 @@ fn watchers_that_miss_events_of_a_huge_transaction_lose_their_connections() {
     let mut writer = watch("/other");
     assert_eq!(writer.create("/a").unwrap(), 0);
     let watchers: Vec<_> = (0..50).map(|_| watch("/")).collect();
-    let each = limits::TRANSACTION_EVENTS / watchers.len();
+    let each = 100_000 / watchers.len();
     let set = Request::SetData {
         path: "/a".into(),
         data: None,

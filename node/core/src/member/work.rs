@@ -111,6 +111,10 @@ pub(crate) fn fitting(all: &VecDeque<Work>, most: usize) -> usize {
 pub trait Clients {
     /// The identities of a connection. One that has ended has none.
     fn identities(&self, connection: ConnectionId) -> Arc<[Id]>;
+    /// The most watch events that one transaction may cause (`watchEventLimit`).
+    fn events_max(&self) -> usize {
+        limits::TRANSACTION_EVENTS
+    }
     /// Sends a watch event to these connections.
     fn event(&mut self, to: &[ConnectionId], zxid: Zxid, event: EventType, path: &str);
     /// Answers a write or a sync, and then the reads that the client has sent behind it, from the replica as it is now. So a
@@ -247,7 +251,7 @@ fn apply(
     }
 }
 
-/// Sends the watch events of a transaction, up to [`limits::TRANSACTION_EVENTS`] and the related limits. Closes the connections
+/// Sends the watch events of a transaction, up to [`Clients::events_max`] and the related limits. Closes the connections
 /// that miss any.
 fn notify(
     header: &TxnHeader,
@@ -260,18 +264,22 @@ fn notify(
     let (mut fired, mut checked) = (Vec::new(), CheckedAcls::new());
     let (mut changes, mut events, mut bytes) = (changes.iter(), 0, 0);
     let (mut missing, examined) = (BTreeSet::new(), watches.examined());
+    let events_max = clients.events_max();
+    let times = events_max.div_ceil(limits::TRANSACTION_EVENTS);
+    let examined_max = limits::TRANSACTION_WATCHES.saturating_mul(times as u64);
+    let useful = |events: usize| (events * limits::RECURSIVE_WATCH_WEIGHT) as u64;
     while missing.is_empty()
-        && watches.examined() - examined < limits::TRANSACTION_WATCHES
+        && (watches.examined() - examined).saturating_sub(useful(events)) < examined_max
         && let Some(change) = changes.next()
     {
         watches.trigger(
             std::slice::from_ref(change),
             |connection, acl, path| {
                 events += 1;
-                bytes += path.len();
-                if events > limits::TRANSACTION_EVENTS
-                    || bytes > limits::TRANSACTION_EVENT_BYTES
-                    || checked.is_at_limit()
+                bytes += path.len().saturating_sub(limits::LONG_TEXT_BYTES);
+                if events > events_max
+                    || bytes > limits::TRANSACTION_EVENT_BYTES.saturating_mul(times)
+                    || checked.is_at_limit_times(times)
                 {
                     missing.insert(connection);
                     return false;

@@ -63,6 +63,11 @@ impl<W: Ord> CheckedAcls<W> {
         self.entries >= limits::ACL_CHECKED_ENTRIES
     }
 
+    /// The same with a limit that is so many `times` as high.
+    pub(crate) fn is_at_limit_times(&self, times: usize) -> bool {
+        self.entries >= limits::ACL_CHECKED_ENTRIES.saturating_mul(times)
+    }
+
     /// Like [`permits`], but remembers the answer. `who` must differ whenever `wanted` or the identities do.
     pub(crate) fn permits<I: AsRef<[Id]>>(
         &mut self,

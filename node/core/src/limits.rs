@@ -86,12 +86,18 @@ impl Limit {
     #[must_use]
     pub fn meaning(self) -> &'static str {
         match self {
-            Self::Acl => "request refused: too many ACL entries to store or to check",
-            Self::Identities => "connection closed: too many or too long identities",
+            Self::Acl => {
+                "request refused: too many ACL entries to store or to check. No key raises this limit: use shorter ACLs or smaller multis"
+            }
+            Self::Identities => {
+                "connection closed: too many or too long identities. No key raises this limit: use several connections, or shorter credentials"
+            }
             Self::LostLeaders => {
                 "connection closed: two leaders were lost while they had its request, which is not sent again"
             }
-            Self::Connections => "connection closed: too many from this address or in total",
+            Self::Connections => {
+                "connection closed: too many from this address or in total. Raise maxClientCnxns, or maxCnxns and the limit of open files"
+            }
             Self::Answer => {
                 "a list of children or reads of a multiRead refused: the reply would take more than half of the clients' memory. Raise clientMemoryLimitInMb"
             }
@@ -117,7 +123,7 @@ impl Limit {
                 "connection to a server port closed: the configuration has no such server at this address. If it is one of yours, correct its server.N line or add its address to quorum.allowFrom"
             }
             Self::Memory => {
-                "connection closed: clients use too much memory, and this one uses the most"
+                "connection closed: clients use too much memory, and this one uses the most. Raise clientMemoryLimitInMb"
             }
         }
     }

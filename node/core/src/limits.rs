@@ -135,6 +135,9 @@ pub const LOG_AGAIN_AFTER: Duration = Duration::from_secs(10);
 /// The most characters about the caller in such a line.
 pub const LOGGED_CHARACTERS: usize = 500;
 
+/// The log warns of data or a list of children above this size. It is half of a Java client's default `jute.maxbuffer`.
+pub const WARNED_BYTES: usize = 512 * 1024;
+
 /// File descriptors reserved for logs, snapshots, other servers and metrics when only the system limits client
 /// connections (`maxCnxns=0`).
 pub const FILES_KEPT_BACK: u32 = 256;

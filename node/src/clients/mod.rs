@@ -5,4 +5,5 @@ pub(crate) mod answered;
 pub mod memory;
 pub mod outbox;
 pub mod unanswered;
+pub(crate) mod warnings;
 pub mod write_queue;

@@ -221,6 +221,17 @@ impl Clients for LocalClients {
         self.shared.metrics.reached(limit, &session);
     }
 
+    fn refused_as_ahead(&mut self, connection: ConnectionId, seen: Zxid, here: Zxid) {
+        let metrics = &self.shared.metrics;
+        metrics.counted.rejected.add(1);
+        metrics.counted.dropped.add(1);
+        if let Some(connection) = self.open(connection) {
+            metrics
+                .warnings
+                .client_is_ahead(connection.peer, seen, here);
+        }
+    }
+
     fn hold(&mut self) {
         self.shared.serving.store(false, Ordering::Release);
     }

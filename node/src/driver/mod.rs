@@ -441,6 +441,7 @@ impl Driver {
                     (Work::SetConfig { .. }, _) if self.shared.config.quorum.is_none() => continue,
                     (Work::Apply { entry, waiting, .. }, audit) => {
                         applied.add(metrics, entry);
+                        metrics.warnings.check_write(replica.tree(), &entry.txn);
                         audit
                             .iter_mut()
                             .for_each(|it| it.applies(entry, *waiting, &replica));

@@ -18,6 +18,7 @@ use node_core::limits::{self, Limit};
 use node_core::zxid::Zxid;
 use parking_lot::Mutex;
 
+use crate::clients::warnings::Warnings;
 use crate::measure::{Counter, Distribution, Totals};
 use leadership::Leadership;
 use table::Counted;
@@ -38,6 +39,7 @@ pub struct Metrics {
     pub(crate) digests: Mutex<VecDeque<(Zxid, i64)>>,
     /// The mask of `stmk`. It has no effect.
     pub(crate) trace_mask: AtomicI64,
+    pub(crate) warnings: Warnings,
     limits: BTreeMap<Limit, Counter>,
     /// When each limit was last mentioned in the log.
     last_logged: Mutex<BTreeMap<Limit, Instant>>,
@@ -75,6 +77,7 @@ impl Metrics {
             files: Mutex::default(),
             digests: Mutex::default(),
             trace_mask: AtomicI64::new(TRACE_MASK),
+            warnings: Warnings::default(),
             limits: Limit::ALL.map(|limit| (limit, Counter::default())).into(),
             last_logged: Mutex::default(),
         }

@@ -111,8 +111,8 @@ table! {
         event_bytes: Count, Counter, "watch_bytes", "Bytes of watch events.";
         handshakes: Count, Counter, "connection_request_count", "Handshakes of clients.";
         reconnects: Count, Counter, "connection_revalidate_count", "Handshakes of clients that already had a session.";
-        rejected: Count, Counter, "connection_rejected", "Connections refused because of a limit.";
-        dropped: Count, Counter, "connection_drop_count", "Connections closed because they held too much memory or did not read their answers.";
+        rejected: Count, Counter, "connection_rejected", "Connections refused because of a limit, or because the client has seen a higher zxid.";
+        dropped: Count, Counter, "connection_drop_count", "Connections closed because they held too much memory, did not read their answers, or had seen a higher zxid.";
         sessionless: Count, Counter, "sessionless_connections_expired", "Connections closed because no handshake came.";
         revalidations: Count, Counter, "revalidate_count", "Sessions that learners have asked this leader about.";
         expired: Count, Counter, "stale_sessions_expired", "Sessions that expired while this server led. One that its client closes with the xid 0 counts, too.";

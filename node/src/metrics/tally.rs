@@ -107,6 +107,7 @@ impl Reads {
         path: &[u8],
         bytes: usize,
     ) {
+        metrics.warnings.check_size(path, bytes);
         let by_name = &metrics.counted.read_per_namespace;
         self.sizes.add(by_name, path, bytes.saturating_sub(4));
         self.count += 1;

@@ -34,5 +34,6 @@ mod rounds;
 mod slow_line;
 mod stopping;
 mod turns;
+mod warnings;
 mod watches;
 mod write_memory;

@@ -31,6 +31,11 @@ impl Member {
         // A client that has seen a newer state than this server's must find another one.
         let seen_here = self.committed.max(cx.replica.last_zxid());
         if request.last_zxid_seen > seen_here && !mutant!(NoLastZxidSeen) {
+            cx.work(Work::ClientIsAhead {
+                connection,
+                seen: request.last_zxid_seen,
+                here: seen_here,
+            });
             cx.work(Work::Close(connection));
             return;
         }

@@ -72,6 +72,15 @@ pub enum Work {
     Close(ConnectionId),
     /// Report that a session's request has reached a limit.
     Reached(Limit, SessionId),
+    /// Report a handshake that is refused, because its client has seen a later transaction than this server.
+    ClientIsAhead {
+        /// The client's connection.
+        connection: ConnectionId,
+        /// The last zxid that the client has seen.
+        seen: Zxid,
+        /// This server's last zxid.
+        here: Zxid,
+    },
     /// Stop serving. The connections stay open, and requests on them wait.
     Hold,
     /// Stop serving, and close every connection.
@@ -132,6 +141,8 @@ pub trait Clients {
     fn close(&mut self, connection: ConnectionId);
     /// Reports that a session's request has reached a limit.
     fn reached(&mut self, limit: Limit, session: SessionId);
+    /// Reports a refused handshake; see [`Work::ClientIsAhead`].
+    fn refused_as_ahead(&mut self, _connection: ConnectionId, _seen: Zxid, _here: Zxid) {}
     /// Stops serving: all requests but pings wait.
     fn hold(&mut self);
     /// Stops serving, and closes all connections.
@@ -180,6 +191,11 @@ pub fn perform(
         }
         Work::Close(connection) => clients.close(connection),
         Work::Reached(limit, session) => clients.reached(limit, session),
+        Work::ClientIsAhead {
+            connection,
+            seen,
+            here,
+        } => clients.refused_as_ahead(connection, seen, here),
         Work::Hold => clients.hold(),
         Work::CloseAll => clients.close_all(),
         Work::Serve => clients.serve(),

@@ -42,7 +42,7 @@ pub(crate) struct Args {
     /// Seconds after which a system counts as never recovering
     #[arg(long, default_value_t = 60)]
     pub(crate) deadline: u64,
-    /// Nodes in the parts `large` and `memory`; `growth` goes from a hundredth to ten times as many
+    /// Nodes in the parts `large`, `lists` and `memory`; `growth` goes from a hundredth to ten times as many
     #[arg(long, default_value_t = 1_000_000)]
     pub(crate) nodes: usize,
     /// Clients in the parts `storm` and `growth`, if the limit of open files allows so many
@@ -73,6 +73,8 @@ pub(crate) enum Part {
     Published,
     /// A large tree: latency during snapshots, then a restart of all servers
     Large,
+    /// Long lists of children, and another client's slowest read meanwhile
+    Lists,
     /// Memory of an idle server, a session, a node and a watch
     Memory,
     /// One client's writes through a follower, then `kill -9` of the leader

@@ -88,7 +88,7 @@ fn measure(args: &Args, size: Size) -> Result<Sample> {
 }
 
 /// Waits until no server has written to a snapshot for a second. Otherwise a restart would replay the log that filled the tree.
-fn finish_snapshots(ensemble: &Ensemble) -> Result<()> {
+pub(crate) fn finish_snapshots(ensemble: &Ensemble) -> Result<()> {
     wait_for("the snapshots", 4 * MAX_WAIT, || {
         let recent = snapshots_since(ensemble, SystemTime::now() - Duration::from_secs(1))?;
         Ok((recent == 0).then_some(()))

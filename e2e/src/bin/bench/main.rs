@@ -7,6 +7,7 @@ mod rounds;
 mod setup;
 
 mod growth;
+mod lists;
 mod loads;
 mod memory;
 mod recovery;
@@ -55,6 +56,7 @@ fn main() -> Result<()> {
                 &format!("{nodes} nodes, snapshots, 10 % set, n60 d5"),
                 growth::large,
             ),
+            Part::Lists => lists::table(&mut cx),
             Part::Memory => cx.fresh("memory", memory::measure),
             Part::Failover => recovery::failover(&mut cx),
             Part::Sessions => cx.fresh("new sessions, 60 at a time", loads::new_sessions),

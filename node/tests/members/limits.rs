@@ -99,10 +99,10 @@ fn the_connection_that_holds_most_is_closed_and_the_others_are_served() {
     let ensemble = Ensemble::start_with(1, "clientMemoryLimitInMb=1\n");
     let mut modest = ensemble.client(1);
     modest.create("/a").unwrap();
-    // Each asks for 4 MB, and reads nothing. The system's buffers take most of that, and the server holds the rest.
+    // Each asks for 4 MB three times, and reads nothing. The system's buffers can take one whole answer, and the server holds the rest.
     let mut greedy: Vec<Client> = (0..10).map(|_| ensemble.client(1)).collect();
     for client in &mut greedy {
-        client.send(&read_often(400)).unwrap();
+        client.send_often(&read_often(400), 3).unwrap();
     }
     let none = "limits_reached_total{limit=\"memory\"} 0";
     wait("somebody is closed", || !ensemble.metrics(1).contains(none));

@@ -107,9 +107,9 @@ impl Meter<'_> {
         self.request("delete", &Request::delete(&long))
     }
 
-    /// Multis with as many operations as are allowed, and with as many as fit into a request.
+    /// Multis with as many ordinary operations as fit into a request, and with the smallest ones.
     fn multis(&mut self, root: &str) -> Result<()> {
-        let most = limits::multi_operations(FRAME_BYTES);
+        let most = FRAME_BYTES / 100;
         let full = |make: fn(String) -> Ask| -> Vec<Ask> {
             (0..most).map(|n| make(format!("{root}/{n:045}"))).collect()
         };
@@ -123,17 +123,11 @@ impl Meter<'_> {
         self.request("multiRead", &Request::of(&Ask::MultiRead(full(get))))?;
         self.multi("a multi of deletes", full(delete))?;
         let reads = Ask::MultiRead(vec![get(root.to_owned()); BYTES / 16]);
-        self.refused("too long a multiRead", &reads)?;
-        let checks = Ask::Multi(vec![check(root.to_owned()); BYTES / 19]);
-        self.refused("too long a multi", &checks)
-    }
-
-    fn refused(&mut self, name: &str, request: &Ask) -> Result<()> {
-        self.measure(name, |client| {
-            let reply = client.call(&Request::of(request))?;
-            ensure!(reply.err != 0, "it was accepted");
-            Ok(())
-        })
+        self.request("the longest multiRead", &Request::of(&reads))?;
+        self.multi(
+            "the longest multi",
+            vec![check(root.to_owned()); BYTES / 19],
+        )
     }
 
     fn many_nodes(&mut self, root: &str) -> Result<()> {
@@ -193,23 +187,18 @@ impl Meter<'_> {
         (0..100).map(watcher).collect()
     }
 
-    /// A list that turns out to be too long only near its end.
+    /// A list that turns out to be too long for one step only near its end.
     fn long_names(&mut self, root: &str) -> Result<()> {
         let (path, watch) = (format!("{root}-names"), false);
         done(&mut self.client, &create(&path, 0, flags::PERSISTENT))?;
         let most = limits::LIST_BYTES / limits::CHILD_BYTES;
         let names = (0..most).map(|n| format!("{path}/{n:017}"));
-        let nodes = names
-            .clone()
-            .map(|path| ask_create(path, flags::PERSISTENT));
+        let nodes = names.map(|path| ask_create(path, flags::PERSISTENT));
         in_multis(&mut self.client, 1_000, nodes)?;
-        let path = path.clone();
-        self.refused("too long a list", &Ask::GetChildren { path, watch })?;
-        // The trees are compared at the end, and for that the list must fit.
-        let some = names
-            .take(most / 20)
-            .map(|path| Ask::Delete { path, version: -1 });
-        in_multis(&mut self.client, 1_000, some)
+        self.request(
+            "a list in pieces",
+            &Request::of(&Ask::GetChildren { path, watch }),
+        )
     }
 
     /// Requests and events that reach [`limits::ACL_CHECKED_ENTRIES`]. Each node has an ACL of its own, and only its last entry matches.

@@ -14,7 +14,7 @@ pub enum Limit {
     Identities,
     /// [`LEADERS_PER_REQUEST`]: the connection closes.
     LostLeaders,
-    /// [`ANSWER_FRAMES`]: the list of children fails, or the remaining reads of a `multiRead` do.
+    /// [`answer_bytes`]: the list of children fails, or the remaining reads of a `multiRead` do.
     Answer,
     /// `maxClientCnxns`, `maxCnxns`, or the system's limit of open files: a connection is closed, at once or soon.
     Connections,
@@ -26,7 +26,7 @@ pub enum Limit {
     Request,
     /// [`OUTBOX_CLOSE_BYTES`]: the connection closes.
     Unread,
-    /// [`TRANSACTION_EVENTS`] or [`BACKLOG`]: connections that would get more events are closed.
+    /// `watchEventLimit` or [`BACKLOG`]: connections that would get more events are closed.
     Events,
     /// `ephemeralLimitInKb`: the request fails.
     Ephemerals,
@@ -86,14 +86,20 @@ impl Limit {
     #[must_use]
     pub fn meaning(self) -> &'static str {
         match self {
-            Self::Acl => "request refused: too many ACL entries to store or to check",
-            Self::Identities => "connection closed: too many or too long identities",
+            Self::Acl => {
+                "request refused: too many ACL entries to store or to check. No key raises this limit: use shorter ACLs or smaller multis"
+            }
+            Self::Identities => {
+                "connection closed: too many or too long identities. No key raises this limit: use several connections, or shorter credentials"
+            }
             Self::LostLeaders => {
                 "connection closed: two leaders were lost while they had its request, which is not sent again"
             }
-            Self::Connections => "connection closed: too many from this address or in total",
+            Self::Connections => {
+                "connection closed: too many from this address or in total. Raise maxClientCnxns, or maxCnxns and the limit of open files"
+            }
             Self::Answer => {
-                "a list of children or reads of a multiRead refused: the reply would be too long. Raise jute.maxbuffer on this server to allow it"
+                "a list of children or reads of a multiRead refused: the reply would take more than half of the clients' memory. Raise clientMemoryLimitInMb"
             }
             Self::Request => {
                 "connection closed: a request is longer than jute.maxbuffer, or the client speaks another protocol"
@@ -111,13 +117,13 @@ impl Limit {
                 "multi refused: too many operations. Split it, or raise jute.maxbuffer on all servers"
             }
             Self::Events => {
-                "connections closed: watch events take too much work. Use smaller multis, fewer watches or shorter ACLs"
+                "connections closed: watch events take too much work. Raise watchEventLimit if one transaction causes them, or use fewer watches or shorter ACLs"
             }
             Self::UnknownServer => {
                 "connection to a server port closed: the configuration has no such server at this address. If it is one of yours, correct its server.N line or add its address to quorum.allowFrom"
             }
             Self::Memory => {
-                "connection closed: clients use too much memory, and this one uses the most"
+                "connection closed: clients use too much memory, and this one uses the most. Raise clientMemoryLimitInMb"
             }
         }
     }
@@ -128,6 +134,9 @@ pub const LOG_AGAIN_AFTER: Duration = Duration::from_secs(10);
 
 /// The most characters about the caller in such a line.
 pub const LOGGED_CHARACTERS: usize = 500;
+
+/// The log warns of data or a list of children above this size. It is half of a Java client's default `jute.maxbuffer`.
+pub const WARNED_BYTES: usize = 512 * 1024;
 
 /// File descriptors reserved for logs, snapshots, other servers and metrics when only the system limits client
 /// connections (`maxCnxns=0`).
@@ -227,20 +236,32 @@ pub const OUTBOX_PIECE_BYTES: usize = 8 * 1024;
 /// The largest buffer that a connection keeps after everything is sent.
 pub const OUTBOX_KEPT_BYTES: usize = 16 * 1024;
 
-/// The longest reply to a `multiRead`, as a multiple of `jute.maxbuffer`. Clients refuse replies longer than their own
-/// `jute.maxbuffer`, so hardly any could read more.
+/// The most bytes of names and data in a list of children or in the reply to a `multiRead`, if all clients together may use
+/// `client_memory` and a request may have `frame_max` bytes. The length of a frame has 31 bits.
+#[must_use]
+pub fn answer_bytes(client_memory: usize, frame_max: usize) -> usize {
+    (client_memory / 2)
+        .max(frame_max.saturating_mul(ANSWER_FRAMES))
+        .min(1 << 30)
+}
+
+/// Such a reply may have this multiple of `jute.maxbuffer`, however little memory the clients have.
 pub const ANSWER_FRAMES: usize = 4;
 
-/// A list of children may be as long as the reply to a `multiRead`, and this long in any case.
+/// Up to this size, such a reply is made in one step.
 pub const LIST_BYTES: usize = ANSWER_FRAMES * 1024 * 1024;
 
-/// A list may have one child for this many of its allowed bytes. So about 200,000 are listed by default.
+/// A child counts for at least this many of those bytes. So one step lists about 200,000.
 pub const CHILD_BYTES: usize = 20;
 
-/// Operations of one `multi` or `multiRead`, if a request may have `frame_max` bytes: about 10,000 by default.
+/// A longer reply is made in pieces of this size, and others are served in between.
+pub const ANSWER_PIECE_BYTES: usize = OUTBOX_PAUSE_BYTES;
+
+/// Operations of one `multi` or `multiRead`, if a request may have `frame_max` bytes. The smallest operation has 14 bytes, so
+/// all fit whose paths are valid. A leader can get more from a server with a larger `jute.maxbuffer`.
 #[must_use]
 pub fn multi_operations(frame_max: usize) -> usize {
-    frame_max.max(1_000_000) / 100
+    frame_max.max(1_000_000) / 14
 }
 
 /// An operation of a `multi` or `multiRead` counts once more for this many levels of its path, because each level is looked up.
@@ -279,12 +300,14 @@ pub const WEIGHT: usize = 64;
 
 /// Watch events that one transaction may cause on one server. A `multi` of 10,000 changes below a thousand recursive watches would
 /// cause 10 million. The clients that miss events lose their connections, and catch up as after any other lost connection.
-pub const TRANSACTION_EVENTS: usize = 100_000;
+///
+/// This is the default of `watchEventLimit`. A multiple of it multiplies the other limits on events, too.
+pub const TRANSACTION_EVENTS: usize = 1_000_000;
 
-/// The same for the bytes of the paths in these events.
+/// The same for the bytes of the paths in these events, beyond the first [`LONG_TEXT_BYTES`] of each.
 pub const TRANSACTION_EVENT_BYTES: usize = 16 * 1024 * 1024;
 
-/// The same for the watches that are examined to find these events. Many may be of another kind, or of the same connection.
+/// The same for the watches that are examined and cause no event, because they are of another kind, or of the same connection.
 /// As many again are examined to find the connections that miss events. Beyond that, all connections with watches are closed.
 pub const TRANSACTION_WATCHES: u64 = 2_000_000;
 

@@ -120,6 +120,10 @@ impl Clients for LocalClients {
         connection.map_or_else(Arc::default, |connection| connection.ids.lock().clone())
     }
 
+    fn events_max(&self) -> usize {
+        self.shared.config.sessions.events_max
+    }
+
     fn event(&mut self, to: &[ConnectionId], zxid: Zxid, event: EventType, path: &str) {
         let mut frame = BytesMut::new();
         write_event(zxid, event, path, &mut frame);
@@ -215,6 +219,17 @@ impl Clients for LocalClients {
 
     fn reached(&mut self, limit: Limit, session: SessionId) {
         self.shared.metrics.reached(limit, &session);
+    }
+
+    fn refused_as_ahead(&mut self, connection: ConnectionId, seen: Zxid, here: Zxid) {
+        let metrics = &self.shared.metrics;
+        metrics.counted.rejected.add(1);
+        metrics.counted.dropped.add(1);
+        if let Some(connection) = self.open(connection) {
+            metrics
+                .warnings
+                .client_is_ahead(connection.peer, seen, here);
+        }
     }
 
     fn hold(&mut self) {

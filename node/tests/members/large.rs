@@ -2,7 +2,6 @@
 
 use std::io::ErrorKind;
 
-use node_core::limits;
 use node_core::proto::client::{CreateRequest, OpCode, Request, SetWatches};
 use node_core::proto::code::ErrorCode;
 use node_core::proto::data::AclList;
@@ -10,7 +9,7 @@ use node_core::zxid::Zxid;
 
 use crate::ensemble::{Client, Ensemble};
 
-fn ephemeral(n: usize) -> Request {
+fn ephemeral(n: impl std::fmt::Display) -> Request {
     Request::Create(CreateRequest {
         op: OpCode::Create,
         path: format!("/{n}"),
@@ -79,9 +78,33 @@ fn a_session_has_only_so_many_ephemeral_nodes() {
     check_reached(&ensemble, "ephemerals", 3);
 }
 
+/// ClickHouse takes a lock for each partition of a table that it mutates.
+#[test]
+fn a_session_may_have_12_000_locks() {
+    let ensemble = Ensemble::start(1);
+    let mut client = owner(&ensemble, 0, 12_000);
+    assert_eq!(pipeline(&mut client, &[Request::CloseSession]), [0]);
+    assert!(!ensemble.client(1).exists("/11999").unwrap());
+}
+
+#[test]
+fn the_limit_on_ephemeral_nodes_grows_with_jute_maxbuffer_unless_it_is_set() {
+    for (settings, megabytes) in [
+        ("", 25),
+        ("jute.maxbuffer=13600000\n", 27),
+        ("jute.maxbuffer=13600000\nephemeralLimitInKb=2048\n", 2),
+    ] {
+        let ensemble = Ensemble::start_with(1, settings);
+        let mut client = ensemble.client(1);
+        let long = |n| ephemeral(format!("{n}{}", "x".repeat(1_000_000)));
+        let refused = (0..30).position(|n| pipeline(&mut client, &[long(n)]) != [0]);
+        assert_eq!(refused, Some(megabytes));
+    }
+}
+
 #[test]
 fn watchers_that_miss_events_of_a_huge_transaction_lose_their_connections() {
-    let ensemble = Ensemble::start(1);
+    let ensemble = Ensemble::start_with(1, "watchEventLimit=100000\n");
     let watch = |path: &str| {
         let (mut client, path) = (ensemble.client(1), path.to_owned());
         assert_eq!(
@@ -93,7 +116,7 @@ fn watchers_that_miss_events_of_a_huge_transaction_lose_their_connections() {
     let mut writer = watch("/other");
     assert_eq!(writer.create("/a").unwrap(), 0);
     let watchers: Vec<_> = (0..50).map(|_| watch("/")).collect();
-    let each = limits::TRANSACTION_EVENTS / watchers.len();
+    let each = 100_000 / watchers.len();
     let set = Request::SetData {
         path: "/a".into(),
         data: None,
@@ -145,27 +168,43 @@ fn a_set_watches_in_several_parts_loses_no_path_and_has_one_answer() {
 }
 
 #[test]
-fn a_multi_with_too_many_operations_is_refused_unless_jute_maxbuffer_is_raised() {
-    let refused = ErrorCode::MARSHALLING_ERROR.0;
-    for (settings, expected) in [("", refused), ("jute.maxbuffer=2000000\n", 0)] {
-        let ensemble = Ensemble::start_with(1, settings);
-        let mut client = ensemble.client(1);
-        let mut checks = |levels: usize, count: usize| {
-            let (path, version) = ("/a".repeat(levels), -1);
-            let multi = Request::Multi(vec![Request::Check { path, version }; count]);
-            client.send(&multi).unwrap();
-            client.answer().unwrap()
-        };
-        assert_eq!(checks(7, 11_000), expected);
-        assert_eq!(checks(8, 6_000), expected);
-        assert_eq!(checks(7, 10_000), 0);
+fn a_multi_may_have_all_operations_that_fit_into_a_request() {
+    let ensemble = Ensemble::start(1);
+    let mut client = ensemble.client(1);
+    let mut checks = |path: String| {
+        let (count, version) = (1_048_000 / (17 + path.len()), -1);
+        let multi = Request::Multi(vec![Request::Check { path, version }; count]);
+        pipeline(&mut client, &[multi])[0]
+    };
+    for levels in [1, 7, 8, 800] {
+        assert_eq!(checks("/a".repeat(levels)), 0);
     }
+    assert_eq!(checks("/".repeat(800)), ErrorCode::MARSHALLING_ERROR.0);
+    check_reached(&ensemble, "multi", 1);
+}
+
+/// ClickHouse sends it for one insert into a KeeperMap table.
+#[test]
+fn a_multi_of_12_000_creates_is_applied_through_a_follower() {
+    let ensemble = Ensemble::start(3);
+    let mut client = ensemble.client(ensemble.leader().unwrap() % 3 + 1);
+    let creates = (0..12_000).map(|n| crate::turns::create(format!("/{n}"), Some("row".into())));
+    assert_eq!(
+        pipeline(&mut client, &[Request::Multi(creates.collect())]),
+        [0]
+    );
+    assert!(client.exists("/11999").unwrap());
 }
 
 #[test]
-fn a_list_that_is_too_long_is_refused_unless_jute_maxbuffer_is_raised() {
+fn a_list_may_take_half_of_the_memory_of_clients() {
     let refused = ErrorCode::MARSHALLING_ERROR.0;
-    for (settings, expected) in [("", refused), ("jute.maxbuffer=2000000\n", 0)] {
+    for (settings, expected) in [
+        ("clientMemoryLimitInMb=8\n", refused),
+        ("clientMemoryLimitInMb=9\n", refused),
+        ("clientMemoryLimitInMb=8\njute.maxbuffer=2000000\n", 0),
+        ("clientMemoryLimitInMb=10\n", 0),
+    ] {
         let ensemble = Ensemble::start_with(1, settings);
         let mut client = ensemble.client(1);
         for n in 0..5 {
@@ -182,11 +221,11 @@ fn a_list_that_is_too_long_is_refused_unless_jute_maxbuffer_is_raised() {
 }
 
 #[test]
-fn a_multi_read_with_too_many_reads_is_refused() {
+fn a_multi_read_may_have_all_reads_that_fit_into_a_request() {
     let ensemble = Ensemble::start(1);
     let mut client = ensemble.client(1);
-    for (count, expected) in [(11_000, ErrorCode::MARSHALLING_ERROR.0), (10_000, 0)] {
-        let (path, watch) = ("/".into(), false);
+    for (slashes, expected) in [(800, ErrorCode::MARSHALLING_ERROR.0), (1, 0)] {
+        let (path, watch, count) = ("/".repeat(slashes), false, 1_048_000 / (14 + slashes));
         let reads = vec![Request::GetData { path, watch }; count];
         client.send(&Request::MultiRead(reads)).unwrap();
         assert_eq!(client.answer().unwrap(), expected);

@@ -8,7 +8,7 @@ use node_core::proto::election::{Introduction, Notification, decode_frame};
 use node_core::proto::quorum::{Packet, decode_packet};
 use node_core::quorum::config::QuorumConfig;
 
-fn hex(text: &str) -> Bytes {
+pub(crate) fn hex(text: &str) -> Bytes {
     let digit = |i: usize| u8::from_str_radix(&text[i..i + 2], 16).unwrap();
     (0..text.len()).step_by(2).map(digit).collect()
 }

@@ -19,7 +19,7 @@ const SESSION: SessionId = SessionId(7);
 /// The transaction that created the session.
 const START: Zxid = Zxid(0x1_0000_0005);
 
-const SETTINGS: MemberSettings = MemberSettings {
+pub(crate) const SETTINGS: MemberSettings = MemberSettings {
     prep: PrepSettings {
         skip_acl: false,
         extended_types: false,

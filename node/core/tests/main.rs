@@ -3,6 +3,7 @@
 #![expect(clippy::unwrap_used, reason = "tests may panic")]
 
 mod bounded_work;
+mod dialects;
 mod election;
 mod golden_client;
 mod golden_quorum;

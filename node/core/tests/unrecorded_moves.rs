@@ -14,7 +14,7 @@ use node_core::peer::{Peer, PeerConfig, Recovered, Timing};
 use node_core::proto::client::{ConnectRequest, OpCode, Request};
 use node_core::proto::code::ErrorCode;
 use node_core::proto::election::{Notification, PeerState};
-use node_core::proto::quorum::{LeaderInfo, PROTOCOL_VERSION, Packet, Proposal};
+use node_core::proto::quorum::{LeaderInfo, LearnerInfo, PROTOCOL_VERSION, Packet, Proposal};
 use node_core::proto::txn::{Txn, TxnEntry};
 use node_core::quorum::config::QuorumConfig;
 use node_core::replica::Replica;
@@ -157,9 +157,12 @@ impl Follower {
             self.input(Input::Notification { from, notification });
         }
         self.input(Input::LinkUp(self.link.unwrap()));
-        let leader = LeaderInfo {
-            protocol: PROTOCOL_VERSION,
-            records_moves: make == Make::Ours,
+        let leader = match make {
+            Make::Ours => LearnerInfo::offer(ServerId(1), Zxid::ZERO).answer(),
+            Make::Apache => LeaderInfo {
+                protocol: PROTOCOL_VERSION,
+                records_moves: false,
+            },
         };
         self.hear(Packet::LeaderInfo { epoch, leader });
     }

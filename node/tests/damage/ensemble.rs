@@ -20,7 +20,7 @@ use node_core::peer::effect::{Answer, Effect, Effects, Input, LinkId, LogCommand
 use node_core::peer::standing::Standing;
 use node_core::peer::{Peer, Recovered};
 use node_core::proto::election::PeerState;
-use node_core::proto::quorum::{Packet, Proposal};
+use node_core::proto::quorum::{PROTOCOL_VERSION, Packet, Proposal};
 use node_core::proto::txn::{CreateOp, CreateTxn, Txn, TxnEntry};
 use node_core::replica::Replica;
 use node_core::replica::tree::{ImageReader, TreeOptions};
@@ -453,8 +453,10 @@ impl Ensemble {
     }
 
     fn send(&mut self, from: (i64, LinkId), mut packet: Packet) {
-        if let Packet::FollowerInfo { info, .. } = &mut packet {
-            info.late_syncs &= self.of_apache != Some(from.0);
+        if let Packet::FollowerInfo { info, .. } = &mut packet
+            && self.of_apache == Some(from.0)
+        {
+            info.protocol = PROTOCOL_VERSION;
         }
         let is_lost = self.loses_up_to_date && matches!(packet, Packet::UpToDate);
         if !is_lost && let Some((to, link)) = self.links.get(&from) {

@@ -12,3 +12,5 @@ pub mod txn;
 pub mod election;
 
 pub mod quorum;
+
+pub mod dialect;

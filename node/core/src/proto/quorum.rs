@@ -13,7 +13,7 @@ use crate::jute::{self, DecodeError, Jute, Reader};
 use crate::record;
 use crate::zxid::{Epoch, ServerId, SessionId, Zxid};
 
-/// The only protocol version in use ("Zab 1.0", since 3.4).
+/// Apache's protocol version ("Zab 1.0", since 3.4).
 pub const PROTOCOL_VERSION: i32 = 0x10000;
 
 /// Follows the protocol version in LEADERINFO if this leader records moves of clients ("move").
@@ -22,10 +22,9 @@ const RECORDS_MOVES: i32 = 0x6d6f_7665;
 /// The leader's properties in LEADERINFO.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LeaderInfo {
-    /// [`PROTOCOL_VERSION`].
+    /// [`PROTOCOL_VERSION`], or the number of a [dialect](super::dialect).
     pub protocol: i32,
-    /// True if the leader logs a transaction when a client moves to another server with its session. Apache's leaders
-    /// do not, and its learners ignore this flag.
+    /// True if `move` is appended, as in releases before 0.2.0. [`Self::dialect`] tells what the leader does.
     pub records_moves: bool,
 }
 
@@ -73,12 +72,11 @@ const LATE_SYNCS: i32 = 0x7379_6e63;
 pub struct LearnerInfo {
     /// Its id.
     pub id: ServerId,
-    /// [`PROTOCOL_VERSION`].
+    /// [`PROTOCOL_VERSION`], or the number of a [dialect](super::dialect).
     pub protocol: i32,
     /// The version of its committed configuration.
     pub config_version: Zxid,
-    /// True if the answer to a sync may come after commits of later requests. Apache's learners would wait for that
-    /// answer forever and stop serving. Apache's leaders ignore this flag.
+    /// True if `sync` is appended, as in release `f096d7d7`. [`Self::dialect`] tells what the learner knows.
     pub late_syncs: bool,
 }
 

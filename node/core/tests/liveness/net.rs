@@ -11,7 +11,7 @@ use node_core::peer::effect::{
 };
 use node_core::peer::{Peer, PeerConfig, Recovered, Timing};
 use node_core::proto::election::PeerState;
-use node_core::proto::quorum::{Packet, Proposal};
+use node_core::proto::quorum::{PROTOCOL_VERSION, Packet, Proposal};
 use node_core::quorum::config::QuorumConfig;
 use node_core::zxid::{Epoch, ServerId, SessionId, Time, Zxid};
 
@@ -490,17 +490,18 @@ impl Net {
             let peer = self.servers[&id].peer.as_ref().unwrap();
             *config = Some(peer.last_seen_config().to_string().into());
         }
-        if let Packet::LeaderInfo { leader, .. } = &mut packet {
-            leader.records_moves = !self.of_apache.contains(&id);
+        if let Packet::LeaderInfo { leader, .. } = &mut packet
+            && self.of_apache.contains(&id)
+        {
+            leader.protocol = PROTOCOL_VERSION;
         }
         let Some(other) = self.links.get(&(id, link)).copied() else {
             return;
         };
-        let is_apache = |id| self.learners_of_apache.contains(&id);
-        match &mut packet {
-            Packet::FollowerInfo { info, .. } => info.late_syncs &= !is_apache(id),
-            Packet::LeaderInfo { leader, .. } => leader.records_moves &= !is_apache(other.0),
-            _ => {}
+        if let Packet::FollowerInfo { info, .. } = &mut packet
+            && self.learners_of_apache.contains(&id)
+        {
+            info.protocol = PROTOCOL_VERSION;
         }
         if !self.both_ways(id, other.0) {
             let after_ms = unacknowledged_ms(link);

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use node_core::jute::Reader;
 use node_core::proto::client::OpCode;
-use node_core::proto::quorum::{Packet, Proposal};
+use node_core::proto::quorum::{PROTOCOL_VERSION, Packet, Proposal};
 use node_core::proto::txn::TxnHeader;
 use node_core::zxid::{ServerId, SessionId, Zxid};
 
@@ -29,8 +29,10 @@ pub(crate) struct Owed {
 impl Owed {
     /// Makes such a server look like one of Apache's.
     pub(crate) fn disguise(&self, from: ServerId, packet: &mut Packet) {
-        if let Packet::FollowerInfo { info, .. } | Packet::ObserverInfo { info, .. } = packet {
-            info.late_syncs &= !self.of_apache.contains(&from);
+        if let Packet::FollowerInfo { info, .. } | Packet::ObserverInfo { info, .. } = packet
+            && self.of_apache.contains(&from)
+        {
+            info.protocol = PROTOCOL_VERSION;
         }
     }
 

@@ -7,7 +7,8 @@ use zoo::server_list::Role;
 
 use crate::peer::local::Local;
 use crate::peer::timing::{Silence, Timing};
-use crate::proto::quorum::{LearnerInfo, Packet};
+use crate::proto::dialect::{Dialect, Extension};
+use crate::proto::quorum::{LeaderInfo, LearnerInfo, Packet};
 use crate::proto::txn::TxnHeader;
 use crate::quorum::config::QuorumConfig;
 use crate::zxid::{Epoch, ServerId, Time, Zxid};
@@ -36,8 +37,10 @@ pub(crate) struct LearnerLink {
     pub(crate) observer: bool,
     /// True if it was told to become an observer. It will close this connection, even if it has its vote back by then.
     pub(crate) is_demoted: bool,
-    /// See [`LearnerInfo`].
-    pub(crate) late_syncs: bool,
+    /// The extensions that both sides know.
+    pub(crate) dialect: Dialect,
+    /// The answer to its first packet.
+    pub(crate) answer: LeaderInfo,
     pub(crate) state: LearnerState,
     /// When it counts as gone unless it is heard first.
     pub(crate) silent_at: Time,
@@ -74,7 +77,8 @@ impl LearnerLink {
             id: info.id,
             observer,
             is_demoted: false,
-            late_syncs: info.late_syncs,
+            dialect: info.dialect(),
+            answer: info.answer(),
             state,
             silent_at,
             last_txn: None,
@@ -95,7 +99,7 @@ impl LearnerLink {
         self.state = LearnerState::Active;
         self.silent_at = now.after(timing.sync_ms());
         self.silence = Silence::new(now);
-        if self.late_syncs {
+        if self.dialect.has(Extension::EarlyPings) {
             // It has answered pings from the beginning.
             self.silence.expect(now, timing.beat_ms());
             self.until_first_report = self.pings.len() + 1;
@@ -140,7 +144,7 @@ impl LearnerLink {
         let start = followed_at.after(2 * timing.beat_ms()).min(own).min(now);
         let grant = lease::grant(self.pings.len(), self.answered_at, start);
         self.pings.push_back((round, now));
-        let has_lease = self.late_syncs && self.state == LearnerState::Active;
+        let has_lease = self.dialect.has(Extension::Leases) && self.state == LearnerState::Active;
         let sessions = has_lease.then(|| vec![grant]);
         Packet::Ping { zxid, sessions }
     }
@@ -157,7 +161,8 @@ impl LearnerLink {
     /// True if the leader pings it. Apache's learners expect that only once they serve.
     pub(crate) fn expects_pings(&self) -> bool {
         let has_leader_info = !matches!(self.state, LearnerState::AwaitingEpoch { .. });
-        self.state == LearnerState::Active || self.late_syncs && has_leader_info
+        self.state == LearnerState::Active
+            || self.dialect.has(Extension::EarlyPings) && has_leader_info
     }
 
     /// How long it may be silent.
@@ -198,7 +203,8 @@ impl LearnerLink {
     /// or others its followers. With each setback it gets more time.
     pub(crate) fn is_mute(&self, now: Time, local: &Local) -> bool {
         let is_loading = self.state == LearnerState::AwaitingNewLeaderAck && self.gets_snapshot;
-        let answers = self.late_syncs && self.expects_pings() && !is_loading;
+        let answers =
+            self.dialect.has(Extension::EarlyPings) && self.expects_pings() && !is_loading;
         let ms = local
             .timing
             .doubled(local.timing.silence_min_ms, local.slow_attempts);

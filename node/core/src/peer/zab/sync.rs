@@ -5,6 +5,7 @@ use super::learner_link::LearnerLink;
 use crate::peer::effect::{Effect, LinkId};
 use crate::peer::local::Context;
 use crate::peer::local::standing::NO_HISTORY;
+use crate::proto::dialect::Extension;
 use crate::proto::quorum::Packet;
 use crate::proto::txn::TxnHeader;
 use crate::zxid::{Epoch, Time, Zxid};
@@ -117,7 +118,8 @@ pub(crate) fn send_history(
             after
         }
         SyncPlan::Truncate { to } if let Some(txn) = history.txn_at(to) => {
-            send(Packet::Trunc { to, txn: Some(txn) });
+            let txn = learner.dialect.has(Extension::Headers).then_some(txn);
+            send(Packet::Trunc { to, txn });
             to
         }
         // Without that transaction, the learner could not tell if it has the same history up to there.
@@ -126,7 +128,8 @@ pub(crate) fn send_history(
             let applied = history.applied();
             // Apache's learners keep their log, and their next start replays whatever follows the snapshot's zxid. The start of
             // our epoch names the same tree, and comes after all that they have from earlier leaders.
-            let keeps_more = !learner.late_syncs && last_zxid > committed;
+            let keeps_more =
+                !learner.dialect.has(Extension::SnapshotReplacesLog) && last_zxid > committed;
             let zxid = match keeps_more && applied == committed {
                 true => applied.max(start),
                 false => applied,

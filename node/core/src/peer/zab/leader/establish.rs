@@ -10,6 +10,7 @@ use crate::peer::local::{Context, Local};
 use crate::peer::zab::learner_link::{LearnerLink, LearnerState};
 use crate::peer::zab::proposals::Proposals;
 use crate::peer::zab::sync::send_history;
+use crate::proto::dialect::Extension;
 use crate::proto::election::PeerState;
 use crate::proto::quorum::Packet;
 use crate::quorum::configs::is_quorum;
@@ -131,7 +132,7 @@ impl Leader {
         cx.effects.push(Effect::SaveAcceptedEpoch(epoch));
         for (link, learner) in &mut self.learners {
             learner.state = LearnerState::AwaitingAckEpoch;
-            send_epoch(epoch, *link, cx.effects);
+            send_epoch(epoch, learner.answer, *link, cx.effects);
         }
         self.phase = Phase::AwaitingEpochAcks;
         self.establish_by = cx.now.after(cx.local.timing.init_ms());
@@ -174,7 +175,10 @@ impl Leader {
                     last_zxid,
                     promised,
                 } => {
-                    let is_due = is_ready || promised || l.late_syncs || last_zxid <= last;
+                    let is_due = is_ready
+                        || promised
+                        || l.dialect.has(Extension::SnapshotReplacesLog)
+                        || last_zxid <= last;
                     let is_overdue = l.asked_at.after(cx.local.timing.connect_ms) <= cx.now;
                     (is_due || is_overdue).then_some((*link, last_zxid))
                 }

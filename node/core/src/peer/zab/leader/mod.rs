@@ -16,6 +16,7 @@ use crate::limits;
 use crate::peer::effect::{Answer, Effect, Effects, Leave, LinkId, Notice, Reason};
 use crate::peer::local::standing::NO_HISTORY;
 use crate::peer::local::{Context, Local};
+use crate::proto::dialect::Extension;
 use crate::proto::quorum::{LeaderInfo, LearnerInfo, PROTOCOL_VERSION, Packet};
 use crate::proto::txn::TxnHeader;
 use crate::zxid::{Epoch, ServerId, Time, Zxid};
@@ -121,7 +122,9 @@ impl Leader {
 
     /// True if a learner accepts the answer to a sync after later commits.
     pub(crate) fn takes_late_syncs(&self, link: LinkId) -> bool {
-        self.learners.get(&link).is_some_and(|l| l.late_syncs)
+        self.learners
+            .get(&link)
+            .is_some_and(|l| l.dialect.has(Extension::ConfirmedAnswers))
     }
 
     pub(crate) fn next_deadline(&self, now: Time, local: &Local) -> Time {
@@ -213,7 +216,10 @@ impl Leader {
 
     /// Closes all connections at the end of the role.
     pub(crate) fn close(&self, reason: Reason, effects: &mut Effects) {
-        let ours = self.learners.iter().filter(|(_, l)| l.late_syncs);
+        let ours = self
+            .learners
+            .iter()
+            .filter(|(_, l)| l.dialect.has(Extension::Farewell));
         for (&link, _) in ours.filter(|_| reason == Reason::HandOver) {
             let packet = Packet::Farewell;
             effects.push(Effect::Send { link, packet });
@@ -400,7 +406,7 @@ impl Leader {
         let state = if matches!(self.phase, Phase::Discovery) {
             LearnerState::AwaitingEpoch { accepted }
         } else {
-            send_epoch(cx.local.accepted_epoch, link, cx.effects);
+            send_epoch(cx.local.accepted_epoch, info.answer(), link, cx.effects);
             LearnerState::AwaitingAckEpoch
         };
         if !matches!(self.phase, Phase::Discovery)
@@ -527,7 +533,7 @@ impl Leader {
                 packet: Packet::UpToDate,
             });
             // Ask at once which clients it has kept.
-            if learner.late_syncs {
+            if learner.dialect.has(Extension::Leases) {
                 self.ping_some(cx, |other| other == link);
             }
         }
@@ -578,15 +584,9 @@ impl Leader {
     }
 }
 
-fn send_epoch(epoch: Epoch, link: LinkId, effects: &mut Effects) {
+fn send_epoch(epoch: Epoch, leader: LeaderInfo, link: LinkId, effects: &mut Effects) {
     effects.push(Effect::Send {
         link,
-        packet: Packet::LeaderInfo {
-            epoch,
-            leader: LeaderInfo {
-                protocol: PROTOCOL_VERSION,
-                records_moves: true,
-            },
-        },
+        packet: Packet::LeaderInfo { epoch, leader },
     });
 }

@@ -18,7 +18,8 @@ use crate::peer::effect::{Effect, Effects, Forward, Leave, LinkId, LogCommand, N
 use crate::peer::local::{Context, Local};
 use crate::peer::timing::Silence;
 use crate::proto::data::SessionTimeout;
-use crate::proto::quorum::{LearnerInfo, PROTOCOL_VERSION, Packet, Proposal};
+use crate::proto::dialect::{Dialect, Extension};
+use crate::proto::quorum::{LearnerInfo, Packet, Proposal};
 use crate::quorum::config::QuorumConfig;
 use crate::zxid::{Epoch, ServerId, Time, Zxid};
 
@@ -85,8 +86,8 @@ pub(crate) struct Learner {
     /// True if the leader must send a snapshot, because the log cannot be truncated where it wants, or has another
     /// transaction there.
     ask_all: bool,
-    /// True if the leader logs a transaction when a client moves to another server with its session.
-    records_moves: bool,
+    /// The extensions that the leader has agreed to.
+    dialect: Dialect,
 }
 
 impl Learner {
@@ -109,7 +110,7 @@ impl Learner {
             needed: Zxid::ZERO,
             config: None,
             ask_all: false,
-            records_moves: false,
+            dialect: Dialect::APACHE,
         }
     }
 
@@ -140,7 +141,7 @@ impl Learner {
             // The leader's pings wait behind the snapshot.
             State::AwaitingSnapshot { .. } => self.silence.ends_after(timing.init_ms()),
             // It pings from the beginning. On a slow disk it may pause, and then it gets more time with each attempt.
-            _ if self.records_moves => {
+            _ if self.dialect.has(Extension::EarlyPings) => {
                 let ms = timing.doubled(timing.silence_min_ms, local.slow_attempts);
                 self.silence.ends_after(ms)
             }
@@ -217,12 +218,7 @@ impl Learner {
             cx.effects.push(Effect::CloseLink(link));
             return;
         }
-        let info = LearnerInfo {
-            id: cx.local.my_id,
-            protocol: PROTOCOL_VERSION,
-            config_version: cx.local.configs.committed().version,
-            late_syncs: true,
-        };
+        let info = LearnerInfo::offer(cx.local.my_id, cx.local.configs.committed().version);
         let accepted_epoch = cx.local.accepted_epoch;
         let packet = if self.observer {
             Packet::ObserverInfo {
@@ -325,8 +321,8 @@ impl Learner {
             Packet::LeaderInfo { epoch, leader }
                 if matches!(self.state, State::AwaitingLeaderInfo { .. }) =>
             {
-                self.records_moves = leader.records_moves;
-                if self.records_moves {
+                self.dialect = leader.dialect();
+                if self.dialect.has(Extension::EarlyPings) {
                     self.silence.expect(cx.now, cx.local.timing.beat_ms());
                 }
                 self.agree(cx, epoch)
@@ -367,7 +363,7 @@ impl Learner {
 
     /// Apache's leaders grant no leases, so each of their packets renews the lease on arrival.
     fn renew_lease(&mut self, cx: &mut Context<'_>, packet: &Packet) {
-        if !self.records_moves {
+        if !self.dialect.has(Extension::Leases) {
             cx.local.leader_heard_at = cx.now;
         } else if let Packet::Ping { sessions, .. } = packet {
             let entries = sessions.as_deref().unwrap_or_default();
@@ -452,7 +448,7 @@ impl Learner {
         };
         let durable = || history.after(self.acked).take_while(|p| p.zxid <= flushed);
         let ack = |proposal: &Proposal| self.send(Packet::Ack(proposal.zxid), effects);
-        match self.records_moves {
+        match self.dialect.has(Extension::CumulativeAcks) {
             true => durable().last().into_iter().for_each(ack),
             false => durable().for_each(ack),
         }

@@ -13,6 +13,7 @@ use crate::peer::effect::Notice;
 use crate::peer::local::Context;
 use crate::proto::client::Request;
 use crate::proto::data::SessionTimeout;
+use crate::proto::dialect::Extension;
 use crate::proto::quorum::{ForwardedRequest, Packet};
 use crate::zxid::{SessionId, Time, Zxid};
 
@@ -38,7 +39,9 @@ impl Learner {
         self.ask(cx);
         let votes_from = cx.local.votes_from;
         let has_quorum = matches!(self.question, Question::Answered(at) if at >= votes_from);
-        if self.records_moves || matches!(self.question, Question::Answered(_)) {
+        if self.dialect.has(Extension::ConfirmedAnswers)
+            || matches!(self.question, Question::Answered(_))
+        {
             cx.local.is_restored |= cx.local.history.is_durable_to(self.needed);
             cx.local
                 .restore_by_leader(cx.now, (self.leader, has_quorum), cx.effects);
@@ -54,7 +57,9 @@ impl Learner {
     fn ask(&mut self, cx: &mut Context<'_>) {
         let votes_from = cx.local.votes_from;
         let is_due = match self.question {
-            Question::None => !self.records_moves || cx.now >= votes_from,
+            Question::None => {
+                !self.dialect.has(Extension::ConfirmedAnswers) || cx.now >= votes_from
+            }
             Question::Asked(_) => false,
             Question::Answered(at) => at < votes_from && cx.now >= votes_from,
         };
@@ -62,7 +67,7 @@ impl Learner {
             return;
         }
         self.question = Question::Asked(cx.now);
-        let packet = match self.records_moves {
+        let packet = match self.dialect.has(Extension::ConfirmedAnswers) {
             true => Packet::Revalidate(SessionTimeout {
                 session: NO_SESSION,
                 timeout_ms: 0,

@@ -7,6 +7,7 @@ use crate::peer::local::Context;
 use crate::peer::local::standing::NO_HISTORY;
 use crate::peer::zab::history::History;
 use crate::peer::zab::reconfig;
+use crate::proto::dialect::Extension;
 use crate::proto::election::PeerState;
 use crate::proto::quorum::Packet;
 use crate::proto::txn::TxnHeader;
@@ -130,11 +131,12 @@ impl Learner {
             true => NO_HISTORY,
             false => cx.local.history.last(),
         };
+        let last_txn = cx.local.history.txn_at(last_zxid);
         self.send(
             Packet::AckEpoch {
                 last_zxid,
                 current_epoch: counts.then_some(cx.local.current_epoch),
-                last_txn: cx.local.history.txn_at(last_zxid),
+                last_txn: last_txn.filter(|_| self.dialect.has(Extension::Headers)),
             },
             cx.effects,
         );
@@ -268,7 +270,7 @@ impl Learner {
         }));
         self.renew_lease(cx, &Packet::UpToDate);
         cx.effects.push(Notice::Serve {
-            records_moves: self.records_moves,
+            records_moves: self.dialect.has(Extension::RecordedMoves),
         });
         self.restore_vote(cx)
     }

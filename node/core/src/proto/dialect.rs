@@ -1,0 +1,115 @@
+//! The negotiation of all extensions of Apache's protocol between servers (docs/reference/protocol.md §4.13).
+//!
+//! A learner offers its latest dialect, and the leader answers with the latest one that both know. Both numbers stand in the
+//! field for the protocol's version, of which other servers only check that it is not too low. So nobody gets a byte that it does
+//! not expect. To add an extension, raise [`Dialect::LATEST`], name it in [`Extension`], and use it only behind [`Dialect::has`].
+//!
+//! Releases before 0.2.0 do not negotiate. This module is the only place that knows their packets.
+
+use super::quorum::{LeaderInfo, LearnerInfo, PROTOCOL_VERSION};
+use crate::zxid::{ServerId, Zxid};
+
+/// A set of extensions. Each dialect contains all earlier ones.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Dialect(u8);
+
+/// A departure from Apache's protocol.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Extension {
+    /// The leader answers a sync or a question about a session once a quorum has confirmed it, so perhaps after later commits.
+    ConfirmedAnswers,
+    /// The leader logs a transaction when a client moves to another server with its session.
+    RecordedMoves,
+    /// The leader pings a learner that is still synchronizing.
+    EarlyPings,
+    /// The leader's pings grant leases.
+    Leases,
+    /// One ACK stands for all earlier proposals.
+    CumulativeAcks,
+    /// ACKEPOCH and TRUNC carry a transaction's header, which tells two histories apart.
+    Headers,
+    /// A learner that gets a snapshot drops its own log.
+    SnapshotReplacesLog,
+    /// A leader that steps down on purpose says so.
+    Farewell,
+}
+
+impl Dialect {
+    /// No extension.
+    pub const APACHE: Self = Self(0);
+    /// All extensions that this release knows.
+    pub const LATEST: Self = Self(1);
+
+    /// True if both sides of a connection with this dialect know the extension.
+    #[must_use]
+    pub fn has(self, extension: Extension) -> bool {
+        let since = match extension {
+            Extension::ConfirmedAnswers
+            | Extension::RecordedMoves
+            | Extension::EarlyPings
+            | Extension::Leases
+            | Extension::CumulativeAcks
+            | Extension::Headers
+            | Extension::SnapshotReplacesLog
+            | Extension::Farewell => 1,
+        };
+        self.0 >= since
+    }
+
+    /// The latest dialect that we share with a server that sends this version.
+    fn shared_with(protocol: i32) -> Self {
+        let theirs = u8::try_from(protocol.saturating_sub(FIRST_VERSION));
+        theirs.map_or(Self::APACHE, Self).min(Self::LATEST)
+    }
+
+    fn protocol(self) -> i32 {
+        match self {
+            Self::APACHE => PROTOCOL_VERSION,
+            Self(number) => FIRST_VERSION + i32::from(number),
+        }
+    }
+}
+
+impl LearnerInfo {
+    /// Our learner's first packet. Nothing is appended: a leader of release `fd1aefd` would close the connection.
+    #[must_use]
+    pub fn offer(id: ServerId, config_version: Zxid) -> Self {
+        Self {
+            id,
+            protocol: Dialect::LATEST.protocol(),
+            config_version,
+            late_syncs: false,
+        }
+    }
+
+    /// The dialect to speak with this learner. One of release `f096d7d7` knows dialect 1, and shows that by appending `sync`.
+    #[must_use]
+    pub fn dialect(&self) -> Dialect {
+        match self.late_syncs {
+            true => Dialect(1),
+            false => Dialect::shared_with(self.protocol),
+        }
+    }
+
+    /// Our leader's answer. Only a learner that has appended `sync` gets `move`. One of release `fd1aefd` would rely on records
+    /// of moves in another form than ours.
+    #[must_use]
+    pub fn answer(&self) -> LeaderInfo {
+        LeaderInfo {
+            protocol: Dialect::shared_with(self.protocol).protocol(),
+            records_moves: self.late_syncs,
+        }
+    }
+}
+
+impl LeaderInfo {
+    /// The dialect to speak with this leader. `move` shows nothing: both earlier releases append it, with different meanings,
+    /// and take our learner for one of Apache's.
+    #[must_use]
+    pub fn dialect(&self) -> Dialect {
+        Dialect::shared_with(self.protocol)
+    }
+}
+
+/// Dialect N is sent as this plus N. It leaves Apache room for minor versions, and does not claim its next major one.
+const FIRST_VERSION: i32 = 0x1_7a00;

@@ -1,0 +1,174 @@
+//! A peer against the first packets of other releases. `golden/releases.txt` has them, recorded between their own servers.
+
+use bytes::BytesMut;
+use node_core::member::session::SessionIds;
+use node_core::member::{Action, Clock, Event, Member, Output};
+use node_core::peer::effect::{Effect, Input, LinkId};
+use node_core::peer::{Peer, PeerConfig, Recovered, Timing};
+use node_core::proto::dialect::Dialect;
+use node_core::proto::election::{Notification, PeerState};
+use node_core::proto::quorum::{LearnerInfo, Packet, Proposal, decode_packet};
+use node_core::proto::txn::{Txn, TxnEntry};
+use node_core::quorum::config::QuorumConfig;
+use node_core::replica::Replica;
+use node_core::replica::tree::TreeOptions;
+use node_core::zxid::{Epoch, ServerId, SessionId, Time, Zxid};
+
+use crate::golden_quorum::hex;
+use crate::handover::SETTINGS;
+
+/// The bytes of a packet of a release.
+fn recorded(release: &str, name: &str) -> BytesMut {
+    let start = format!("{release} {name} ");
+    let mut lines = include_str!("golden/releases.txt").lines();
+    hex(lines.find_map(|line| line.strip_prefix(&start)).unwrap()).into()
+}
+
+fn encoded(packet: &Packet) -> BytesMut {
+    let mut bytes = BytesMut::new();
+    packet.encode(&mut bytes);
+    bytes
+}
+
+/// A new server in the ensemble of the recordings: server 1 is the only voter, and server 2 observes.
+struct Server {
+    member: Member,
+    link: LinkId,
+    sent: Vec<Packet>,
+}
+
+impl Server {
+    fn new(id: i64) -> Self {
+        let servers = "server.1=s1:1:2:participant\nserver.2=s2:1:2:observer\n";
+        let config = PeerConfig {
+            my_id: ServerId(id),
+            config: QuorumConfig::parse(servers).unwrap(),
+            timing: Timing::default(),
+            last_counter: Zxid::LAST_COUNTER,
+            reconfig_enabled: true,
+            observer: id == 2,
+            observer_keeps_disk: true,
+        };
+        let peer = Peer::new(config, Recovered::default(), Time(0));
+        let ids = SessionIds::new(ServerId(id), 1, None);
+        let mut server = Self {
+            member: Member::new(SETTINGS, peer, ids, Zxid::ZERO),
+            link: LinkId::accepted(1),
+            sent: Vec::new(),
+        };
+        server.input(Input::Tick);
+        server
+    }
+
+    fn step(&mut self, event: Event) {
+        let clock = Clock {
+            now: Time(0),
+            wall_ms: 0,
+        };
+        let (replica, mut out) = (Replica::new(TreeOptions::default()), Output::default());
+        self.member.step(clock, event, &replica, &mut out);
+        for action in out.actions {
+            match action {
+                Action::Effect(Effect::Dial { link, .. }) => self.link = link,
+                Action::Effect(Effect::Send { packet, .. }) => self.sent.push(packet),
+                _ => {}
+            }
+        }
+        if out.settle {
+            self.step(Event::Settled);
+        }
+    }
+
+    fn input(&mut self, input: Input) {
+        self.step(Event::Peer(input));
+    }
+
+    fn hear(&mut self, mut bytes: BytesMut) {
+        let packet = decode_packet(&mut bytes, 1000).unwrap().unwrap();
+        let link = self.link;
+        self.input(Input::Packet { link, packet });
+    }
+
+    /// Finds server 1, and follows it.
+    fn join(&mut self, release: &str) {
+        let from = ServerId(1);
+        self.input(Input::ElectionLink {
+            peer: from,
+            up: true,
+        });
+        let notification = Notification {
+            state: PeerState::Leading,
+            leader: from,
+            zxid: Zxid::ZERO,
+            round: 1,
+            peer_epoch: Epoch(1),
+            version: Notification::VERSION,
+            config: self.member.peer().config().to_string(),
+        };
+        self.input(Input::Notification { from, notification });
+        self.sent.clear();
+        self.input(Input::LinkUp(self.link));
+        for name in ["LEADERINFO", "DIFF", "NEWLEADER", "UPTODATE"] {
+            self.hear(recorded(release, name));
+        }
+        assert!(self.member.is_serving(), "{release}");
+    }
+}
+
+/// The first release closes the connection if a byte follows one of these records.
+#[test]
+fn a_learner_appends_nothing_for_a_leader_of_an_earlier_release() {
+    for release in ["fd1aefd", "f096d7d7"] {
+        let mut learner = Server::new(2);
+        learner.join(release);
+        // It comes back with a transaction, whose header it could send.
+        let (zxid, txn) = (Zxid::new(Epoch(1), 1), Txn::Error { code: -1 });
+        let data = TxnEntry::new(SessionId(7), 1, zxid, 0, txn).encode();
+        learner.hear(encoded(&Packet::Inform(Proposal { zxid, data })));
+        learner.input(Input::Flushed(zxid));
+        learner.input(Input::LinkDown(learner.link));
+        learner.join(release);
+        for (at, name) in ["OBSERVERINFO", "ACKEPOCH"].into_iter().enumerate() {
+            let (sent, plain) = (encoded(&learner.sent[at]), recorded("fd1aefd", name));
+            assert_eq!(sent.len(), plain.len(), "{name} to {release}");
+        }
+    }
+}
+
+#[test]
+fn a_leader_uses_only_the_extensions_that_an_earlier_release_has_shown() {
+    for (release, has_shown) in [("fd1aefd", false), ("f096d7d7", true)] {
+        let mut leader = Server::new(1);
+        leader.input(Input::LinkUp(leader.link));
+        for name in ["OBSERVERINFO", "ACKEPOCH", "ACK"] {
+            leader.hear(recorded(release, name));
+        }
+        assert!(leader.sent.contains(&Packet::UpToDate), "{release}");
+        let answer = leader.sent[0].to_wire().data.unwrap();
+        let wanted: &[u8] = if has_shown {
+            b"\0\x01\0\0move"
+        } else {
+            b"\0\x01\0\0"
+        };
+        assert_eq!(answer, wanted, "{release}");
+        leader.input(Input::Resign);
+        assert_eq!(leader.sent.contains(&Packet::Farewell), has_shown);
+    }
+}
+
+#[test]
+fn both_sides_agree_on_the_latest_dialect_that_both_know() {
+    let ours = LearnerInfo::offer(ServerId(2), Zxid::ZERO);
+    for (protocol, dialect) in [
+        (ours.protocol, Dialect::LATEST),
+        (ours.protocol + 1, Dialect::LATEST),
+        (0x1_0000, Dialect::APACHE),
+        (0x1_0001, Dialect::APACHE),
+        (0x2_0000, Dialect::APACHE),
+        (i32::MIN, Dialect::APACHE),
+    ] {
+        let offer = LearnerInfo { protocol, ..ours };
+        assert_eq!([offer.dialect(), offer.answer().dialect()], [dialect; 2]);
+        assert!(offer.answer().protocol <= ours.protocol);
+    }
+}

@@ -1,10 +1,11 @@
 //! A peer against the first packets of other releases. `golden/releases.txt` has them, recorded between their own servers.
 
-use bytes::BytesMut;
+use bytes::{Buf, BytesMut};
 use node_core::member::session::SessionIds;
 use node_core::member::{Action, Clock, Event, Member, Output};
 use node_core::peer::effect::{Effect, Input, LinkId};
 use node_core::peer::{Peer, PeerConfig, Recovered, Timing};
+use node_core::proto::client::ConnectRequest;
 use node_core::proto::dialect::Dialect;
 use node_core::proto::election::{Notification, PeerState};
 use node_core::proto::quorum::{LearnerInfo, Packet, Proposal, decode_packet};
@@ -12,6 +13,7 @@ use node_core::proto::txn::{Txn, TxnEntry};
 use node_core::quorum::config::QuorumConfig;
 use node_core::replica::Replica;
 use node_core::replica::tree::TreeOptions;
+use node_core::replica::watch::ConnectionId;
 use node_core::zxid::{Epoch, ServerId, SessionId, Time, Zxid};
 
 use crate::golden_quorum::hex;
@@ -170,5 +172,26 @@ fn both_sides_agree_on_the_latest_dialect_that_both_know() {
         let offer = LearnerInfo { protocol, ..ours };
         assert_eq!([offer.dialect(), offer.answer().dialect()], [dialect; 2]);
         assert!(offer.answer().protocol <= ours.protocol);
+    }
+}
+
+#[test]
+fn a_session_of_the_first_release_can_be_resumed_with_its_password_only() {
+    let session = SessionId(recorded("fd1aefd", "session").get_i64());
+    let right = recorded("fd1aefd", "password").freeze();
+    for (password, is_right) in [(right, true), (vec![0; 16].into(), false)] {
+        let mut learner = Server::new(2);
+        learner.join("fd1aefd");
+        let request = ConnectRequest {
+            protocol_version: 0,
+            last_zxid_seen: Zxid::ZERO,
+            timeout_ms: 6000,
+            session,
+            password: Some(password),
+            read_only: None,
+        };
+        learner.step(Event::Connect(ConnectionId(1), request));
+        let asks = matches!(learner.sent.last(), Some(Packet::Revalidate(_)));
+        assert_eq!(asks, is_right);
     }
 }

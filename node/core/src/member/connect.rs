@@ -9,7 +9,7 @@ use super::connections::Client;
 use super::pipeline::Pending;
 use super::prep::WriteRequest;
 use super::question::Question;
-use super::session::is_password;
+use super::session::{apaches_password, is_password};
 use super::work::Work;
 use super::{Context, Member, Service};
 use crate::peer::effect::{Forward, Input};
@@ -46,13 +46,15 @@ impl Member {
             return self.begin_session(cx, connection, client);
         }
         let session = request.session;
-        let Some(password) = self.ids.password(session) else {
+        let named = request.password.as_deref().unwrap_or_default();
+        let is_right = is_password(&self.password(session), named);
+        if !is_right && self.ids.password(session).is_none() {
             // The other servers know the secret, which is just being introduced. So the session may well be alive, and
             // the client must not hear that it has expired.
             cx.work(Work::Close(connection));
             return;
-        };
-        if !is_password(&password, request.password.as_deref().unwrap_or_default()) {
+        }
+        if !is_right {
             cx.work(refuse(connection, has_read_only));
             return;
         }
@@ -140,9 +142,14 @@ impl Member {
         Some(self.accepted(client))
     }
 
+    /// Without a secret, Apache's password counts for every id. Release `fd1aefd` knows no secrets, yet its ids have their mark.
+    fn password(&self, session: SessionId) -> [u8; 16] {
+        let known = self.ids.password(session);
+        known.unwrap_or_else(|| apaches_password(session))
+    }
+
     fn accepted(&self, client: Client) -> ConnectResponse {
-        let password = self.ids.password(client.session);
-        let password = password.expect("the client has named it, or the id is this server's");
+        let password = self.password(client.session);
         ConnectResponse {
             protocol_version: 0,
             timeout_ms: client.timeout_ms,

@@ -22,11 +22,11 @@ pub const FILE: &str = "zookeeper-node.marks";
 /// Distance between the two places in bytes.
 const PLACE: u64 = 512;
 const MAGIC: u64 = u64::from_be_bytes(*b"ZKMARKS1");
-/// Bit of the first field for [`Known::has_ends`]. The letters of the magic number leave it free.
+/// Flag for [`Known::has_ends`]. The letters of the magic number leave it free.
 const HAS_ENDS: u64 = 0x80;
-/// Bit of the first field for [`Known::records_flushes`].
+/// Flag for [`Known::records_flushes`].
 const RECORDS_FLUSHES: u64 = 0x8000;
-/// Bit of the first field for [`Known::is_file_ours`].
+/// Flag for [`Known::is_file_ours`].
 const IS_FILE_OURS: u64 = 0x80_0000;
 const FIELDS: usize = 7;
 const BYTES: usize = (FIELDS + 1) * 8;
@@ -142,32 +142,38 @@ fn decode(bytes: &[u8]) -> Option<(u64, Known)> {
     let (base, installing) = (fields.next()?, fields.next()?.cast_signed());
     let whole = (magic & !(HAS_ENDS | RECORDS_FLUSHES | IS_FILE_OURS)) == MAGIC
         && fields.next()? == sum(&bytes[..BYTES - 8]);
+    let flags = magic | (!installing.min(-1)).cast_unsigned();
     let known = Known {
         flushed: Zxid(flushed.cast_signed()),
         accepted: Epoch(accepted.cast_signed()),
         current: Epoch(current.cast_signed()),
         base: Zxid(base.cast_signed()),
         installing: (installing >= 0).then_some(Zxid(installing)),
-        has_ends: (magic & HAS_ENDS) != 0,
-        records_flushes: (magic & RECORDS_FLUSHES) != 0,
-        is_file_ours: (magic & IS_FILE_OURS) != 0,
+        has_ends: (flags & HAS_ENDS) != 0,
+        records_flushes: (flags & RECORDS_FLUSHES) != 0,
+        is_file_ours: (flags & IS_FILE_OURS) != 0,
     };
     whole.then_some((turn, known))
 }
 
 fn encode(turn: u64, known: Known) -> Vec<u8> {
     let bit = |is_set: bool, bit: u64| if is_set { bit } else { 0 };
+    let flags = bit(known.has_ends, HAS_ENDS)
+        | bit(known.records_flushes, RECORDS_FLUSHES)
+        | bit(known.is_file_ours, IS_FILE_OURS);
+    // After a rollback, release `fd1aefd` takes flags in the magic number for damage. But it ignores a negative last field.
+    let (magic, installing) = match known.installing {
+        Some(zxid) => (MAGIC | flags, zxid.0.cast_unsigned()),
+        None => (MAGIC, !flags),
+    };
     let fields: [u64; FIELDS] = [
-        MAGIC
-            | bit(known.has_ends, HAS_ENDS)
-            | bit(known.records_flushes, RECORDS_FLUSHES)
-            | bit(known.is_file_ours, IS_FILE_OURS),
+        magic,
         turn,
         known.flushed.0.cast_unsigned(),
         known.accepted.0.cast_unsigned(),
         known.current.0.cast_unsigned(),
         known.base.0.cast_unsigned(),
-        known.installing.map_or(-1, |zxid| zxid.0).cast_unsigned(),
+        installing,
     ];
     let mut bytes = Vec::with_capacity(BYTES);
     bytes.extend_from_slice(fields.map(u64::to_be_bytes).as_flattened());
@@ -380,5 +386,23 @@ mod tests {
             matches!(damage, StorageError::MarksDamaged { .. }),
             "{damage}"
         );
+    }
+
+    #[test]
+    fn flags_are_hidden_from_the_first_release() {
+        let known = Known {
+            has_ends: true,
+            is_file_ours: true,
+            ..Known::default()
+        };
+        let bytes = encode(1, known);
+        assert!(bytes.starts_with(b"ZKMARKS1") && bytes[48] == 0xff);
+        for installing in [None, Some(Zxid::ZERO), Some(Zxid(0x8000))] {
+            let known = Known {
+                installing,
+                ..known
+            };
+            assert_eq!(decode(&encode(1, known)), Some((1, known)));
+        }
     }
 }

@@ -109,7 +109,7 @@ impl Metrics {
         all
     }
 
-    /// Resets what Apache's `srst` does. No counter for Prometheus is among that.
+    /// Resets what Apache's `srst` does.
     pub(crate) fn reset(&self) {
         let counted = &self.counted;
         counted.received.reset();

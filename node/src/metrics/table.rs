@@ -31,6 +31,8 @@ pub struct Metric {
 pub enum Kind {
     /// A number that only grows.
     Counter,
+    /// A counter that never has `_total` in its name, because Apache calls it a gauge. `srst` resets it, as a restart does.
+    BareCounter,
     /// A number that goes up and down.
     Gauge,
     /// Count, sum and median. Apache calls it basic.
@@ -101,8 +103,8 @@ type Count = measure::Counter;
 
 table! {
     counted {
-        received: Count, Gauge, "packets_received", "Frames received from clients.";
-        sent: Count, Gauge, "packets_sent", "Frames sent to clients.";
+        received: Count, BareCounter, "packets_received", "Frames received from clients.";
+        sent: Count, BareCounter, "packets_sent", "Frames sent to clients.";
         auth_failed: Count, Gauge, "auth_failed_count", "Authentications that failed.";
         failed_handshakes: Count, Counter, "unsuccessful_handshake", "TLS handshakes of clients that failed.";
         local_without_certificate: Count, Gauge, "non_mtls_local_conn_count", "Connections from this machine to a port with TLS that came without a certificate.";

@@ -28,7 +28,7 @@ impl Metric {
     #[must_use]
     pub fn type_name(&self) -> &'static str {
         match self.kind {
-            Kind::Counter => "counter",
+            Kind::Counter | Kind::BareCounter => "counter",
             Kind::Gauge => "gauge",
             Kind::Summary | Kind::Quantiles => "summary",
             Kind::Histogram => "histogram",

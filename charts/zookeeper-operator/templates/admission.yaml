@@ -25,10 +25,13 @@ spec:
       expression: {{ toJson $keys.owned | quote }}
     - name: missing
       expression: {{ toJson $keys.missing | quote }}
+    # Paths of the keys that are new or have another value. An earlier release may have accepted more.
     - name: given
       expression: >-
         {{- range $at, $part := list "" ".voters" ".observers" }}
-        {{ if $at }}+ {{ end }}object.spec{{ if $part }}.?{{ trimPrefix "." $part }}{{ end }}.?config.orValue({}).map(key,
+        {{- $config := printf "spec%s.?config.orValue({})" (replace "." ".?" $part) }}
+        {{ if $at }}+ {{ end }}object.{{ $config }}.filter(key, oldObject == null || !(key in oldObject.{{ $config }}) ||
+        oldObject.{{ $config }}[key] != object.{{ $config }}[key]).map(key,
         'spec{{ $part }}.config.' + key)
         {{- end }}
     # Paths of the invalid keys, for example spec.config.tickTime.

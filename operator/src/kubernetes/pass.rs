@@ -14,7 +14,8 @@ use crate::reconcile;
 use crate::status::{Now, blocked};
 use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::{Desired, desired};
-use crate::wanted::validate::{beyond_the_pod, validate};
+use crate::wanted::earlier::{accepted_by_first_release, has_same_overrides, validate_after};
+use crate::wanted::validate::beyond_the_pod;
 
 use super::api::ApiError;
 use super::backend::{
@@ -198,15 +199,19 @@ fn wanted<M>(ctx: &Context<M>, ensemble: &ZooKeeperEnsemble, seen: &Seen) -> Wan
         true => Vec::new(),
         false => beyond_the_pod(&ensemble.spec),
     };
-    let valid = validate(ensemble).and_then(|cluster| match beyond.is_empty() {
-        true => Ok(cluster),
-        false => Err(beyond),
+    let stored = accepted(ensemble).map(|it| it.or_else(|| accepted_by_first_release(ensemble)));
+    let before = stored.as_ref().ok().and_then(Option::as_ref);
+    let valid = validate_after(ensemble, before).and_then(|cluster| {
+        match beyond.is_empty() || before.is_some_and(|it| has_same_overrides(&cluster, it)) {
+            true => Ok(cluster),
+            false => Err(beyond),
+        }
     });
     let (cluster, problems) = match valid {
         Ok(cluster) => (Some(cluster), None),
         Err(problems) => {
             let mut problems: Vec<String> = problems.iter().map(ToString::to_string).collect();
-            let before = accepted(ensemble).unwrap_or_else(|error| {
+            let before = stored.unwrap_or_else(|error| {
                 problems.push(format!("status.acceptedSpec cannot be read: {error}"));
                 None
             });

@@ -23,6 +23,7 @@ use crate::plan::{Step, safety};
 use crate::reconfigure::{Change, NO_AUTH, ReconfigError};
 use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::desired;
+use crate::wanted::earlier::{lacks_session_secret, without_session_secret};
 use crate::wanted::render::with_session_secret;
 
 use super::api::call;
@@ -257,6 +258,11 @@ impl<M: Members> KubernetesBackend<'_, M> {
         let data = config.data.as_mut();
         if let Some(file) = data.and_then(|data| data.get_mut(names::CONFIG_KEY)) {
             *file = with_session_secret(file, secrets.session.as_deref());
+            let configs = self.seen.configs.iter();
+            let mut existing = configs.filter_map(|it| it.data.as_ref()?.get(names::CONFIG_KEY));
+            if secrets.session.is_none() && existing.any(|it| lacks_session_secret(it)) {
+                *file = without_session_secret(file);
+            }
         }
         let name = config.name_any();
         let mut seen = self.seen.configs.iter();

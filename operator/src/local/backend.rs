@@ -18,6 +18,7 @@ use crate::reconfigure::{Change, reconfigure};
 use crate::stage::Stage;
 use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::Desired;
+use crate::wanted::earlier::{lacks_session_secret, without_session_secret};
 use crate::wanted::render::{kept_session_secret, peer_type, with_session_secret};
 
 use super::certificates::Folder;
@@ -356,10 +357,13 @@ impl LocalBackend {
             certificates: &self.certificates,
             super_password: &self.super_password,
         };
-        let text = files::render(&ensemble, &home, id, &record);
+        let mut text = files::render(&ensemble, &home, id, &record);
         let homes = self.members.keys().map(|id| self.dir.member(*id));
-        let existing = homes.filter_map(|home| std::fs::read_to_string(home.zoo_cfg()).ok());
-        let kept = kept_session_secret(existing);
+        let mut existing = homes.filter_map(|home| std::fs::read_to_string(home.zoo_cfg()).ok());
+        let kept = kept_session_secret(existing.clone());
+        if kept.is_none() && existing.any(|it| lacks_session_secret(&it)) {
+            text = without_session_secret(&text);
+        }
         write_atomically(
             &home.zoo_cfg(),
             &with_session_secret(&text, kept.as_deref()),

@@ -10,9 +10,12 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::backend::BackendError;
+use crate::crd::ZooKeeperEnsemble;
 use crate::membership::{Address, Membership, Role, ServerId};
 use crate::reconfigure::new_password;
 use crate::wanted::render::membership_lines;
+
+const STATUS_FILE: &str = "status.yaml";
 
 /// `ensemble.yaml`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -85,7 +88,7 @@ impl Dir {
     }
 
     pub(super) fn status_file(&self) -> PathBuf {
-        self.path.join("status.yaml")
+        self.path.join(STATUS_FILE)
     }
 
     pub(super) fn member(&self, id: ServerId) -> Home {
@@ -217,6 +220,16 @@ impl Home {
             .find(|line| !line.is_empty())
             .map(str::to_owned)
     }
+}
+
+/// The folder of the ensemble with this name.
+pub(super) fn folder(chosen: Option<&Path>, name: &str) -> PathBuf {
+    chosen.map_or_else(|| format!("{name}.zke").into(), Path::to_owned)
+}
+
+/// The manifest that was last in force in a folder. A damaged file is reported when the folder is opened.
+pub(super) fn last_manifest(folder: &Path) -> Option<ZooKeeperEnsemble> {
+    read_status(&folder.join(STATUS_FILE)).ok()?
 }
 
 /// Reads a YAML file; `None` if it does not exist.

@@ -3,9 +3,11 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use super::home::{folder, last_manifest};
 use crate::crd::{ZooKeeperEnsemble, ZooKeeperEnsembleStatus};
 use crate::wanted::cluster::Cluster;
-use crate::wanted::validate::{Problem, parse, validate};
+use crate::wanted::earlier::{as_accepted, validate_after};
+use crate::wanted::validate::{Problem, parse};
 
 /// The manifest in force, and the file that it was read from.
 #[derive(Debug)]
@@ -28,10 +30,11 @@ pub(super) enum Edit {
 
 impl Manifest {
     /// Reads the file; the error has a line for each problem.
-    pub(super) fn open(file: &Path) -> Result<Self, Vec<String>> {
+    pub(super) fn open(file: &Path, dir: Option<&Path>) -> Result<Self, Vec<String>> {
         let text = fs::read_to_string(file)
             .map_err(|error| vec![format!("{}: {error}", file.display())])?;
-        let (ensemble, cluster) = read(&text).map_err(|problems| {
+        let before = |name: &str| as_accepted(&last_manifest(&folder(dir, name))?);
+        let (ensemble, cluster) = read(&text, before).map_err(|problems| {
             let line = |problem: &Problem| format!("{}: {problem}", file.display());
             problems.iter().map(line).collect::<Vec<_>>()
         })?;
@@ -69,7 +72,7 @@ impl Manifest {
             return None;
         }
         self.text = text;
-        let (ensemble, cluster) = match read(&self.text) {
+        let (ensemble, cluster) = match read(&self.text, |_| Some(self.cluster.clone())) {
             Ok(read) => read,
             Err(problems) => {
                 return Some(Edit::Refused(
@@ -97,8 +100,13 @@ impl Manifest {
     }
 }
 
-fn read(text: &str) -> Result<(ZooKeeperEnsemble, Cluster), Vec<Problem>> {
+/// `before` finds the manifest in force by the ensemble's name.
+fn read(
+    text: &str,
+    before: impl FnOnce(&str) -> Option<Cluster>,
+) -> Result<(ZooKeeperEnsemble, Cluster), Vec<Problem>> {
     let ensemble = parse(text)?;
-    let cluster = validate(&ensemble)?;
+    let before = ensemble.metadata.name.as_deref().and_then(before);
+    let cluster = validate_after(&ensemble, before.as_ref())?;
     Ok((ensemble, cluster))
 }

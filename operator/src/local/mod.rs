@@ -64,11 +64,10 @@ pub enum StartError {
 
 /// Runs until a signal says to stop, and then stops every member.
 pub async fn run(options: Options) -> Result<(), StartError> {
-    let mut manifest = Manifest::open(&options.file).map_err(StartError::Usage)?;
+    let mut manifest =
+        Manifest::open(&options.file, options.dir.as_deref()).map_err(StartError::Usage)?;
     let node = node_binary(options.node_binary.as_deref())?;
-    let dir = options
-        .dir
-        .unwrap_or_else(|| PathBuf::from(format!("{}.zke", manifest.name())));
+    let dir = home::folder(options.dir.as_deref(), manifest.name());
     let mut backend = LocalBackend::open(&dir, manifest.name(), options.base_port, node)?;
     manifest.continue_from(backend.previous());
     let mut passes = Passes {

@@ -70,6 +70,9 @@ pub struct RoleSpec {
     pub config: BTreeMap<String, String>,
     /// The volume.
     pub storage: StorageSpec,
+    /// True if the role's own `storage` inherits nothing from `spec.storage`, as in ensembles of release `fd1aefd`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub storage_stands_alone: bool,
     /// CPU and memory.
     pub resources: Option<ResourceRequirements>,
     /// Scheduling and metadata of the pods.

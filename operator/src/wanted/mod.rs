@@ -2,6 +2,7 @@
 
 pub mod cluster;
 pub mod desired;
+pub mod earlier;
 pub mod render;
 pub mod tls;
 pub mod validate;

@@ -3,6 +3,7 @@
 
 mod api;
 mod certificates;
+mod earlier;
 mod homes;
 mod host_names;
 mod late_caches;

@@ -78,6 +78,13 @@ pub(super) fn check_together(
     }
 }
 
+/// The key and value that a setting would have in `zoo.cfg`, if a new manifest may not have it.
+pub(crate) fn refused_line(written: &str, setting: &Setting) -> Option<(String, String)> {
+    let key = written.strip_prefix("zookeeper.").unwrap_or(written);
+    let value = text_of(key, setting);
+    problem_of(key, &value).map(|_| (key.to_owned(), value))
+}
+
 /// A value as written in `zoo.cfg`.
 fn text_of(key: &str, value: &Setting) -> String {
     let is_yes_or_no = keys::find(key).is_some_and(|key| key.allowed == Allowed::YesNo);

@@ -24,6 +24,7 @@ use crate::membership::SERVER_ID_MAX;
 use crate::wanted::cluster::{Cluster, RoleSpec};
 
 pub use config::keys_yaml;
+pub(super) use config::refused_line;
 pub use reach::beyond_the_pod;
 pub(crate) use storage::bytes;
 
@@ -173,6 +174,7 @@ fn role_spec(
         replicas: usize::try_from(own.replicas).unwrap_or_default(),
         config,
         storage,
+        storage_stands_alone: false,
         resources: own.resources.as_ref().or(spec.resources.as_ref()).cloned(),
         pod: pod::merged(&spec.pod, own.pod),
         overrides: common_overrides.iter().cloned().chain(overrides).collect(),

@@ -1,0 +1,124 @@
+//! Ensembles that an earlier release has accepted. Pure.
+//!
+//! A rule that has become stricter refuses only new and changed values, and a field keeps the meaning with which the ensemble
+//! was created. "The first release" is `fd1aefd`.
+
+use std::collections::BTreeMap;
+
+use super::cluster::{Cluster, RoleSpec};
+use super::render::{SESSION_SECRET, SUPER_DIGEST};
+use super::validate::{Problem, refused_line, validate};
+use crate::crd::spec::{LogStorageSpec, RoleStorageSpec, StorageSpec};
+use crate::crd::{Setting, ZooKeeperEnsemble, ZooKeeperEnsembleStatus};
+use crate::membership::Role;
+
+/// Validates a manifest that follows the one `before`, if there was one.
+pub fn validate_after(
+    ensemble: &ZooKeeperEnsemble,
+    before: Option<&Cluster>,
+) -> Result<Cluster, Vec<Problem>> {
+    let mut cluster = validate_except(ensemble, &|role, key, value| {
+        let had = before.and_then(|it| it.role(role).config.get(key));
+        had.is_some_and(|had| had == value)
+    })?;
+    let (spec, is_first) = (&ensemble.spec, first_status(ensemble).is_some());
+    for (role, merged, own) in [
+        (Role::Voter, &mut cluster.voters, &spec.voters.storage),
+        (
+            Role::Observer,
+            &mut cluster.observers,
+            &spec.observers.storage,
+        ),
+    ] {
+        if let Some(own) = own
+            && (is_first || before.is_some_and(|it| it.role(role).storage_stands_alone))
+        {
+            inherit_no_storage(merged, own);
+        }
+    }
+    Ok(cluster)
+}
+
+/// Reads a manifest that is known to have been in force. `None` if not even that is possible.
+pub fn as_accepted(ensemble: &ZooKeeperEnsemble) -> Option<Cluster> {
+    validate_except(ensemble, &|_, _, _| true).ok()
+}
+
+/// The manifest, if the first release has accepted it. That release kept no copy. But it reported on availability only for
+/// manifests that it accepted.
+pub fn accepted_by_first_release(ensemble: &ZooKeeperEnsemble) -> Option<Cluster> {
+    let mut conditions = first_status(ensemble)?.conditions.iter();
+    let available = conditions.find(|it| it.type_ == "Available" && it.status != "Unknown")?;
+    as_accepted(ensemble).filter(|_| available.observed_generation == ensemble.metadata.generation)
+}
+
+/// True if no pod override has changed. They count as a whole: a new sidecar would get the rights of an old service account.
+pub fn has_same_overrides(cluster: &Cluster, before: &Cluster) -> bool {
+    cluster.voters.overrides == before.voters.overrides
+        && cluster.observers.overrides == before.observers.overrides
+}
+
+/// True if an existing `zoo.cfg` is of an ensemble of the first release, which has no session secret.
+pub fn lacks_session_secret(zoo_cfg: &str) -> bool {
+    zoo_cfg.contains(SUPER_DIGEST) && !zoo_cfg.contains(SESSION_SECRET)
+}
+
+/// A new `zoo.cfg` for such an ensemble. With a secret, old and new members would each tell the other's clients that their
+/// sessions have expired. A secret in a file, which comes with TLS on Kubernetes, stays.
+pub fn without_session_secret(zoo_cfg: &str) -> String {
+    let start = format!("{SESSION_SECRET}=");
+    let lines = zoo_cfg.split_inclusive('\n');
+    lines.filter(|line| !line.starts_with(&start)).collect()
+}
+
+/// The status, if the ensemble was started and no later release has accepted a manifest for it.
+fn first_status(ensemble: &ZooKeeperEnsemble) -> Option<&ZooKeeperEnsembleStatus> {
+    let status = ensemble.status.as_ref();
+    status.filter(|it| it.accepted_spec.is_none() && it.initial.is_some())
+}
+
+/// Validates all but the refused keys of `zoo.cfg` that the members of a role already `have`. Those stay as they are.
+fn validate_except(
+    ensemble: &ZooKeeperEnsemble,
+    have: &dyn Fn(Role, &str, &str) -> bool,
+) -> Result<Cluster, Vec<Problem>> {
+    let take = |config: &mut BTreeMap<String, Setting>, roles: &[Role]| {
+        let mut taken = BTreeMap::new();
+        config.retain(|written, setting| match refused_line(written, setting) {
+            Some((key, value)) if roles.iter().any(|role| have(*role, &key, &value)) => {
+                taken.insert(key, value);
+                false
+            }
+            _ => true,
+        });
+        taken
+    };
+    let mut rest = ensemble.clone();
+    let common = take(&mut rest.spec.config, &[Role::Voter, Role::Observer]);
+    let voters = take(&mut rest.spec.voters.config, &[Role::Voter]);
+    let observers = take(&mut rest.spec.observers.config, &[Role::Observer]);
+    let mut cluster = validate(&rest)?;
+    for (role, own) in [
+        (&mut cluster.voters, voters),
+        (&mut cluster.observers, observers),
+    ] {
+        let valid = std::mem::replace(&mut role.config, common.clone());
+        role.config.extend(valid.into_iter().chain(own));
+    }
+    Ok(cluster)
+}
+
+/// In the first release, a role's `storage` replaced `spec.storage`. These are the fields that it had.
+fn inherit_no_storage(role: &mut RoleSpec, own: &RoleStorageSpec) {
+    let (own, usual, storage) = (own.clone(), StorageSpec::default(), &mut role.storage);
+    storage.size = own.size.unwrap_or(usual.size);
+    storage.storage_class = own.storage_class;
+    storage.when_scaled_down = own.when_scaled_down.unwrap_or(usual.when_scaled_down);
+    storage.when_deleted = own.when_deleted.unwrap_or(usual.when_deleted);
+    storage.log = own.log.zip(storage.log.take()).map(|(own, mut log)| {
+        log.size = own.size.unwrap_or(LogStorageSpec::default().size);
+        log.storage_class = own.storage_class;
+        log
+    });
+    role.storage_stands_alone = true;
+}

@@ -1,0 +1,119 @@
+//! Ensembles that the first release has accepted, and whose manifests mean something else or are refused for new ones.
+
+use operator::kubernetes::context::{Context, Memory};
+use operator::wanted::cluster::Cluster;
+use serde_json::{Value, json};
+
+use super::api::{Api, ENSEMBLE};
+use super::{Silent, begin, turn};
+
+const CONFIG: &str = "configmaps/demo-1.zoo.cfg";
+
+/// One voter that has lost its pod, with the status and the ConfigMap of the first release.
+async fn of_first_release(mut spec: Value) -> (Api, Context<Silent>) {
+    let (api, ctx) = begin();
+    in_force(&api, &ctx).await.unwrap();
+    spec["voters"]["replicas"] = json!(1);
+    api.edit(ENSEMBLE, |it| {
+        it["spec"] = spec;
+        let available = json!({
+            "type": "Available", "status": "True", "reason": "Quorum", "message": "",
+            "observedGeneration": 1, "lastTransitionTime": "1970-01-01T00:00:00Z",
+        });
+        it["status"] = json!({"initial": {"voters": [1]}, "conditions": [available]});
+    });
+    let mut config = api.object(CONFIG);
+    config["metadata"]["name"] = json!("demo-1");
+    config["data"]["zoo.cfg"] = json!("DigestAuthenticationProvider.superDigest=super:x\n");
+    api.put("configmaps/demo-1", config);
+    for gone in [CONFIG, "secrets/demo-servers", "pods/demo-1"] {
+        api.lose(gone);
+    }
+    api.take_requests();
+    (api, ctx)
+}
+
+/// Runs some passes, each in a new process. Returns the manifest unless the status calls it invalid.
+async fn in_force(api: &Api, ctx: &Context<Silent>) -> Option<Cluster> {
+    let mut cluster = None;
+    for _ in 0..3 {
+        let outcome = turn(api, ctx, &mut Memory::default()).await;
+        cluster = outcome.ok().and_then(|it| it.cluster);
+    }
+    let conditions = api.status().conditions;
+    cluster.filter(|_| conditions.iter().all(|it| it.reason != "InvalidSpec"))
+}
+
+/// Specs that a new ensemble may not have, each with the place of its value.
+fn refused() -> [(Value, &'static str); 3] {
+    [
+        (
+            json!({"config": {"quorum.auth.enableSasl": "false"}}),
+            "/spec/config/quorum.auth.enableSasl",
+        ),
+        (
+            json!({"voters": {"config": {"zookeeper.ssl.crl": false}}}),
+            "/spec/voters/config/zookeeper.ssl.crl",
+        ),
+        (
+            json!({"pod": {"overrides": {"spec": {"serviceAccountName": "default"}}}}),
+            "/spec/pod/overrides/spec/serviceAccountName",
+        ),
+    ]
+}
+
+#[tokio::test]
+async fn what_was_accepted_is_repaired_and_can_be_edited_but_a_changed_value_is_refused() {
+    for (spec, place) in refused() {
+        let (api, ctx) = of_first_release(spec).await;
+        assert!(in_force(&api, &ctx).await.is_some(), "{place}");
+        assert!(api.take_requests().contains(&"POST pods".into()), "{place}");
+        api.edit(ENSEMBLE, |it| it["spec"]["config"]["snapCount"] = json!(77));
+        assert_eq!(
+            in_force(&api, &ctx).await.unwrap().voters.config["snapCount"],
+            "77"
+        );
+        api.edit(ENSEMBLE, |it| {
+            *it.pointer_mut(place).unwrap() = json!("true")
+        });
+        assert_eq!(in_force(&api, &ctx).await, None, "{place}");
+    }
+}
+
+#[tokio::test]
+async fn an_edit_that_the_first_release_has_not_seen_gets_no_exception() {
+    for (spec, place) in refused() {
+        let (api, ctx) = of_first_release(spec).await;
+        api.edit(ENSEMBLE, |it| it["metadata"]["generation"] = json!(2));
+        assert_eq!(in_force(&api, &ctx).await, None, "{place}");
+        assert!(
+            !api.take_requests().contains(&"POST pods".into()),
+            "{place}"
+        );
+    }
+}
+
+#[tokio::test]
+async fn a_role_keeps_the_volumes_that_it_has() {
+    let common = json!({"size": "1Gi", "storageClass": "slow", "log": {"size": "1Gi"}});
+    let spec = json!({"voters": {"storage": {"size": "2Gi"}}, "storage": common});
+    let (api, ctx) = of_first_release(spec).await;
+    let cluster = in_force(&api, &ctx).await.unwrap();
+    let own = cluster.voters.storage;
+    assert_eq!(
+        (own.size.0.as_str(), own.storage_class, own.log),
+        ("2Gi", None, None)
+    );
+    assert!(cluster.observers.storage.log.is_some());
+}
+
+#[tokio::test]
+async fn the_passwords_of_its_sessions_stay_valid() {
+    let (api, ctx) = of_first_release(json!({})).await;
+    in_force(&api, &ctx).await.unwrap();
+    let file = api.object(CONFIG)["data"]["zoo.cfg"].to_string();
+    assert!(
+        file.contains("dataDir") && !file.contains("sessionSecret"),
+        "{file}"
+    );
+}

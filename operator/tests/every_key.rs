@@ -93,3 +93,28 @@ fn what_the_operator_takes_lets_a_server_start() {
     }
     assert!(taken > 300 && refused > 300, "{taken} {refused}");
 }
+
+#[test]
+fn a_typo_in_a_family_of_keys_is_refused_with_the_suggestion() {
+    let problems = |key: &str| {
+        let head = "apiVersion: zookeeper.ensemble.dev/v1alpha1\nkind: ZooKeeperEnsemble\nmetadata: {name: a}";
+        validate(&parse(&format!("{head}\nspec: {{config: {{{key}: 'true'}}}}")).unwrap()).err()
+    };
+    for (typo, meant) in [
+        ("audit.enabled", "audit.enable"),
+        ("admin.enableserver", "admin.enableServer"),
+    ] {
+        let words = &problems(typo).unwrap()[0].message;
+        assert!(
+            words.ends_with(&format!("did you mean {meant:?}?")),
+            "{words}"
+        );
+    }
+    for real in [
+        "superUser.1",
+        "admin.idleTimeout",
+        "request_stale_latency_check",
+    ] {
+        assert_eq!(problems(real), None);
+    }
+}

@@ -232,6 +232,9 @@ missing:
   metricsProvider.ssl.: TLS for the metrics
   quorum.auth.: SASL
   sessionRequireClientSASLAuth: SASL
+open:
+- authProvider.
+- superUser.
 owned:
   DigestAuthenticationProvider.digestAlg: it reconfigures the ensemble as the superuser
   DigestAuthenticationProvider.enabled: it reconfigures the ensemble as the superuser

@@ -1,3 +1,8 @@
+{{- /* CEL: true if `name` and the given lower-case text differ in one place only, which is `width` characters wide. */ -}}
+{{- define "operator.isNear" -}}
+name.size() - {{ . }}.size() in [-1, 0, 1] && {{ until 48 | toJson }}.exists(at, at + width <= {{ . }}.size() &&
+name.lowerAscii().startsWith({{ . }}.substring(0, at)) && name.lowerAscii().endsWith({{ . }}.substring(at + width)))
+{{- end -}}
 {{- if and .Values.admissionPolicy.enabled (semverCompare ">=1.30-0" .Capabilities.KubeVersion.Version) }}
 {{- $keys := .Files.Get "files/keys.yaml" | fromYaml }}
 apiVersion: admissionregistration.k8s.io/v1
@@ -34,7 +39,7 @@ spec:
         oldObject.{{ $config }}[key] != object.{{ $config }}[key]).map(key,
         'spec{{ $part }}.config.' + key)
         {{- end }}
-    # Paths of the invalid keys, for example spec.config.tickTime.
+    # Paths of the invalid keys, for example spec.config.tickTme. A family admits unknown keys, unless they look like typos.
     - name: wrong
       expression: >-
         variables.given.filter(path, [path.substring(path.indexOf('.config.') + 8)]
@@ -42,7 +47,10 @@ spec:
         !key.matches('^[A-Za-z0-9._-]*$') ||
         variables.owned.exists(own, key == own || own.endsWith('.') && key.startsWith(own)) ||
         variables.missing.exists(family, key.startsWith(family)) ||
-        !(key in variables.known) && !variables.families.exists(family, key.startsWith(family))))
+        !(key in variables.known) && !{{ toJson $keys.open }}.exists(family, key.startsWith(family)) &&
+        variables.families.all(family, !key.startsWith(family) ||
+        variables.known.exists(name, name.startsWith(family) && [2].exists(width,
+        {{- include "operator.isNear" "key.lowerAscii()" | nindent 8 }})))))
     - name: key
       expression: >-
         [variables.wrong[0].substring(variables.wrong[0].indexOf('.config.') + 8)]
@@ -59,10 +67,7 @@ spec:
     - name: near
       expression: >-
         [0, 1, 2].map(width, variables.known.filter(name,
-        name.size() - variables.typed.size() in [-1, 0, 1] &&
-        {{ until 48 | toJson }}.exists(at, at + width <= variables.typed.size() &&
-        name.lowerAscii().startsWith(variables.typed.substring(0, at)) &&
-        name.lowerAscii().endsWith(variables.typed.substring(at + width)))))
+        {{- include "operator.isNear" "variables.typed" | nindent 8 }}))
         .filter(names, names.size() > 0)
     - name: overrides
       expression: >-

@@ -18,7 +18,11 @@ const PUBLISHED: Duration = Duration::from_secs(60);
 const PAUSED: &str = "  updatePolicy: {pause: true}\n  storage: {size: 2Gi, storageClass: directory, log: {size: 2Gi}}\n";
 
 /// New manifests that must be refused: the relevant part of `spec`, and a part of the error message.
-const REFUSED: [(&str, &str); 18] = [
+const REFUSED: [(&str, &str); 19] = [
+    (
+        "config: {audit.enabled: 'true'}",
+        "spec.config.audit.enabled: zoo.cfg has no such key; did you mean \"audit.enable\"?",
+    ),
     ("voters: {replicas: 4}", "voters.replicas must be odd"),
     (
         "voters: {replicas: 2}",

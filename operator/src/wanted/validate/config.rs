@@ -123,8 +123,10 @@ fn problem_of(key: &str, value: &str) -> Option<String> {
         (Some(known), _) if known.is_refused(value) => lacks(),
         (Some(known), _) => known.complaint(value),
         (None, Some(Support::Refused)) if !keys::is_off(value) => lacks(),
-        (None, Some(_)) => None,
-        (None, None) => Some(match keys::nearest(key) {
+        // Users choose the names in these families, such as `superUser.1`.
+        (None, Some(Support::Used)) => None,
+        (None, Some(_)) if keys::nearest(key).is_none() => None,
+        (None, _) => Some(match keys::nearest(key) {
             Some(near) => format!("zoo.cfg has no such key; did you mean {near:?}?"),
             None => "zoo.cfg has no such key".into(),
         }),
@@ -136,9 +138,13 @@ pub fn keys_yaml() -> String {
     let mut known: Vec<&str> = keys::KEYS.iter().map(|key| key.name).collect();
     known.sort_unstable();
     let families: Vec<&str> = keys::FAMILIES.iter().map(|(family, _)| *family).collect();
+    let used = keys::FAMILIES
+        .iter()
+        .filter(|(_, support)| *support == Support::Used);
+    let open: Vec<&str> = used.map(|(family, _)| *family).collect();
     let owned: BTreeMap<&str, &str> = OWNED.into();
     let missing: BTreeMap<&str, &str> = MISSING.into();
-    let keys = serde_json::json!({ "known": known, "families": families, "owned": owned, "missing": missing });
+    let keys = serde_json::json!({ "known": known, "families": families, "open": open, "owned": owned, "missing": missing });
     serde_yaml::to_string(&keys).expect("keys are plain data")
 }
 

@@ -3,7 +3,7 @@
 name.size() - {{ . }}.size() in [-1, 0, 1] && {{ until 48 | toJson }}.exists(at, at + width <= {{ . }}.size() &&
 name.lowerAscii().startsWith({{ . }}.substring(0, at)) && name.lowerAscii().endsWith({{ . }}.substring(at + width)))
 {{- end -}}
-{{- if and .Values.admissionPolicy.enabled (semverCompare ">=1.30-0" .Capabilities.KubeVersion.Version) }}
+{{- if and (dig "enabled" true (.Values.admissionPolicy | default dict)) (semverCompare ">=1.30-0" .Capabilities.KubeVersion.Version) }}
 {{- $keys := .Files.Get "files/keys.yaml" | fromYaml }}
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy

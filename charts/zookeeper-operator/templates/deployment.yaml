@@ -50,7 +50,7 @@ spec:
             - {{ printf "--http-address=%s:8080" .Values.listenAddress | quote }}
             - {{ printf "--lease-name=%s" $name | quote }}
             - {{ printf "--concurrency=%d" (int .Values.concurrency) | quote }}
-            - {{ printf "--updates-at-once=%d" (int .Values.updatesAtOnce) | quote }}
+            - {{ printf "--updates-at-once=%d" (int (.Values.updatesAtOnce | default 1)) | quote }}
             {{- if include "operator.clusterSetsUsers" . }}
             - --cluster-sets-users
             {{- end }}

@@ -53,7 +53,9 @@ spec:
     matchExpressions:
       - {key: zookeeper.ensemble.dev/own-monitor, operator: DoesNotExist}
   podTargetLabels:
+    - zookeeper.ensemble.dev/ensemble
     - zookeeper.ensemble.dev/role
+    - zookeeper.ensemble.dev/id
   podMetricsEndpoints:
     {{- /* With "namespace", which every target has, these labels join the members' series with the operator's. */}}
     {{- $ensemble := dict "action" "replace" "sourceLabels" (list "__meta_kubernetes_pod_label_zookeeper_ensemble_dev_ensemble") "targetLabel" "ensemble" }}

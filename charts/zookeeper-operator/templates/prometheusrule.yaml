@@ -2,7 +2,8 @@
 {{- with $values := .Values.monitoring.prometheusRule }}
 {{- if .enabled }}
 {{- $threshold := "([<>]=?) [0-9.]+$" }}
-{{- $unknown := deepCopy .alerts }}
+{{- $alerts := include "operator.alertSettings" . | fromYaml }}
+{{- $unknown := deepCopy $alerts }}
 {{- $groups := list }}
 {{- range $path, $_ := $.Files.Glob "files/rules/*.yaml" }}
   {{- range $group := ($.Files.Get $path | fromYaml).groups }}
@@ -10,11 +11,15 @@
     {{- range $rule := $group.rules }}
       {{- $own := dict }}
       {{- if $rule.alert }}
-        {{- $own = get $values.alerts $rule.alert | default dict }}
+        {{- $own = get $alerts $rule.alert | default dict }}
         {{- $_ := unset $unknown $rule.alert }}
         {{- $_ := mergeOverwrite $rule.labels $values.alertLabels (pick $own "severity") }}
         {{- $_ := mergeOverwrite $rule (pick $own "for") }}
-        {{- $_ := set $rule.annotations "runbook_url" (printf "%s/%s.md" (trimSuffix "/" $values.runbookUrl) $rule.alert) }}
+        {{- $_ := set $rule.annotations "runbook_url" (include "operator.runbook" (list $values $rule.alert)) }}
+        {{- with $own.window }}
+          {{- $_ := set $rule "expr" (include "operator.withWindow" (list $rule.expr .)) }}
+          {{- $_ := set $rule.annotations "description" (include "operator.withWindow" (list $rule.annotations.description .)) }}
+        {{- end }}
         {{- if hasKey $own "threshold" }}
           {{- if not (regexMatch $threshold $rule.expr) }}
             {{- fail (printf "monitoring.prometheusRule.alerts: %s has no threshold" $rule.alert) }}

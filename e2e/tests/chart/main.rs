@@ -3,6 +3,7 @@
 
 mod alerts;
 mod dashboards;
+mod earlier;
 mod matrix;
 mod mutants;
 mod render;

@@ -112,6 +112,8 @@ networkPolicy:
   from: []
 
 monitoring:
+  ## Labels for both PodMonitors and the PrometheusRule, by which Prometheus selects them. kube-prometheus-stack needs `release: NAME`, with the name of its own release.
+  labels: {}
   podMonitor:
     ## Create a PodMonitor for the operator's metrics. `auto` does so if the cluster knows PodMonitors.
     enabled: auto
@@ -135,8 +137,8 @@ monitoring:
     ## Relabelings of their metrics.
     metricRelabelings: []
   prometheusRule:
-    ## Create a PrometheusRule with the alerts and the recording rules.
-    enabled: false
+    ## Create a PrometheusRule with the alerts and the recording rules. `auto` does so if `monitoring.labels` is set and the cluster knows PrometheusRules.
+    enabled: auto
     ## Labels for the PrometheusRule, by which Prometheus selects it.
     labels: {}
     ## Additional labels for every alert.

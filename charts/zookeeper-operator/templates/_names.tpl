@@ -109,3 +109,16 @@ annotations:
 {{- first .Values.watchNamespaces -}}
 {{- end -}}
 {{- end -}}
+
+{{/* Like operator.metadata, for an object that Prometheus selects. */}}
+{{- define "operator.monitoringMetadata" -}}
+{{- $labels := merge (dict) (.labels | default dict) (.root.Values.monitoring.labels | default dict) -}}
+{{- include "operator.metadata" (set . "labels" $labels) -}}
+{{- end -}}
+
+{{/* True if the PrometheusRule is created. */}}
+{{- define "operator.hasRules" -}}
+{{- $enabled := .Values.monitoring.prometheusRule.enabled -}}
+{{- $selected := and .Values.monitoring.labels (.Capabilities.APIVersions.Has "monitoring.coreos.com/v1/PrometheusRule") -}}
+{{- if and $enabled (or $selected (ne (toString $enabled) "auto")) -}}true{{- end -}}
+{{- end -}}

@@ -22,7 +22,7 @@
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
-  {{- include "operator.metadata" (dict "root" $ "labels" .labels) | nindent 2 }}
+  {{- include "operator.monitoringMetadata" (dict "root" $ "labels" .labels) | nindent 2 }}
 spec:
   selector:
     matchLabels:
@@ -37,7 +37,7 @@ spec:
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
-  {{- include "operator.metadata" (dict "root" $ "name" (printf "%s-ensembles" (include "operator.fullname" $)) "labels" .labels) | nindent 2 }}
+  {{- include "operator.monitoringMetadata" (dict "root" $ "name" (printf "%s-ensembles" (include "operator.fullname" $)) "labels" .labels) | nindent 2 }}
 spec:
   namespaceSelector:
     {{- if $.Values.watchNamespaces }}

@@ -1,6 +1,6 @@
 {{- /* The rules are the plain files in files/rules. This template only applies the user's settings to them. */ -}}
 {{- with $values := .Values.monitoring.prometheusRule }}
-{{- if .enabled }}
+{{- if include "operator.hasRules" $ }}
 {{- $threshold := "([<>]=?) [0-9.]+$" }}
 {{- $alerts := include "operator.alertSettings" . | fromYaml }}
 {{- $unknown := deepCopy $alerts }}
@@ -42,7 +42,7 @@
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
-  {{- include "operator.metadata" (dict "root" $ "labels" .labels) | nindent 2 }}
+  {{- include "operator.monitoringMetadata" (dict "root" $ "labels" .labels) | nindent 2 }}
 spec:
   groups:
     {{- toYaml $groups | nindent 4 }}

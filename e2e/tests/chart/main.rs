@@ -8,3 +8,4 @@ mod matrix;
 mod mutants;
 mod render;
 mod rights;
+mod selection;

@@ -110,6 +110,8 @@ networkPolicy:
   enabled: true
   ## Peers that may connect to the HTTP port, as in the `from` of a NetworkPolicy. If empty, everyone.
   from: []
+  ## Further rules, as in the `ingress` of a NetworkPolicy. A service mesh needs its port: `- ports: [{port: 15008}]` for Istio's ambient mode, 4143 for Linkerd. If you set `from`, also admit the address of the mesh's health probes.
+  extraIngress: []
 
 monitoring:
   ## Labels for both PodMonitors and the PrometheusRule, by which Prometheus selects them. kube-prometheus-stack needs `release: NAME`, with the name of its own release.

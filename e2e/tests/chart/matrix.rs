@@ -402,3 +402,14 @@ fn helm_test_looks_where_the_operator_looks() -> Result<()> {
     }
     Ok(())
 }
+
+#[test]
+fn the_port_of_a_service_mesh_is_opened_only_on_request() -> Result<()> {
+    let second_rule = |values: &str| -> Result<Value> {
+        Ok(the(&render(values)?, "NetworkPolicy")?["spec"]["ingress"][1].clone())
+    };
+    ensure!(second_rule("")?.is_null());
+    let rule = second_rule("networkPolicy: {extraIngress: [{ports: [{port: 15008}]}]}")?;
+    ensure!(rule["ports"][0]["port"] == 15008, "{rule}");
+    Ok(())
+}

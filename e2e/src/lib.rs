@@ -21,6 +21,7 @@ pub mod pki;
 pub mod prometheus;
 pub mod python;
 pub mod relay;
+pub mod releases;
 pub mod report;
 pub mod roaming;
 pub mod secure;

@@ -153,18 +153,33 @@ impl Operator {
     }
 
     fn spawn(manifest: &str, kind: Kind, options: &[String]) -> Result<Self> {
-        let node = if kind == Kind::Ours {
-            Some(tools::node()?.to_path_buf())
-        } else {
-            None
+        let mut operator = Self::prepare(manifest)?;
+        let node = match kind {
+            Kind::Ours => tools::node()?.to_path_buf(),
+            Kind::Apache => apache_launcher(&operator.home)?,
         };
-        let program = tools::operator()?;
+        operator.run(tools::operator()?, &node, options)?;
+        Ok(operator)
+    }
+
+    /// Writes the manifest into a new folder, without starting anything.
+    pub fn prepare(manifest: &str) -> Result<Self> {
         let dir = tempfile::Builder::new()
             .prefix("operator-")
             .tempdir_in(tools::work_dir()?)?;
         let home = dir.path().to_path_buf();
-        let node = node.map_or_else(|| apache_launcher(&home), Ok)?;
         fs::write(home.join("ensemble.yaml"), manifest)?;
+        Ok(Self {
+            child: None,
+            dir: Some(dir),
+            home,
+            name: NAME,
+        })
+    }
+
+    /// Starts these builds of the operator and the server on the folder.
+    pub fn run(&mut self, program: &Path, node: &Path, options: &[String]) -> Result<()> {
+        let home = &self.home;
         let log = File::create(home.join("log.txt"))?;
         let mut command = Command::new(program);
         command
@@ -180,12 +195,8 @@ impl Operator {
         let child = command
             .spawn()
             .with_context(|| format!("cannot start {command:?}"))?;
-        Ok(Self {
-            child: Some(child),
-            dir: Some(dir),
-            home,
-            name: NAME,
-        })
+        self.child = Some(child);
+        Ok(())
     }
 
     /// Replaces the manifest atomically, as an editor does.

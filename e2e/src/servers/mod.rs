@@ -51,7 +51,8 @@ pub struct Server {
     pub place: Place,
     dir: PathBuf,
     java: Vec<String>,
-    binary: Option<PathBuf>,
+    /// The build of our server for its next start, if not the usual one.
+    pub binary: Option<PathBuf>,
     child: Option<Child>,
 }
 

@@ -32,6 +32,7 @@ mod smoke;
 mod spec;
 mod tls;
 mod trouble;
+mod upgrade;
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;

@@ -12,6 +12,7 @@ mod page;
 mod secure;
 mod slow_readers;
 mod stories;
+mod upgrade;
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 

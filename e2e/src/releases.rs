@@ -1,0 +1,42 @@
+//! The earlier releases, for the tests of upgrades. `e2e/earlier-release` builds them.
+
+use std::path::PathBuf;
+use std::process::{Command, Stdio};
+
+use anyhow::{Result, ensure};
+
+use crate::report::say;
+
+/// The first release.
+pub const FIRST: &str = "fd1aefd";
+
+/// The commits of the releases to upgrade from. Building them takes minutes, so there are none at quick depth.
+#[must_use]
+pub fn earlier() -> &'static [&'static str] {
+    if !depth::is_long() {
+        say("SKIPPED: set ZK_TEST_DEPTH=long to upgrade from earlier releases");
+        return &[];
+    }
+    &[FIRST, "f096d7d7"]
+}
+
+/// The folder with `zookeeper-node` and `zookeeper-operator` of a release.
+pub fn programs(commit: &str) -> Result<PathBuf> {
+    Ok(provide(&[commit])?.join("bin"))
+}
+
+/// Loads the images of a release into the project's own cluster, with the commit as their tag. Returns its chart.
+pub fn chart_with_images(commit: &str) -> Result<PathBuf> {
+    Ok(provide(&[commit, "--images"])?.join("charts/zookeeper-operator"))
+}
+
+fn provide(arguments: &[&str]) -> Result<PathBuf> {
+    let mut script = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/earlier-release"));
+    let output = script.args(arguments).stderr(Stdio::inherit()).output()?;
+    ensure!(
+        output.status.success(),
+        "{script:?} failed ({})",
+        output.status
+    );
+    Ok(String::from_utf8(output.stdout)?.trim().into())
+}

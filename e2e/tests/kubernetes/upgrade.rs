@@ -1,0 +1,153 @@
+//! `helm upgrade` from each earlier release with its values, while clients write. A first attempt is rolled back halfway.
+
+use std::time::Duration;
+
+use anyhow::{Result, ensure};
+use e2e::kube::cluster::Image;
+use e2e::kube::ensemble::{Ensemble, KIND, Wanted};
+use e2e::kube::load::{Load, Plan};
+use e2e::kube::namespace::condition;
+use e2e::kube::operator::{NAME, NAMESPACE, Operator};
+use e2e::releases;
+use e2e::report::{millis, say};
+use serde_json::json;
+
+use crate::{AT_REST, Stage};
+
+/// A chart value and a part of a spec that only the first release would take as they are meant.
+const OF_FIRST: [&str; 2] = [
+    "monitoring.prometheusRule.withoutLeader.seconds=30",
+    "  config: {quorum.auth.enableSasl: 'false'}\n  pod: {overrides: {spec: {serviceAccountName: default}}}\n",
+];
+/// The same for later releases.
+const OF_LATER: [&str; 2] = ["updatesAtOnce=2", "  config: {audit.enabled: 'true'}\n"];
+
+#[test]
+fn helm_upgrades_a_running_ensemble_and_can_take_that_back() -> Result<()> {
+    for release in releases::earlier() {
+        let Some(stage) = Stage::set(
+            &format!("helm upgrade from {release}"),
+            &format!("from-{release}"),
+        )?
+        else {
+            return Ok(());
+        };
+        if !stage.operator.cluster.is_own() || stage.operator.is_given() {
+            say("SKIPPED: this test replaces the operator on the cluster of e2e/cluster");
+            return stage.passed();
+        }
+        let upgraded = upgrade(&stage, release);
+        // The other tests need the usual operator, whatever has happened.
+        upgraded.and(stage.operator.install())?;
+        stage.passed()?;
+    }
+    Ok(())
+}
+
+fn upgrade(stage: &Stage, release: &str) -> Result<()> {
+    let operator = stage.operator;
+    let (old, new) = (
+        format!("localhost/zookeeper-node:{release}"),
+        operator.cluster.image(Image::Node)?,
+    );
+    let ensemble = install(stage, release, &old)?;
+    let claims = || {
+        stage
+            .namespace()
+            .kubectl(&["get", "pvc", "-o=jsonpath={.items[*].metadata.uid}"])
+    };
+    let (claims_before, before) = (claims()?, ensemble.see()?.leader_changes());
+    let plan = Plan::steady(&ensemble.headless_service());
+    let load = Load::start(stage.namespace(), "load", &plan)?;
+    let began = load.now_ms()?;
+
+    let chart = concat!(env!("CARGO_MANIFEST_DIR"), "/../charts/zookeeper-operator");
+    let images = operator.settings()?;
+    let mut upgrade = vec!["upgrade", NAME, chart, "--reuse-values"];
+    upgrade.extend(images.iter().map(String::as_str));
+    helm(operator, &upgrade)?;
+    wait_for_members(&ensemble, &new, 2)?;
+    // Otherwise the rollout would end before the old operator is back.
+    ensemble.patch(&json!({"updatePolicy": {"pause": true}}))?;
+    helm(operator, &["rollback", NAME, "--wait"])?;
+    ensemble.patch(&json!({"updatePolicy": {"pause": false}}))?;
+    wait_for_members(&ensemble, &old, 4)?;
+    ensemble.wait_at_rest(AT_REST)?;
+    say("half of the rollout is taken back");
+
+    helm(operator, &upgrade)?;
+    wait_for_members(&ensemble, &new, 4)?;
+    let after = ensemble.wait_at_rest(AT_REST)?.leader_changes();
+    load.wait_progress(20, Duration::from_secs(60))?;
+    say(format!(
+        "the longest pause took {}",
+        millis(load.gap(began, load.now_ms()?)?)
+    ));
+    ensure!(
+        load.finish(&ensemble.addresses()?)?.expired == 0,
+        "a session has expired"
+    );
+    ensure!(
+        after == (before.0 + 1, before.1),
+        "planned and other leader changes: {before:?}, then {after:?}"
+    );
+    ensure!(claims()? == claims_before, "the ensemble has other volumes");
+
+    let typo = ensemble.patch(&json!({"config": {"audit.enabled": "false"}}));
+    ensure!(format!("{typo:?}").contains("did you mean"), "{typo:?}");
+    ensemble.scale(2)?;
+    wait_for_members(&ensemble, &new, 5)
+}
+
+/// Puts an earlier release in place of the usual operator, and starts three voters and an observer with it.
+fn install<'a>(stage: &'a Stage, release: &str, image: &str) -> Result<Ensemble<'a>> {
+    let [value, spec] = if release == releases::FIRST {
+        OF_FIRST
+    } else {
+        OF_LATER
+    };
+    let chart = releases::chart_with_images(release)?;
+    helm(stage.operator, &["uninstall", NAME, "--wait"])?;
+    stage.operator.kubectl(&["delete", "crd", KIND])?;
+    let values = format!(
+        "--set=image.repository=localhost/{NAME},image.tag={release},nodeImage={image},{value}"
+    );
+    helm(
+        stage.operator,
+        &["install", NAME, &chart.to_string_lossy(), &values, "--wait"],
+    )?;
+    let more = format!("{spec}  storage: {{size: 1Gi, log: {{size: 1Gi}}}}\n");
+    let manifest = Wanted {
+        more,
+        ..Wanted::new(3, 1)
+    }
+    .manifest("demo");
+    let namespace = stage.namespace();
+    namespace.apply(&manifest.replace("voters:\n", "voters:\n    storage: {size: 2Gi}\n"))?;
+    let ensemble = Ensemble {
+        namespace,
+        name: "demo".into(),
+    };
+    ensemble.wait_at_rest(AT_REST)?;
+    Ok(ensemble)
+}
+
+fn helm(operator: Operator, arguments: &[&str]) -> Result<String> {
+    operator
+        .cluster
+        .helm(&[&["--namespace", NAMESPACE], arguments].concat())
+}
+
+/// Waits until this many members with an image are ready.
+fn wait_for_members(ensemble: &Ensemble<'_>, image: &str, count: usize) -> Result<()> {
+    let namespace = ensemble.namespace;
+    namespace
+        .cluster
+        .wait(&format!("{count} members with {image}"), AT_REST, || {
+            let mut pods = namespace.list("pods", "zookeeper.ensemble.dev/ensemble=demo")?;
+            pods.retain(|pod| {
+                pod["spec"]["containers"][0]["image"] == image && condition(pod, "Ready")
+            });
+            Ok((pods.len() >= count).then_some(()))
+        })
+}

@@ -170,7 +170,8 @@ const METRICS: &[Metric] = &[
     Metric {
         name: "steps_total",
         help: "Steps that this process has taken",
-        labels: &["kind", "outcome"],
+        // Release `fd1aefd` called the kind `step`.
+        labels: &["kind", "step", "outcome"],
         series: steps,
     },
 ];
@@ -210,8 +211,8 @@ fn steps(entry: &Entry, _: Now) -> Vec<Series> {
     let mut all = Vec::new();
     for kind in Step::KINDS {
         let count = |worked: bool| entry.step_counts.get(&(kind, worked)).copied();
-        all.push(series(&[kind, "done"], count(true).unwrap_or(0)));
-        all.extend(count(false).map(|count| series(&[kind, "failed"], count)));
+        all.push(series(&[kind, kind, "done"], count(true).unwrap_or(0)));
+        all.extend(count(false).map(|count| series(&[kind, kind, "failed"], count)));
     }
     all
 }

@@ -41,8 +41,14 @@ fn the_rules_of_the_roles_are_what_the_code_calls() {
 #[test]
 fn the_charts_version_is_the_operators() {
     let chart = yaml("Chart.yaml");
-    assert_eq!(chart["appVersion"], env!("CARGO_PKG_VERSION"));
-    assert_eq!(chart["version"], env!("CARGO_PKG_VERSION"));
+    let mut text = read("Chart.yaml");
+    for key in ["version", "appVersion"] {
+        let line = |version: &str| format!("\n{key}: {version}\n");
+        let written = line(chart[key].as_str().unwrap());
+        assert!(text.contains(&written), "write {key} without quotes");
+        text = text.replace(&written, &line(env!("CARGO_PKG_VERSION")));
+    }
+    expect_file![file("Chart.yaml")].assert_eq(&text);
 }
 
 /// A value: its path, its default, and its comment.

@@ -266,7 +266,7 @@ fn the_call_of_the_operator_says_what_the_values_say() -> Result<()> {
     let plain = container("")?;
     let arguments = serde_json::json!([
         "run",
-        "--node-image=zookeeper-node:0.1.0",
+        concat!("--node-image=zookeeper-node:", env!("CARGO_PKG_VERSION")),
         "--http-address=0.0.0.0:8080",
         "--lease-name=zookeeper-operator",
         "--concurrency=16",
@@ -286,11 +286,14 @@ fn the_call_of_the_operator_says_what_the_values_say() -> Result<()> {
         "{said:?}"
     );
     ensure!(
-        said.contains(&"--node-image=r.test/zookeeper-node:0.1.0"),
+        said.contains(&concat!(
+            "--node-image=r.test/zookeeper-node:",
+            env!("CARGO_PKG_VERSION")
+        )),
         "{said:?}"
     );
     ensure!(
-        some["image"] == "r.test/zookeeper-operator:0.1.0",
+        some["image"] == concat!("r.test/zookeeper-operator:", env!("CARGO_PKG_VERSION")),
         "{}",
         some["image"]
     );

@@ -11,6 +11,7 @@ mod first_life;
 mod full_disk;
 mod home;
 mod log_writer;
+mod offered;
 mod probe;
 mod simulated_disk;
 mod storage;

@@ -19,7 +19,7 @@ fn read(name: &str) -> String {
     fs::read_to_string(file(name)).unwrap()
 }
 
-fn yaml(name: &str) -> Value {
+pub(crate) fn yaml(name: &str) -> Value {
     serde_yaml::from_str(&read(name)).unwrap()
 }
 

@@ -16,6 +16,7 @@ mod local;
 mod manifests;
 mod model;
 mod objects;
+mod offered;
 mod plan;
 mod promotions;
 mod seen;

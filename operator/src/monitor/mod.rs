@@ -16,6 +16,8 @@ use crate::status::Now;
 use self::board::Board;
 use self::metrics::Metrics;
 
+pub use series::ensemble_metrics;
+
 /// Everything that this process shows. Clones share it.
 #[derive(Clone, Debug, Default)]
 pub struct Monitor {

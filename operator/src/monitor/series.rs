@@ -39,6 +39,11 @@ pub(super) fn gather(board: &Board, now: Now) -> Vec<MetricFamily> {
     registry.gather()
 }
 
+/// The short name and the own labels of each metric that an ensemble can have.
+pub fn ensemble_metrics() -> impl Iterator<Item = (&'static str, &'static [&'static str])> {
+    METRICS.iter().map(|metric| (metric.name, metric.labels))
+}
+
 /// A metric that every ensemble has. It is a counter if its name ends with `_total`.
 struct Metric {
     name: &'static str,

@@ -110,8 +110,12 @@ networkPolicy:
   enabled: true
   ## Peers that may connect to the HTTP port, as in the `from` of a NetworkPolicy. If empty, everyone.
   from: []
+  ## Further rules, as in the `ingress` of a NetworkPolicy. A service mesh needs its port: `- ports: [{port: 15008}]` for Istio's ambient mode, 4143 for Linkerd. If you set `from`, also admit the address of the mesh's health probes.
+  extraIngress: []
 
 monitoring:
+  ## Labels for both PodMonitors and the PrometheusRule, by which Prometheus selects them. kube-prometheus-stack needs `release: NAME`, with the name of its own release.
+  labels: {}
   podMonitor:
     ## Create a PodMonitor for the operator's metrics. `auto` does so if the cluster knows PodMonitors.
     enabled: auto
@@ -135,16 +139,22 @@ monitoring:
     ## Relabelings of their metrics.
     metricRelabelings: []
   prometheusRule:
-    ## Create a PrometheusRule with the alerts and the recording rules.
-    enabled: false
+    ## Create a PrometheusRule with the alerts and the recording rules. `auto` does so if `monitoring.labels` is set and the cluster knows PrometheusRules.
+    enabled: auto
     ## Labels for the PrometheusRule, by which Prometheus selects it.
     labels: {}
     ## Additional labels for every alert.
     alertLabels: {}
-    ## URL of the folder `docs/runbooks`, in your copy of this repository. Each alert links to `NAME.md` there.
+    ## URL of the folder `docs/runbooks`, in your copy of this repository. Each alert links to `NAME.md` there. A URL that ends with `.md`, `.html` or `#` is one page, with a heading for each alert.
     runbookUrl: docs/runbooks
     ## Settings for single alerts, by name: `enabled`, `severity`, `for` and `threshold`. Example: `ZooKeeperSlowFlush: {threshold: 0.1, for: 5m}`.
     alerts: {}
+    ## Older settings of `ZooKeeperEnsembleWithoutLeader`: `enabled`, `severity`, and the delay in `seconds`. `alerts` overrides them.
+    withoutLeader: {}
+    ## The same for `ZooKeeperUnplannedLeaderChange`: `enabled`, `severity`, and for how many `minutes` it is shown.
+    unplannedLeaderChange: {}
+    ## The same for `ZooKeeperOperatorNotActing`: `enabled`, `severity`, and the delay in `minutes`.
+    operatorNotActing: {}
   dashboards:
     ## Create ConfigMaps with the Grafana dashboards. They need the recording rules of `monitoring.prometheusRule`.
     enabled: false

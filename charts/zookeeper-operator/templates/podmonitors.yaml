@@ -22,7 +22,7 @@
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
-  {{- include "operator.metadata" (dict "root" $ "labels" .labels) | nindent 2 }}
+  {{- include "operator.monitoringMetadata" (dict "root" $ "labels" .labels) | nindent 2 }}
 spec:
   selector:
     matchLabels:
@@ -37,7 +37,7 @@ spec:
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
-  {{- include "operator.metadata" (dict "root" $ "name" (printf "%s-ensembles" (include "operator.fullname" $)) "labels" .labels) | nindent 2 }}
+  {{- include "operator.monitoringMetadata" (dict "root" $ "name" (printf "%s-ensembles" (include "operator.fullname" $)) "labels" .labels) | nindent 2 }}
 spec:
   namespaceSelector:
     {{- if $.Values.watchNamespaces }}
@@ -53,7 +53,9 @@ spec:
     matchExpressions:
       - {key: zookeeper.ensemble.dev/own-monitor, operator: DoesNotExist}
   podTargetLabels:
+    - zookeeper.ensemble.dev/ensemble
     - zookeeper.ensemble.dev/role
+    - zookeeper.ensemble.dev/id
   podMetricsEndpoints:
     {{- /* With "namespace", which every target has, these labels join the members' series with the operator's. */}}
     {{- $ensemble := dict "action" "replace" "sourceLabels" (list "__meta_kubernetes_pod_label_zookeeper_ensemble_dev_ensemble") "targetLabel" "ensemble" }}

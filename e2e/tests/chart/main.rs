@@ -3,7 +3,9 @@
 
 mod alerts;
 mod dashboards;
+mod earlier;
 mod matrix;
 mod mutants;
 mod render;
 mod rights;
+mod selection;

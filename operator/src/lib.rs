@@ -27,16 +27,33 @@ pub mod reconfigure;
 pub mod check;
 pub mod permissions;
 
+use std::io::Read as _;
 use std::path::Path;
 
+use wanted::cluster::Cluster;
+
 /// The steps from one manifest to another, one per line. Errors have a line for each problem.
+///
+/// If a file has several ensembles, they are paired by namespace and name. The file `-` is the standard input.
 pub fn plan_between(from: Option<&Path>, to: &Path) -> Result<String, Vec<String>> {
-    let mut to = read_manifest(to)?;
+    let to = read_manifests(to)?;
+    let from = from.map(read_manifests).transpose()?.unwrap_or_default();
+    if let ([only], [] | [_]) = (to.as_slice(), from.as_slice()) {
+        return Ok(steps_between(from.first().cloned(), only.clone()));
+    }
+    let name = |it: &Cluster| format!("{}/{}", it.namespace, it.name);
+    let plan = |to: Cluster| {
+        let from = from.iter().find(|it| name(it) == name(&to)).cloned();
+        format!("{}:\n{}", name(&to), steps_between(from, to))
+    };
+    Ok(to.into_iter().map(plan).collect())
+}
+
+fn steps_between(from: Option<Cluster>, mut to: Cluster) -> String {
     to.tls.resume(None, &[]);
     let mut world = observed::Observed::default();
     let mut renewal: &[&str] = &[];
-    if let Some(from) = from {
-        let mut from = read_manifest(from)?;
+    if let Some(mut from) = from {
         from.tls.resume(None, &[]);
         to.tls.stage = from.tls.stage;
         renewal = plan::renewal(&from.tls, &to.tls);
@@ -54,22 +71,24 @@ pub fn plan_between(from: Option<&Path>, to: &Path) -> Result<String, Vec<String
         .map(ToString::to_string)
         .chain(steps.iter().map(ToString::to_string))
         .collect();
-    Ok(match steps.as_slice() {
+    match steps.as_slice() {
         [] => "nothing to do\n".into(),
         steps => steps
             .iter()
             .enumerate()
             .map(|(at, step)| format!("{:>3}. {step}\n", at + 1))
             .collect(),
-    })
+    }
 }
 
-fn read_manifest(file: &Path) -> Result<wanted::cluster::Cluster, Vec<String>> {
-    let text = std::fs::read_to_string(file)
-        .map_err(|error| vec![format!("{}: {error}", file.display())])?;
-    let ensemble =
-        wanted::validate::parse(&text).and_then(|ensemble| wanted::validate::validate(&ensemble));
-    ensemble.map_err(|problems| {
+fn read_manifests(file: &Path) -> Result<Vec<Cluster>, Vec<String>> {
+    let mut input = Vec::new();
+    let bytes = match file == Path::new("-") {
+        true => std::io::stdin().read_to_end(&mut input).map(|_| input),
+        false => std::fs::read(file),
+    };
+    let bytes = bytes.map_err(|error| vec![format!("{}: {error}", file.display())])?;
+    wanted::validate::validate_all(&wanted::validate::decode(&bytes)).map_err(|problems| {
         problems
             .iter()
             .map(|problem| format!("{}: {problem}", file.display()))

@@ -18,6 +18,7 @@ mod model;
 mod objects;
 mod plan;
 mod promotions;
+mod saved;
 mod seen;
 mod status;
 mod update;

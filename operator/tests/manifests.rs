@@ -237,7 +237,7 @@ fn not_a_manifest_at_all() {
     check(
         "a: [1, 2",
         expect![[r#"
-            not valid YAML: did not find expected ',' or ']' at line 2 column 1, while parsing a flow sequence at line 1 column 4
+            not valid YAML: unclosed bracket '[' at line 1, column 4
         "#]],
     );
     check(
@@ -255,7 +255,7 @@ fn one_ensemble_a_file() {
     check(
         &two,
         expect![[r#"
-            more than one document (---); use one file per ensemble
+            more than one ensemble (demo, demo); use one file per ensemble
         "#]],
     );
 }

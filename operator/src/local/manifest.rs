@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use crate::crd::{ZooKeeperEnsemble, ZooKeeperEnsembleStatus};
 use crate::wanted::cluster::Cluster;
-use crate::wanted::validate::{Problem, parse, validate};
+use crate::wanted::validate::{Problem, decode, parse, validate};
 
 /// The manifest in force, and the file that it was read from.
 #[derive(Debug)]
@@ -29,7 +29,8 @@ pub(super) enum Edit {
 impl Manifest {
     /// Reads the file; the error has a line for each problem.
     pub(super) fn open(file: &Path) -> Result<Self, Vec<String>> {
-        let text = fs::read_to_string(file)
+        let text = fs::read(file)
+            .map(|bytes| decode(&bytes))
             .map_err(|error| vec![format!("{}: {error}", file.display())])?;
         let (ensemble, cluster) = read(&text).map_err(|problems| {
             let line = |problem: &Problem| format!("{}: {problem}", file.display());
@@ -64,7 +65,7 @@ impl Manifest {
 
     /// Reads the file again. A file that is missing may just be being replaced, so it is ignored.
     pub(super) fn poll(&mut self) -> Option<Edit> {
-        let text = fs::read_to_string(&self.file).ok()?;
+        let text = decode(&fs::read(&self.file).ok()?);
         if text == self.text {
             return None;
         }

@@ -4,6 +4,7 @@
 //! once. Then the typed object is checked for what a schema cannot express.
 
 mod config;
+mod documents;
 mod pod;
 mod reach;
 mod schema;
@@ -24,6 +25,7 @@ use crate::membership::SERVER_ID_MAX;
 use crate::wanted::cluster::{Cluster, RoleSpec};
 
 pub use config::keys_yaml;
+pub use documents::decode;
 pub use reach::beyond_the_pod;
 pub(crate) use storage::bytes;
 
@@ -36,18 +38,43 @@ pub struct Problem {
     pub message: String,
 }
 
-/// Parses a manifest: one `ZooKeeperEnsemble` as YAML or JSON.
+/// Parses a file with one `ZooKeeperEnsemble`, as YAML or JSON. Objects of other kinds are left out.
 pub fn parse(text: &str) -> Result<ZooKeeperEnsemble, Vec<Problem>> {
-    let value: Value = serde_yaml::from_str(text).map_err(|error| {
-        let message = match error.to_string() {
-            // The library offers no other way to recognise this error.
-            many if many.contains("more than one document") => {
-                "more than one document (---); use one file per ensemble".to_owned()
+    let mut all = read_each(text, typed)?;
+    if all.len() == 1 {
+        return Ok(all.remove(0));
+    }
+    let names: Vec<String> = all.into_iter().filter_map(|it| it.metadata.name).collect();
+    let message = format!(
+        "more than one ensemble ({}); use one file per ensemble",
+        names.join(", ")
+    );
+    Err(vec![Problem::new("", message)])
+}
+
+/// Parses and validates all ensembles of a file. If there are several, each problem says whose it is.
+pub(crate) fn validate_all(text: &str) -> Result<Vec<Cluster>, Vec<Problem>> {
+    read_each(text, |value| validate(&typed(value)?))
+}
+
+fn read_each<T>(
+    text: &str,
+    read: impl Fn(Value) -> Result<T, Vec<Problem>>,
+) -> Result<Vec<T>, Vec<Problem>> {
+    let all = documents::ensembles(text).map_err(|message| vec![Problem::new("", message)])?;
+    let has_several = all.len() > 1;
+    let one = |(value, number): (Value, usize)| {
+        read(value).map_err(|mut problems| {
+            for problem in problems.iter_mut().filter(|_| has_several) {
+                problem.message += &format!(" (in ensemble {number} of the file)");
             }
-            other => format!("not valid YAML: {other}"),
-        };
-        vec![Problem::new("", message)]
-    })?;
+            problems
+        })
+    };
+    all.into_iter().zip(1..).map(one).collect()
+}
+
+fn typed(value: Value) -> Result<ZooKeeperEnsemble, Vec<Problem>> {
     let mut problems = Vec::new();
     check_envelope(&value, &mut problems);
     if let Some(spec) = value.get("spec") {

@@ -1,0 +1,159 @@
+//! Finds the ensembles in a file, and reads them as `kubectl` does. It checks no field.
+
+use k8s_openapi::api::core::v1::PodTemplateSpec;
+use serde::Deserialize;
+use serde_json::{Value, json};
+use serde_saphyr::{DuplicateKeyPolicy, NonFiniteFloatPolicy, UserMessageFormatter};
+
+use crate::crd::{GROUP, KIND, spec_schema};
+
+/// The text of a file: UTF-8, or UTF-16 with a byte order mark. Invalid bytes are replaced, so they do no harm in a comment.
+pub fn decode(bytes: &[u8]) -> String {
+    encoding_rs::UTF_8.decode(bytes).0.into_owned()
+}
+
+/// The objects that are meant to be ensembles; at least one. A file's only object always counts, so that its mistakes are named.
+pub(super) fn ensembles(text: &str) -> Result<Vec<Value>, String> {
+    // Files that were joined may each have a byte order mark.
+    let text = text.replace("\n\u{feff}", "\n");
+    let text = text.trim_start_matches('\u{feff}');
+    let mut all = objects(text)?;
+    let literals = literal_objects(text).filter(|it| it.len() == all.len());
+    let name = json!({"type": "string"});
+    let names = json!({"additionalProperties": name});
+    let metadata = json!({"name": name, "namespace": name, "labels": names, "annotations": names});
+    let schema =
+        json!({"properties": {"metadata": {"properties": metadata}, "spec": spec_schema()}});
+    for (object, literal) in all.iter_mut().zip(literals.unwrap_or_default()) {
+        keep_strings(object, &literal, &schema);
+    }
+    for object in &mut all {
+        normalize(object);
+        if let Some(fields) = object.as_object_mut() {
+            fields.remove("status");
+        }
+    }
+    match all.as_slice() {
+        [] => Err(format!(
+            "the file is empty; write a {KIND} with apiVersion, kind, metadata and spec"
+        )),
+        [_] => Ok(all),
+        several if several.iter().any(is_ensemble) => {
+            Ok(all.into_iter().filter(is_ensemble).collect())
+        }
+        others => {
+            let kinds: Vec<_> = others
+                .iter()
+                .map(|it| it["kind"].as_str().unwrap_or("one without a kind"))
+                .collect();
+            Err(format!(
+                "no object is a {KIND}; the file has: {}",
+                kinds.join(", ")
+            ))
+        }
+    }
+}
+
+/// All documents that are not empty, with lists replaced by their items. As in YAML 1.1, `yes` is true and `0440` is octal.
+fn objects(text: &str) -> Result<Vec<Value>, String> {
+    let options = serde_saphyr::options! {
+        duplicate_keys: DuplicateKeyPolicy::LastWins,
+        legacy_octal_numbers: true,
+        non_finite_float_policy: NonFiniteFloatPolicy::AsString,
+        with_snippet: false,
+    };
+    // Objects of JSON may follow each other without a separator, as jq prints them.
+    let json: Result<Vec<Value>, _> = serde_json::Deserializer::from_str(text)
+        .into_iter()
+        .collect();
+    let documents = match json {
+        Ok(documents) => documents,
+        Err(_) => serde_saphyr::from_str_multiple_with_options::<Value, Vec<Value>>(text, options)
+            .map_err(|error| syntax_error(text, &error))?,
+    };
+    Ok(documents.iter().flat_map(items).collect())
+}
+
+/// The same objects in YAML 1.2, where such words are strings; `None` if the file is not valid there.
+fn literal_objects(text: &str) -> Option<Vec<Value>> {
+    let documents = serde_yaml::Deserializer::from_str(text).map(|it| Value::deserialize(it).ok());
+    let documents: Vec<Value> = documents.collect::<Option<_>>()?;
+    Some(
+        documents
+            .iter()
+            .filter(|it| !it.is_null())
+            .flat_map(items)
+            .collect(),
+    )
+}
+
+fn syntax_error(text: &str, error: &serde_saphyr::Error) -> String {
+    let words = error.render_with_formatter(&UserMessageFormatter);
+    // Text that was copied from a web page has them, and no editor shows them.
+    match text.lines().position(|line| line.contains('\u{a0}')) {
+        Some(at) => format!(
+            "not valid YAML: {words}; line {} has a no-break space, which does not count as a space",
+            at + 1
+        ),
+        None => format!("not valid YAML: {words}"),
+    }
+}
+
+fn items(document: &Value) -> Vec<Value> {
+    let is_list = document["kind"]
+        .as_str()
+        .is_some_and(|it| it.ends_with("List"));
+    match document["items"].as_array() {
+        Some(list) if is_list => list.iter().flat_map(items).collect(),
+        _ => vec![document.clone()],
+    }
+}
+
+/// True if kind or group are ours. A mistake in the other one must not hide the object.
+fn is_ensemble(object: &Value) -> bool {
+    object["kind"] == KIND
+        || object["apiVersion"]
+            .as_str()
+            .is_some_and(|it| it.starts_with(GROUP))
+}
+
+/// Takes the `literal` reading where only a string makes sense, as for the label `backup: no`.
+fn keep_strings(value: &mut Value, literal: &Value, schema: &Value) {
+    let is_template =
+        schema["type"] == "object" && schema["x-kubernetes-preserve-unknown-fields"] == true;
+    if (schema["type"] == "string" || value.is_string()) && literal.is_string()
+        || is_template && PodTemplateSpec::deserialize(&*value).is_err()
+    {
+        return value.clone_from(literal);
+    }
+    if let Value::Object(fields) = value {
+        for (name, field) in fields {
+            let schema = schema["properties"]
+                .get(name)
+                .unwrap_or(&schema["additionalProperties"]);
+            keep_strings(field, &literal[name], schema);
+        }
+    } else if let Value::Array(list) = value {
+        for (at, item) in list.iter_mut().enumerate() {
+            keep_strings(item, &literal[at], &schema["items"]);
+        }
+    }
+}
+
+/// Removes empty fields, and makes `3.0` and `1e+06` whole numbers. Helm prints large numbers in the second form.
+fn normalize(value: &mut Value) {
+    match value {
+        Value::Object(fields) => {
+            fields.retain(|_, field| !field.is_null());
+            fields.values_mut().for_each(normalize);
+        }
+        Value::Array(list) => list.iter_mut().for_each(normalize),
+        Value::Number(number) => {
+            let float = number.as_f64().filter(|_| number.is_f64());
+            if let Some(whole) = float.and_then(|it| it.to_string().parse::<i64>().ok()) {
+                *number = whole.into();
+            }
+        }
+        Value::Null | Value::Bool(_) | Value::String(_) => {}
+    }
+}

@@ -22,7 +22,11 @@ struct Place {
 
 impl Place {
     fn new() -> Self {
-        let folder = tempfile::tempdir().unwrap();
+        Self::named("place")
+    }
+
+    fn named(prefix: &str) -> Self {
+        let folder = TempDir::with_prefix(prefix).unwrap();
         fs::write(folder.path().join("demo.yaml"), MANIFEST).unwrap();
         let node = folder.path().join("node");
         fs::write(
@@ -437,4 +441,35 @@ fn a_member_that_its_own_list_lacks_starts_as_an_observer_without_a_leader() {
     assert_eq!(servers.len(), 2, "{text}");
     assert_eq!(servers[0], "server.1:127.0.0.1:1:2");
     assert!(servers[1].starts_with("server.2:") && servers[1].ends_with(":observer"));
+}
+
+#[test]
+fn a_folder_with_odd_characters_is_found_also_after_the_server_has_rewritten_its_file() {
+    let place = Place::named("Büro 事務 #=:\\u\n'");
+    let home = place
+        .folder
+        .path()
+        .canonicalize()
+        .unwrap()
+        .join("demo.zke/member-1");
+    let zoo_cfg = home.join("zoo.cfg");
+    let run = || {
+        let (mut operator, _) = place.start();
+        signal(&operator, Signal::TERM);
+        operator.wait().unwrap();
+        for id in 1..=4 {
+            fs::remove_file(place.path(&format!("demo.zke/member-{id}/pid"))).unwrap();
+        }
+    };
+    let path_at = |key: &str| {
+        let entries = node::config::properties::parse(&fs::read(&zoo_cfg).unwrap()).unwrap();
+        PathBuf::from(&entries.iter().find(|it| it.key == key).unwrap().value)
+    };
+    run();
+    assert_eq!(path_at("dataDir"), home.join("data"));
+    let servers = "server.1=127.0.0.1:1:2:participant";
+    let dynamic =
+        node::config::dynamic::activate(&zoo_cfg, servers, Default::default(), false).unwrap();
+    run();
+    assert_eq!(path_at("dynamicConfigFile"), dynamic);
 }

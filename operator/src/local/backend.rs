@@ -358,7 +358,7 @@ impl LocalBackend {
         };
         let text = files::render(&ensemble, &home, id, &record);
         let homes = self.members.keys().map(|id| self.dir.member(*id));
-        let existing = homes.filter_map(|home| std::fs::read_to_string(home.zoo_cfg()).ok());
+        let existing = homes.filter_map(|home| home.read_zoo_cfg());
         let kept = kept_session_secret(existing);
         write_atomically(
             &home.zoo_cfg(),

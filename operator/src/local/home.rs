@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use crate::backend::BackendError;
 use crate::membership::{Address, Membership, Role, ServerId};
 use crate::reconfigure::new_password;
-use crate::wanted::render::membership_lines;
+use crate::wanted::render::{escaped, membership_lines};
 
 /// `ensemble.yaml`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -63,6 +63,12 @@ impl Dir {
         let path = path
             .canonicalize()
             .map_err(BackendError::io(format!("resolving {}", path.display())))?;
+        if path.to_str().is_none() {
+            return Err(BackendError::Refused(format!(
+                "the path {} is not valid UTF-8, so zoo.cfg cannot name it; choose another folder with --dir",
+                path.display()
+            )));
+        }
         let lock = path.join("lock");
         let file = File::create(&lock)
             .map_err(BackendError::io(format!("creating {}", lock.display())))?;
@@ -188,18 +194,23 @@ impl Home {
 
     /// The text of its `zoo.cfg`; `None` before its first start.
     pub(super) fn read_zoo_cfg(&self) -> Option<String> {
-        fs::read_to_string(self.zoo_cfg()).ok()
+        // The server rewrites it in ISO 8859-1.
+        let bytes = fs::read(self.zoo_cfg()).ok()?;
+        Some(bytes.into_iter().map(char::from).collect())
     }
 
     /// The lines of its `zoo.cfg` that define the membership, and that membership. It may be in a dynamic file that the
     /// lines name.
     pub(super) fn kept_membership(&self) -> Option<(Vec<String>, Membership)> {
-        let lines = membership_lines(&self.read_zoo_cfg()?);
-        let dynamic = lines
-            .iter()
-            .find_map(|line| line.strip_prefix("dynamicConfigFile="));
-        let text = match dynamic {
-            Some(file) => fs::read_to_string(self.path.join(file)).ok()?,
+        const DYNAMIC: &str = "dynamicConfigFile=";
+        let mut lines = membership_lines(&self.read_zoo_cfg()?);
+        let text = match lines.iter_mut().find(|line| line.starts_with(DYNAMIC)) {
+            Some(line) => {
+                // The file is always beside `zoo.cfg`, even if the folder was moved. Its own name needs no escapes.
+                let file = self.path.join(line.rsplit(['/', '=']).next()?);
+                *line = format!("{DYNAMIC}{}", escaped(&file.to_string_lossy()));
+                fs::read_to_string(file).ok()?
+            }
             None => lines.join("\n"),
         };
         let membership = Membership::parse(&text).ok()?;

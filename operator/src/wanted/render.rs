@@ -174,9 +174,18 @@ fn tls_lines(text: &mut String, stage: Stage, place: &Place<'_>) {
     }
 }
 
-/// One line, with backslashes escaped as a properties file requires.
+/// A value as a properties file requires it. Servers read ISO 8859-1, so all but printable ASCII is escaped.
+pub(crate) fn escaped(value: &str) -> String {
+    let escape = |unit: u16| match u8::try_from(unit) {
+        Ok(b'\\') => "\\\\".to_owned(),
+        Ok(plain @ b' '..=b'~') => char::from(plain).to_string(),
+        _ => format!("\\u{unit:04x}"),
+    };
+    value.encode_utf16().map(escape).collect()
+}
+
 fn line(text: &mut String, key: &str, value: &str) {
-    let value = value.replace('\\', "\\\\");
+    let value = escaped(value);
     writeln!(text, "{key}={value}").expect("a String takes all that is written to it");
 }
 
@@ -194,6 +203,11 @@ const MEMBERSHIP_KEYS: [&str; 4] = ["server.", "group.", "weight.", "dynamicConf
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_character_beyond_16_bits_takes_two_escapes_as_in_java() {
+        assert_eq!(escaped("a\u{1f4be}"), "a\\ud83d\\udcbe");
+    }
 
     #[test]
     fn the_superusers_digest_is_apaches() {

@@ -18,15 +18,21 @@ spec:
     - jsonPath: .status.conditions[?(@.type=="Ready")].status
       name: Ready
       type: string
-    - jsonPath: .status.readyVoters
+    - jsonPath: .status.summary.voters
       name: Voters
-      type: integer
-    - jsonPath: .status.readyObservers
+      type: string
+    - jsonPath: .status.summary.observers
       name: Observers
-      type: integer
-    - jsonPath: .status.leader
+      type: string
+    - jsonPath: .status.summary.leader
       name: Leader
       type: integer
+    - jsonPath: .status.summary.version
+      name: Version
+      type: string
+    - jsonPath: .status.summary.reason
+      name: Reason
+      type: string
     - jsonPath: .status.epoch
       name: Epoch
       priority: 1
@@ -157,6 +163,88 @@ spec:
                     default: true
                     description: 'Create a NetworkPolicy: only members may connect to each other, and clients only to the client port.'
                     type: boolean
+                  extraIngress:
+                    description: Further ingress rules, for the port of a sidecar or the tunnel of a service mesh. A tunnel also reaches the server ports.
+                    items:
+                      properties:
+                        from:
+                          items:
+                            properties:
+                              ipBlock:
+                                properties:
+                                  cidr:
+                                    type: string
+                                  except:
+                                    items:
+                                      type: string
+                                    type: array
+                                required:
+                                - cidr
+                                type: object
+                              namespaceSelector:
+                                properties:
+                                  matchExpressions:
+                                    items:
+                                      properties:
+                                        key:
+                                          type: string
+                                        operator:
+                                          type: string
+                                        values:
+                                          items:
+                                            type: string
+                                          type: array
+                                      required:
+                                      - key
+                                      - operator
+                                      type: object
+                                    type: array
+                                  matchLabels:
+                                    additionalProperties:
+                                      type: string
+                                    type: object
+                                type: object
+                              podSelector:
+                                properties:
+                                  matchExpressions:
+                                    items:
+                                      properties:
+                                        key:
+                                          type: string
+                                        operator:
+                                          type: string
+                                        values:
+                                          items:
+                                            type: string
+                                          type: array
+                                      required:
+                                      - key
+                                      - operator
+                                      type: object
+                                    type: array
+                                  matchLabels:
+                                    additionalProperties:
+                                      type: string
+                                    type: object
+                                type: object
+                            type: object
+                          type: array
+                        ports:
+                          items:
+                            properties:
+                              endPort:
+                                format: int32
+                                type: integer
+                              port:
+                                nullable: true
+                                x-kubernetes-int-or-string: true
+                              protocol:
+                                type: string
+                            type: object
+                          type: array
+                      type: object
+                    maxItems: 64
+                    type: array
                 type: object
               observers:
                 default:
@@ -792,6 +880,17 @@ spec:
                     description: The volume of each observer. Fields left out are taken from `spec.storage`.
                     nullable: true
                     properties:
+                      annotations:
+                        additionalProperties:
+                          maxLength: 4096
+                          type: string
+                        description: Additional annotations of the claims. They are merged over the common ones.
+                        maxProperties: 100
+                        type: object
+                      ephemeral:
+                        description: Use no volume, but an `emptyDir`. Voters can then lose all data; see `spec.storage.ephemeral`.
+                        nullable: true
+                        type: boolean
                       log:
                         description: The volume of the transaction log.
                         nullable: true
@@ -1466,7 +1565,7 @@ spec:
                     type: boolean
                 type: object
               resources:
-                description: CPU and memory of each member.
+                description: CPU and memory of each member. By default it requests 50m and 128Mi where there is room for that; `{}` requests nothing.
                 properties:
                   claims:
                     items:
@@ -1532,6 +1631,13 @@ spec:
                           type: string
                         maxItems: 64
                         type: array
+                      nodePort:
+                        description: The port on every node, from the cluster's range (usually 30000 to 32767). By default Kubernetes chooses one.
+                        format: int32
+                        maximum: 65535.0
+                        minimum: 1.0
+                        nullable: true
+                        type: integer
                       type:
                         default: ClusterIP
                         description: 'Reachability: only from the cluster, or also from outside through a port on every node or a load balancer.'
@@ -1546,6 +1652,8 @@ spec:
                       rule: '!has(self.loadBalancerClass) || self.type == ''LoadBalancer'''
                     - message: 'externalTrafficPolicy needs type: LoadBalancer or NodePort'
                       rule: '!has(self.externalTrafficPolicy) || self.type != ''ClusterIP'''
+                    - message: 'nodePort needs type: LoadBalancer or NodePort'
+                      rule: '!has(self.nodePort) || self.type != ''ClusterIP'''
                   observers:
                     description: '`NAME-observers`: the observers that are ready. It exists if there are observers or if anything is set here.'
                     properties:
@@ -1582,6 +1690,13 @@ spec:
                           type: string
                         maxItems: 64
                         type: array
+                      nodePort:
+                        description: The port on every node, from the cluster's range (usually 30000 to 32767). By default Kubernetes chooses one.
+                        format: int32
+                        maximum: 65535.0
+                        minimum: 1.0
+                        nullable: true
+                        type: integer
                       type:
                         default: ClusterIP
                         description: 'Reachability: only from the cluster, or also from outside through a port on every node or a load balancer.'
@@ -1596,6 +1711,8 @@ spec:
                       rule: '!has(self.loadBalancerClass) || self.type == ''LoadBalancer'''
                     - message: 'externalTrafficPolicy needs type: LoadBalancer or NodePort'
                       rule: '!has(self.externalTrafficPolicy) || self.type != ''ClusterIP'''
+                    - message: 'nodePort needs type: LoadBalancer or NodePort'
+                      rule: '!has(self.nodePort) || self.type != ''ClusterIP'''
                 type: object
               storage:
                 default:
@@ -1604,13 +1721,25 @@ spec:
                   whenScaledDown: Delete
                 description: The volume of each member.
                 properties:
+                  annotations:
+                    additionalProperties:
+                      maxLength: 4096
+                      type: string
+                    description: Additional annotations of the claims, including those that exist and those of the log.
+                    maxProperties: 100
+                    type: object
+                  ephemeral:
+                    description: |-
+                      Use no volume, but an `emptyDir`: a member loses its data with its pod, and gets it back from the others. If most voters lose
+                      their pods at once, the ensemble stops. If all do, or the only one restarts, ALL DATA IS LOST. The other fields here have no effect then.
+                    type: boolean
                   log:
                     description: A separate volume for the transaction log, so that writing snapshots does not slow it down.
                     nullable: true
                     properties:
                       size:
                         default: 10Gi
-                        description: Size of the volume. Volumes never shrink; a smaller size only cancels an expansion that the storage has refused.
+                        description: Size of the volume. Volumes never shrink; a smaller size only corrects an expansion that has not succeeded.
                         maxLength: 24
                         pattern: ^[0-9]+(\.[0-9]+)?(k|M|G|T|P|Ki|Mi|Gi|Ti|Pi)?$
                         type: string
@@ -1622,7 +1751,7 @@ spec:
                     type: object
                   size:
                     default: 10Gi
-                    description: Size of the volume. Volumes never shrink; a smaller size only cancels an expansion that the storage has refused.
+                    description: Size of the volume. Volumes never shrink; a smaller size only corrects an expansion that has not succeeded.
                     maxLength: 24
                     pattern: ^[0-9]+(\.[0-9]+)?(k|M|G|T|P|Ki|Mi|Gi|Ti|Pi)?$
                     type: string
@@ -2369,6 +2498,17 @@ spec:
                     description: The volume of each voter. Fields left out are taken from `spec.storage`.
                     nullable: true
                     properties:
+                      annotations:
+                        additionalProperties:
+                          maxLength: 4096
+                          type: string
+                        description: Additional annotations of the claims. They are merged over the common ones.
+                        maxProperties: 100
+                        type: object
+                      ephemeral:
+                        description: Use no volume, but an `emptyDir`. Voters can then lose all data; see `spec.storage.ephemeral`.
+                        nullable: true
+                        type: boolean
                       log:
                         description: The volume of the transaction log.
                         nullable: true
@@ -2414,18 +2554,10 @@ spec:
             x-kubernetes-validations:
             - message: 'voters.replicas must be odd: an even number tolerates no more failures than one voter less; set allowEvenVoters to allow it anyway'
               rule: self.allowEvenVoters || self.voters.replicas % 2 == 1
-            - message: the storage class of the voters cannot change, because volumes cannot be moved; create a new ensemble instead
-              rule: '(has(self.voters.storage) && has(self.voters.storage.storageClass) ? self.voters.storage.storageClass : has(self.storage.storageClass) ? self.storage.storageClass : '''') == (has(oldSelf.voters.storage) && has(oldSelf.voters.storage.storageClass) ? oldSelf.voters.storage.storageClass : has(oldSelf.storage.storageClass) ? oldSelf.storage.storageClass : '''')'
-            - message: the storage class of the observers cannot change, because volumes cannot be moved; create a new ensemble instead
-              rule: '(has(self.observers.storage) && has(self.observers.storage.storageClass) ? self.observers.storage.storageClass : has(self.storage.storageClass) ? self.storage.storageClass : '''') == (has(oldSelf.observers.storage) && has(oldSelf.observers.storage.storageClass) ? oldSelf.observers.storage.storageClass : has(oldSelf.storage.storageClass) ? oldSelf.storage.storageClass : '''')'
             - message: the voters' log volumes cannot be added or removed later; set storage.log when you create the ensemble
               rule: (has(self.voters.storage) && has(self.voters.storage.log) || has(self.storage.log)) == (has(oldSelf.voters.storage) && has(oldSelf.voters.storage.log) || has(oldSelf.storage.log))
             - message: the observers' log volumes cannot be added or removed later; set storage.log when you create the ensemble
               rule: (has(self.observers.storage) && has(self.observers.storage.log) || has(self.storage.log)) == (has(oldSelf.observers.storage) && has(oldSelf.observers.storage.log) || has(oldSelf.storage.log))
-            - message: the storage class of the voters' log volumes cannot change
-              rule: '(has(self.voters.storage) && has(self.voters.storage.log) && has(self.voters.storage.log.storageClass) ? self.voters.storage.log.storageClass : has(self.storage.log) && has(self.storage.log.storageClass) ? self.storage.log.storageClass : '''') == (has(oldSelf.voters.storage) && has(oldSelf.voters.storage.log) && has(oldSelf.voters.storage.log.storageClass) ? oldSelf.voters.storage.log.storageClass : has(oldSelf.storage.log) && has(oldSelf.storage.log.storageClass) ? oldSelf.storage.log.storageClass : '''')'
-            - message: the storage class of the observers' log volumes cannot change
-              rule: '(has(self.observers.storage) && has(self.observers.storage.log) && has(self.observers.storage.log.storageClass) ? self.observers.storage.log.storageClass : has(self.storage.log) && has(self.storage.log.storageClass) ? self.storage.log.storageClass : '''') == (has(oldSelf.observers.storage) && has(oldSelf.observers.storage.log) && has(oldSelf.observers.storage.log.storageClass) ? oldSelf.observers.storage.log.storageClass : has(oldSelf.storage.log) && has(oldSelf.storage.log.storageClass) ? oldSelf.storage.log.storageClass : '''')'
           status:
             description: The last observed state of the ensemble, and the operator's next steps.
             nullable: true
@@ -2434,6 +2566,13 @@ spec:
                 description: The last valid spec with its defaults, as JSON. The operator follows it while `spec` is invalid.
                 nullable: true
                 type: string
+              boundStorage:
+                description: 'The storage whose claims are all bound, so that its class cannot change: `voters`, `voters.log`, `observers`, `observers.log`.'
+                items:
+                  maxLength: 16
+                  type: string
+                maxItems: 4
+                type: array
               claimsOf:
                 description: |-
                   UID of the earlier ensemble of this name whose volumes this one has taken over. Recorded before any of them is
@@ -2442,7 +2581,9 @@ spec:
                 type: string
               conditions:
                 default: []
-                description: '`Ready`, `Available`, `Reconciling`, `Stalled`, `Degraded`, `ScaleAllowed`, `ConfigInSync`.'
+                description: |-
+                  `Ready`, `Available`, `Reconciling`, `Stalled`, `Degraded`, `ScaleAllowed`, `ConfigInSync`. Only while they apply:
+                  `ExpansionPending`, `QuorumOnOneNode`, `Ephemeral`.
                 items:
                   description: Condition contains details for one aspect of the current state of this API Resource.
                   properties:
@@ -2883,6 +3024,36 @@ spec:
                 description: Number of voters that serve.
                 format: int32
                 type: integer
+              summary:
+                default:
+                  observers: ''
+                  reason: ''
+                  version: ''
+                  voters: ''
+                description: The columns of `kubectl get`.
+                properties:
+                  leader:
+                    description: Server id of the leader, while one is observed.
+                    format: int32
+                    nullable: true
+                    type: integer
+                  observers:
+                    default: ''
+                    description: The same for observers.
+                    type: string
+                  reason:
+                    default: ''
+                    description: The reason of the most urgent condition; `AtRest` if all is well.
+                    type: string
+                  version:
+                    default: ''
+                    description: The version of the members that serve, or served last. During an upgrade there are several, separated by commas.
+                    type: string
+                  voters:
+                    default: ''
+                    description: 'Voters that serve, of those that the manifest asks for: `2/3`. It is `?` while the members cannot be observed.'
+                    type: string
+                type: object
               tls:
                 description: The state of TLS. Not set for an ensemble that is older than this feature and does not use it.
                 nullable: true
@@ -2946,6 +3117,18 @@ spec:
           rule: size(self.metadata.name) <= 40
         - message: the name must consist of lower-case letters, digits and "-", start with a letter and not end with "-", because host names are derived from it
           rule: self.metadata.name.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$')
+        - message: the storage class of the voters cannot change once their claims are bound, because volumes cannot be moved; create a new ensemble instead
+          rule: '!(has(oldSelf.status) && has(oldSelf.status.boundStorage) && ''voters'' in oldSelf.status.boundStorage) || (has(self.spec.voters.storage) && has(self.spec.voters.storage.storageClass) ? self.spec.voters.storage.storageClass : has(self.spec.storage.storageClass) ? self.spec.storage.storageClass : '''') == (has(oldSelf.spec.voters.storage) && has(oldSelf.spec.voters.storage.storageClass) ? oldSelf.spec.voters.storage.storageClass : has(oldSelf.spec.storage.storageClass) ? oldSelf.spec.storage.storageClass : '''')'
+        - message: the storage class of the observers cannot change once their claims are bound, because volumes cannot be moved; create a new ensemble instead
+          rule: '!(has(oldSelf.status) && has(oldSelf.status.boundStorage) && ''observers'' in oldSelf.status.boundStorage) || (has(self.spec.observers.storage) && has(self.spec.observers.storage.storageClass) ? self.spec.observers.storage.storageClass : has(self.spec.storage.storageClass) ? self.spec.storage.storageClass : '''') == (has(oldSelf.spec.observers.storage) && has(oldSelf.spec.observers.storage.storageClass) ? oldSelf.spec.observers.storage.storageClass : has(oldSelf.spec.storage.storageClass) ? oldSelf.spec.storage.storageClass : '''')'
+        - message: the storage class of the voters' log volumes cannot change once their claims are bound
+          rule: '!(has(oldSelf.status) && has(oldSelf.status.boundStorage) && ''voters.log'' in oldSelf.status.boundStorage) || (has(self.spec.voters.storage) && has(self.spec.voters.storage.log) && has(self.spec.voters.storage.log.storageClass) ? self.spec.voters.storage.log.storageClass : has(self.spec.storage.log) && has(self.spec.storage.log.storageClass) ? self.spec.storage.log.storageClass : '''') == (has(oldSelf.spec.voters.storage) && has(oldSelf.spec.voters.storage.log) && has(oldSelf.spec.voters.storage.log.storageClass) ? oldSelf.spec.voters.storage.log.storageClass : has(oldSelf.spec.storage.log) && has(oldSelf.spec.storage.log.storageClass) ? oldSelf.spec.storage.log.storageClass : '''')'
+        - message: the storage class of the observers' log volumes cannot change once their claims are bound
+          rule: '!(has(oldSelf.status) && has(oldSelf.status.boundStorage) && ''observers.log'' in oldSelf.status.boundStorage) || (has(self.spec.observers.storage) && has(self.spec.observers.storage.log) && has(self.spec.observers.storage.log.storageClass) ? self.spec.observers.storage.log.storageClass : has(self.spec.storage.log) && has(self.spec.storage.log.storageClass) ? self.spec.storage.log.storageClass : '''') == (has(oldSelf.spec.observers.storage) && has(oldSelf.spec.observers.storage.log) && has(oldSelf.spec.observers.storage.log.storageClass) ? oldSelf.spec.observers.storage.log.storageClass : has(oldSelf.spec.storage.log) && has(oldSelf.spec.storage.log.storageClass) ? oldSelf.spec.storage.log.storageClass : '''')'
+        - message: storage.ephemeral of the voters cannot change once they have a place for their data; create a new ensemble instead
+          rule: '!(has(oldSelf.status) && has(oldSelf.status.boundStorage) && ''voters'' in oldSelf.status.boundStorage) || (has(self.spec.voters.storage) && has(self.spec.voters.storage.ephemeral) ? self.spec.voters.storage.ephemeral : has(self.spec.storage.ephemeral) ? self.spec.storage.ephemeral : false) == (has(oldSelf.spec.voters.storage) && has(oldSelf.spec.voters.storage.ephemeral) ? oldSelf.spec.voters.storage.ephemeral : has(oldSelf.spec.storage.ephemeral) ? oldSelf.spec.storage.ephemeral : false)'
+        - message: storage.ephemeral of the observers cannot change once they have a place for their data; create a new ensemble instead
+          rule: '!(has(oldSelf.status) && has(oldSelf.status.boundStorage) && ''observers'' in oldSelf.status.boundStorage) || (has(self.spec.observers.storage) && has(self.spec.observers.storage.ephemeral) ? self.spec.observers.storage.ephemeral : has(self.spec.storage.ephemeral) ? self.spec.storage.ephemeral : false) == (has(oldSelf.spec.observers.storage) && has(oldSelf.spec.observers.storage.ephemeral) ? oldSelf.spec.observers.storage.ephemeral : has(oldSelf.spec.storage.ephemeral) ? oldSelf.spec.storage.ephemeral : false)'
     served: true
     storage: true
     subresources:

@@ -71,13 +71,17 @@ fn steps_between(from: Option<Cluster>, mut to: Cluster) -> String {
         .map(ToString::to_string)
         .chain(steps.iter().map(ToString::to_string))
         .collect();
-    match steps.as_slice() {
+    let text: String = match steps.as_slice() {
         [] => "nothing to do\n".into(),
         steps => steps
             .iter()
             .enumerate()
             .map(|(at, step)| format!("{:>3}. {step}\n", at + 1))
             .collect(),
+    };
+    match to.voters.storage.ephemeral {
+        true => format!("{text}warning: {}\n", status::EPHEMERAL_RISK),
+        false => text,
     }
 }
 

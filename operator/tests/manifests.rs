@@ -401,3 +401,34 @@ fn overrides_that_reach_beyond_the_pod_are_named() {
         "#]],
     );
 }
+
+#[test]
+fn node_ports_annotations_and_ephemeral_voters_that_cannot_work() {
+    check(
+        &spec(
+            "{services: {client: {nodePort: 32181}, observers: {type: NodePort, nodePort: 32181}}, allowEvenVoters: true, \
+             voters: {replicas: 2}, storage: {ephemeral: true, annotations: {a b: c, k8up.io/backup: d, zookeeper.ensemble.dev/voted: e}}}",
+        ),
+        expect![[r#"
+            spec.voters.replicas: 2 voters with storage.ephemeral stop for good at the first restart; use 1 or 3
+            spec.services.client.nodePort: needs type: LoadBalancer or NodePort
+            spec.services.observers.nodePort: is also the port of services.client; choose another
+            spec.storage.annotations.a b: is not a key of an annotation; write NAME or DOMAIN/NAME, with up to 63 letters, digits, "-", "_" and "." in NAME
+            spec.storage.annotations.zookeeper.ensemble.dev/voted: managed by the operator; remove it
+        "#]],
+    );
+}
+
+#[test]
+fn the_plan_says_what_voters_without_volumes_risk() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    for (role, warns) in [("voters", true), ("observers", false)] {
+        std::fs::write(
+            &file,
+            spec(&format!("{{{role}: {{storage: {{ephemeral: true}}}}}}")),
+        )
+        .unwrap();
+        let plan = operator::plan_between(None, file.path()).unwrap();
+        assert_eq!(plan.contains("lose their data"), warns, "{plan}");
+    }
+}

@@ -268,6 +268,7 @@ fn a_future_voter_counts_when_it_has_caught_up() {
         proposes: false,
         disk_blocked: false,
         load: None,
+        version: None,
     };
     for (id, member) in &mut observed.members {
         member.instance = Instance::Running;
@@ -523,6 +524,7 @@ fn no_voter_is_drained_while_another_is_ready_with_a_blocked_disk() {
             proposes: false,
             disk_blocked: id == 2,
             load: None,
+            version: None,
         });
     }
     let mut least = |ready: bool| {
@@ -585,6 +587,7 @@ fn the_budget_counts_a_voter_whose_promotion_is_in_flight() {
         proposes: true,
         disk_blocked: false,
         load: None,
+        version: None,
     });
     let objects = shared(&scene.ensemble, &scene.cluster, &scene.settings, &observed);
     let budget = objects.iter().find(|it| it.name() == names::voters("demo"));

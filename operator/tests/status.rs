@@ -209,14 +209,14 @@ fn a_refused_spec_keeps_what_is_known_of_the_members() {
     check(
         &status,
         expect![[r#"
-        Ready=False InvalidSpec: spec.voters.replicas: 2
-        Reconciling=False InvalidSpec: spec.voters.replicas: 2
-        Stalled=True InvalidSpec: spec.voters.replicas: 2
-        ScaleAllowed=False InvalidSpec: spec.voters.replicas: 2
-        Available=True QuorumServes: 3 of 3 voters are healthy
-        Degraded=False AllVotersHealthy: 3 of 3 voters are healthy
-        ConfigInSync=True AllUpToDate: every member runs with the current configuration
-    "#]],
+            Ready=False InvalidSpec: spec.voters.replicas: 2
+            Reconciling=False InvalidSpec: spec.voters.replicas: 2
+            Stalled=True InvalidSpec: spec.voters.replicas: 2
+            ScaleAllowed=False InvalidSpec: spec.voters.replicas: 2
+            Available=Unknown NotObserved: the operator cannot observe the members; the condition Stalled says why
+            Degraded=Unknown NotObserved: the operator cannot observe the members; the condition Stalled says why
+            ConfigInSync=Unknown NotObserved: the operator cannot observe the members; the condition Stalled says why
+        "#]],
     );
     assert_eq!(status.members, before.members);
     assert_eq!(status.observed_generation, Some(7));

@@ -10,12 +10,12 @@ use e2e::kube::operator::NAME;
 use e2e::report::say;
 use serde_json::{Value, json};
 
-use crate::Stage;
+use crate::{AT_REST, Stage};
 
 const PUBLISHED: Duration = Duration::from_secs(60);
 
-/// Pauses the ensemble, so that the operator does nothing for it. This test is only about the API server.
-const PAUSED: &str = "  updatePolicy: {pause: true}\n  storage: {size: 2Gi, storageClass: directory, log: {size: 2Gi}}\n";
+/// Storage of a class that does not exist.
+const WRONG_CLASS: &str = "  storage: {size: 2Gi, storageClass: no-such-class, log: {size: 2Gi}}\n";
 
 /// New manifests that must be refused: the relevant part of `spec`, and a part of the error message.
 const REFUSED: [(&str, &str); 18] = [
@@ -89,6 +89,14 @@ fn refused_changes() -> Vec<(Value, &'static str)> {
             "storage class of the voters cannot change",
         ),
         (
+            json!({"storage": {"ephemeral": true}}),
+            "storage.ephemeral of the voters cannot change",
+        ),
+        (
+            json!({"services": {"client": {"nodePort": 32181}}}),
+            "nodePort needs type",
+        ),
+        (
             json!({"storage": {"log": null}}),
             "cannot be added or removed later",
         ),
@@ -123,11 +131,7 @@ fn the_api_server_refuses_what_cannot_be_meant() -> Result<()> {
         let manifest = Wanted::new(1, 0).manifest(name);
         refused(name, namespace.apply(&manifest), words)?;
     }
-    let wanted = Wanted {
-        more: PAUSED.into(),
-        ..Wanted::new(1, 1)
-    };
-    let ensemble = Ensemble::create(namespace, "demo", &wanted)?;
+    let ensemble = paused_with_volumes(namespace)?;
     let changes = refused_changes();
     for (change, words) in &changes {
         refused(&change.to_string(), ensemble.patch(change), words)?;
@@ -142,6 +146,25 @@ fn the_api_server_refuses_what_cannot_be_meant() -> Result<()> {
         changes.len()
     ));
     stage.passed()
+}
+
+/// Starts an ensemble by correcting its storage class. Then pauses it, since the rest is only about the API server.
+fn paused_with_volumes<'a>(namespace: &'a Namespace<'a>) -> Result<Ensemble<'a>> {
+    let wanted = Wanted {
+        more: WRONG_CLASS.into(),
+        ..Wanted::new(1, 1)
+    };
+    let ensemble = Ensemble::create(namespace, "demo", &wanted)?;
+    ensemble.wait("the status to name the class", AT_REST, |seen| {
+        seen.0["status"]["plan"]
+            .to_string()
+            .contains("no-such-class")
+            .then_some(())
+    })?;
+    ensemble.patch(&json!({"storage": {"storageClass": "directory"}}))?;
+    ensemble.wait_at_rest(AT_REST)?;
+    ensemble.patch(&json!({"updatePolicy": {"pause": true}}))?;
+    Ok(ensemble)
 }
 
 fn refused<T>(what: &str, answer: Result<T>, words: &str) -> Result<()> {

@@ -127,8 +127,9 @@ fn check_columns(ensemble: &Ensemble<'_>) -> Result<()> {
         .to_string();
     for (head, value) in [
         ("READY", "True"),
-        ("VOTERS", "3"),
-        ("OBSERVERS", "2"),
+        ("VOTERS", "3/3"),
+        ("OBSERVERS", "2/2"),
+        ("VERSION", env!("CARGO_PKG_VERSION")),
         ("LEADER", &leader),
     ] {
         ensure!(

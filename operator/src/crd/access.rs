@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use k8s_openapi::api::networking::v1::NetworkPolicyPeer;
+use k8s_openapi::api::networking::v1::{NetworkPolicyIngressRule, NetworkPolicyPeer};
 use kube::KubeSchema;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -33,12 +33,19 @@ pub struct ServicesSpec {
     validation = Rule::new("!has(self.loadBalancerClass) || self.type == 'LoadBalancer'")
         .message("loadBalancerClass needs type: LoadBalancer"),
     validation = Rule::new("!has(self.externalTrafficPolicy) || self.type != 'ClusterIP'")
-        .message("externalTrafficPolicy needs type: LoadBalancer or NodePort")
+        .message("externalTrafficPolicy needs type: LoadBalancer or NodePort"),
+    validation = Rule::new("!has(self.nodePort) || self.type != 'ClusterIP'")
+        .message("nodePort needs type: LoadBalancer or NodePort")
 )]
 pub struct ServiceSettings {
     /// Reachability: only from the cluster, or also from outside through a port on every node or a load balancer.
     #[serde(default, rename = "type")]
     pub type_: ServiceKind,
+
+    /// The port on every node, from the cluster's range (usually 30000 to 32767). By default Kubernetes chooses one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1, max = 65535))]
+    pub node_port: Option<i32>,
 
     /// Additional labels.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
@@ -98,6 +105,11 @@ pub struct NetworkPolicySettings {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(schema_with = "schema::plain_list::<NetworkPolicyPeer>")]
     pub clients: Vec<NetworkPolicyPeer>,
+
+    /// Further ingress rules, for the port of a sidecar or the tunnel of a service mesh. A tunnel also reaches the server ports.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(schema_with = "schema::plain_list::<NetworkPolicyIngressRule>")]
+    pub extra_ingress: Vec<NetworkPolicyIngressRule>,
 }
 
 /// PodDisruptionBudgets that keep node drains from breaking the quorum.
@@ -164,6 +176,7 @@ impl Default for NetworkPolicySettings {
         Self {
             enabled: true,
             clients: Vec::new(),
+            extra_ingress: Vec::new(),
         }
     }
 }

@@ -1,9 +1,14 @@
 //! CEL rules that compare a changed spec with the previous one. They compare the effective value for a role, whether it
 //! comes from `spec.storage` or from the role's own `storage`.
 
-/// The role's storage class must not change.
+/// The role's storage class must not change once it is in use.
 pub(super) fn same_class(role: &str) -> String {
-    same(|spec| text(spec, role, "storageClass"))
+    same_if_bound(role, |spec| value(spec, role, "storageClass", "''"))
+}
+
+/// The role must not change between volumes and `emptyDir` once either is in use.
+pub(super) fn same_medium(role: &str) -> String {
+    same_if_bound(role, |spec| value(spec, role, "ephemeral", "false"))
 }
 
 /// The role's log volume must not be added or removed.
@@ -11,20 +16,31 @@ pub(super) fn same_log(role: &str) -> String {
     same(|spec| format!("({} || has({spec}.storage.log))", own(spec, role, "log")))
 }
 
-/// The storage class of the role's log volume must not change, if there is one before and after.
+/// The storage class of the role's log volume must not change once it is in use.
 pub(super) fn same_log_class(role: &str) -> String {
-    same(|spec| text(spec, role, "log.storageClass"))
+    same_if_bound(&format!("{role}.log"), |spec| {
+        value(spec, role, "log.storageClass", "''")
+    })
+}
+
+/// A rule for the whole object, since only such a rule sees the status.
+fn same_if_bound(storage: &str, what: impl Fn(&str) -> String) -> String {
+    format!(
+        "!({} && '{storage}' in oldSelf.status.boundStorage) || {}",
+        has("oldSelf", "status.boundStorage"),
+        same(|object| what(&format!("{object}.spec")))
+    )
 }
 
 fn same(what: impl Fn(&str) -> String) -> String {
     format!("{} == {}", what("self"), what("oldSelf"))
 }
 
-/// The effective value of a text field of the role's storage; empty if it is not set.
-fn text(spec: &str, role: &str, field: &str) -> String {
+/// The effective value of a field of the role's storage.
+fn value(spec: &str, role: &str, field: &str, default: &str) -> String {
     let common = has(&format!("{spec}.storage"), field);
     format!(
-        "({} ? {spec}.{role}.storage.{field} : {common} ? {spec}.storage.{field} : '')",
+        "({} ? {spec}.{role}.storage.{field} : {common} ? {spec}.storage.{field} : {default})",
         own(spec, role, field)
     )
 }

@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use super::access::{BudgetSpec, NetworkPolicySettings, PodMonitorSettings, ServicesSpec};
 use super::maintenance::{RepairSpec, UpdatePolicy};
 use super::pod::PodSettings;
-use super::rules::{same_class, same_log, same_log_class};
+use super::rules::{same_class, same_log, same_log_class, same_medium};
 use super::schema;
 use super::setting::Setting;
 use super::status::ZooKeeperEnsembleStatus;
@@ -48,13 +48,11 @@ pub const OBSERVERS_MAX: i32 = 200;
         type_ = "string",
         json_path = ".status.conditions[?(@.type==\"Ready\")].status"
     ),
-    printcolumn(name = "Voters", type_ = "integer", json_path = ".status.readyVoters"),
-    printcolumn(
-        name = "Observers",
-        type_ = "integer",
-        json_path = ".status.readyObservers"
-    ),
-    printcolumn(name = "Leader", type_ = "integer", json_path = ".status.leader"),
+    printcolumn(name = "Voters", type_ = "string", json_path = ".status.summary.voters"),
+    printcolumn(name = "Observers", type_ = "string", json_path = ".status.summary.observers"),
+    printcolumn(name = "Leader", type_ = "integer", json_path = ".status.summary.leader"),
+    printcolumn(name = "Version", type_ = "string", json_path = ".status.summary.version"),
+    printcolumn(name = "Reason", type_ = "string", json_path = ".status.summary.reason"),
     printcolumn(
         name = "Epoch",
         type_ = "integer",
@@ -75,18 +73,20 @@ pub const OBSERVERS_MAX: i32 = 200;
     validation = Rule::new("size(self.metadata.name) <= 40")
         .message("the name may have at most 40 characters, because pod names are derived from it"),
     validation = Rule::new("self.metadata.name.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$')")
-        .message("the name must consist of lower-case letters, digits and \"-\", start with a letter and not end with \"-\", because host names are derived from it")
+        .message("the name must consist of lower-case letters, digits and \"-\", start with a letter and not end with \"-\", because host names are derived from it"),
+    validation = Rule::new(same_class("voters")).message("the storage class of the voters cannot change once their claims are bound, because volumes cannot be moved; create a new ensemble instead"),
+    validation = Rule::new(same_class("observers")).message("the storage class of the observers cannot change once their claims are bound, because volumes cannot be moved; create a new ensemble instead"),
+    validation = Rule::new(same_log_class("voters")).message("the storage class of the voters' log volumes cannot change once their claims are bound"),
+    validation = Rule::new(same_log_class("observers")).message("the storage class of the observers' log volumes cannot change once their claims are bound"),
+    validation = Rule::new(same_medium("voters")).message("storage.ephemeral of the voters cannot change once they have a place for their data; create a new ensemble instead"),
+    validation = Rule::new(same_medium("observers")).message("storage.ephemeral of the observers cannot change once they have a place for their data; create a new ensemble instead")
 )]
 #[serde(rename_all = "camelCase")]
 #[x_kube(
     validation = Rule::new("self.allowEvenVoters || self.voters.replicas % 2 == 1")
         .message("voters.replicas must be odd: an even number tolerates no more failures than one voter less; set allowEvenVoters to allow it anyway"),
-    validation = Rule::new(same_class("voters")).message("the storage class of the voters cannot change, because volumes cannot be moved; create a new ensemble instead"),
-    validation = Rule::new(same_class("observers")).message("the storage class of the observers cannot change, because volumes cannot be moved; create a new ensemble instead"),
     validation = Rule::new(same_log("voters")).message("the voters' log volumes cannot be added or removed later; set storage.log when you create the ensemble"),
-    validation = Rule::new(same_log("observers")).message("the observers' log volumes cannot be added or removed later; set storage.log when you create the ensemble"),
-    validation = Rule::new(same_log_class("voters")).message("the storage class of the voters' log volumes cannot change"),
-    validation = Rule::new(same_log_class("observers")).message("the storage class of the observers' log volumes cannot change")
+    validation = Rule::new(same_log("observers")).message("the observers' log volumes cannot be added or removed later; set storage.log when you create the ensemble")
 )]
 pub struct ZooKeeperEnsembleSpec {
     /// The members that vote. Writes need a majority of them.
@@ -125,7 +125,7 @@ pub struct ZooKeeperEnsembleSpec {
     #[serde(default)]
     pub storage: StorageSpec,
 
-    /// CPU and memory of each member.
+    /// CPU and memory of each member. By default it requests 50m and 128Mi where there is room for that; `{}` requests nothing.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::plain::<ResourceRequirements>")]
     pub resources: Option<ResourceRequirements>,
@@ -235,7 +235,7 @@ pub struct ObserversSpec {
 #[derive(KubeSchema, Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct StorageSpec {
-    /// Size of the volume. Volumes never shrink; a smaller size only cancels an expansion that the storage has refused.
+    /// Size of the volume. Volumes never shrink; a smaller size only corrects an expansion that has not succeeded.
     #[serde(default = "ten_gibibytes")]
     #[schemars(schema_with = "schema::size")]
     pub size: Quantity,
@@ -256,13 +256,23 @@ pub struct StorageSpec {
     /// Delete or retain the data when the ensemble is deleted.
     #[serde(default = "retain")]
     pub when_deleted: Retention,
+
+    /// Additional annotations of the claims, including those that exist and those of the log.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[schemars(schema_with = "schema::texts")]
+    pub annotations: BTreeMap<String, String>,
+
+    /// Use no volume, but an `emptyDir`: a member loses its data with its pod, and gets it back from the others. If most voters lose
+    /// their pods at once, the ensemble stops. If all do, or the only one restarts, ALL DATA IS LOST. The other fields here have no effect then.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub ephemeral: bool,
 }
 
 /// The volume of a member's transaction log.
 #[derive(KubeSchema, Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct LogStorageSpec {
-    /// Size of the volume. Volumes never shrink; a smaller size only cancels an expansion that the storage has refused.
+    /// Size of the volume. Volumes never shrink; a smaller size only corrects an expansion that has not succeeded.
     #[serde(default = "ten_gibibytes")]
     #[schemars(schema_with = "schema::size")]
     pub size: Quantity,
@@ -298,6 +308,15 @@ pub struct RoleStorageSpec {
     /// Delete or retain the data when the ensemble is deleted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub when_deleted: Option<Retention>,
+
+    /// Additional annotations of the claims. They are merged over the common ones.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[schemars(schema_with = "schema::texts")]
+    pub annotations: BTreeMap<String, String>,
+
+    /// Use no volume, but an `emptyDir`. Voters can then lose all data; see `spec.storage.ephemeral`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ephemeral: Option<bool>,
 }
 
 /// Log volume settings of one role that differ from `spec.storage.log`.
@@ -374,6 +393,8 @@ impl Default for StorageSpec {
             log: None,
             when_scaled_down: Retention::default(),
             when_deleted: Retention::Retain,
+            annotations: BTreeMap::new(),
+            ephemeral: false,
         }
     }
 }

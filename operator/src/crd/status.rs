@@ -19,7 +19,16 @@ pub struct ZooKeeperEnsembleStatus {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub observed_at: Option<Time>,
 
-    /// `Ready`, `Available`, `Reconciling`, `Stalled`, `Degraded`, `ScaleAllowed`, `ConfigInSync`.
+    /// The columns of `kubectl get`.
+    pub summary: Summary,
+
+    /// The storage whose claims are all bound, so that its class cannot change: `voters`, `voters.log`, `observers`, `observers.log`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 4), inner(length(max = 16)))]
+    pub bound_storage: Vec<String>,
+
+    /// `Ready`, `Available`, `Reconciling`, `Stalled`, `Degraded`, `ScaleAllowed`, `ConfigInSync`. Only while they apply:
+    /// `ExpansionPending`, `QuorumOnOneNode`, `Ephemeral`.
     #[schemars(extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["type"]))]
     pub conditions: Vec<Condition>,
 
@@ -93,6 +102,24 @@ pub struct ZooKeeperEnsembleStatus {
 
     /// The operator's next steps, or the reason why it is waiting.
     pub plan: PlanStatus,
+}
+
+/// The state of an ensemble at a glance.
+#[derive(JsonSchema, Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Summary {
+    /// Voters that serve, of those that the manifest asks for: `2/3`. It is `?` while the members cannot be observed.
+    pub voters: String,
+    /// The same for observers.
+    pub observers: String,
+    /// Server id of the leader, while one is observed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<i32>")]
+    pub leader: Option<u32>,
+    /// The version of the members that serve, or served last. During an upgrade there are several, separated by commas.
+    pub version: String,
+    /// The reason of the most urgent condition; `AtRest` if all is well.
+    pub reason: String,
 }
 
 /// The operator that manages an ensemble, and possibly another one that also claims it.

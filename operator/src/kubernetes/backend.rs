@@ -19,7 +19,7 @@ use crate::membership::ServerId;
 use crate::observed::Observed;
 use crate::observed::query::Report;
 use crate::plan::Step;
-use crate::status::{Now, blocked, worth_writing};
+use crate::status::{Now, blocked, with_wrong_manifest, worth_writing};
 use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::Desired;
 
@@ -27,6 +27,8 @@ use super::api::{ApiError, call};
 use super::context::{Context, Memory};
 use super::members::Members;
 use super::merge_patch::difference;
+use super::objects::record;
+use super::pass::{is_lasting, reason_of};
 use super::queue::Key;
 use super::rivals::{Ownership, ownership};
 use super::seen::{self, Seen};
@@ -69,13 +71,13 @@ impl<M: Members> KubernetesBackend<'_, M> {
         call(what, request).await
     }
 
-    /// Observes. If the objects contradict each other, the status says so.
+    /// Observes. If that fails for more than a moment, the status says so.
     pub(super) async fn observe_or_halt(&mut self) -> Result<Observed, BackendError> {
         let observed = self.observe(self.cluster).await;
-        if let Err(BackendError::Contradiction(words)) = &observed {
-            let before = self.ensemble.status.clone().unwrap_or_default();
-            let generation = self.ensemble.metadata.generation;
-            let status = blocked(&before, generation, "Contradiction", words, self.now);
+        if let Err(error) = &observed
+            && is_lasting(error.class(), self.memory)
+        {
+            let status = unobserved(&self.ensemble, self.cluster, error, self.now);
             write_status(self.ctx, &self.ensemble, self.memory, &status, self.now).await?;
             // Even now the manifest decides whether the data outlives the ensemble.
             self.keep_claims(&Observed::default()).await?;
@@ -251,6 +253,7 @@ impl<M: Members> Backend for KubernetesBackend<'_, M> {
         if let Some(observed) = &self.observed {
             return Ok(observed.clone());
         }
+        record::add_as_claims(&mut self.seen);
         self.seen.first_seen = std::mem::take(&mut self.memory.first_seen);
         self.seen.note_beginnings(self.now);
         self.memory.first_seen.clone_from(&self.seen.first_seen);
@@ -514,6 +517,22 @@ pub(super) fn post() -> PostParams {
     }
 }
 
+/// The status of an ensemble that cannot be observed. It records the manifest in force, if no status has yet.
+pub(super) fn unobserved(
+    ensemble: &ZooKeeperEnsemble,
+    cluster: &Cluster,
+    error: &BackendError,
+    now: Now,
+) -> ZooKeeperEnsembleStatus {
+    let before = ensemble.status.clone().unwrap_or_default();
+    let (generation, reason) = (ensemble.metadata.generation, reason_of(error.class()));
+    let mut status = blocked(&before, generation, reason, &error.to_string(), now);
+    status
+        .accepted_spec
+        .get_or_insert_with(|| accepted_text(cluster));
+    status
+}
+
 /// A valid manifest as text, for the status.
 fn accepted_text(cluster: &Cluster) -> String {
     serde_json::to_string(cluster).expect("a manifest is plain data")
@@ -537,27 +556,6 @@ pub(super) fn accepted(ensemble: &ZooKeeperEnsemble) -> Result<Option<Cluster>, 
     }))
 }
 
-/// The status while an older manifest is in force because the new one is invalid.
-fn with_wrong_manifest(
-    status: &ZooKeeperEnsembleStatus,
-    before: &ZooKeeperEnsembleStatus,
-    generation: Option<i64>,
-    words: &str,
-    now: Now,
-) -> ZooKeeperEnsembleStatus {
-    let refused = blocked(before, generation, INVALID_SPEC, words, now);
-    let mut status = status.clone();
-    status.observed_generation = generation;
-    for condition in refused.conditions {
-        let says_so = condition.reason == INVALID_SPEC;
-        let mut all = status.conditions.iter_mut();
-        if let Some(own) = all.find(|own| says_so && own.type_ == condition.type_) {
-            *own = condition;
-        }
-    }
-    status
-}
-
 /// How long a member must be silent before that says anything about it. Single answers may be lost.
 const SILENCE: Duration = Duration::from_secs(10);
 /// How long the kubelet may take to restart a server in its existing pod.
@@ -567,5 +565,3 @@ const PASSWORD_WAIT: Duration = Duration::from_secs(300);
 /// How long the result of reading a volume is cached. A missing permission may be granted, and a volume may be created
 /// again under its name for another node.
 const VOLUME_AGE_MAX: Duration = Duration::from_secs(60);
-/// Reason of the conditions while the manifest is invalid.
-pub(super) const INVALID_SPEC: &str = "InvalidSpec";

@@ -2,7 +2,6 @@
 //! left will be found again.
 
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
-use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use kube::api::Patch;
 use kube::{Api, ResourceExt};
 use serde_json::{Value, json};
@@ -10,14 +9,15 @@ use serde_json::{Value, json};
 use super::api::{ApiError, call};
 use super::backend::{KubernetesBackend, post};
 use super::members::Members;
+use super::merge_patch::difference;
 use super::objects::claim::{self, claims_uid};
-use super::objects::names;
-use super::seen::adoption;
+use super::objects::{names, record};
+use super::seen::{adoption, storage};
+use super::shared::Shared;
 use super::steps::patch_params;
 use crate::backend::{BackendError, Class};
 use crate::membership::{Role, ServerId};
 use crate::observed::{Condemned, Instance, Observed};
-use crate::wanted::validate::bytes;
 
 impl<M: Members> KubernetesBackend<'_, M> {
     /// Creates the claims of a new member. Unfinished claims for the other role are deleted first. They have no data,
@@ -44,37 +44,37 @@ impl<M: Members> KubernetesBackend<'_, M> {
             |claim: &PersistentVolumeClaim| claim.annotations().contains_key(names::STARTED);
         let unborn = founder && !self.seen.claims.iter().any(|claim| has_run(claim));
         for mut claim in claim::claims(&self.ensemble, self.cluster, id, role, founder) {
+            if let Some(record) = record::behind(&claim) {
+                return self.create_claim(&record).await;
+            }
             if unborn {
                 let annotations = claim.annotations_mut();
                 annotations.insert(names::UNBORN.into(), "true".into());
             }
-            let name = claim.name_any();
-            let what = format!("creating claim {name}");
-            let api: Api<PersistentVolumeClaim> = self.api();
-            match self.write(what, api.create(&post(), &claim)).await {
-                Ok(_) => {}
-                Err(error) if error.class == Class::Outdated => {
-                    self.check_claim(&api, &name).await?
-                }
-                Err(error) => return Err(error.into()),
-            }
+            self.create_claim(&claim).await?;
         }
         Ok(())
     }
 
+    async fn create_claim<K: Shared>(&self, claim: &K) -> Result<(), BackendError> {
+        let (name, api) = (claim.name_any(), self.api::<K>());
+        let what = format!("creating claim {name}");
+        match self.write(what, api.create(&post(), claim)).await {
+            Ok(_) => Ok(()),
+            Err(error) if error.class == Class::Outdated => self.check_claim(&api, &name).await,
+            Err(error) => Err(error.into()),
+        }
+    }
+
     /// Checks that a claim that already exists belongs to this ensemble, so that no ensemble ever gets foreign data.
-    pub(super) async fn check_claim(
-        &self,
-        api: &Api<PersistentVolumeClaim>,
-        name: &str,
-    ) -> Result<(), BackendError> {
+    async fn check_claim<K: Shared>(&self, api: &Api<K>, name: &str) -> Result<(), BackendError> {
         let claim = call(format!("reading claim {name}"), api.get(name)).await?;
         if claim.labels().get(names::ENSEMBLE_UID) != claims_uid(&self.ensemble) {
             return Err(BackendError::Refused(format!(
                 "claim {name} holds data of another ensemble; give this ensemble another name"
             )));
         }
-        if claim.metadata.deletion_timestamp.is_some() {
+        if claim.meta().deletion_timestamp.is_some() {
             return Err(ApiError::outdated(
                 format!("creating claim {name}"),
                 "the previous one is still being deleted",
@@ -90,16 +90,41 @@ impl<M: Members> KubernetesBackend<'_, M> {
         claim: &PersistentVolumeClaim,
         annotations: Value,
     ) -> Result<(), BackendError> {
-        let name = claim.name_any();
         let patch = json!({
             "metadata": { "resourceVersion": claim.resource_version(), "annotations": annotations },
         });
-        self.patch_claim(&name, &patch).await
+        self.patch_claim(claim, &patch).await
     }
 
-    /// Patches a claim.
-    pub(super) async fn patch_claim(&self, name: &str, patch: &Value) -> Result<(), BackendError> {
-        let api: Api<PersistentVolumeClaim> = self.api();
+    /// Gives a claim the annotations that it would be created with.
+    pub(super) async fn keep_annotations(
+        &self,
+        claim: &PersistentVolumeClaim,
+    ) -> Result<(), BackendError> {
+        let mut wanted = claim::annotated(claim, &self.cluster.role(adoption::role(claim)).storage);
+        wanted
+            .extend(storage::open_order(self.cluster, claim).map(|it| (names::ORDERED.into(), it)));
+        if wanted == *claim.annotations() || record::is_record(claim) {
+            return Ok(());
+        }
+        let changes = difference(&json!(claim.annotations()), json!(wanted));
+        self.annotate(claim, changes).await
+    }
+
+    /// Patches a claim, or the record that it stands for.
+    pub(super) async fn patch_claim(
+        &self,
+        claim: &PersistentVolumeClaim,
+        patch: &Value,
+    ) -> Result<(), BackendError> {
+        match record::behind(claim) {
+            Some(record) => self.patch_home(&record, patch).await,
+            None => self.patch_home(claim, patch).await,
+        }
+    }
+
+    async fn patch_home<K: Shared>(&self, home: &K, patch: &Value) -> Result<(), BackendError> {
+        let (name, api) = (&home.name_any(), self.api::<K>());
         let (params, patch) = (patch_params(), Patch::Merge(patch));
         let write = api.patch(name, &params, &patch);
         self.write(format!("changing claim {name}"), write).await?;
@@ -136,46 +161,47 @@ impl<M: Members> KubernetesBackend<'_, M> {
         Ok(())
     }
 
-    /// Expands the volumes that are smaller than the manifest asks for.
-    pub(super) async fn grow(&self, observed: &Observed, id: ServerId) -> Result<(), BackendError> {
-        let role = observed
-            .members
-            .get(&id)
-            .map_or(Role::Observer, |member| member.role);
-        for wanted in claim::claims(&self.ensemble, self.cluster, id, role, false) {
-            let name = wanted.name_any();
-            let claim = self.claim_seen(&name)?;
-            let (now, wanted) = (requested(claim), requested(&wanted));
-            let smaller = now
-                .and_then(bytes)
-                .zip(wanted.and_then(bytes))
-                .is_some_and(|(now, wanted)| now < wanted);
-            if smaller {
+    /// Requests the manifest's size for the volumes that are smaller.
+    pub(super) async fn grow(&self, id: ServerId) -> Result<(), BackendError> {
+        for claim in self.claims_of(id) {
+            if let Some(wanted) = storage::new_request(self.cluster, claim) {
                 let patch = json!({
                     "metadata": { "resourceVersion": claim.resource_version() },
                     "spec": { "resources": { "requests": { "storage": wanted } } },
                 });
-                self.patch_claim(&name, &patch).await?;
+                self.patch_claim(claim, &patch).await?;
             }
         }
         Ok(())
     }
 
     /// Deletes the claim of the data last: as long as it exists the member has a home, and whatever is left will be
-    /// found again.
+    /// found again. But a claim for the wrong volume goes after it, since that is the reason to delete both.
     pub(super) async fn delete_claims(&self, id: ServerId) -> Result<(), BackendError> {
-        for name in [
-            names::log_claim(&self.cluster.name, id),
-            names::data_claim(&self.cluster.name, id),
-        ] {
-            let Ok(claim) = self.claim_seen(&name) else {
-                continue;
-            };
-            if claim.metadata.deletion_timestamp.is_none() {
-                self.delete(claim).await?;
+        let mut claims = self.claims_of(id);
+        claims.retain(|it| it.metadata.deletion_timestamp.is_none());
+        claims.sort_by_key(|it| {
+            (
+                storage::is_wrong_order(self.cluster, it),
+                !adoption::is_log(self.cluster, it),
+            )
+        });
+        for claim in claims {
+            match record::behind(claim) {
+                Some(record) => self.delete(&record).await?,
+                None => self.delete(claim).await?,
             }
         }
         Ok(())
+    }
+
+    /// The claims of a member, as last read.
+    fn claims_of(&self, id: ServerId) -> Vec<&PersistentVolumeClaim> {
+        let names = [names::data_claim, names::log_claim].map(|of| of(&self.cluster.name, id));
+        names
+            .iter()
+            .filter_map(|name| self.claim_seen(name).ok())
+            .collect()
     }
 
     /// A claim of this ensemble, as last read.
@@ -190,16 +216,4 @@ impl<M: Members> KubernetesBackend<'_, M> {
             ApiError::outdated(format!("looking for claim {name}"), "it does not exist")
         })
     }
-}
-
-/// The size that a claim requests.
-fn requested(claim: &PersistentVolumeClaim) -> Option<&Quantity> {
-    claim
-        .spec
-        .as_ref()?
-        .resources
-        .as_ref()?
-        .requests
-        .as_ref()?
-        .get("storage")
 }

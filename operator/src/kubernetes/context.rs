@@ -90,6 +90,8 @@ pub struct Memory {
     pub(super) failures: u32,
     /// Members whose pods the API server has rejected.
     pub(super) refused: BTreeMap<ServerId, Refused>,
+    /// Members whose last pod found no room with the default requests.
+    pub(super) lack_room: BTreeSet<ServerId>,
     /// The last step's request for a new or a larger volume, if it was refused.
     pub(super) volume_refused: Option<VolumeRequest>,
     /// PersistentVolumes that were read to find out which nodes reach them, and when. `None` if the volume

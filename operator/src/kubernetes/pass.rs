@@ -11,14 +11,13 @@ use crate::crd::{ZooKeeperEnsemble, ZooKeeperEnsembleStatus};
 use crate::monitor::board::Figures;
 use crate::plan::{self, Plan, Step};
 use crate::reconcile;
-use crate::status::{Now, blocked};
+use crate::status::{INVALID_SPEC, Now, blocked};
 use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::{Desired, desired};
 use crate::wanted::validate::{beyond_the_pod, validate};
 
-use super::api::ApiError;
 use super::backend::{
-    INVALID_SPEC, KubernetesBackend, accepted, check_keeper, read_live, write_status,
+    KubernetesBackend, accepted, check_keeper, read_live, unobserved, write_status,
 };
 use super::context::{Context, Memory, View};
 use super::members::Members;
@@ -155,7 +154,9 @@ async fn attempt<M: Members>(
     }
     let (live, seen) = match read_live(ctx, &ensemble, &seen).await {
         Ok(read) => read,
-        Err(error) => return unread(ctx, &ensemble, memory, now, plan, error).await,
+        Err(error) => {
+            return unread(ctx, &ensemble, cluster, memory, now, plan, error.into()).await;
+        }
     };
     if live.metadata.deletion_timestamp.is_some() {
         return Ok(Outcome::default());
@@ -256,6 +257,7 @@ async fn finish<M: Members>(
     if let (Some(_), Some(stored)) = (backend.problems, &backend.ensemble.status) {
         // Only the stored conditions say that the manifest is invalid.
         outcome.status.conditions.clone_from(&stored.conditions);
+        outcome.status.summary.clone_from(&stored.summary);
     }
     if outcome.plan.next.is_none() {
         backend.memory.published_step = None;
@@ -285,21 +287,19 @@ async fn finish<M: Members>(
 async fn unread<M>(
     ctx: &Context<M>,
     ensemble: &Arc<ZooKeeperEnsemble>,
+    cluster: &Cluster,
     memory: &mut Memory,
     now: Now,
     plan: Plan,
-    error: ApiError,
+    error: BackendError,
 ) -> Result<Outcome, BackendError> {
-    let lasting = error.class == Class::Transport && memory.failures >= TELL_AFTER_FAILURES;
-    if lasting || error.class == Class::Refused {
-        let before = ensemble.status.clone().unwrap_or_default();
-        let (generation, words) = (ensemble.metadata.generation, error.to_string());
-        let status = blocked(&before, generation, reason_of(error.class), &words, now);
+    if is_lasting(error.class(), memory) {
+        let status = unobserved(ensemble, cluster, &error, now);
         write_status(ctx, ensemble, memory, &status, now).await?;
     }
     Ok(Outcome {
         plan,
-        done: Some(Err(error.into())),
+        done: Some(Err(error)),
         ..Outcome::default()
     })
 }
@@ -363,7 +363,16 @@ async fn note_trouble<M>(
     memory.trouble = Some(words);
 }
 
-fn reason_of(class: Class) -> &'static str {
+/// True if an error belongs in the status. A single lost answer does not.
+pub(super) fn is_lasting(class: Class, memory: &Memory) -> bool {
+    match class {
+        Class::Refused | Class::Contradiction => true,
+        Class::Transport => memory.failures >= TELL_AFTER_FAILURES,
+        Class::Outdated | Class::Deposed => false,
+    }
+}
+
+pub(super) fn reason_of(class: Class) -> &'static str {
     match class {
         Class::Contradiction => "Contradiction",
         Class::Transport => "NotReached",

@@ -97,20 +97,36 @@ impl<M: Members> KubernetesBackend<'_, M> {
         secret
             .labels_mut()
             .extend(names::labels(&self.cluster.name));
-        if secret.owner_references().is_empty() {
+        let lacks_owner = secret.owner_references().is_empty();
+        if lacks_owner {
             secret
                 .owner_references_mut()
                 .extend(self.ensemble.controller_owner_ref(&()));
         }
         let (api, what): (Api<Secret>, _) = (self.api(), format!("writing Secret {name}"));
-        let written = match before {
-            Some(_) => {
-                self.write(what, api.replace(name, &post(), &secret))
-                    .await?
+        if before.is_none() {
+            return Ok(self.write(what, api.create(&post(), &secret)).await?);
+        }
+        let written = self
+            .write(what.clone(), api.replace(name, &post(), &secret))
+            .await;
+        match written {
+            // A restore drops owners, and OpenShift lets only those add one who may delete the Secret.
+            Err(error) if lacks_owner && error.class == Class::Refused => {
+                tracing::info!(%error, "trying again without an owner");
+                secret.metadata.owner_references = None;
+                for (key, value) in names::NOT_ARGOS {
+                    secret
+                        .annotations_mut()
+                        .entry(key.into())
+                        .or_insert(value.into());
+                }
+                Ok(self
+                    .write(what, api.replace(name, &post(), &secret))
+                    .await?)
             }
-            None => self.write(what, api.create(&post(), &secret)).await?,
-        };
-        Ok(written)
+            written => Ok(written?),
+        }
     }
 
     /// The superuser password, created if there is none yet.

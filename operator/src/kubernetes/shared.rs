@@ -29,7 +29,7 @@ use super::seen;
 use crate::kubernetes::objects::claim::{claims_uid, goes_with_ensemble};
 use crate::kubernetes::objects::given::Given;
 use crate::kubernetes::objects::monitor::PodMonitor;
-use crate::kubernetes::objects::names;
+use crate::kubernetes::objects::{names, record};
 use crate::kubernetes::seen::condition::is_terminating;
 use crate::kubernetes::seen::health::has_volume;
 
@@ -140,6 +140,7 @@ impl<M: Members> KubernetesBackend<'_, M> {
         let voters: BTreeSet<String> = voters
             .map(|id| names::data_claim(&self.cluster.name, id))
             .collect();
+        let mut annotated = Ok(());
         for claim in &self.seen.claims {
             let own = claim.labels().get(names::ENSEMBLE_UID) == claims_uid(&self.ensemble)
                 && seen::whose_claim(claim, self.cluster).is_some();
@@ -152,7 +153,8 @@ impl<M: Members> KubernetesBackend<'_, M> {
                 Some("observer") => Role::Observer,
                 _ => Role::Voter,
             };
-            let goes = goes_with_ensemble(&self.ensemble, self.cluster, role);
+            let goes =
+                record::is_record(claim) || goes_with_ensemble(&self.ensemble, self.cluster, role);
             if goes != self.owns(&**claim) {
                 if goes {
                     self.check_ensemble_is_current().await?;
@@ -174,13 +176,16 @@ impl<M: Members> KubernetesBackend<'_, M> {
             if says(names::UNBORN) && has_volume(claim) {
                 changes["annotations"][names::UNBORN] = Value::Null;
             }
-            if changes != json!({}) {
+            if changes == json!({}) {
+                // In a request of their own, since the cluster may refuse what the manifest asks for.
+                annotated = annotated.and(self.keep_annotations(claim).await);
+            } else {
                 changes["resourceVersion"] = json!(claim.resource_version());
                 let patch = json!({ "metadata": changes });
-                self.patch_claim(&name, &patch).await?;
+                self.patch_claim(claim, &patch).await?;
             }
         }
-        Ok(())
+        annotated
     }
 
     /// Checks that the ensemble still exists with the manifest that this pass has. An owner reference on a claim can

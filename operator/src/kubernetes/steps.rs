@@ -25,7 +25,7 @@ use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::desired;
 use crate::wanted::render::with_session_secret;
 
-use super::api::call;
+use super::api::{ApiError, call};
 use super::backend::{KubernetesBackend, post};
 use super::context::{Denied, Refused};
 use super::members::Members;
@@ -33,7 +33,7 @@ use super::objects;
 use super::secrets::ServerSecrets;
 use crate::kubernetes::api::events::Notice;
 use crate::kubernetes::objects::names;
-use crate::kubernetes::objects::pod;
+use crate::kubernetes::objects::{pod, requests};
 use crate::kubernetes::seen::adoption::{home, role};
 
 impl<M: Members> KubernetesBackend<'_, M> {
@@ -96,7 +96,7 @@ impl<M: Members> KubernetesBackend<'_, M> {
                 self.give_up(*id, &names::retired_value(&why.to_string()))
                     .await
             }
-            Step::GrowVolume { id } => self.grow(observed, *id).await,
+            Step::GrowVolume { id } => self.grow(*id).await,
             // Its file is rewritten when it starts. Until then the old file shows that this is still to be done.
             Step::Restart { id } => match a_drain_may_take_another(self.cluster, observed, *id) {
                 true => self.evict_pod(*id).await,
@@ -167,12 +167,15 @@ impl<M: Members> KubernetesBackend<'_, M> {
     }
 
     async fn start_one(
-        &self,
+        &mut self,
         observed: &Observed,
         id: ServerId,
         secrets: &ServerSecrets,
     ) -> Result<(), BackendError> {
-        if self.pod_seen(id).is_some() {
+        if let Some(pod) = self.pod_seen(id) {
+            if requests::are_in_the_way(pod) {
+                self.memory.lack_room.insert(id);
+            }
             // The pod has ended, or fails with an old template. The next pass creates a new one.
             return self.delete_pod(id).await;
         }
@@ -189,16 +192,33 @@ impl<M: Members> KubernetesBackend<'_, M> {
             id,
             role,
         );
-        let name = pod.name_any();
-        let api: Api<Pod> = self.api();
-        match self
-            .write(format!("creating pod {name}"), api.create(&post(), &pod))
-            .await
-        {
-            Ok(_) => Ok(()),
-            Err(error) if error.class == Class::Outdated => self.check_pod(&api, id, role).await,
+        match self.create_pod(id, &pod).await {
+            Ok(()) => {
+                self.memory.lack_room.remove(&id);
+                Ok(())
+            }
+            Err(error) if error.class == Class::Outdated => {
+                self.check_pod(&self.api(), id, role).await
+            }
             Err(error) => Err(error.into()),
         }
+    }
+
+    /// Creates a pod with the default requests, unless its last one had no room for them, or a quota or LimitRange forbids them.
+    async fn create_pod(&self, id: ServerId, pod: &Pod) -> Result<(), ApiError> {
+        let (api, params) = (self.api::<Pod>(), post());
+        let what = format!("creating pod {}", pod.name_any());
+        if let Some(pod) = requests::with_default(pod).map(Box::new) {
+            let why = match self.memory.lack_room.contains(&id) {
+                true => "no node has room".into(),
+                false => match self.write(what.clone(), api.create(&params, &pod)).await {
+                    Err(error) if error.class == Class::Refused => error.why,
+                    outcome => return outcome.map(drop),
+                },
+            };
+            tracing::warn!("{what} without the default requests: {why}");
+        }
+        self.write(what, api.create(&params, pod)).await.map(drop)
     }
 
     /// Checks that a pod that already exists is ours. If it was not found by its labels, someone has removed them, and

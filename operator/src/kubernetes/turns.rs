@@ -235,7 +235,7 @@ mod tests {
             "metadata": {"name": "a-1", "namespace": "ns", "uid": "p", "labels": labels, "ownerReferences": [owner]},
             "status": {"podIP": "10.0.0.1", "conditions": [{"type": "Ready", "status": "True"}]},
         });
-        let claim = json!({"metadata": {"name": "data-a-1", "namespace": "ns", "labels": labels}});
+        let claim = json!({"metadata": {"name": "data-a-1", "namespace": "ns", "labels": labels}, "spec": {}});
         let file = "db.autocreate=false\nserver.1:a-1:2888:3888\n";
         let config = json!({"metadata": {"name": "a-1.zoo.cfg"}, "data": {"zoo.cfg": file}});
         let id = ServerId(1);
@@ -252,6 +252,7 @@ mod tests {
                 proposes: false,
                 disk_blocked: false,
                 load: None,
+                version: None,
             },
             membership: Some(Membership {
                 version: 0,

@@ -200,7 +200,7 @@ fn last_leader_change(entry: &Entry, _: Now) -> Vec<Series> {
 /// Seconds without a leader. They count from the time in the status, so they survive a restart of the operator.
 fn leaderless(entry: &Entry, now: Now) -> Vec<Series> {
     let mut conditions = entry.status.conditions.iter();
-    let lost = conditions.find(|it| it.type_ == "Available" && it.status == "False");
+    let lost = conditions.find(|it| it.type_ == "Available" && it.status != "True");
     let lost = lost.filter(|_| entry.status.leader.is_none());
     one(lost.map_or(0, |lost| since_s(lost.last_transition_time.0, now)))
 }

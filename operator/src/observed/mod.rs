@@ -36,6 +36,8 @@ pub struct Observed {
     pub unwatched: bool,
     /// The state of the certificates.
     pub certificates: Certificates,
+    /// The storage whose claims are all bound, as the status names it.
+    pub bound_storage: Vec<String>,
 }
 
 /// An ensemble's turn to be updated to the operator's new release.
@@ -107,8 +109,12 @@ pub struct Member {
     pub restored: bool,
     /// Why the cluster ends its pod, if it does.
     pub disruption: Option<Disruption>,
-    /// True if its volume is smaller than the manifest asks for.
+    /// True if its volume is smaller than the manifest asks for, and its claim asks for another size.
     pub undersized: bool,
+    /// An expansion of its volume that has not succeeded yet, in words.
+    pub expansion: Option<String>,
+    /// True if it has never run, and waits for a volume that the manifest no longer asks for.
+    pub awaits_wrong_volume: bool,
 }
 
 /// Facts about a member's pod, as the cluster reports them.
@@ -218,6 +224,8 @@ pub struct Answer {
     pub disk_blocked: bool,
     /// Its load, if it reported that. No plan depends on it.
     pub load: Option<Load>,
+    /// The version of its program, if it reported that.
+    pub version: Option<String>,
 }
 
 /// The load of a member.
@@ -460,6 +468,8 @@ impl Member {
             restored: false,
             disruption: None,
             undersized: false,
+            expansion: None,
+            awaits_wrong_volume: false,
         }
     }
 

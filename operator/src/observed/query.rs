@@ -71,6 +71,7 @@ pub async fn ask(contact: &Contact) -> Option<Report> {
             proposes,
             disk_blocked: Srvr(&srvr).is_disk_blocked(),
             load: load_in(&srvr),
+            version: version_in(&srvr).map(str::to_owned),
         },
         membership,
         certificates: conf.as_deref().map(certificates_in).unwrap_or_default(),
@@ -126,6 +127,15 @@ fn parse_srvr(answer: &str) -> Option<(State, u64)> {
     Some((state, srvr.zxid()?))
 }
 
+/// Our servers name their own version after that of the protocol.
+fn version_in(srvr: &str) -> Option<&str> {
+    let (full, _) = srvr
+        .strip_prefix("Zookeeper version: ")?
+        .split_once([',', '\n'])?;
+    let own = full.split_once("-zookeeper-node-").map(|(_, own)| own);
+    own.or_else(|| full.split('-').next())
+}
+
 fn load_in(srvr: &str) -> Option<Load> {
     let number = |label: &str| {
         let rest = srvr.lines().find_map(|line| line.strip_prefix(label))?;
@@ -177,6 +187,16 @@ mod tests {
             "clientPort=2181\nserverId=1\nmembership: \nserver.1=h:1:2:participant\nversion=1a";
         assert_eq!(membership_in(conf).unwrap().version, 0x1a);
         assert_eq!(id_in(conf), Some(ServerId(1)));
+    }
+
+    #[test]
+    fn the_version_is_that_of_the_program() {
+        let ours = format!("Zookeeper version: {}\n", node::status::VERSION);
+        assert_eq!(version_in(&ours), Some(env!("CARGO_PKG_VERSION")));
+        assert_eq!(
+            version_in("Zookeeper version: 3.9.5-293c895a, built on\n"),
+            Some("3.9.5")
+        );
     }
 
     #[tokio::test]

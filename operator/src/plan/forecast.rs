@@ -183,6 +183,7 @@ fn settle(world: &mut Observed) {
             proposes: false,
             disk_blocked: false,
             load: None,
+            version: None,
         };
         member.answer = state.map(answer);
         member.pod.ready = member.pod.ready.map(|_| state.is_some());

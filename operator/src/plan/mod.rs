@@ -3,7 +3,8 @@
 //! The planner goes through a ranked list of concerns. Each one passes, names a step or names what to wait for. The
 //! search ends at the first that does not pass, so a later concern never overtakes an earlier one.
 //!
-//! 1. the ensemble has never been started: decide its first members
+//! 1. claims wait for a volume that the manifest no longer asks for: delete them; the ensemble has never been started: decide
+//!    its first members
 //! 2. `tls`: certificates must be made or changed, or all members are ready for the next stage of TLS
 //! 3. members are down: start them (without waiting for a quorum, since only starting them can restore it), and
 //!    delete pods that wait for a node but must not run
@@ -250,6 +251,7 @@ pub fn next(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Plan {
         return next(&three, desired, observed);
     }
     let concerns = [
+        repair::cancel_wrong_volumes,
         bootstrap,
         tls::chore,
         tls::shift,

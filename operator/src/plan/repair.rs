@@ -31,6 +31,19 @@ pub(super) fn concern(cluster: &Cluster, desired: &Desired, observed: &Observed)
     }
 }
 
+/// Deletes members that wait for the wrong volume. They have no data, and are made again like any member that is missing.
+pub(super) fn cancel_wrong_volumes(_: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
+    let known = observed.known().filter(|_| observed.was_led());
+    let wrong = observed.members.iter().find(|(id, member)| {
+        let has_voted = known.is_some_and(|it| it.role(**id) == Some(Role::Voter));
+        member.awaits_wrong_volume && member.instance != Instance::Stopping && !has_voted
+    });
+    let data = Retention::Delete;
+    wrong.map_or(Verdict::Pass, |(id, _)| {
+        Verdict::Do(Step::Retire { id: *id, data })
+    })
+}
+
 /// True if one of three voters still serves while the rollout is stopped. Its replacement would fail too, and leave two voters
 /// until the manifest is corrected. The pod's readiness tells that it serves, since an answer may be lost.
 fn waits_for_rollout(desired: &Desired, observed: &Observed, id: ServerId) -> bool {

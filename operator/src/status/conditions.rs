@@ -3,8 +3,9 @@
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 
 use super::Now;
+use super::summary::most_urgent;
 use crate::crd::ZooKeeperEnsembleStatus;
-use crate::crd::status::PlanStatus;
+use crate::crd::status::{PlanStatus, Summary};
 use crate::membership::ServerId;
 use crate::observed::{Instance, Observed, TroubleKind, Turn};
 use crate::plan::safety::{self, Unsafe};
@@ -15,7 +16,7 @@ use crate::wanted::desired::Desired;
 pub(super) type Fact = (&'static str, bool, &'static str, String);
 
 /// The status of an ensemble that cannot be managed: its spec is invalid (`InvalidSpec`), or its objects contradict
-/// each other (`Contradiction`). What is known of the members is kept.
+/// each other (`Contradiction`). The record of the members is kept. Nobody observes them, so the conditions about them are `Unknown`.
 pub fn blocked(
     previous: &ZooKeeperEnsembleStatus,
     generation: Option<i64>,
@@ -26,6 +27,13 @@ pub fn blocked(
     let mut status = ZooKeeperEnsembleStatus {
         observed_generation: generation,
         operation: None,
+        summary: Summary {
+            voters: "?".into(),
+            observers: "?".into(),
+            leader: None,
+            version: previous.summary.version.clone(),
+            reason: reason.into(),
+        },
         plan: PlanStatus {
             summary: format!("stopped: {message}"),
             waiting: Some(message.to_owned()),
@@ -43,9 +51,42 @@ pub fn blocked(
     let mut conditions = dated(facts, &status, previous, now);
     let kept = previous.conditions.iter();
     let new = |kind: &str| conditions.iter().any(|condition| condition.type_ == kind);
-    let kept: Vec<Condition> = kept.filter(|it| !new(&it.type_)).cloned().collect();
+    let unknown = |old: &Condition| Condition {
+        type_: old.type_.clone(),
+        status: "Unknown".into(),
+        reason: "NotObserved".into(),
+        message: "the operator cannot observe the members; the condition Stalled says why".into(),
+        observed_generation: generation,
+        last_transition_time: match old.status == "Unknown" {
+            true => old.last_transition_time.clone(),
+            false => Time(now),
+        },
+    };
+    let kept: Vec<Condition> = kept.filter(|it| !new(&it.type_)).map(unknown).collect();
     conditions.extend(kept);
     status.conditions = conditions;
+    status
+}
+
+/// The status while an older manifest is in force because the new one is invalid.
+pub(crate) fn with_wrong_manifest(
+    status: &ZooKeeperEnsembleStatus,
+    before: &ZooKeeperEnsembleStatus,
+    generation: Option<i64>,
+    words: &str,
+    now: Now,
+) -> ZooKeeperEnsembleStatus {
+    let refused = blocked(before, generation, INVALID_SPEC, words, now);
+    let mut status = status.clone();
+    status.observed_generation = generation;
+    for condition in refused.conditions {
+        let says_so = condition.reason == INVALID_SPEC;
+        let mut all = status.conditions.iter_mut();
+        if let Some(own) = all.find(|own| says_so && own.type_ == condition.type_) {
+            *own = condition;
+        }
+    }
+    status.summary.reason = most_urgent(&status);
     status
 }
 
@@ -114,6 +155,9 @@ fn progress(
     if waits && observed.was_led() && all_run(observed) {
         why_stalled.push_str(PERHAPS_LOST);
     }
+    if waits && all_run(observed) && observed.members.values().any(|it| it.pod.node.is_some()) {
+        why_stalled.push_str(PERHAPS_MESH);
+    }
     // A user has asked for the pause, so nothing is being done and nothing is wrong.
     let works = !at_rest && !matches!(plan.waiting, Some(Reason::Paused(_)));
     vec![
@@ -170,7 +214,7 @@ fn degraded(observed: &Observed) -> bool {
 /// `Available`, `Degraded`: the health of the voters.
 fn health(observed: &Observed) -> Vec<Fact> {
     let committed = observed.committed.as_ref();
-    let voters = committed.map_or(0, |committed| committed.voters().count());
+    let voters = observed.known().map_or(0, |known| known.voters().count());
     let healthy = safety::healthy_voters(observed);
     let led = observed.leader().is_some();
     let available = led && committed.is_some_and(|committed| healthy >= committed.quorum());
@@ -312,11 +356,15 @@ fn all_run(observed: &Observed) -> bool {
     members.all(|member| member.instance == Instance::Running)
 }
 
+/// Reason of the conditions while the manifest is invalid.
+pub(crate) const INVALID_SPEC: &str = "InvalidSpec";
 /// Reason of `ConfigInSync` while other ensembles get a new release first.
 pub(crate) const WAITS_FOR_TURN: &str = "WaitsForTurn";
 /// Members cannot report this before they serve.
 const PERHAPS_LOST: &str = "; all of them run. If they can reach each other, their logs say whether a majority has lost its data: \
      only then save what the others have, delete the ensemble, create it again and restore the data";
+const PERHAPS_MESH: &str =
+    "; if a service mesh tunnels their traffic, open its port with spec.networkPolicy.extraIngress";
 /// Short, because a wrong image or configuration does not fix itself.
 const STALLED_AFTER_SHORT_S: i64 = 30;
 const STALLED_AFTER_LONG_S: i64 = 120;

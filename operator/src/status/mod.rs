@@ -2,13 +2,15 @@
 
 mod conditions;
 mod leader_changes;
+mod summary;
+mod warnings;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use k8s_openapi::jiff::Timestamp;
 
 use crate::crd::ZooKeeperEnsembleStatus;
 use crate::crd::status::{
-    MemberStatus, MembershipStatus, OperationStatus, PendingUpdate, PlanStatus,
+    MemberStatus, MembershipStatus, OperationStatus, PendingUpdate, PlanStatus, Summary,
 };
 use crate::crd::tls::TlsStatus;
 use crate::membership::{Membership, Role, ServerId};
@@ -17,9 +19,10 @@ use crate::plan::{Plan, Step};
 use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::Desired;
 
-pub(crate) use conditions::WAITS_FOR_TURN;
 pub use conditions::blocked;
+pub(crate) use conditions::{INVALID_SPEC, WAITS_FOR_TURN, with_wrong_manifest};
 pub use leader_changes::Vigil;
+pub(crate) use warnings::EPHEMERAL_RISK;
 
 /// A point in time, as the status stores it.
 pub type Now = Timestamp;
@@ -46,6 +49,8 @@ pub fn compute(
     let mut status = ZooKeeperEnsembleStatus {
         observed_generation: cluster.generation,
         observed_at: Some(Time(now)),
+        summary: Summary::default(),
+        bound_storage: observed.bound_storage.clone(),
         conditions: Vec::new(),
         members: observed
             .members
@@ -79,18 +84,24 @@ pub fn compute(
         updating: observed.turn == Turn::Ours,
         keeper: previous.keeper.clone(),
         operation,
-        plan: PlanStatus {
-            summary: plan.to_string(),
-            next: plan.next.as_ref().map(ToString::to_string),
-            waiting: plan.waiting.as_ref().map(ToString::to_string),
-            blocked_by: plan.blocked_by.clone(),
-            last_error: trouble.map(str::to_owned),
-            upcoming: plan.upcoming.clone(),
-        },
+        plan: plan_status(plan, trouble),
     };
-    let facts = conditions::facts(desired, observed, plan, &status, previous, now);
+    let mut facts = conditions::facts(desired, observed, plan, &status, previous, now);
+    facts.extend(warnings::warnings(cluster, observed));
     status.conditions = conditions::dated(facts, &status, previous, now);
+    status.summary = summary::summary(cluster, observed, &status, &previous.summary);
     status
+}
+
+fn plan_status(plan: &Plan, trouble: Option<&str>) -> PlanStatus {
+    PlanStatus {
+        summary: plan.to_string(),
+        next: plan.next.as_ref().map(ToString::to_string),
+        waiting: plan.waiting.as_ref().map(ToString::to_string),
+        blocked_by: plan.blocked_by.clone(),
+        last_error: trouble.map(str::to_owned),
+        upcoming: plan.upcoming.clone(),
+    }
 }
 
 fn member_status(

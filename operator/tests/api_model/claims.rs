@@ -42,6 +42,9 @@ impl World {
                 .to_owned();
             let wanted = &claim["spec"]["resources"]["requests"]["storage"];
             let wanted = wanted.as_str().unwrap_or_default().to_owned();
+            if bytes(&wanted) > VOLUME_BYTES_MAX {
+                continue;
+            }
             if claim["spec"]["volumeName"].is_null() {
                 if !claim["metadata"]["deletionTimestamp"].is_null()
                     || claim["spec"]["storageClassName"] == NO_CLASS
@@ -116,6 +119,8 @@ pub fn claims_of(pod: &Value) -> impl Iterator<Item = &str> {
     volumes.filter_map(|volume| volume["persistentVolumeClaim"]["claimName"].as_str())
 }
 
+/// The API server accepts larger claims, but the driver does not.
+const VOLUME_BYTES_MAX: u64 = 1 << 40;
 /// A storage class without a provisioner.
 const NO_CLASS: &str = "absent";
 /// A storage class that creates volumes when a pod needs them.

@@ -18,7 +18,7 @@ pub fn fill(resource: &str, object: &mut Value) {
 pub fn check_update(resource: &str, live: &Value, object: &Value) -> Result<(), String> {
     match resource {
         "pods" => check_pod(&live["spec"], &object["spec"]),
-        "persistentvolumeclaims" => check_claim(&live["spec"], &object["spec"]),
+        "persistentvolumeclaims" => check_claim(live, &object["spec"]),
         "services" if live["spec"]["clusterIP"] != object["spec"]["clusterIP"] => {
             Err("spec.clusterIP: field is immutable".into())
         }
@@ -183,7 +183,11 @@ fn check_pod(live: &Value, spec: &Value) -> Result<(), String> {
     Err("spec: Forbidden: pod updates may not change fields other than `spec.containers[*].image` and a few more".into())
 }
 
-fn check_claim(live: &Value, spec: &Value) -> Result<(), String> {
+fn check_claim(claim: &Value, spec: &Value) -> Result<(), String> {
+    let (live, capacity) = (
+        &claim["spec"],
+        claim["status"]["capacity"]["storage"].as_str(),
+    );
     let fixed = |spec: &Value| {
         let mut spec = spec.clone();
         spec["resources"] = Value::Null;
@@ -201,9 +205,9 @@ fn check_claim(live: &Value, spec: &Value) -> Result<(), String> {
                 .unwrap_or_default(),
         )
     };
-    if size(spec) < size(live) {
+    if size(spec) < size(live) && capacity.is_none_or(|it| size(spec) <= bytes(it)) {
         return Err(
-            "spec.resources.requests.storage: Forbidden: field can not be less than previous value"
+            "spec.resources.requests.storage: Forbidden: field can not be less than status.capacity"
                 .into(),
         );
     }

@@ -328,6 +328,18 @@ impl World {
         }
     }
 
+    /// The tag of its image.
+    fn version_of(&self, server: &Server) -> Option<String> {
+        let pod = self.store.find(&Self::pod_key(server.id))?;
+        Some(
+            pod["spec"]["containers"][0]["image"]
+                .as_str()?
+                .rsplit_once(':')?
+                .1
+                .into(),
+        )
+    }
+
     /// A member's answer to a query from outside.
     pub fn ask(&self, address: &str) -> Option<Report> {
         let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
@@ -355,6 +367,7 @@ impl World {
             proposes: false,
             disk_blocked: full,
             load: None,
+            version: self.version_of(server),
         };
         Some(Report {
             id: Some(ServerId(server.id)),

@@ -326,16 +326,14 @@ impl World {
         }
         safety::before(self, operator, call.verb, &call.key, &call.body);
         let answer = match call.verb {
+            verb if (self.forbids)(verb, &call.key.resource, &call.body) => {
+                return Err(forbidden(call, "not admitted"));
+            }
             "list" => return Ok(self.list(operator, call)),
             "get" => self.get(call)?,
             "create" if subresource.is_some() => return Err(unsupported(call)),
             "create" if !self.has_room(&call.key.resource) => {
-                let Key { resource, name, .. } = &call.key;
-                return Err(Refusal {
-                    code: 403,
-                    reason: "Forbidden",
-                    message: format!("{resource} {name:?} is forbidden: exceeded quota"),
-                });
+                return Err(forbidden(call, "exceeded quota"));
             }
             "create" => self.store.create(&call.key, call.body.clone())?,
             "update" => self
@@ -552,3 +550,12 @@ fn decode(text: &str) -> String {
 
 /// Maximum number of cached texts.
 const KEPT_MAX: usize = 4_000;
+
+fn forbidden(call: &Call, why: &str) -> Refusal {
+    let Key { resource, name, .. } = &call.key;
+    Refusal {
+        code: 403,
+        reason: "Forbidden",
+        message: format!("{resource} {name:?} is forbidden: {why}"),
+    }
+}

@@ -124,6 +124,7 @@ impl World {
             Stage::Stopping(0) => {
                 self.stop_server(&uid);
                 self.runs.remove(&uid);
+                self.volumes.remove(&uid);
                 self.store.remove(key);
                 return;
             }
@@ -160,6 +161,9 @@ impl World {
     fn prepare(&mut self, key: &Key, pod: &Value, run: &mut Run) -> Stage {
         run.mounted = self.file_of(key, pod);
         run.certificates = self.certificates_of(key, pod, None);
+        if let Some(uid) = empty_dir_of(pod) {
+            self.volumes.entry(uid).or_default();
+        }
         let uid = self.home_of(key, pod);
         let busy = self
             .ensemble
@@ -272,7 +276,9 @@ impl World {
     /// The volume under `/data`.
     fn home_of(&self, key: &Key, pod: &Value) -> Option<String> {
         let volume = volume_at(pod, "/data")?;
-        let name = volume["persistentVolumeClaim"]["claimName"].as_str()?;
+        let Some(name) = volume["persistentVolumeClaim"]["claimName"].as_str() else {
+            return empty_dir_of(pod);
+        };
         let claim = self
             .store
             .find(&Key::new("persistentvolumeclaims", &key.namespace, name))?;
@@ -302,6 +308,12 @@ pub fn volume_at<'a>(pod: &'a Value, path: &str) -> Option<&'a Value> {
     volumes
         .iter()
         .find(|volume| volume["name"] == mount["name"])
+}
+
+/// The key of a pod's `emptyDir` among the volumes, which is the pod's UID.
+fn empty_dir_of(pod: &Value) -> Option<String> {
+    volume_at(pod, "/data")?.get("emptyDir")?;
+    pod["metadata"]["uid"].as_str().map(str::to_owned)
 }
 
 fn image_of(pod: &Value) -> &str {

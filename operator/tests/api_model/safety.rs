@@ -214,7 +214,15 @@ pub fn before_start(world: &mut World, pod: &Value, server: &Server) {
         world.violation(format!("member {} runs twice", server.id));
     }
     let claims: Vec<&str> = claims_of(pod).collect();
-    if claims.is_empty() {
+    let role = match pod["metadata"]["labels"]["zookeeper.ensemble.dev/role"] == "voter" {
+        true => Role::Voter,
+        false => Role::Observer,
+    };
+    if claims.is_empty()
+        && !world
+            .wanted()
+            .is_ok_and(|it| it.role(role).storage.ephemeral)
+    {
         world.violation(format!("member {} runs without a claim", server.id));
     }
 }

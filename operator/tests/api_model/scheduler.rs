@@ -72,7 +72,7 @@ impl World {
                 self.machines.len()
             ))
         };
-        if cpu_of(pod) > NODE_CPU_MILLI {
+        if cpu_of(pod) > self.free_cpu_milli {
             return refused("Insufficient cpu");
         }
         if let Some(home) = home {
@@ -103,6 +103,3 @@ fn cpu_of(pod: &Value) -> u64 {
     };
     requests.map(milli).sum()
 }
-
-/// The largest pod that fits on a node.
-const NODE_CPU_MILLI: u64 = 8_000;

@@ -38,6 +38,10 @@ pub struct World {
     pub loses_packet: bool,
     pub crash: Option<Crash>,
     pub trouble: Option<Trouble>,
+    /// The largest pod that fits on a node.
+    pub free_cpu_milli: u64,
+    /// An admission plugin: true if it forbids a verb on a resource with this body.
+    pub forbids: fn(&str, &str, &serde_json::Value) -> bool,
     /// Maximum number of pods in the namespace.
     pub quota: Option<usize>,
     /// Maximum number of volume claims in the namespace.
@@ -117,6 +121,8 @@ impl World {
             loses_packet: false,
             crash: None,
             trouble: None,
+            free_cpu_milli: 8_000,
+            forbids: |_, _, _| false,
             quota: None,
             claims_quota: None,
             drain_beside: false,

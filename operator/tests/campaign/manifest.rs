@@ -194,6 +194,8 @@ fn known(path: &str, random: &mut Random) -> Option<Value> {
             )
         }
         (_, "afterNodeLost") => one(random, &[json!("60s"), json!("2m"), json!("1h")]),
+        // It cannot change, and has stories of its own.
+        (_, "ephemeral") => Some(json!(false)),
         (_, "pause") => Some(json!(random.chance(10))),
         (_, "replaceDamaged") => Some(json!(random.chance(90))),
         // The model's nodes have no labels to select by. Pods that fit on no node have their own scenario.

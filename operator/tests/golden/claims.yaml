@@ -2,7 +2,10 @@
   kind: PersistentVolumeClaim
   metadata:
     annotations:
+      argocd.argoproj.io/compare-options: IgnoreExtraneous
+      argocd.argoproj.io/sync-options: Prune=false,Delete=false
       zookeeper.ensemble.dev/founder: 'true'
+      zookeeper.ensemble.dev/ordered: 20Gi of slow
     labels:
       app.kubernetes.io/instance: demo
       app.kubernetes.io/managed-by: zookeeper-operator
@@ -24,7 +27,10 @@
   kind: PersistentVolumeClaim
   metadata:
     annotations:
+      argocd.argoproj.io/compare-options: IgnoreExtraneous
+      argocd.argoproj.io/sync-options: Prune=false,Delete=false
       zookeeper.ensemble.dev/founder: 'true'
+      zookeeper.ensemble.dev/ordered: 5Gi of the default class
     labels:
       app.kubernetes.io/instance: demo
       app.kubernetes.io/managed-by: zookeeper-operator

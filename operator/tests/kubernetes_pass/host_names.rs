@@ -46,6 +46,7 @@ impl Members for Alone {
             proposes: false,
             disk_blocked: false,
             load: None,
+            version: None,
         };
         Some(Report {
             id: Some(ServerId(1)),

@@ -45,6 +45,7 @@ impl Members for Denying {
                 proposes: false,
                 disk_blocked: false,
                 load: None,
+                version: None,
             },
             membership: Some(Membership::parse(&lines).unwrap()),
         })

@@ -32,6 +32,7 @@ impl Members for Looking {
                 proposes: false,
                 disk_blocked: false,
                 load: None,
+                version: None,
             },
             membership: None,
         })

@@ -133,6 +133,7 @@ impl World {
                 proposes: false,
                 disk_blocked: false,
                 load: None,
+                version: None,
             };
             let member = Member {
                 retired: node.retired,

@@ -169,6 +169,7 @@ impl Scene {
                 proposes: false,
                 disk_blocked: false,
                 load: None,
+                version: None,
             },
             membership: Some(Membership::parse(&lines).unwrap()),
         };

@@ -1,5 +1,7 @@
 //! The Certificates that ask cert-manager to issue. cert-manager defines that kind, so a cluster may lack it.
 
+use std::collections::BTreeMap;
+
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use k8s_openapi::jiff::SignedDuration;
 use serde::{Deserialize, Serialize};
@@ -32,7 +34,7 @@ impl Certificate {
         usages.extend(holder.id().map(|_| "server auth"));
         let mut spec = json!({
             "secretName": name,
-            "secretTemplate": {"labels": names::labels(&cluster.name)},
+            "secretTemplate": {"labels": names::labels(&cluster.name), "annotations": BTreeMap::from(names::NOT_ARGOS)},
             "issuerRef": request.issuer,
             "commonName": common_name(cluster, holder),
             "subject": {"organizations": [cluster.namespace]},
@@ -61,8 +63,9 @@ impl Certificate {
         })
     }
 
-    /// The request that it makes; `None` if somebody has removed a part of it.
+    /// The request that it makes; `None` if it lacks a part, and must be applied again.
     pub(crate) fn request(&self) -> Option<Request> {
+        self.spec["secretTemplate"].get("annotations")?;
         let names = self.spec["dnsNames"].as_array().into_iter().flatten();
         // cert-manager may write a duration back as `2160h0m0s`.
         let lifetime: SignedDuration = self.spec["duration"].as_str()?.parse().ok()?;

@@ -7,10 +7,10 @@ use k8s_openapi::api::core::v1::{
 };
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
-use kube::Resource;
+use kube::{Resource, ResourceExt};
 
 use crate::crd::ZooKeeperEnsemble;
-use crate::crd::spec::Retention;
+use crate::crd::spec::{Retention, StorageSpec};
 use crate::kubernetes::objects::names;
 use crate::membership::{Role, ServerId};
 use crate::wanted::cluster::Cluster;
@@ -18,7 +18,8 @@ use crate::wanted::cluster::Cluster;
 /// The claims of a member: its data first, then its log if that has its own volume.
 ///
 /// Create them, never apply them, because a claim that already exists may be someone else's. The claim of the data is
-/// created first and deleted last; a member without it has no home.
+/// created first and deleted last; a member without it has no home. With `storage.ephemeral` it has no spec, and stands for a
+/// ConfigMap.
 pub fn claims(
     ensemble: &ZooKeeperEnsemble,
     cluster: &Cluster,
@@ -30,21 +31,29 @@ pub fn claims(
     let mut labels = names::member_labels(&cluster.name, id, role);
     let uid = claims_uid(ensemble).cloned().unwrap_or_default();
     labels.insert(names::ENSEMBLE_UID.into(), uid);
-    let annotations = founder.then(|| BTreeMap::from([(names::FOUNDER.into(), "true".into())]));
+    let annotations = |size: &Quantity, class: &Option<String>| {
+        let mut all = BTreeMap::new();
+        if !storage.ephemeral {
+            all = annotated(&PersistentVolumeClaim::default(), storage);
+            all.insert(names::ORDERED.into(), order(size, class.as_deref()));
+        }
+        all.extend(founder.then(|| (names::FOUNDER.into(), "true".into())));
+        all
+    };
     // The ensemble only owns data that is deleted with it. Everything else outlives it without needing a finalizer.
     let owner = ensemble.controller_owner_ref(&());
-    let owner = owner.filter(|_| goes_with_ensemble(ensemble, cluster, role));
+    let owner = owner.filter(|_| storage.ephemeral || goes_with_ensemble(ensemble, cluster, role));
     let owner = owner.map(|owner| vec![owner]);
     let claim = |name: String, size: &Quantity, class: &Option<String>| PersistentVolumeClaim {
         metadata: ObjectMeta {
             name: Some(name),
             namespace: Some(cluster.namespace.clone()),
             labels: Some(labels.clone()),
-            annotations: annotations.clone(),
+            annotations: Some(annotations(size, class)),
             owner_references: owner.clone(),
             ..ObjectMeta::default()
         },
-        spec: Some(PersistentVolumeClaimSpec {
+        spec: (!storage.ephemeral).then(|| PersistentVolumeClaimSpec {
             access_modes: Some(vec!["ReadWriteOnce".into()]),
             storage_class_name: class.clone(),
             resources: Some(requests(size)),
@@ -62,6 +71,40 @@ pub fn claims(
     });
     let data = claim(data, &storage.size, &storage.storage_class);
     std::iter::once(data).chain(log).collect()
+}
+
+/// The value of [`names::ORDERED`].
+pub(crate) fn order(size: &Quantity, class: Option<&str>) -> String {
+    format!("{} of {}", size.0, class.unwrap_or("the default class"))
+}
+
+/// All annotations that a claim should have. Those that others have set stay, and so do their options for Argo CD.
+pub(crate) fn annotated(
+    claim: &PersistentVolumeClaim,
+    storage: &StorageSpec,
+) -> BTreeMap<String, String> {
+    let mut all = claim.annotations().clone();
+    for key in all.remove(names::GIVEN).unwrap_or_default().split(',') {
+        all.remove(key);
+    }
+    if !storage.annotations.is_empty() {
+        let keys: Vec<&str> = storage.annotations.keys().map(String::as_str).collect();
+        all.insert(names::GIVEN.into(), keys.join(","));
+        all.extend(storage.annotations.clone());
+    }
+    for (key, options) in names::NOT_ARGOS {
+        let list = all.entry(key.into()).or_insert_with(|| options.into());
+        for option in options.split(',') {
+            let name = option.split('=').next();
+            if !list
+                .split(',')
+                .any(|it| it.trim().split('=').next() == name)
+            {
+                *list = format!("{list},{option}");
+            }
+        }
+    }
+    all
 }
 
 /// True if the data of a role is deleted with the ensemble. If the manifest is invalid, both it and the previous one

@@ -30,9 +30,12 @@ impl Given {
         let pod = &cluster.role(role).pod;
         let mut annotations = pod.annotations.clone();
         // Budgets protect the quorum. Without this annotation the cluster autoscaler would never remove a node with a
-        // member on it.
-        let evictable = annotations.entry(SAFE_TO_EVICT.into());
-        evictable.or_insert_with(|| "true".into());
+        // member on it. But a single voter has no budget, and one without a volume would lose its data.
+        let voters = &cluster.voters;
+        if role == Role::Observer || voters.replicas > 1 && !voters.storage.ephemeral {
+            let evictable = annotations.entry(SAFE_TO_EVICT.into());
+            evictable.or_insert_with(|| "true".into());
+        }
         let mut labels = pod.labels.clone();
         if cluster.pod_monitor.is_some() {
             labels.insert(names::OWN_MONITOR.into(), "true".into());

@@ -33,6 +33,8 @@ pub(super) mod given;
 pub mod monitor;
 pub mod names;
 pub mod pod;
+pub(super) mod record;
+pub(super) mod requests;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -217,7 +219,7 @@ pub fn member_config(
     };
     let source = MembershipSource::Servers(membership);
     let mut template = desired.template(meant).clone();
-    if observed.was_led() {
+    if observed.was_led() && !may_begin_again(cluster, observed) {
         let (key, value) = NO_NEW_HISTORY;
         template.keys.insert(key.into(), value.into());
     }
@@ -241,6 +243,13 @@ pub fn member_config(
         data: Some(BTreeMap::from([(names::CONFIG_KEY.into(), text)])),
         ..ConfigMap::default()
     }
+}
+
+/// True if voters without volumes may begin an empty history when all have lost their pods. Not while a voter is being added:
+/// it may have been promoted unseen, and hold the old history.
+fn may_begin_again(cluster: &Cluster, observed: &Observed) -> bool {
+    let votes = |id| observed.known().and_then(|it| it.role(id)) == Some(Role::Voter);
+    cluster.voters.storage.ephemeral && observed.with_role(Role::Voter).all(votes)
 }
 
 struct Scope<'a> {
@@ -295,6 +304,9 @@ impl Scope<'_> {
             .external_traffic_policy
             .filter(|_| own.type_ != ServiceKind::ClusterIP);
         let mut port = service_port("tcp-client", names::CLIENT_PORT);
+        port.node_port = own
+            .node_port
+            .filter(|_| own.type_ != ServiceKind::ClusterIP);
         port.app_protocol = Some("zookeeper.ensemble.dev/client".into());
         Service {
             metadata,
@@ -414,14 +426,16 @@ impl Scope<'_> {
         } else {
             may_ask
         };
+        let mut rules = vec![
+            rule(&[names::QUORUM_PORT, names::ELECTION_PORT], vec![members]),
+            rule(&[names::CLIENT_PORT], may_ask),
+            rule(&[names::METRICS_PORT], Vec::new()),
+        ];
+        rules.extend_from_slice(&self.ensemble.spec.network_policy.extra_ingress);
         NetworkPolicy {
             metadata: self.metadata(self.cluster.name.clone()),
             spec: Some(NetworkPolicySpec {
-                ingress: Some(vec![
-                    rule(&[names::QUORUM_PORT, names::ELECTION_PORT], vec![members]),
-                    rule(&[names::CLIENT_PORT], may_ask),
-                    rule(&[names::METRICS_PORT], Vec::new()),
-                ]),
+                ingress: Some(rules),
                 pod_selector: Some(names::label_selector(&self.cluster.name, None)),
                 policy_types: Some(vec!["Ingress".into()]),
                 egress: None,

@@ -45,11 +45,23 @@ pub const HAS_LOG: &str = "zookeeper.ensemble.dev/has-log";
 pub const VOTED: &str = "zookeeper.ensemble.dev/voted";
 /// Annotation of claims: why the member does not come back; see [`retired_value`].
 pub const RETIRED: &str = "zookeeper.ensemble.dev/retired";
+/// Annotation of claims: the size and class that the manifest asked for. The cluster may fill in or change either in the claim itself.
+pub const ORDERED: &str = "zookeeper.ensemble.dev/ordered";
+/// Annotation of pods: its requests are the operator's default, so it may do without them.
+pub const DEFAULT_REQUESTS: &str = "zookeeper.ensemble.dev/default-requests";
+/// Annotations that keep Argo CD from deleting an object without an owner. It may take the object for its own, by the label with the instance.
+pub const NOT_ARGOS: [(&str, &str); 2] = [
+    ("argocd.argoproj.io/compare-options", "IgnoreExtraneous"),
+    (
+        "argocd.argoproj.io/sync-options",
+        "Prune=false,Delete=false",
+    ),
+];
 /// Annotation of a member's pod and ConfigMap: hash of the template that it was made from.
 pub const TEMPLATE_HASH: &str = "zookeeper.ensemble.dev/template-hash";
 /// Annotation of pods: the part of that hash that depends on the manifest alone.
 pub const MANIFEST_HASH: &str = "zookeeper.ensemble.dev/manifest-hash";
-/// Annotation of pods: the labels and annotations that the manifest gave it, as JSON.
+/// Annotation of pods: the labels and annotations that the manifest gave it, as JSON. Of claims: the keys of such annotations.
 pub const GIVEN: &str = "zookeeper.ensemble.dev/given";
 /// Annotation of pods: hash of everything that the pod was created with, including what does not justify a restart.
 pub const POD_HASH: &str = "zookeeper.ensemble.dev/pod-hash";

@@ -2,10 +2,11 @@
 
 use k8s_openapi::DeepMerge;
 use k8s_openapi::api::core::v1::{
-    Affinity, Capabilities, ConfigMapVolumeSource, Container, ContainerPort, ExecAction, KeyToPath,
-    LocalObjectReference, PersistentVolumeClaimVolumeSource, Pod, PodAffinityTerm, PodAntiAffinity,
-    PodSecurityContext, PodSpec, PodTemplateSpec, Probe, SeccompProfile, SecretVolumeSource,
-    SecurityContext, TopologySpreadConstraint, Volume, VolumeMount, WeightedPodAffinityTerm,
+    Affinity, Capabilities, ConfigMapVolumeSource, Container, ContainerPort, EmptyDirVolumeSource,
+    ExecAction, KeyToPath, LocalObjectReference, PersistentVolumeClaimVolumeSource, Pod,
+    PodAffinityTerm, PodAntiAffinity, PodSecurityContext, PodSpec, PodTemplateSpec, Probe,
+    SeccompProfile, SecretVolumeSource, SecurityContext, TopologySpreadConstraint, Volume,
+    VolumeMount, WeightedPodAffinityTerm,
 };
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::Resource;
@@ -208,7 +209,15 @@ fn volumes(cluster: &Cluster, id: ServerId, role: Role) -> Vec<Volume> {
         }),
         ..Volume::default()
     };
-    let mut volumes = vec![config, claim("data", names::data_claim(&cluster.name, id))];
+    let data = match cluster.role(role).storage.ephemeral {
+        true => Volume {
+            name: "data".into(),
+            empty_dir: Some(EmptyDirVolumeSource::default()),
+            ..Volume::default()
+        },
+        false => claim("data", names::data_claim(&cluster.name, id)),
+    };
+    let mut volumes = vec![config, data];
     if cluster.role(role).storage.log.is_some() {
         volumes.push(claim("log", names::log_claim(&cluster.name, id)));
     }

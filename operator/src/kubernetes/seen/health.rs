@@ -4,12 +4,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use k8s_openapi::api::core::v1::{ContainerStatus, Node, PersistentVolumeClaim, Pod};
-use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::ResourceExt;
 
 use crate::kubernetes::objects::names;
 use crate::kubernetes::seen::condition;
+use crate::kubernetes::seen::storage;
 use crate::kubernetes::seen::trouble;
 use crate::kubernetes::seen::volume;
 use crate::kubernetes::seen::{Parts, Seen};
@@ -18,7 +18,6 @@ use crate::observed::{Condemned, Instance, Member, PodFacts, Trouble, TroubleKin
 use crate::status::Now;
 use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::{Desired, Template};
-use crate::wanted::validate::bytes;
 
 /// The state of a member according to its objects.
 pub(crate) fn member(
@@ -53,7 +52,11 @@ pub(crate) fn member(
             .unwrap_or_default(),
         trouble: trouble_of(parts, node),
         disruption: parts.pod.and_then(condition::disruption),
-        undersized: undersized(cluster, role, parts),
+        undersized: parts
+            .claims()
+            .any(|it| storage::new_request(cluster, it).is_some()),
+        expansion: parts.claims().find_map(storage::expansion),
+        awaits_wrong_volume: storage::awaits_wrong_volume(cluster, parts),
         ..Member::new(role, is(names::FOUNDER), address)
     }
 }
@@ -202,7 +205,16 @@ fn trouble_of(parts: &Parts<'_>, node: Option<&Node>) -> Option<Trouble> {
             .chain(&parts.log)
             .find_map(|claim| resize_trouble(claim))
     };
+    let of_binding = || {
+        let of_pod = trouble::of(pod.filter(|it| node_name(it).is_none())?);
+        let words = parts.claims().find_map(storage::pending)?;
+        Some(match of_pod {
+            Some(it) => trouble::trouble(it.kind, format!("{words}; {it}")),
+            None => trouble::trouble(TroubleKind::Volume, words),
+        })
+    };
     of_node()
+        .or_else(of_binding)
         .or_else(|| pod.and_then(trouble::of))
         .or_else(of_claims)
 }
@@ -286,24 +298,6 @@ pub(crate) fn volumes_without_node<'a>(
     claims
         .filter_map(|claim| claim.spec.as_ref()?.volume_name.as_deref())
         .collect()
-}
-
-fn undersized(cluster: &Cluster, role: Role, parts: &Parts<'_>) -> bool {
-    let storage = &cluster.role(role).storage;
-    let smaller = |claim: &PersistentVolumeClaim, wanted: &Quantity| {
-        let requests = claim
-            .spec
-            .as_ref()
-            .and_then(|spec| spec.resources.as_ref()?.requests.as_ref());
-        let now = requests.and_then(|requests| bytes(requests.get("storage")?));
-        now.zip(bytes(wanted))
-            .is_some_and(|(now, wanted)| now < wanted)
-    };
-    let log = parts.log.zip(storage.log.as_ref());
-    parts
-        .data
-        .is_some_and(|claim| smaller(claim, &storage.size))
-        || log.is_some_and(|(claim, log)| smaller(claim, &log.size))
 }
 
 fn node_name(pod: &Pod) -> Option<&str> {

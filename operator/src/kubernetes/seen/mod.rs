@@ -8,6 +8,7 @@ pub(super) mod adoption;
 pub(super) mod condition;
 pub(super) mod health;
 pub(super) mod stages;
+pub(super) mod storage;
 pub(super) mod trouble;
 pub(super) mod volume;
 
@@ -25,7 +26,7 @@ use crate::crd::{ZooKeeperEnsemble, ZooKeeperEnsembleStatus};
 use crate::kubernetes::Settings;
 use crate::kubernetes::objects::given::Given;
 use crate::kubernetes::objects::names;
-use crate::kubernetes::objects::pod;
+use crate::kubernetes::objects::{pod, requests};
 use crate::membership::{Membership, Role, Server, ServerId};
 use crate::observed::query::Report;
 use crate::observed::{Disruption, Instance, Member, Observed, State};
@@ -98,6 +99,12 @@ pub(crate) struct Parts<'a> {
     pub(crate) pod: Option<&'a Pod>,
 }
 
+impl<'a> Parts<'a> {
+    fn claims(&self) -> impl Iterator<Item = &'a PersistentVolumeClaim> + use<'a> {
+        self.data.into_iter().chain(self.log)
+    }
+}
+
 /// The addresses at which to query the members: those of the pods themselves, since DNS may lag behind.
 pub fn ask_at(seen: &Seen) -> BTreeMap<ServerId, String> {
     let addresses = seen.pods.iter().filter_map(|pod| {
@@ -133,11 +140,10 @@ pub fn observed(
     let status = ensemble.status.as_ref();
     let place = |recorded: &MembershipStatus| placed(recorded, cluster, settings);
     let mut observed = Observed {
-        initial: status.and_then(|status| status.initial.as_ref()).map(place),
-        remembered: status
-            .and_then(|status| status.membership.as_ref())
-            .map(place),
+        initial: status.and_then(|it| it.initial.as_ref()).map(place),
+        remembered: status.and_then(|it| it.membership.as_ref()).map(place),
         claims_of,
+        bound_storage: storage::bound(cluster, &parts),
         ..Observed::default()
     };
     let finished = |parts: &Parts<'_>| !health::is_unfinished(cluster, parts);
@@ -155,12 +161,12 @@ pub fn observed(
         if parts.pod.is_some_and(is_of_earlier_ensemble) {
             member.instance = Instance::Stopping;
         }
+        adoption::note_copy(ensemble, parts.data, &mut member);
         if let Some(pod) = parts.pod {
             let role = member.role;
             let anew = || pod::pod(ensemble, cluster, desired, settings, *id, role);
             note_outdated_pod(cluster, &mut member, pod, anew);
         }
-        adoption::note_copy(ensemble, parts.data, &mut member);
         if !member.retired {
             health::condemn(cluster, &mut member, parts, seen, now);
         }
@@ -190,6 +196,11 @@ pub fn observed(
 fn note_outdated_pod(cluster: &Cluster, member: &mut Member, pod: &Pod, anew: impl Fn() -> Pod) {
     if member.instance == Instance::Failed && !is_made_like(pod, &anew()) {
         member.template_hash = None;
+    }
+    let may_start = member.instance == Instance::Failed && !member.retired && !member.restored;
+    if may_start && requests::are_in_the_way(pod) {
+        // It has no node, so no quorum relies on it.
+        member.instance = Instance::Stopped;
     }
     if Given::of(cluster, member.role).needs_new_pod(pod) {
         // This comes from the manifest, so it does not wait for a turn.
@@ -271,7 +282,7 @@ fn find_stale_files(observed: &mut Observed, cluster: &Cluster, seen: &Seen) {
             member.serves() && !lines.any(|line| line.split_once('=') == Some(NO_NEW_HISTORY))
         };
         let is_stale = |file: &String| {
-            may_begin(file)
+            may_begin(file) && !cluster.voters.storage.ephemeral
                 || is_stale(file, member.role, &known)
                 || (!was_led || led && !member.serves()) && has_moved(file, &known)
         };
@@ -443,6 +454,9 @@ fn sort<'a>(
             return Err(foreign_pod(object, ensemble, cluster, pod));
         }
         members.entry(id).or_default().pod = Some(pod);
+    }
+    for parts in members.values() {
+        storage::check_medium(cluster, parts)?;
     }
     Ok(members)
 }

@@ -18,6 +18,7 @@ use std::time::Duration;
 use k8s_openapi::api::core::v1::{PodTemplateSpec, ResourceRequirements};
 use serde_json::Value;
 
+use crate::crd::access::{ServiceKind, ServicesSpec};
 use crate::crd::pod::PodSettings;
 use crate::crd::spec::{RoleStorageSpec, ZooKeeperEnsembleSpec};
 use crate::crd::{API_VERSION, KIND, Setting, ZooKeeperEnsemble, spec_schema};
@@ -92,6 +93,7 @@ pub fn validate(ensemble: &ZooKeeperEnsemble) -> Result<Cluster, Vec<Problem>> {
     let mut problems = Vec::new();
     let spec = &ensemble.spec;
     check_counts(spec, &mut problems);
+    check_node_ports(&spec.services, &mut problems);
     storage::check("spec.storage", &spec.storage, &mut problems);
     let common = config::check("spec.config", &spec.config, &mut problems);
     let (voters, observers) = (&spec.voters, &spec.observers);
@@ -289,12 +291,37 @@ fn check_counts(spec: &ZooKeeperEnsembleSpec, problems: &mut Vec<Problem>) {
         );
         problems.push(Problem::new("spec.voters.replicas", message));
     }
+    let own = spec.voters.storage.as_ref().and_then(|it| it.ephemeral);
+    if voters == 2 && own.unwrap_or(spec.storage.ephemeral) {
+        let message =
+            "2 voters with storage.ephemeral stop for good at the first restart; use 1 or 3";
+        problems.push(Problem::new("spec.voters.replicas", message.into()));
+    }
     let external = spec.observers.external.len() as i64;
     if i64::from(voters) + i64::from(observers) + external > i64::from(SERVER_ID_MAX) {
         let message = format!(
             "at most {SERVER_ID_MAX} voters and observers are allowed in total, because there are no more server ids"
         );
         problems.push(Problem::new("spec.observers.replicas", message));
+    }
+}
+
+fn check_node_ports(
+    ServicesSpec { client, observers }: &ServicesSpec,
+    problems: &mut Vec<Problem>,
+) {
+    for (name, service) in [("client", client), ("observers", observers)] {
+        if service.node_port.is_some() && service.type_ == ServiceKind::ClusterIP {
+            let message = "needs type: LoadBalancer or NodePort".into();
+            problems.push(Problem::new(
+                &format!("spec.services.{name}.nodePort"),
+                message,
+            ));
+        }
+    }
+    if client.node_port.is_some() && client.node_port == observers.node_port {
+        let message = "is also the port of services.client; choose another".into();
+        problems.push(Problem::new("spec.services.observers.nodePort", message));
     }
 }
 

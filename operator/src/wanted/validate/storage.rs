@@ -1,14 +1,18 @@
 //! Validates volume sizes and merges the storage settings of a role.
 
+use std::collections::BTreeMap;
+
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 
 use super::Problem;
-use crate::crd::spec::{RoleStorageSpec, StorageSpec};
+use crate::crd::pod::is_own;
+use crate::crd::spec::{Retention, RoleStorageSpec, StorageSpec};
 
 /// Checks the volumes of all members.
 pub(super) fn check(path: &str, storage: &StorageSpec, problems: &mut Vec<Problem>) {
     let log = storage.log.as_ref().map(|log| &log.size);
     check_sizes(path, Some(&storage.size), log, problems);
+    check_annotations(path, &storage.annotations, problems);
 }
 
 /// The storage settings of a role over those for all members.
@@ -19,9 +23,10 @@ pub(super) fn merged(
     problems: &mut Vec<Problem>,
 ) -> StorageSpec {
     let mut merged = common.clone();
-    let Some(own) = own.cloned() else {
-        return merged;
-    };
+    let own = own.cloned().unwrap_or_default();
+    check_annotations(path, &own.annotations, problems);
+    merged.annotations.extend(own.annotations);
+    merged.ephemeral = own.ephemeral.unwrap_or(merged.ephemeral);
     let log_size = own.log.as_ref().and_then(|log| log.size.as_ref());
     check_sizes(path, own.size.as_ref(), log_size, problems);
     merged.size = own.size.unwrap_or(merged.size);
@@ -33,7 +38,44 @@ pub(super) fn merged(
         log.size = own.size.unwrap_or_else(|| log.size.clone());
         log.storage_class = own.storage_class.or(log.storage_class.take());
     }
+    if merged.ephemeral {
+        (merged.log, merged.when_scaled_down) = (None, Retention::Delete);
+    }
     merged
+}
+
+/// With a key that Kubernetes refuses, no lost member could get a new claim.
+fn check_annotations(
+    path: &str,
+    annotations: &BTreeMap<String, String>,
+    problems: &mut Vec<Problem>,
+) {
+    let is_word = |word: &str, inner: &str| {
+        let plain = |c: char| c.is_ascii_alphanumeric();
+        word.len() <= 63
+            && word.starts_with(plain)
+            && word.ends_with(plain)
+            && word.chars().all(|c| plain(c) || inner.contains(c))
+    };
+    let is_key = |key: &str| match key.split_once('/') {
+        Some((domain, name)) => {
+            domain.split('.').all(|it| is_word(it, "-")) && is_word(name, "-_.")
+        }
+        None => is_word(key, "-_."),
+    };
+    for key in annotations.keys() {
+        let message = match (is_own(key), is_key(key)) {
+            (true, _) => "managed by the operator; remove it",
+            (false, false) => {
+                "is not a key of an annotation; write NAME or DOMAIN/NAME, with up to 63 letters, digits, \"-\", \"_\" and \".\" in NAME"
+            }
+            (false, true) => continue,
+        };
+        problems.push(Problem::new(
+            &format!("{path}.annotations.{key}"),
+            message.into(),
+        ));
+    }
 }
 
 fn check_sizes(

@@ -8,6 +8,9 @@ mod releases;
 mod reports;
 mod running_pods;
 mod settings;
+mod storage;
+mod summaries;
+mod surroundings;
 
 use serde_json::Value;
 
@@ -65,6 +68,21 @@ impl Sim {
 
     fn is_ready(&self) -> bool {
         condition_is(&self.ensemble(), "Ready", "True")
+    }
+
+    /// Runs until the current spec is carried out.
+    async fn until_ready(&mut self) -> Result<(), String> {
+        self.until("it is ready", Self::is_ready).await
+    }
+
+    /// The message of a condition that is true.
+    fn warning(&self, kind: &str) -> Option<String> {
+        let status = self.status();
+        let found = status["conditions"]
+            .as_array()?
+            .iter()
+            .find(|it| it["type"] == kind && it["status"] == "True");
+        found?["message"].as_str().map(str::to_owned)
     }
 
     fn edit(&self, change: impl FnOnce(&mut Value)) {

@@ -1,0 +1,36 @@
+//! The default requests of a member. Without any, the kubelet would evict it first.
+//!
+//! They never keep a member from running: no pod is restarted for them, and one that is refused or finds no room does without.
+
+use k8s_openapi::api::core::v1::{Container, Pod, ResourceRequirements};
+use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
+use kube::ResourceExt;
+
+use super::names;
+use crate::kubernetes::seen::condition::unscheduled;
+
+/// The pod with the default requests; `None` if the manifest sets its resources.
+pub(crate) fn with_default(pod: &Pod) -> Option<Pod> {
+    let mut pod = pod.clone();
+    let is_bare = |it: &&mut Container| it.name == names::CONTAINER && it.resources.is_none();
+    let server = pod.spec.as_mut()?.containers.iter_mut().find(is_bare)?;
+    let requests = DEFAULT.map(|(name, amount)| (name.to_owned(), Quantity(amount.into())));
+    server.resources = Some(ResourceRequirements {
+        requests: Some(requests.into()),
+        ..ResourceRequirements::default()
+    });
+    pod.annotations_mut()
+        .insert(names::DEFAULT_REQUESTS.into(), "true".into());
+    Some(pod)
+}
+
+/// True if the default requests may be why the scheduler or the kubelet has no room for a pod.
+pub(crate) fn are_in_the_way(pod: &Pod) -> bool {
+    let scheduler = unscheduled(pod).and_then(|it| it.message.as_ref());
+    let kubelet = pod.status.as_ref().and_then(|it| it.reason.as_ref());
+    pod.annotations().contains_key(names::DEFAULT_REQUESTS)
+        && (scheduler.is_some_and(|it| it.contains("Insufficient"))
+            || kubelet.is_some_and(|it| it.starts_with("OutOf")))
+}
+
+const DEFAULT: [(&str, &str); 2] = [("cpu", "50m"), ("memory", "128Mi")];

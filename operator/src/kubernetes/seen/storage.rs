@@ -1,0 +1,168 @@
+//! Compares claims with the storage that the manifest asks for. Pure.
+
+use std::collections::BTreeMap;
+
+use k8s_openapi::api::core::v1::PersistentVolumeClaim;
+use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
+use kube::ResourceExt;
+
+use super::adoption::{home, is_log, role};
+use super::health::has_volume;
+use super::{Contradiction, Parts};
+use crate::kubernetes::objects::claim::order;
+use crate::kubernetes::objects::names;
+use crate::kubernetes::objects::record::is_record;
+use crate::membership::ServerId;
+use crate::wanted::cluster::Cluster;
+use crate::wanted::validate::bytes;
+
+/// The size that a claim should request instead. Kubernetes lowers a request only to more than the volume has.
+pub(crate) fn new_request<'a>(
+    cluster: &'a Cluster,
+    claim: &PersistentVolumeClaim,
+) -> Option<&'a Quantity> {
+    let (size, _) = wanted(cluster, claim)?;
+    let (wanted, requested) = (bytes(size)?, bytes(requested(claim)?)?);
+    let is_short = capacity(claim)
+        .and_then(bytes)
+        .is_some_and(|has| has < wanted);
+    (requested < wanted || requested > wanted && is_short).then_some(size)
+}
+
+/// Describes an expansion that has not succeeded yet, and what to do if it never does.
+pub(crate) fn expansion(claim: &PersistentVolumeClaim) -> Option<String> {
+    let (has, asks) = (capacity(claim)?, requested(claim)?);
+    if bytes(has)? >= bytes(asks)? {
+        return None;
+    }
+    let mut conditions = claim.status.as_ref()?.conditions.iter().flatten();
+    let cure = match conditions
+        .any(|it| it.type_ == "FileSystemResizePending" && it.status == "True")
+    {
+        true => "its file system grows only when a pod starts: change spec.restartedAt".to_owned(),
+        false => format!(
+            "see the claim's events, and set a size above {} that the storage can give",
+            has.0
+        ),
+    };
+    Some(format!(
+        "claim {} asks for {} and has {}; if that lasts, {cure}",
+        claim.name_any(),
+        asks.0,
+        has.0
+    ))
+}
+
+/// Describes a claim that waits for its volume.
+pub(crate) fn pending(claim: &PersistentVolumeClaim) -> Option<String> {
+    claim
+        .status
+        .as_ref()?
+        .phase
+        .as_ref()
+        .filter(|it| *it == "Pending")?;
+    let source = class(claim).map_or("and has no storage class".into(), |it| {
+        format!("of the storage class {it:?}")
+    });
+    Some(format!(
+        "its claim {} waits for a volume {source}; if none comes, correct storageClass or size in the manifest",
+        claim.name_any()
+    ))
+}
+
+/// True if a member's claims can be made anew without a loss, and must be. No pod starts before all its claims are bound.
+pub(crate) fn awaits_wrong_volume(cluster: &Cluster, parts: &Parts<'_>) -> bool {
+    let may_hold_data = |claim: &PersistentVolumeClaim| {
+        let (said, spec) = (claim.annotations(), claim.spec.as_ref());
+        said.contains_key(names::VOTED)
+            || said.get(names::HOME).is_some_and(|it| *it != home(claim))
+            || spec.is_some_and(|it| {
+                it.data_source.is_some() || it.data_source_ref.is_some() || it.selector.is_some()
+            })
+    };
+    parts.claims().any(|it| is_wrong_order(cluster, it)) && !parts.claims().any(may_hold_data)
+}
+
+/// True if a claim is not bound, and the manifest has been corrected since it was made. Such a claim cannot be changed.
+pub(crate) fn is_wrong_order(cluster: &Cluster, claim: &PersistentVolumeClaim) -> bool {
+    let said = claim.annotations();
+    let differs = |(size, wanted)| match said.get(names::ORDERED) {
+        Some(ordered) => *ordered != order(size, wanted),
+        // It is from an earlier release, or made by hand.
+        None => said.contains_key(names::UNBORN) && wanted.is_some() && wanted != class(claim),
+    };
+    is_open(claim)
+        && (cluster.role(role(claim)).storage.ephemeral
+            || wanted(cluster, claim).is_some_and(differs))
+}
+
+/// The value of [`names::ORDERED`] for a claim that waits for the right volume.
+pub(crate) fn open_order(cluster: &Cluster, claim: &PersistentVolumeClaim) -> Option<String> {
+    let (size, class) = wanted(cluster, claim)?;
+    (is_open(claim) && !is_wrong_order(cluster, claim)).then(|| order(size, class))
+}
+
+/// The value of `status.boundStorage`.
+pub(crate) fn bound(cluster: &Cluster, members: &BTreeMap<ServerId, Parts<'_>>) -> Vec<String> {
+    let mut all = BTreeMap::new();
+    for claim in members.values().flat_map(Parts::claims) {
+        let part = if is_log(cluster, claim) { ".log" } else { "" };
+        *all.entry(format!("{}s{part}", role(claim))).or_insert(true) &=
+            has_volume(claim) || is_record(claim);
+    }
+    all.retain(|_, is_bound| *is_bound);
+    all.into_keys().collect()
+}
+
+/// Refuses to start a member on an `emptyDir` if it has a volume, and the other way round.
+pub(crate) fn check_medium(cluster: &Cluster, parts: &Parts<'_>) -> Result<(), Contradiction> {
+    let Some(claim) = parts
+        .data
+        .filter(|it| it.metadata.deletion_timestamp.is_none())
+    else {
+        return Ok(());
+    };
+    let (role, was) = (role(claim), is_record(claim));
+    if cluster.role(role).storage.ephemeral == was || awaits_wrong_volume(cluster, parts) {
+        return Ok(());
+    }
+    Err(Contradiction {
+        object: claim.name_any(),
+        words: format!(
+            "was made with storage.ephemeral: {was}, and data cannot be moved; set that again for the {role}s, or give the ensemble another name"
+        ),
+    })
+}
+
+/// True if a claim may still get a volume.
+fn is_open(claim: &PersistentVolumeClaim) -> bool {
+    !has_volume(claim) && !is_record(claim) && claim.metadata.deletion_timestamp.is_none()
+}
+
+/// Size and class that the manifest has for a claim.
+fn wanted<'a>(
+    cluster: &'a Cluster,
+    claim: &PersistentVolumeClaim,
+) -> Option<(&'a Quantity, Option<&'a str>)> {
+    let storage = &cluster.role(role(claim)).storage;
+    match is_log(cluster, claim) {
+        true => storage
+            .log
+            .as_ref()
+            .map(|it| (&it.size, it.storage_class.as_deref())),
+        false => Some((&storage.size, storage.storage_class.as_deref())),
+    }
+}
+
+fn class(claim: &PersistentVolumeClaim) -> Option<&str> {
+    claim.spec.as_ref()?.storage_class_name.as_deref()
+}
+
+fn requested(claim: &PersistentVolumeClaim) -> Option<&Quantity> {
+    let resources = claim.spec.as_ref()?.resources.as_ref()?;
+    resources.requests.as_ref()?.get("storage")
+}
+
+fn capacity(claim: &PersistentVolumeClaim) -> Option<&Quantity> {
+    claim.status.as_ref()?.capacity.as_ref()?.get("storage")
+}

@@ -1,0 +1,60 @@
+//! The columns of `kubectl get`.
+
+use std::collections::BTreeSet;
+
+use super::warnings::{EXPANSION_PENDING, QUORUM_ON_ONE_NODE};
+use crate::crd::ZooKeeperEnsembleStatus;
+use crate::crd::status::Summary;
+use crate::observed::Observed;
+use crate::plan::safety::healthy_voters;
+use crate::wanted::cluster::Cluster;
+
+/// Sums up a status that has its conditions.
+pub(super) fn summary(
+    cluster: &Cluster,
+    observed: &Observed,
+    status: &ZooKeeperEnsembleStatus,
+    previous: &Summary,
+) -> Summary {
+    let members = observed.members.values();
+    let versions: BTreeSet<&str> = members
+        .filter_map(|it| it.answer.as_ref()?.version.as_deref())
+        .collect();
+    Summary {
+        voters: format!("{}/{}", healthy_voters(observed), cluster.voters.replicas),
+        observers: format!("{}/{}", status.ready_observers, cluster.observers.replicas),
+        leader: status.leader,
+        version: match versions.is_empty() {
+            true => previous.version.clone(),
+            false => Vec::from_iter(versions).join(","),
+        },
+        reason: most_urgent(status),
+    }
+}
+
+/// The reason to look at first. An outage comes before what is stuck, and that before what is in progress.
+pub(super) fn most_urgent(status: &ZooKeeperEnsembleStatus) -> String {
+    let reason = |kind: &str, value: &str| {
+        let found = status
+            .conditions
+            .iter()
+            .find(|it| it.type_ == kind && it.status == value);
+        found.map(|it| it.reason.as_str())
+    };
+    let has_served = status.membership.is_some() && !status.members.is_empty();
+    let reasons = [
+        reason("Available", "False").filter(|_| has_served),
+        // `Ready` says what takes so long.
+        reason("Stalled", "True").filter(|it| *it != "DeadlineExceeded"),
+        reason("Ready", "False"),
+        reason(EXPANSION_PENDING, "True"),
+        reason(QUORUM_ON_ONE_NODE, "True"),
+        reason("Ready", "True"),
+    ];
+    reasons
+        .into_iter()
+        .flatten()
+        .next()
+        .unwrap_or_default()
+        .to_owned()
+}

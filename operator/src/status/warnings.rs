@@ -1,0 +1,63 @@
+//! Conditions that exist only while they apply. They need a person, and hold up nothing.
+
+use std::collections::BTreeMap;
+
+use super::conditions::Fact;
+use crate::membership::ServerId;
+use crate::observed::Observed;
+use crate::plan::are;
+use crate::wanted::cluster::Cluster;
+
+pub(super) fn warnings(cluster: &Cluster, observed: &Observed) -> impl Iterator<Item = Fact> {
+    let mut members = observed.members.values().filter(|it| !it.retired);
+    let all = [
+        (
+            EXPANSION_PENDING,
+            "VolumeNotExpanded",
+            members.find_map(|it| it.expansion.clone()),
+        ),
+        (
+            QUORUM_ON_ONE_NODE,
+            "VotersShareNode",
+            crowded_node(observed),
+        ),
+        (
+            "Ephemeral",
+            "NoVolumes",
+            cluster
+                .voters
+                .storage
+                .ephemeral
+                .then(|| EPHEMERAL_RISK.into()),
+        ),
+    ];
+    all.into_iter()
+        .filter_map(|(kind, reason, words)| Some((kind, true, reason, words?)))
+}
+
+/// Names a node without which there is no quorum. Fewer than three voters always have one.
+fn crowded_node(observed: &Observed) -> Option<String> {
+    let known = observed.known().filter(|it| it.voters().count() > 2)?;
+    let mut nodes: BTreeMap<&String, Vec<ServerId>> = BTreeMap::new();
+    for id in known.voters() {
+        if let Some(node) = observed
+            .members
+            .get(&id)
+            .and_then(|it| it.pod.node.as_ref())
+        {
+            nodes.entry(node).or_default().push(id);
+        }
+    }
+    let spare = known.voters().count() - known.quorum();
+    let (node, ids) = nodes.iter().find(|(_, ids)| ids.len() > spare)?;
+    Some(format!(
+        "{} on node {node}, and there is no quorum without them; make room on another node, and move one voter at a time",
+        are(ids)
+    ))
+}
+
+pub(super) const EXPANSION_PENDING: &str = "ExpansionPending";
+pub(super) const QUORUM_ON_ONE_NODE: &str = "QuorumOnOneNode";
+/// The risk of voters without volumes.
+pub(crate) const EPHEMERAL_RISK: &str = "with storage.ephemeral, voters on Kubernetes lose their data with their pods: if most do at once, \
+    the ensemble stops; if all do, or the only one restarts, it begins again empty";

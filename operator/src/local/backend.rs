@@ -359,7 +359,7 @@ impl LocalBackend {
         };
         let mut text = files::render(&ensemble, &home, id, &record);
         let homes = self.members.keys().map(|id| self.dir.member(*id));
-        let mut existing = homes.filter_map(|home| std::fs::read_to_string(home.zoo_cfg()).ok());
+        let mut existing = homes.filter_map(|home| home.read_zoo_cfg());
         let kept = kept_session_secret(existing.clone());
         if kept.is_none() && existing.any(|it| lacks_session_secret(&it)) {
             text = without_session_secret(&text);

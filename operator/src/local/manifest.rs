@@ -7,7 +7,7 @@ use super::home::{folder, last_manifest};
 use crate::crd::{ZooKeeperEnsemble, ZooKeeperEnsembleStatus};
 use crate::wanted::cluster::Cluster;
 use crate::wanted::earlier::{as_accepted, validate_after};
-use crate::wanted::validate::{Problem, parse};
+use crate::wanted::validate::{Problem, decode, parse};
 
 /// The manifest in force, and the file that it was read from.
 #[derive(Debug)]
@@ -31,7 +31,8 @@ pub(super) enum Edit {
 impl Manifest {
     /// Reads the file; the error has a line for each problem.
     pub(super) fn open(file: &Path, dir: Option<&Path>) -> Result<Self, Vec<String>> {
-        let text = fs::read_to_string(file)
+        let text = fs::read(file)
+            .map(|bytes| decode(&bytes))
             .map_err(|error| vec![format!("{}: {error}", file.display())])?;
         let before = |name: &str| as_accepted(&last_manifest(&folder(dir, name))?);
         let (ensemble, cluster) = read(&text, before).map_err(|problems| {
@@ -67,7 +68,7 @@ impl Manifest {
 
     /// Reads the file again. A file that is missing may just be being replaced, so it is ignored.
     pub(super) fn poll(&mut self) -> Option<Edit> {
-        let text = fs::read_to_string(&self.file).ok()?;
+        let text = decode(&fs::read(&self.file).ok()?);
         if text == self.text {
             return None;
         }

@@ -4,6 +4,7 @@
 //! once. Then the typed object is checked for what a schema cannot express.
 
 mod config;
+mod documents;
 mod pod;
 mod reach;
 mod schema;
@@ -17,6 +18,7 @@ use std::time::Duration;
 use k8s_openapi::api::core::v1::{PodTemplateSpec, ResourceRequirements};
 use serde_json::Value;
 
+use crate::crd::access::{ServiceKind, ServicesSpec};
 use crate::crd::pod::PodSettings;
 use crate::crd::spec::{RoleStorageSpec, ZooKeeperEnsembleSpec};
 use crate::crd::{API_VERSION, KIND, Setting, ZooKeeperEnsemble, spec_schema};
@@ -25,6 +27,7 @@ use crate::wanted::cluster::{Cluster, RoleSpec};
 
 pub use config::keys_yaml;
 pub(super) use config::refused_line;
+pub use documents::decode;
 pub use reach::beyond_the_pod;
 pub(crate) use storage::bytes;
 
@@ -37,18 +40,43 @@ pub struct Problem {
     pub message: String,
 }
 
-/// Parses a manifest: one `ZooKeeperEnsemble` as YAML or JSON.
+/// Parses a file with one `ZooKeeperEnsemble`, as YAML or JSON. Objects of other kinds are left out.
 pub fn parse(text: &str) -> Result<ZooKeeperEnsemble, Vec<Problem>> {
-    let value: Value = serde_yaml::from_str(text).map_err(|error| {
-        let message = match error.to_string() {
-            // The library offers no other way to recognise this error.
-            many if many.contains("more than one document") => {
-                "more than one document (---); use one file per ensemble".to_owned()
+    let mut all = read_each(text, typed)?;
+    if all.len() == 1 {
+        return Ok(all.remove(0));
+    }
+    let names: Vec<String> = all.into_iter().filter_map(|it| it.metadata.name).collect();
+    let message = format!(
+        "more than one ensemble ({}); use one file per ensemble",
+        names.join(", ")
+    );
+    Err(vec![Problem::new("", message)])
+}
+
+/// Parses and validates all ensembles of a file. If there are several, each problem says whose it is.
+pub(crate) fn validate_all(text: &str) -> Result<Vec<Cluster>, Vec<Problem>> {
+    read_each(text, |value| validate(&typed(value)?))
+}
+
+fn read_each<T>(
+    text: &str,
+    read: impl Fn(Value) -> Result<T, Vec<Problem>>,
+) -> Result<Vec<T>, Vec<Problem>> {
+    let all = documents::ensembles(text).map_err(|message| vec![Problem::new("", message)])?;
+    let has_several = all.len() > 1;
+    let one = |(value, number): (Value, usize)| {
+        read(value).map_err(|mut problems| {
+            for problem in problems.iter_mut().filter(|_| has_several) {
+                problem.message += &format!(" (in ensemble {number} of the file)");
             }
-            other => format!("not valid YAML: {other}"),
-        };
-        vec![Problem::new("", message)]
-    })?;
+            problems
+        })
+    };
+    all.into_iter().zip(1..).map(one).collect()
+}
+
+fn typed(value: Value) -> Result<ZooKeeperEnsemble, Vec<Problem>> {
     let mut problems = Vec::new();
     check_envelope(&value, &mut problems);
     if let Some(spec) = value.get("spec") {
@@ -66,6 +94,7 @@ pub fn validate(ensemble: &ZooKeeperEnsemble) -> Result<Cluster, Vec<Problem>> {
     let mut problems = Vec::new();
     let spec = &ensemble.spec;
     check_counts(spec, &mut problems);
+    check_node_ports(&spec.services, &mut problems);
     storage::check("spec.storage", &spec.storage, &mut problems);
     let common = config::check("spec.config", &spec.config, &mut problems);
     let (voters, observers) = (&spec.voters, &spec.observers);
@@ -264,12 +293,37 @@ fn check_counts(spec: &ZooKeeperEnsembleSpec, problems: &mut Vec<Problem>) {
         );
         problems.push(Problem::new("spec.voters.replicas", message));
     }
+    let own = spec.voters.storage.as_ref().and_then(|it| it.ephemeral);
+    if voters == 2 && own.unwrap_or(spec.storage.ephemeral) {
+        let message =
+            "2 voters with storage.ephemeral stop for good at the first restart; use 1 or 3";
+        problems.push(Problem::new("spec.voters.replicas", message.into()));
+    }
     let external = spec.observers.external.len() as i64;
     if i64::from(voters) + i64::from(observers) + external > i64::from(SERVER_ID_MAX) {
         let message = format!(
             "at most {SERVER_ID_MAX} voters and observers are allowed in total, because there are no more server ids"
         );
         problems.push(Problem::new("spec.observers.replicas", message));
+    }
+}
+
+fn check_node_ports(
+    ServicesSpec { client, observers }: &ServicesSpec,
+    problems: &mut Vec<Problem>,
+) {
+    for (name, service) in [("client", client), ("observers", observers)] {
+        if service.node_port.is_some() && service.type_ == ServiceKind::ClusterIP {
+            let message = "needs type: LoadBalancer or NodePort".into();
+            problems.push(Problem::new(
+                &format!("spec.services.{name}.nodePort"),
+                message,
+            ));
+        }
+    }
+    if client.node_port.is_some() && client.node_port == observers.node_port {
+        let message = "is also the port of services.client; choose another".into();
+        problems.push(Problem::new("spec.services.observers.nodePort", message));
     }
 }
 

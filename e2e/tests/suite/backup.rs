@@ -1,4 +1,4 @@
-//! Follows the procedures of docs/operations.md for restoring an ensemble from the AdminServer's snapshot.
+//! The AdminServer's snapshot is a valid file for a start, and Apache's servers follow a restore.
 
 use std::fs;
 use std::io::{Read, Write};

@@ -111,7 +111,7 @@ is silent, and says what counts. The operator is stricter: a new manifest must k
 |---|---|
 | an unknown key | nothing; the warning suggests a key |
 | a key or a server line twice | the last one |
-| a word other than `true` or `false` | `false` |
+| a word other than `true` or `false` | `false`; for `admin.enableServer`, `true` unless it is `no`, `off` or `0` |
 | a number below the least, where that has a meaning: `autopurge.snapRetainCount=2`, `maxClientCnxns=-1` | the least |
 | another value that is not allowed: `preAllocSize=64M`, `skipACL=true` | the default |
 | a comment or quotes in a text | all of it, as the value |

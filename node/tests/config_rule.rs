@@ -128,6 +128,7 @@ fn a_list_of_servers_is_read_as_by_apache() {
         group.1=1:2 & group.1=1:2:3 | group.1=1:2:3 | this one counts
         server.3=b:1:2 | server.3=b:1:2:participant | only one of them can run
         server.1=a:1:2;a:2181 & clientPortAddress=::1 | server.1=a:1:2;a:2181 & clientPortAddress=[::1] | listens on [::1]:2181
+        server.1=a:1:2;2181 & clientPortAddress=localhost | refused | keep one of them
         cnxTimeout=0 | | counts as 5000
         fastleader.minNotificationInterval=70000 | fastleader.minNotificationInterval=60000 | the maximum counts";
     check(&format!("{ALONE}{LIMITS}{LIST}"), rows);

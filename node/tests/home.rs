@@ -131,6 +131,16 @@ fn a_client_port_that_a_reconfiguration_has_moved_overrules_the_mounted_one() {
 }
 
 #[test]
+fn without_a_reconfiguration_no_line_widens_the_mounted_client_address() {
+    let volume = Volume::new(&format!("{MOUNTED}clientPortAddress=127.0.0.1\n"));
+    volume.start(1).unwrap();
+    volume.reconfigure(1 << 32, "server.1=a:1:2;2181\nserver.2=b:1:2");
+    volume.start(1).unwrap();
+    let refusal = Config::read(&volume.copy()).err().unwrap().to_string();
+    assert!(refusal.contains("keep one of them"), "{refusal}");
+}
+
+#[test]
 fn a_server_that_was_taken_out_observes_those_that_stayed() {
     let volume = Volume::new(MOUNTED);
     volume.start(3).unwrap();

@@ -179,8 +179,8 @@ fn kept(copy: &Path, id: i64, given: &mut Vec<Entry>) -> Result<Option<Vec<Entry
 
 /// Lets this server's own line overrule the given client ports, if a reconfiguration has written it.
 fn follow_client_ports(given: &mut Vec<Entry>, own: &Entry, version: Zxid) {
-    // Reading the configuration reports a wrong line.
-    if version > Zxid::ZERO
+    // Reading the configuration reports a wrong line. The first leader gives the list a version, too: the start of its epoch.
+    if version.counter() != 0
         && let Ok(line) = Member::parse(&own.value)
     {
         dynamic::remove_overruled_ports(given, &line);

@@ -319,9 +319,11 @@ fn is_all_addresses(host: &str) -> bool {
 }
 
 /// True if two addresses may be the same once their names are looked up, which is how Apache compares them.
-fn may_be_same(a: &HostPort, b: &HostPort) -> bool {
-    let ips = [a, b].map(|it| it.host.parse::<std::net::IpAddr>());
-    a.port == b.port && !matches!(ips, [Ok(a), Ok(b)] if a != b)
+fn may_be_same(keys: &HostPort, line: &HostPort) -> bool {
+    let ips = [keys, line].map(|it| it.host.parse::<std::net::IpAddr>());
+    // The rewritten file keeps only the server line. If that stands for all addresses, a restart would open them.
+    let is_wider = is_all_addresses(&line.host);
+    keys.port == line.port && !is_wider && !matches!(ips, [Ok(a), Ok(b)] if a != b)
 }
 
 /// The addresses for clients: without TLS, and with it.

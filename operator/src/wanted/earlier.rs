@@ -35,6 +35,17 @@ pub fn validate_after(
         {
             inherit_no_storage(merged, own);
         }
+        // The schema's rule against this assumes that the role inherits.
+        if let Some(had) = before.map(|it| it.role(role))
+            && had.storage_stands_alone
+            && had.storage.log.is_some() != merged.storage.log.is_some()
+        {
+            let message = "log volumes cannot be added or removed later, and in this ensemble the field inherits nothing from spec.storage; set it as it was";
+            return Err(vec![Problem::new(
+                &format!("spec.{role}s.storage"),
+                message.into(),
+            )]);
+        }
     }
     Ok(cluster)
 }
@@ -121,4 +132,33 @@ fn inherit_no_storage(role: &mut RoleSpec, own: &RoleStorageSpec) {
         log
     });
     role.storage_stands_alone = true;
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::wanted::validate::parse;
+
+    #[test]
+    fn a_role_that_inherits_no_storage_neither_gains_nor_loses_its_log_volume() {
+        let with = |voters: &str| {
+            let head = "apiVersion: zookeeper.ensemble.dev/v1alpha1\nkind: ZooKeeperEnsemble\nmetadata: {name: demo}";
+            parse(&format!(
+                "{head}\nspec: {{storage: {{log: {{size: 1Gi}}}}, voters: {voters}}}"
+            ))
+            .unwrap()
+        };
+        let (logged, plain) = ("{storage: {log: {size: 2Gi}}}", "{storage: {size: 2Gi}}");
+        for (old, new) in [(logged, plain), (plain, "{replicas: 3}")] {
+            let (old, new) = (with(old), with(new));
+            let mut before = validate(&old).unwrap();
+            inherit_no_storage(
+                &mut before.voters,
+                old.spec.voters.storage.as_ref().unwrap(),
+            );
+            assert!(validate_after(&old, Some(&before)).is_ok());
+            let problems = validate_after(&new, Some(&before)).unwrap_err();
+            assert_eq!(problems[0].path, "spec.voters.storage");
+        }
+    }
 }

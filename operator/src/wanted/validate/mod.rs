@@ -328,7 +328,7 @@ fn check_node_ports(
 }
 
 impl Problem {
-    fn new(path: &str, message: String) -> Self {
+    pub(super) fn new(path: &str, message: String) -> Self {
         let path = path.to_owned();
         Self { path, message }
     }

@@ -135,8 +135,7 @@ fn without_a_reconfiguration_no_line_widens_the_mounted_client_address() {
     let volume = Volume::new(&format!("{MOUNTED}clientPortAddress=127.0.0.1\n"));
     volume.start(1).unwrap();
     volume.reconfigure(1 << 32, "server.1=a:1:2;2181\nserver.2=b:1:2");
-    volume.start(1).unwrap();
-    let refusal = Config::read(&volume.copy()).err().unwrap().to_string();
+    let refusal = volume.start(1).unwrap_err().to_string();
     assert!(refusal.contains("keep one of them"), "{refusal}");
 }
 

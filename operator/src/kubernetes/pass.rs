@@ -81,7 +81,8 @@ pub async fn pass<M: Members>(
         // Its objects are garbage collected without our help.
         return Ok(Outcome::default());
     }
-    let outcome = attempt(ctx, Arc::clone(&ensemble), view, memory, now).await;
+    // Boxed, because an unoptimized build copies this large future into the stack frame of each caller.
+    let outcome = Box::pin(attempt(ctx, Arc::clone(&ensemble), view, memory, now)).await;
     let error = match &outcome {
         Ok(outcome) => outcome.error(),
         Err(error) => Some(error),
@@ -145,10 +146,8 @@ async fn attempt<M: Members>(
         let observed = glance.observe_or_halt().await?;
         plan = plan::next(cluster, desired, &observed);
         // Taking over the data of an earlier ensemble is not a step, but the status records it permanently.
-        let recorded = ensemble
-            .status
-            .as_ref()
-            .and_then(|it| it.claims_of.as_ref());
+        let status = ensemble.status.as_ref();
+        let recorded = status.and_then(|it| it.claims_of.as_ref());
         if plan.next.is_none() && observed.claims_of.as_ref() == recorded {
             return finish(glance, &owned).await;
         }

@@ -114,7 +114,7 @@ pub struct Member {
     /// An expansion of its volume that has not succeeded yet, in words.
     pub expansion: Option<String>,
     /// True if it has never run, and waits for a volume that the manifest no longer asks for.
-    pub awaits_wrong_volume: bool,
+    pub waits_for_wrong_volume: bool,
 }
 
 /// Facts about a member's pod, as the cluster reports them.
@@ -469,7 +469,7 @@ impl Member {
             disruption: None,
             undersized: false,
             expansion: None,
-            awaits_wrong_volume: false,
+            waits_for_wrong_volume: false,
         }
     }
 

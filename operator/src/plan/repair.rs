@@ -36,7 +36,7 @@ pub(super) fn cancel_wrong_volumes(_: &Cluster, _: &Desired, observed: &Observed
     let known = observed.known().filter(|_| observed.was_led());
     let wrong = observed.members.iter().find(|(id, member)| {
         let has_voted = known.is_some_and(|it| it.role(**id) == Some(Role::Voter));
-        member.awaits_wrong_volume && member.instance != Instance::Stopping && !has_voted
+        member.waits_for_wrong_volume && member.instance != Instance::Stopping && !has_voted
     });
     let data = Retention::Delete;
     wrong.map_or(Verdict::Pass, |(id, _)| {

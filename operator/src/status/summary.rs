@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use super::warnings::{EXPANSION_PENDING, QUORUM_ON_ONE_NODE};
 use crate::crd::ZooKeeperEnsembleStatus;
 use crate::crd::status::Summary;
 use crate::observed::Observed;
@@ -58,3 +57,6 @@ pub(super) fn most_urgent(status: &ZooKeeperEnsembleStatus) -> String {
         .unwrap_or_default()
         .to_owned()
 }
+
+pub(super) const EXPANSION_PENDING: &str = "ExpansionPending";
+pub(super) const QUORUM_ON_ONE_NODE: &str = "QuorumOnOneNode";

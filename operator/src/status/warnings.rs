@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::conditions::Fact;
+use super::summary::{EXPANSION_PENDING, QUORUM_ON_ONE_NODE};
 use crate::membership::ServerId;
 use crate::observed::Observed;
 use crate::plan::are;
@@ -56,8 +57,6 @@ fn crowded_node(observed: &Observed) -> Option<String> {
     ))
 }
 
-pub(super) const EXPANSION_PENDING: &str = "ExpansionPending";
-pub(super) const QUORUM_ON_ONE_NODE: &str = "QuorumOnOneNode";
 /// The risk of voters without volumes.
 pub(crate) const EPHEMERAL_RISK: &str = "with storage.ephemeral, voters on Kubernetes lose their data with their pods: if most do at once, \
     the ensemble stops; if all do, or the only one restarts, it begins again empty";

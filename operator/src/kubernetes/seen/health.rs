@@ -56,7 +56,7 @@ pub(crate) fn member(
             .claims()
             .any(|it| storage::new_request(cluster, it).is_some()),
         expansion: parts.claims().find_map(storage::expansion),
-        awaits_wrong_volume: storage::awaits_wrong_volume(cluster, parts),
+        waits_for_wrong_volume: storage::waits_for_wrong_volume(cluster, parts),
         ..Member::new(role, is(names::FOUNDER), address)
     }
 }

@@ -71,7 +71,7 @@ pub(crate) fn pending(claim: &PersistentVolumeClaim) -> Option<String> {
 }
 
 /// True if a member's claims can be made anew without a loss, and must be. No pod starts before all its claims are bound.
-pub(crate) fn awaits_wrong_volume(cluster: &Cluster, parts: &Parts<'_>) -> bool {
+pub(crate) fn waits_for_wrong_volume(cluster: &Cluster, parts: &Parts<'_>) -> bool {
     let may_hold_data = |claim: &PersistentVolumeClaim| {
         let (said, spec) = (claim.annotations(), claim.spec.as_ref());
         said.contains_key(names::VOTED)
@@ -123,7 +123,7 @@ pub(crate) fn check_medium(cluster: &Cluster, parts: &Parts<'_>) -> Result<(), C
         return Ok(());
     };
     let (role, was) = (role(claim), is_record(claim));
-    if cluster.role(role).storage.ephemeral == was || awaits_wrong_volume(cluster, parts) {
+    if cluster.role(role).storage.ephemeral == was || waits_for_wrong_volume(cluster, parts) {
         return Ok(());
     }
     Err(Contradiction {

@@ -253,7 +253,7 @@ impl<M: Members> Backend for KubernetesBackend<'_, M> {
         if let Some(observed) = &self.observed {
             return Ok(observed.clone());
         }
-        record::add_as_claims(&mut self.seen);
+        record::add_as_claims(&self.seen.configs, &mut self.seen.claims);
         self.seen.first_seen = std::mem::take(&mut self.memory.first_seen);
         self.seen.note_beginnings(self.now);
         self.memory.first_seen.clone_from(&self.seen.first_seen);

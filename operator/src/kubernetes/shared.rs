@@ -31,7 +31,7 @@ use crate::kubernetes::objects::given::Given;
 use crate::kubernetes::objects::monitor::PodMonitor;
 use crate::kubernetes::objects::{names, record};
 use crate::kubernetes::seen::condition::is_terminating;
-use crate::kubernetes::seen::health::has_volume;
+use crate::kubernetes::seen::storage::has_volume;
 
 impl<M: Members> KubernetesBackend<'_, M> {
     /// Applies what differs and deletes what should not exist. An error with one object does not hold up the others.

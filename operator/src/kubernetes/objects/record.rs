@@ -7,8 +7,6 @@ use std::sync::Arc;
 use k8s_openapi::api::core::v1::{ConfigMap, PersistentVolumeClaim};
 use kube::ResourceExt;
 
-use crate::kubernetes::seen::Seen;
-
 /// True if a claim stands for a record.
 pub(crate) fn is_record(claim: &PersistentVolumeClaim) -> bool {
     claim.spec.is_none()
@@ -27,12 +25,15 @@ pub(crate) fn behind(claim: &PersistentVolumeClaim) -> Option<ConfigMap> {
 }
 
 /// Adds a claim for each record among the ConfigMaps.
-pub(crate) fn add_as_claims(seen: &mut Seen) {
-    for config in &seen.configs {
+pub(crate) fn add_as_claims(
+    configs: &[Arc<ConfigMap>],
+    claims: &mut Vec<Arc<PersistentVolumeClaim>>,
+) {
+    for config in configs {
         if let Some(name) = config.name_any().strip_suffix(SUFFIX) {
             let mut metadata = config.metadata.clone();
             metadata.name = Some(name.to_owned());
-            seen.claims.push(Arc::new(PersistentVolumeClaim {
+            claims.push(Arc::new(PersistentVolumeClaim {
                 metadata,
                 spec: None,
                 status: None,

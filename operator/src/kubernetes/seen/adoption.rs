@@ -15,7 +15,6 @@ use kube::{Resource, ResourceExt};
 use crate::crd::{KIND, ZooKeeperEnsemble};
 use crate::kubernetes::objects::claim::claims_uid;
 use crate::kubernetes::objects::names;
-use crate::kubernetes::seen::health::role_of;
 use crate::kubernetes::seen::trouble::trouble;
 use crate::kubernetes::seen::{Contradiction, Parts, Seen, whose_claim};
 use crate::membership::Role;
@@ -152,6 +151,18 @@ fn misplaced_log(cluster: &Cluster, claim: &PersistentVolumeClaim) -> Option<&'s
             "belongs to a member with a separate log volume, but the manifest has none; set storage.log as it was before",
         ),
         _ => None,
+    }
+}
+
+/// The role that a member should have.
+pub(crate) fn role_of(parts: &Parts<'_>) -> Role {
+    let labels = parts.data.map(ResourceExt::labels);
+    let labels = labels.or(parts.pod.map(ResourceExt::labels));
+    let labels = labels.or(parts.log.map(ResourceExt::labels));
+    let role = labels.and_then(|labels| labels.get(names::ROLE));
+    match role.map(String::as_str) {
+        Some("observer") => Role::Observer,
+        _ => Role::Voter,
     }
 }
 

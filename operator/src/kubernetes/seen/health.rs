@@ -8,8 +8,9 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::ResourceExt;
 
 use crate::kubernetes::objects::names;
+use crate::kubernetes::seen::adoption::role_of;
 use crate::kubernetes::seen::condition;
-use crate::kubernetes::seen::storage;
+use crate::kubernetes::seen::storage::{self, has_volume};
 use crate::kubernetes::seen::trouble;
 use crate::kubernetes::seen::volume;
 use crate::kubernetes::seen::{Parts, Seen};
@@ -59,12 +60,6 @@ pub(crate) fn member(
         waits_for_wrong_volume: storage::waits_for_wrong_volume(cluster, parts),
         ..Member::new(role, is(names::FOUNDER), address)
     }
-}
-
-/// True if a volume was provisioned for a claim.
-pub(crate) fn has_volume(claim: &PersistentVolumeClaim) -> bool {
-    let spec = claim.spec.as_ref();
-    spec.is_some_and(|spec| spec.volume_name.is_some())
 }
 
 /// Finds out if a member can never come back with its data.
@@ -124,18 +119,6 @@ pub(crate) fn is_unfinished(cluster: &Cluster, parts: &Parts<'_>) -> bool {
     let started = data.annotations().get(names::STARTED);
     let started = started.is_some_and(|value| value == "true");
     wants_log && parts.log.is_none() && parts.pod.is_none() && !started
-}
-
-/// The role that a member should have.
-pub(crate) fn role_of(parts: &Parts<'_>) -> Role {
-    let labels = parts.data.map(ResourceExt::labels);
-    let labels = labels.or(parts.pod.map(ResourceExt::labels));
-    let labels = labels.or(parts.log.map(ResourceExt::labels));
-    let role = labels.and_then(|labels| labels.get(names::ROLE));
-    match role.map(String::as_str) {
-        Some("observer") => Role::Observer,
-        _ => Role::Voter,
-    }
 }
 
 fn instance(pod: Option<&Pod>, started: bool) -> Instance {

@@ -7,7 +7,6 @@ use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use kube::ResourceExt;
 
 use super::adoption::{home, is_log, role};
-use super::health::has_volume;
 use super::{Contradiction, Parts};
 use crate::kubernetes::objects::claim::order;
 use crate::kubernetes::objects::names;
@@ -132,6 +131,12 @@ pub(crate) fn check_medium(cluster: &Cluster, parts: &Parts<'_>) -> Result<(), C
             "was made with storage.ephemeral: {was}, and data cannot be moved; set that again for the {role}s, or give the ensemble another name"
         ),
     })
+}
+
+/// True if a volume was provisioned for a claim.
+pub(crate) fn has_volume(claim: &PersistentVolumeClaim) -> bool {
+    let spec = claim.spec.as_ref();
+    spec.is_some_and(|spec| spec.volume_name.is_some())
 }
 
 /// True if a claim may still get a volume.

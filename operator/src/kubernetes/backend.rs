@@ -25,10 +25,10 @@ use crate::wanted::desired::Desired;
 
 use super::api::{ApiError, call};
 use super::context::{Context, Memory};
+use super::failures::{is_lasting, reason_of};
 use super::members::Members;
 use super::merge_patch::difference;
 use super::objects::record;
-use super::pass::{is_lasting, reason_of};
 use super::queue::Key;
 use super::rivals::{Ownership, ownership};
 use super::seen::{self, Seen};

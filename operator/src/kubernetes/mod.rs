@@ -12,6 +12,7 @@ mod certificates;
 mod claims;
 pub mod context;
 mod controller;
+mod failures;
 mod late_promotion;
 pub mod members;
 mod merge_patch;

@@ -21,6 +21,7 @@ use super::backend::{
     KubernetesBackend, accepted, check_keeper, read_live, unobserved, write_status,
 };
 use super::context::{Context, Memory, View};
+use super::failures::{TELL_AFTER_FAILURES, is_lasting, reason_of};
 use super::members::Members;
 use super::owned::Owned;
 use super::queue::Key;
@@ -367,24 +368,6 @@ async fn note_trouble<M>(
     memory.trouble = Some(words);
 }
 
-/// True if an error belongs in the status. A single lost answer does not.
-pub(super) fn is_lasting(class: Class, memory: &Memory) -> bool {
-    match class {
-        Class::Refused | Class::Contradiction => true,
-        Class::Transport => memory.failures >= TELL_AFTER_FAILURES,
-        Class::Outdated | Class::Deposed => false,
-    }
-}
-
-pub(super) fn reason_of(class: Class) -> &'static str {
-    match class {
-        Class::Contradiction => "Contradiction",
-        Class::Transport => "NotReached",
-        Class::Refused | Class::Outdated | Class::Deposed => "Refused",
-    }
-}
-
-const TELL_AFTER_FAILURES: u32 = 3;
 /// The observation is out of date: look again soon.
 const PAUSE_OUTDATED: Duration = Duration::from_millis(500);
 /// A step was taken: see its effect soon.

@@ -14,7 +14,7 @@ use crate::kubernetes::seen::storage::{self, has_volume};
 use crate::kubernetes::seen::trouble;
 use crate::kubernetes::seen::volume;
 use crate::kubernetes::seen::{Parts, Seen};
-use crate::membership::{Address, Role};
+use crate::membership::Address;
 use crate::observed::{Condemned, Instance, Member, PodFacts, Trouble, TroubleKind};
 use crate::status::Now;
 use crate::wanted::cluster::Cluster;

@@ -197,14 +197,16 @@ fn play_whole(scenario: &Scenario, crashes: bool) -> Tally {
 
 #[test]
 fn every_scenario_survives_a_crash_after_every_request() {
-    let only = std::env::var("CAMPAIGN_SCENARIO").unwrap_or_default();
+    let only = std::env::var("CAMPAIGN_SCENARIO").ok();
+    let everywhere = depth::is_long() || std::env::var_os("CAMPAIGN_CRASHES").is_some();
+    let is_whole = everywhere || only.is_some();
     let scenarios = all();
     let scenarios: Vec<&Scenario> = scenarios
         .iter()
-        .filter(|scenario| scenario.name.contains(&only))
+        .filter(|scenario| scenario.name.contains(only.as_deref().unwrap_or_default()))
+        .step_by(if is_whole { 1 } else { 7 })
         .collect();
     // In a quick run, the operator crashes only in the first scenario.
-    let everywhere = depth::is_long() || std::env::var_os("CAMPAIGN_CRASHES").is_some();
     let play = |it: &&Scenario| play_whole(it, everywhere || it.name == scenarios[0].name);
     in_parallel("scenarios", &scenarios, play).finish();
     super::permissions::check_all_allowed();

@@ -4,6 +4,7 @@
 //! Every test takes the kind of its servers as a parameter, so the same test judges Apache's server and ours.
 
 pub mod ack;
+pub mod applications;
 pub mod check;
 pub mod client;
 pub mod config;

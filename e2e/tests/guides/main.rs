@@ -8,6 +8,7 @@ mod stage;
 mod terminal;
 mod znodes;
 
+mod applications;
 mod backup;
 mod command_line;
 mod install;

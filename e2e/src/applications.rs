@@ -1,0 +1,158 @@
+//! Runs the real applications of `e2e/applications`.
+//!
+//! Each starts in a folder of its own, where the file `settings` says how to reach ZooKeeper. It works in rounds, and prints
+//! `round done` or `round failed` after each. Once the file `stop` exists, it checks that the results of all done rounds are
+//! there, and exits with 0.
+
+use std::fs::{self, File};
+use std::path::Path;
+use std::process::{Child, Command};
+use std::time::Duration;
+
+use anyhow::{Context, Result, bail, ensure};
+use tempfile::TempDir;
+
+use crate::report::say;
+use crate::servers::wait_for;
+use crate::tools;
+
+/// A program that relies on ZooKeeper.
+#[derive(Clone, Copy, Debug)]
+pub enum Application {
+    /// Two nodes of SolrCloud.
+    Solr,
+    /// A master and two region servers.
+    HBase,
+    /// A controller and two participants.
+    Helix,
+    /// Three bookies.
+    BookKeeper,
+    /// Two PostgreSQL servers.
+    Patroni,
+    /// ClickHouse's engine as a library.
+    ClickHouse,
+}
+
+impl Application {
+    /// Fetches and compiles what is missing, and returns the command to run in `folder`.
+    pub fn command(self, folder: &Path) -> Result<Command> {
+        match self {
+            Self::Solr => java(folder, "Solr", SOLR),
+            Self::HBase => java(folder, "HBase", HBASE),
+            Self::Helix => java(folder, "Helix", HELIX),
+            Self::BookKeeper => java(folder, "Bookies", BOOKKEEPER),
+            Self::Patroni => {
+                // PostgreSQL refuses to run as root. Its processes detach, and end with their namespace.
+                let mut command = Command::new("unshare");
+                command
+                    .args(["--map-user=nobody", "--pid", "--mount-proc", "--kill-child"])
+                    .args([tools::packaged("tini")?, "--".into()])
+                    .arg(tools::environment("patroni-cluster", &[PATRONI])?)
+                    .args(["-B", &format!("{SOURCES}/postgres.py")])
+                    .arg(tools::packaged("postgres")?);
+                Ok(command)
+            }
+            Self::ClickHouse => {
+                let mut command = Command::new(tools::environment("chdb", &[CLICKHOUSE])?);
+                command.args(["-B", &format!("{SOURCES}/clickhouse.py")]);
+                Ok(command)
+            }
+        }
+    }
+
+    /// Starts it with these lines in its own configuration language.
+    pub fn start(self, settings: &str) -> Result<Running> {
+        let folder = TempDir::new_in(tools::work_dir()?)?;
+        Running::start(self.command(folder.path())?, folder, settings)
+    }
+}
+
+/// An application at work. Dropping it kills the application.
+#[derive(Debug)]
+pub struct Running {
+    child: Child,
+    folder: TempDir,
+}
+
+impl Running {
+    /// Runs [`Application::command`], or a command that wraps it.
+    pub fn start(mut command: Command, folder: TempDir, settings: &str) -> Result<Self> {
+        fs::write(folder.path().join("settings"), settings)?;
+        let log = File::create(folder.path().join("log"))?;
+        let child = command
+            .current_dir(&folder)
+            .env("AWS_EC2_METADATA_DISABLED", "true")
+            .stdout(log.try_clone()?)
+            .stderr(log)
+            .spawn()?;
+        Ok(Self { child, folder })
+    }
+
+    /// Waits until a round is done that begins after this call.
+    pub fn wait_round(&mut self) -> Result<()> {
+        let goal = self.rounds("done")? + 2;
+        let result = wait_for("a round of the application", TIMEOUT, || {
+            if let Some(status) = self.child.try_wait()? {
+                bail!("the application has ended ({status})");
+            }
+            Ok((self.rounds("done")? >= goal).then_some(()))
+        });
+        result.with_context(|| self.keep_log())
+    }
+
+    /// Stops the work, and fails if the application misses a result.
+    pub fn finish(mut self) -> Result<()> {
+        fs::write(self.folder.path().join("stop"), "")?;
+        let ended = wait_for("the final check", TIMEOUT, || Ok(self.child.try_wait()?));
+        let status = ended.with_context(|| self.keep_log())?;
+        ensure!(status.success(), "{status}; {}", self.keep_log());
+        let (done, failed) = (self.rounds("done")?, self.rounds("failed")?);
+        say(format!("{done} rounds done and verified, {failed} failed"));
+        Ok(())
+    }
+
+    fn rounds(&self, outcome: &str) -> Result<usize> {
+        let log = fs::read(self.folder.path().join("log"))?;
+        let line = format!("round {outcome}");
+        Ok(String::from_utf8_lossy(&log).matches(&line).count())
+    }
+
+    fn keep_log(&mut self) -> String {
+        self.folder.disable_cleanup(true);
+        format!("see {}/log", self.folder.path().display())
+    }
+}
+
+impl Drop for Running {
+    fn drop(&mut self) {
+        // A process that cannot be killed is already gone.
+        let _ = self.child.kill();
+        let _ = self.child.wait();
+    }
+}
+
+fn java(folder: &Path, class: &str, jar: [&str; 3]) -> Result<Command> {
+    tools::need("javac", "default-jdk-headless")?;
+    let [_, artifact, version] = jar;
+    let jars = tools::class_path(&format!("{artifact}-{version}").replace('.', "-"), &[jar])?;
+    let mut javac = Command::new("javac");
+    javac.args(["-proc:none", "-cp", &jars, "-sourcepath", SOURCES, "-d"]);
+    tools::run(javac.arg(folder).arg(format!("{SOURCES}/{class}.java")))?;
+    let mut java = Command::new("java");
+    java.args(["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx1g"])
+        .args(OPENED.map(|package| format!("--add-opens=java.base/{package}=ALL-UNNAMED")))
+        .args(["-cp", &format!(".:{jars}"), "Application", class]);
+    Ok(java)
+}
+
+const SOLR: [&str; 3] = ["org.apache.solr", "solr-test-framework", "9.10.1"];
+const HBASE: [&str; 3] = ["org.apache.hbase", "hbase-server", "2.6.2"];
+const HELIX: [&str; 3] = ["org.apache.helix", "helix-core", "2.0.1"];
+const BOOKKEEPER: [&str; 3] = ["org.apache.bookkeeper", "bookkeeper-server", "4.17.3"];
+const PATRONI: &str = "patroni[zookeeper,psycopg3]==4.1.5";
+const CLICKHOUSE: &str = "chdb-core==26.11.1";
+
+const SOURCES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/applications");
+/// HBase and BookKeeper use the insides of these packages.
+const OPENED: [&str; 4] = ["java.io", "java.lang", "java.nio", "sun.nio.ch"];
+const TIMEOUT: Duration = Duration::from_secs(180);

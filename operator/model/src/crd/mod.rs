@@ -17,6 +17,7 @@ mod schema;
 mod setting;
 pub mod spec;
 pub mod status;
+pub mod take_over;
 pub mod tls;
 
 use std::sync::OnceLock;

@@ -19,6 +19,7 @@ use super::rules::{same_class, same_log, same_log_class, same_medium};
 use super::schema;
 use super::setting::Setting;
 use super::status::ZooKeeperEnsembleStatus;
+use super::take_over::{Alias, TakeOverSpec};
 use super::tls::TlsSpec;
 use crate::membership::{SERVER_ID_MAX, ServerId};
 
@@ -155,6 +156,15 @@ pub struct ZooKeeperEnsembleSpec {
     /// Begin with the data of a backup; `{}` means the ensemble's own, if there is one. It has no effect on an ensemble that has volumes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub restore: Option<RestoreSpec>,
+
+    /// Other Services and host names that lead to the members, such as those of the servers that they replace.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 16))]
+    pub aliases: Vec<Alias>,
+
+    /// Replace the servers of a running StatefulSet one by one. Only a new ensemble can begin this.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub take_over: Option<TakeOverSpec>,
 
     /// How changes are rolled out.
     #[serde(default)]

@@ -1,0 +1,100 @@
+//! `aliases` and `takeOver`: the names and the seats of servers that ran before this ensemble.
+
+use std::collections::BTreeMap;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::membership::ServerId;
+
+/// Another Service of this namespace that leads to the members.
+#[derive(JsonSchema, Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Alias {
+    /// Name of the Service. If it exists, the members are added to its endpoints. Otherwise the operator creates it.
+    #[schemars(length(min = 1, max = 63))]
+    pub service: String,
+
+    /// For a headless Service: with `zk`, the host names `zk-0`, `zk-1` and so on each lead to a voter.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 61))]
+    pub hosts: Option<String>,
+}
+
+/// The StatefulSet whose servers the members replace, one seat at a time.
+#[derive(JsonSchema, Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct TakeOverSpec {
+    /// Name of the StatefulSet, in this namespace.
+    #[schemars(length(min = 1, max = 61))]
+    pub stateful_set: String,
+
+    /// How many of its servers to replace. Raise it to go on, lower it to go back. By default none, or all with `finish`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 0, max = 9))]
+    pub seats: Option<i32>,
+
+    /// Once all seats are taken, make this an ordinary ensemble. After that no seat can be given back.
+    #[serde(default)]
+    pub finish: bool,
+
+    /// How long DNS, clients and servers together may remember an address. After a name has moved, no other server stops for this
+    /// long. By default `90s`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 8), regex(pattern = "^[0-9]+(s|m|h)$"))]
+    pub dns_wait: Option<String>,
+}
+
+/// The record of a take-over. A ConfigMap keeps it as JSON, since members cannot start without it, even if the status is lost.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Record {
+    /// Name of the StatefulSet.
+    pub stateful_set: String,
+    /// The Service that gives its pods their host names.
+    pub service: String,
+    /// The labels that select its pods.
+    pub selector: BTreeMap<String, String>,
+    /// Number of servers. All of them vote.
+    pub seats: u32,
+    /// Server id of its pod 0.
+    pub first_id: u32,
+    /// True if the servers have `reconfigEnabled`.
+    pub is_dynamic: bool,
+    /// The progress.
+    pub phase: Phase,
+}
+
+/// The phases of a take-over. Each is recorded before it begins, and none comes twice.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Phase {
+    /// Members use nothing that Apache's servers lack, so seats can go back.
+    Moving,
+    /// Members get `reconfigEnabled` and the session secret. They still call each other by the old names.
+    Finishing,
+    /// The membership has the members' own names, which their certificates prove. TLS is turned on.
+    Renamed,
+}
+
+impl Record {
+    /// The server ids, in the order of the pods.
+    pub fn ids(&self) -> impl Iterator<Item = ServerId> + use<> {
+        (self.first_id..self.first_id + self.seats).map(ServerId)
+    }
+
+    /// The number of the StatefulSet's pod with this id.
+    pub fn ordinal(&self, id: ServerId) -> u32 {
+        id.0.saturating_sub(self.first_id)
+    }
+
+    /// The name of that pod.
+    pub fn pod(&self, id: ServerId) -> String {
+        format!("{}-{}", self.stateful_set, self.ordinal(id))
+    }
+
+    /// True if `host` is that pod's name in the Service, with or without namespace and domain.
+    pub fn is_old_name(&self, id: ServerId, host: &str) -> bool {
+        let expected = [self.pod(id), self.service.clone()];
+        host.split('.').take(2).eq(&expected)
+    }
+}

@@ -20,7 +20,7 @@ class Solr extends Application {
         Files.writeString(config.resolve("schema.xml"), SCHEMA);
         JettySolrRunner first = node("one");
         node("two");
-        first.getCoreContainer().getConfigSetService().uploadConfig("books", config);
+        first.getCoreContainer().getConfigSetService().uploadConfig("books", config, true);
         client = first.newClient();
         CollectionAdminRequest.createCollection("books", "books", 2, 2).process(client);
     }

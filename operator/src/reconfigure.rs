@@ -1,11 +1,13 @@
 //! Reconfigures the ensemble through a client session, as the superuser. Everything has a timeout.
 
+use std::collections::BTreeMap;
 use std::io;
 use std::time::Duration;
 
-use node_client::{Client, ErrorCode};
+use node_client::{Client, ErrorCode, Request};
 use thiserror::Error;
 use tokio::time::timeout;
+use zoo::server_list::Line;
 
 pub use operator_model::password::new_password;
 
@@ -57,7 +59,7 @@ pub enum ReconfigError {
     TimedOut(Duration),
 }
 
-/// Performs an incremental `reconfig` through the first of `contacts` that accepts a session and the password. If there
+/// Performs a `reconfig` through the first of `contacts` that accepts a session and the password. If there
 /// is none, a refused password is reported first: it tells more than a member that cannot be reached.
 pub async fn reconfigure(
     contacts: &[Contact],
@@ -102,17 +104,53 @@ async fn reconfigure_at(
             other => io::Error::other(other),
         },
     })?;
-    let leaving: Vec<String> = change.leaving.iter().map(ToString::to_string).collect();
-    let version = Some(change.from_version.cast_signed());
-    let answer = client.reconfig(&change.joining, &leaving, version).await;
+    let outcome = send(&client, change).await;
     close(client).await;
-    answer.map(drop).map_err(|error| match error.code() {
+    outcome
+}
+
+/// Servers take a line without a client address only as part of a whole list.
+async fn send(client: &Client, change: &Change) -> Result<(), ReconfigError> {
+    let from_config = change.from_version.cast_signed();
+    if change.joining.iter().all(|line| line.contains(';')) {
+        let leaving: Vec<String> = change.leaving.iter().map(ToString::to_string).collect();
+        let answer = client.reconfig(&change.joining, &leaving, Some(from_config));
+        return answer.await.map(drop).map_err(failure);
+    }
+    let (current, _) = client.config().await.map_err(failure)?;
+    let request = Request::Reconfig {
+        joining: None,
+        leaving: None,
+        new_members: Some(whole_list(&String::from_utf8_lossy(&current), change)?),
+        from_config,
+    };
+    client.request(request).await.map(drop).map_err(failure)
+}
+
+/// The list of servers after a change. Lines that it does not concern stay as they are, also those of external observers.
+fn whole_list(current: &str, change: &Change) -> Result<String, ReconfigError> {
+    let is_version = |line: &str| matches!(Line::parse(line), Ok(Some(Line::Version(it))) if it == change.from_version);
+    if !current.lines().any(is_version) {
+        return Err(ReconfigError::Outdated);
+    }
+    let kept = current.lines().filter(|line| !is_version(line));
+    let all = kept.chain(change.joining.iter().map(String::as_str));
+    let mut lines = BTreeMap::new();
+    lines.extend(all.filter_map(|line| Some((line.split_once('=')?.0, line))));
+    for id in &change.leaving {
+        lines.remove(format!("server.{id}").as_str());
+    }
+    Ok(Vec::from_iter(lines.into_values()).join(","))
+}
+
+fn failure(error: node_client::Error) -> ReconfigError {
+    match error.code() {
         Some(ErrorCode::BAD_VERSION) => ReconfigError::Outdated,
         Some(ErrorCode::NEW_CONFIG_NO_QUORUM) => ReconfigError::NoQuorum,
         Some(ErrorCode::RECONFIG_IN_PROGRESS) => ReconfigError::InProgress,
         Some(code) if !error.may_have_been_carried_out() => ReconfigError::Refused(code.0),
         _ => ReconfigError::Lost,
-    })
+    }
 }
 
 /// An error code in words.
@@ -171,6 +209,22 @@ mod tests {
             send(&mut stream, &answer).await;
         }
         std::future::pending().await
+    }
+
+    #[test]
+    fn a_whole_list_keeps_the_lines_of_others_and_needs_the_observed_version() {
+        let change = Change {
+            joining: vec!["server.1=a:1:2:participant".into()],
+            leaving: vec![ServerId(2)],
+            from_version: 0x1a,
+        };
+        let list = "server.1=a:1:2:observer;a:3\nserver.2=b:1:2:participant\nserver.21=c:1:2:observer;c:3\nversion=1a";
+        assert_eq!(
+            whole_list(list, &change).unwrap(),
+            "server.1=a:1:2:participant,server.21=c:1:2:observer;c:3"
+        );
+        let older = whole_list(&list.replace("=1a", "=19"), &change);
+        assert!(matches!(older, Err(ReconfigError::Outdated)));
     }
 
     #[tokio::test]

@@ -75,7 +75,7 @@ pub struct Address {
     pub quorum_port: u16,
     /// Port for elections (3888).
     pub election_port: u16,
-    /// Port for clients (2181).
+    /// Port for clients (2181); 0 if the membership lists none.
     pub client_port: u16,
 }
 
@@ -167,7 +167,7 @@ impl Address {
         place(self) == place(other)
     }
 
-    /// The specification of a server for `reconfig`, which includes the client address.
+    /// The specification of a server for `reconfig`, with the client address if there is one.
     pub fn reconfig_spec(&self, id: ServerId, role: Role) -> String {
         format!("server.{id}={}", self.member(role))
     }
@@ -185,7 +185,7 @@ impl Address {
                 Role::Voter => zoo::server_list::Role::Participant,
                 Role::Observer => zoo::server_list::Role::Observer,
             },
-            client: Some(HostPort {
+            client: (self.client_port != 0).then_some(HostPort {
                 host,
                 port: self.client_port,
             }),

@@ -11,7 +11,7 @@ use super::objects::{names, record};
 use super::seen;
 use super::status::{accepted_text, notices, unobserved, write_status};
 use super::tasks::{self, ShipperPod};
-use super::{claims, pods, secrets};
+use super::{claims, pods, sasl, secrets};
 use crate::backend::{Backend, BackendError, Class, ask_all, leader_first, removal};
 use crate::contact::Contact;
 use crate::crd::ZooKeeperEnsembleStatus;
@@ -115,6 +115,7 @@ impl<M: Members> Backend for KubernetesBackend<'_, M> {
         observed: &Observed,
         step: &Step,
     ) -> Result<(), BackendError> {
+        Box::pin(sasl::prepare_for(&self.cx, step)).await?;
         self.tell_step(step).await;
         self.ctx.crash.before(step.kind());
         // Without optimization, nested futures are large enough to overflow a stack.
@@ -230,7 +231,12 @@ impl<M: Members> KubernetesBackend<'_, M> {
         members: impl Iterator<Item = (ServerId, Role)>,
         from_version: u64,
     ) -> Result<(), BackendError> {
-        let address = |id| self.cx.settings.address(self.cx.cluster, id);
+        let cluster = self.cx.cluster;
+        let address = |id| {
+            cluster
+                .outside
+                .listed(self.cx.settings.address(cluster, id))
+        };
         let joining = members.map(|(id, role)| address(id).reconfig_spec(id, role));
         let change = Change {
             joining: joining.collect(),

@@ -24,6 +24,7 @@ mod password;
 mod pods;
 pub mod queue;
 pub mod run;
+mod sasl;
 mod secrets;
 pub mod seen;
 pub mod shared;
@@ -36,6 +37,7 @@ pub mod web;
 
 use crate::membership::{Address, ServerId};
 use crate::wanted::cluster::Cluster;
+use crate::wanted::sasl::kerberos_image;
 
 /// Settings that are the same for all ensembles.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -61,7 +63,8 @@ impl Settings {
     /// Fills in what an ensemble leaves to the operator. Call this before [`crate::wanted::desired::desired`], so that
     /// a new default image restarts the members like any other change of the image.
     pub fn complete(&self, mut cluster: Cluster) -> Cluster {
-        cluster.release_image = Some(self.node_image.clone());
+        let twin = kerberos_image(&self.node_image).filter(|_| cluster.uses_kerberos());
+        cluster.release_image = twin.or_else(|| Some(self.node_image.clone()));
         cluster
     }
 

@@ -11,7 +11,7 @@ use super::api::{ApiError, call};
 use super::claims;
 use super::ensemble_api::{EnsembleApi, exactly, post};
 use super::objects::given::Given;
-use super::objects::{member_config, names, pod, requests};
+use super::objects::{member_config, names, pod, requests, sasl};
 use super::secrets::ServerSecrets;
 use super::seen::{Seen, condition, health, trouble};
 use crate::backend::{BackendError, Class};
@@ -208,6 +208,7 @@ pub(super) async fn render(
     let mut cluster = cx.cluster.clone();
     if let Some(pod) = cx.pod_seen(id) {
         pod::limit_to_mounts(pod, &mut cluster.tls);
+        cluster.sasl.take_if(|_| !sasl::is_mounted(pod));
     }
     let mut config = member_config(
         &cx.ensemble,

@@ -82,7 +82,7 @@ pub(super) async fn stored_password(cx: &EnsembleApi<'_>) -> Result<Option<Strin
 }
 
 /// One of this ensemble's Secrets, if it exists.
-async fn find(cx: &EnsembleApi<'_>, name: &str) -> Result<Option<Secret>, BackendError> {
+pub(super) async fn find(cx: &EnsembleApi<'_>, name: &str) -> Result<Option<Secret>, BackendError> {
     match metadata(cx, name).await? {
         Some(_) => read(cx, name).await.map(Some),
         None => Ok(None),
@@ -166,7 +166,7 @@ fn check_secret(cx: &EnsembleApi<'_>, secret: &impl Namespaced) -> Result<(), Ba
     cx.check_ours(secret)
 }
 
-fn password_in(secret: &Secret) -> Result<String, BackendError> {
+pub(super) fn password_in(secret: &Secret) -> Result<String, BackendError> {
     let (name, key) = (secret.name_any(), names::PASSWORD_KEY);
     let data = secret.data.as_ref().and_then(|data| data.get(key));
     let password = data.and_then(|data| String::from_utf8(data.0.clone()).ok());

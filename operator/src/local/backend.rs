@@ -361,14 +361,17 @@ impl LocalBackend {
     /// Adds members to the membership, or changes their roles in it.
     async fn join(
         &mut self,
+        cluster: &Cluster,
         observed: &Observed,
-        ids: &[ServerId],
-        role: Role,
+        members: impl Iterator<Item = (ServerId, Role)>,
         from_version: u64,
     ) -> Result<(), BackendError> {
-        let spec = |id: &ServerId| Ok(self.member(*id)?.record.address.reconfig_spec(*id, role));
+        let spec = |(id, role)| {
+            let address = self.member(id)?.record.address.clone();
+            Ok(cluster.outside.listed(address).reconfig_spec(id, role))
+        };
         let change = Change {
-            joining: ids.iter().map(spec).collect::<Result<_, BackendError>>()?,
+            joining: members.map(spec).collect::<Result<_, BackendError>>()?,
             leaving: Vec::new(),
             from_version,
         };
@@ -523,8 +526,19 @@ impl Backend for LocalBackend {
             }
             Step::Create { id, role } => self.create(*id, *role, false),
             Step::Return { id } => self.set_retired(*id, false),
-            Step::Join { ids, version } => self.join(observed, ids, Role::Observer, *version).await,
-            Step::Promote { ids, version } => self.join(observed, ids, Role::Voter, *version).await,
+            Step::Join { ids, version } => {
+                self.join(cluster, observed, with_roles(&[], ids), *version)
+                    .await
+            }
+            Step::Promote { ids, version } => {
+                self.join(cluster, observed, with_roles(ids, &[]), *version)
+                    .await
+            }
+            Step::Rename { version } => {
+                let committed = observed.committed.iter().flat_map(|it| &it.servers);
+                let all = committed.map(|(id, it)| (*id, it.role));
+                self.join(cluster, observed, all, *version).await
+            }
             Step::Remove { ids, version } => {
                 self.reconfigure(observed, removal(ids, *version)).await
             }
@@ -537,9 +551,8 @@ impl Backend for LocalBackend {
                 Ok(())
             }
             Step::Retire { id, data } => self.retire(*id, *data),
-            // This backend never notices lost or damaged folders, and cannot limit their size. Members are reached by
-            // ports here, so no host name can change.
-            Step::Replace { .. } | Step::GrowVolume { .. } | Step::Rename { .. } => Ok(()),
+            // This backend never notices lost or damaged folders, and cannot limit their size.
+            Step::Replace { .. } | Step::GrowVolume { .. } => Ok(()),
             Step::Certify(step) => self.certificates.certify(cluster, step),
             // The status that was just published is its record.
             Step::Shift(_) | Step::Recover(_) => Ok(()),

@@ -6,6 +6,7 @@ use crate::certificates::{CertSecret, TRUST_FILE, key_file};
 use crate::membership::{Role, Server, ServerId};
 use crate::observed::Observed;
 use crate::observed::certificates::Holder;
+use crate::wanted::cluster::OBSERVER_PORT;
 use crate::wanted::desired::Desired;
 use crate::wanted::render::{MembershipSource, Place, super_digest, zoo_cfg};
 
@@ -38,6 +39,8 @@ pub(super) fn render(
         probes_from: "",
     };
     let mut template = desired.template(record.role).clone();
+    // All followers would need the same port of this machine.
+    template.keys.remove(OBSERVER_PORT);
     if template.stage.has_tls() {
         // From one voter to three, the new members follow before the membership has them. Only a name lets them in then.
         template.allow_from(MEMBER_NAME);

@@ -113,5 +113,12 @@ fn read(
     let ensemble = parse(text)?;
     let before = ensemble.metadata.name.as_deref().and_then(before);
     let cluster = validate_after(&ensemble, before.as_ref())?;
+    if cluster.sasl.is_some() {
+        let (path, message) = (
+            "spec.sasl".into(),
+            "Secrets only exist on Kubernetes; remove it".into(),
+        );
+        return Err(vec![Problem { path, message }]);
+    }
     Ok((ensemble, cluster))
 }

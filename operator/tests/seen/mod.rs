@@ -323,9 +323,7 @@ fn a_lone_voter_that_leads_under_a_wrong_name_gets_the_right_one_before_others_l
         2,
         json!({"metadata": {"annotations": {"zookeeper.ensemble.dev/started": null}}}),
     );
-    scene.check_plan(expect![
-        "update the members' host names in the membership\n"
-    ]);
+    scene.check_plan(expect!["update the members' addresses in the membership\n"]);
 }
 
 #[test]

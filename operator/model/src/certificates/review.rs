@@ -419,6 +419,7 @@ fn holders(
         let names = std::iter::once(&own.host).chain(known.into_iter().filter(is_alias));
         let services = services
             .iter()
+            .chain(&cluster.outside.names)
             .map(|it| it.replace(zoo::network::ID, &id.to_string()));
         holders.insert(holder, names.cloned().chain(services).collect());
     }

@@ -24,6 +24,16 @@ pub struct ServicesSpec {
     /// `NAME-observers`: the observers that are ready. It exists if there are observers or if anything is set here.
     #[serde(default, skip_serializing_if = "ServiceSettings::is_empty")]
     pub observers: ServiceSettings,
+
+    /// Host names and IP addresses under which clients outside the cluster reach the Services. The members' certificates get them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 64), inner(length(max = 253)))]
+    pub external_names: Vec<String>,
+
+    /// List the members' client addresses in `/zookeeper/config`. Curator then uses them in place of the address that it was given.
+    /// Defaults to false if there are `externalNames`, or if a Service is not `ClusterIP`. Otherwise only added members are listed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub advertise_members: Option<bool>,
 }
 
 /// Settings of a Service.

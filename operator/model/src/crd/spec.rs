@@ -16,8 +16,10 @@ use super::backup::{BackupSpec, RestoreSpec};
 use super::maintenance::{RepairSpec, UpdatePolicy};
 use super::pod::PodSettings;
 use super::rules::{same_class, same_log, same_log_class, same_medium};
+use super::sasl::SaslSpec;
 use super::schema;
 use super::setting::Setting;
+use super::sharing::AccessPolicy;
 use super::status::ZooKeeperEnsembleStatus;
 use super::take_over::{Alias, TakeOverSpec};
 use super::tls::TlsSpec;
@@ -183,6 +185,15 @@ pub struct ZooKeeperEnsembleSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tls: Option<TlsSpec>,
 
+    /// Let clients log in with SASL. Adding or removing this restarts the members one by one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sasl: Option<SaslSpec>,
+
+    /// Let applications ask for a subtree with a `ZooKeeperAccess`. Adding this restarts the members one by one. So does removing
+    /// it, after which only ACLs protect the subtrees.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub access: Option<AccessPolicy>,
+
     /// Restrictions on who may connect to the members.
     #[serde(default)]
     pub network_policy: NetworkPolicySettings,
@@ -238,6 +249,11 @@ pub struct ObserversSpec {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64), inner(range(min = 1, max = SERVER_ID_MAX)))]
     pub external: Vec<i32>,
+
+    /// Let the followers serve the observers, on port 2191, to spare the leader. ZooKeeper calls this "observer masters". Changing it
+    /// restarts the members one by one. It has no effect with `local`, whose members cannot share a port.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub via_followers: bool,
 
     /// Settings of `zoo.cfg` for observers only. They override `spec.config`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]

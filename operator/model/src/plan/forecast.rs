@@ -59,6 +59,7 @@ fn take(cluster: &mut Cluster, templates: &mut Desired, world: &mut Observed, st
         cluster.recover_from = None;
     }
     after(world, templates, step);
+    super::advertise::forecast(cluster, world, step);
 }
 
 /// Applies what a step changes by itself when it succeeds.

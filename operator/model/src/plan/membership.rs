@@ -40,7 +40,7 @@ pub(super) fn concern(cluster: &Cluster, desired: &Desired, observed: &Observed)
             }
         }
     }
-    Verdict::Pass
+    super::advertise::concern(cluster, observed, committed)
 }
 
 /// The target: the manifest and the templates.

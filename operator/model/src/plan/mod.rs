@@ -26,6 +26,7 @@
 //! While the manifest says to pause, steps are planned but not taken. If the cluster refuses a volume, the step that needs
 //! it comes last.
 
+mod advertise;
 pub(crate) mod copies;
 mod forecast;
 mod membership;
@@ -113,7 +114,7 @@ pub enum Step {
         /// The version of the membership that this changes.
         version: u64,
     },
-    /// Reconfigure: update the host names of the members.
+    /// Reconfigure: update the host names of the members, and list or hide their client addresses.
     Rename {
         /// The version of the membership that this changes.
         version: u64,

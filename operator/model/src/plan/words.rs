@@ -192,7 +192,7 @@ impl fmt::Display for Step {
                 let plural = if ids.len() == 1 { "" } else { "s" };
                 write!(f, "promote {} to voter{plural}", members(ids))
             }
-            Self::Rename { .. } => f.write_str("update the members' host names in the membership"),
+            Self::Rename { .. } => f.write_str("update the members' addresses in the membership"),
             Self::Remove { ids, .. } => write!(f, "remove {} from the ensemble", members(ids)),
             Self::Stop { ids } => write!(f, "stop {}", members(ids)),
             Self::Retire {

@@ -12,8 +12,10 @@ use crate::crd::access::PodMonitorSettings;
 use crate::crd::backup::RestoreSpec;
 use crate::crd::pod::PodSettings;
 use crate::crd::recovery::{RecoverFrom, RecoveryStatus};
+use crate::crd::sasl::SaslSpec;
+use crate::crd::sharing::AccessPolicy;
 use crate::crd::spec::StorageSpec;
-use crate::membership::{Role, ServerId};
+use crate::membership::{Address, Role, ServerId};
 use crate::wanted::backup::{Backup, Source};
 use crate::wanted::tls::Tls;
 
@@ -61,6 +63,15 @@ pub struct Cluster {
     /// TLS, and how far the ensemble has come with it.
     #[serde(default, skip_serializing_if = "Tls::is_unset")]
     pub tls: Tls,
+    /// SASL for clients.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sasl: Option<SaslSpec>,
+    /// The terms for a `ZooKeeperAccess`; `None` if there may be none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub access: Option<AccessPolicy>,
+    /// The needs of clients outside the cluster.
+    #[serde(default, skip_serializing_if = "Outside::is_unset")]
+    pub outside: Outside,
     /// The continuous backup.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub backup: Option<Backup>,
@@ -99,6 +110,33 @@ pub struct RoleSpec {
     pub overrides: Vec<PodTemplateSpec>,
 }
 
+/// The needs of clients outside the cluster.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Outside {
+    /// Further names in the members' certificates: first hosts, then IP addresses.
+    pub names: Vec<String>,
+    /// True if the membership must list all client addresses, false if none; `None` if it does not matter.
+    pub advertise: Option<bool>,
+}
+
+impl Outside {
+    /// A member's address as the membership should have it.
+    pub fn listed(&self, mut address: Address) -> Address {
+        if self.hides_members() {
+            address.client_port = 0;
+        }
+        address
+    }
+
+    pub(crate) fn hides_members(&self) -> bool {
+        self.advertise == Some(false)
+    }
+
+    fn is_unset(&self) -> bool {
+        *self == Self::default()
+    }
+}
+
 impl RoleSpec {
     /// The tolerations in `pod`, unless a list in the overrides replaces them.
     pub fn tolerations(&self) -> &[Toleration] {
@@ -120,6 +158,17 @@ impl Cluster {
         Source::of(record, self.backup.as_ref(), self.restore.as_ref())
     }
 
+    /// True if the members need the image with Kerberos.
+    pub fn uses_kerberos(&self) -> bool {
+        self.sasl.iter().any(|it| it.kerberos_principal.is_some())
+    }
+
+    /// The port on which followers serve observers, if they do.
+    pub fn observer_port(&self) -> Option<u16> {
+        let port = self.voters.config.get(OBSERVER_PORT)?.trim().parse();
+        port.ok().filter(|port| *port != 0)
+    }
+
     /// The settings of one role.
     pub fn role(&self, role: Role) -> &RoleSpec {
         match role {
@@ -128,3 +177,8 @@ impl Cluster {
         }
     }
 }
+
+/// The key of `zoo.cfg` for [`Cluster::observer_port`].
+pub const OBSERVER_PORT: &str = "observerMasterPort";
+/// The key by which servers keep each identity in its subtree. They repeat it in their answer to `conf`.
+pub const CONFINEMENT: &str = "confinement";

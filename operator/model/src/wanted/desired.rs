@@ -96,6 +96,7 @@ fn template(cluster: &Cluster, role: Role) -> Template {
         keys.remove("observer.syncEnabled");
     }
     add_own_words(&mut keys);
+    keys.extend(cluster.sasl.as_ref().map(|_| super::sasl::setting()));
     if keys["admin.enableServer"].eq_ignore_ascii_case("true") {
         // The AdminServer has no TLS here, and these two give everything to everybody while `/` has its first ACL.
         for key in ["admin.snapshot.enabled", "admin.restore.enabled"] {
@@ -141,8 +142,16 @@ fn template(cluster: &Cluster, role: Role) -> Template {
     Template {
         keys,
         stage,
-        hash,
-        manifest_hash,
+        hash: with_sasl(cluster, hash),
+        manifest_hash: with_sasl(cluster, manifest_hash),
+    }
+}
+
+/// Another Secret or principal needs a restart, though no key changes.
+fn with_sasl(cluster: &Cluster, hash: String) -> String {
+    match &cluster.sasl {
+        Some(sasl) => hash_of(&(hash, sasl)),
+        None => hash,
     }
 }
 

@@ -5,5 +5,6 @@ pub mod cluster;
 pub mod desired;
 pub mod earlier;
 pub mod render;
+pub mod sasl;
 pub mod tls;
 pub mod validate;

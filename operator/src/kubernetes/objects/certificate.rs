@@ -1,6 +1,7 @@
 //! The Certificates that ask cert-manager to issue. cert-manager defines that kind, so a cluster may lack it.
 
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use k8s_openapi::jiff::SignedDuration;
@@ -42,8 +43,13 @@ impl Certificate {
             "usages": usages,
             "privateKey": {"algorithm": "ECDSA", "size": 256, "encoding": "PKCS8", "rotationPolicy": "Always"},
         });
-        if !request.names.is_empty() {
-            spec["dnsNames"] = json!(request.names);
+        let names = request.names.iter();
+        let (hosts, addresses): (Vec<_>, Vec<_>) =
+            names.partition(|it| it.parse::<IpAddr>().is_err());
+        for (field, names) in NAME_FIELDS.into_iter().zip([hosts, addresses]) {
+            if !names.is_empty() {
+                spec[field] = json!(names);
+            }
         }
         let metadata = Scope { ensemble, cluster }.metadata(name);
         Self {
@@ -66,7 +72,8 @@ impl Certificate {
     /// The request that it makes; `None` if it lacks a part, and must be applied again.
     pub(crate) fn request(&self) -> Option<Request> {
         self.spec["secretTemplate"].get("annotations")?;
-        let names = self.spec["dnsNames"].as_array().into_iter().flatten();
+        let lists = NAME_FIELDS.into_iter();
+        let names = lists.filter_map(|it| self.spec[it].as_array()).flatten();
         // cert-manager may write a duration back as `2160h0m0s`.
         let lifetime: SignedDuration = self.spec["duration"].as_str()?.parse().ok()?;
         Some(Request {
@@ -76,5 +83,7 @@ impl Certificate {
         })
     }
 }
+
+const NAME_FIELDS: [&str; 2] = ["dnsNames", "ipAddresses"];
 
 foreign_resource!(Certificate, "cert-manager.io", "certificates");

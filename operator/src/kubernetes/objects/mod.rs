@@ -35,6 +35,7 @@ pub mod names;
 pub mod pod;
 pub(super) mod record;
 pub(super) mod requests;
+pub(super) mod sasl;
 pub(super) mod task;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -457,8 +458,10 @@ impl Scope<'_> {
         } else {
             may_ask
         };
+        let mut among_servers = vec![names::QUORUM_PORT, names::ELECTION_PORT];
+        among_servers.extend(self.cluster.observer_port());
         let mut rules = vec![
-            rule(&[names::QUORUM_PORT, names::ELECTION_PORT], vec![members]),
+            rule(&among_servers, vec![members]),
             rule(&[names::CLIENT_PORT], may_ask),
             rule(&[names::METRICS_PORT], Vec::new()),
         ];

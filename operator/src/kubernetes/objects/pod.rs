@@ -40,7 +40,10 @@ pub fn pod(
             annotations: Some(given.annotations.clone()),
             ..ObjectMeta::default()
         }),
-        spec: Some(pod_spec(ensemble, cluster, settings, id, role)),
+        spec: Some(super::sasl::with_files(
+            cluster,
+            pod_spec(ensemble, cluster, settings, id, role),
+        )),
     };
     for overrides in &spec.overrides {
         template.merge_from(overrides.clone());
@@ -125,7 +128,8 @@ fn server(
 ) -> Container {
     let id = id.to_string();
     let args = ["serve", CONFIG_FILE, "--home", DATA, "--id", &id];
-    let image = cluster.image.as_ref().unwrap_or(&settings.node_image);
+    let image = cluster.image.as_ref().or(cluster.release_image.as_ref());
+    let image = image.unwrap_or(&settings.node_image);
     let read_only = |name, path| VolumeMount {
         read_only: Some(true),
         ..mount(name, path)

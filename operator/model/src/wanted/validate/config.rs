@@ -231,10 +231,16 @@ const TLS: &str = "spec.tls turns TLS on and off in safe steps";
 const MISSING: [(&str, &str); 10] = [
     ("enforce.auth.", "enforced authentication"),
     ("authProvider.", "authentication plugins"),
-    ("SASLAuthenticationProvider.", "SASL"),
-    ("java.security.auth.", "SASL"),
-    ("quorum.auth.", "SASL"),
-    ("sessionRequireClientSASLAuth", "SASL"),
+    (
+        "SASLAuthenticationProvider.",
+        "a SASL password outside spec.sasl",
+    ),
+    (
+        "java.security.auth.",
+        "a JAAS file other than that of spec.sasl",
+    ),
+    ("quorum.auth.", "SASL between servers"),
+    ("sessionRequireClientSASLAuth", "enforced authentication"),
     ("metricsProvider.ssl.", "TLS for the metrics"),
     ("admin.forceHttps", "TLS for the AdminServer"),
     ("admin.portUnification", "TLS for the AdminServer"),

@@ -4,6 +4,7 @@
 //! once. Then the typed object is checked for what a schema cannot express.
 
 mod backup;
+mod clients;
 mod config;
 mod documents;
 mod pod;
@@ -126,6 +127,7 @@ pub fn validate(ensemble: &ZooKeeperEnsemble) -> Result<Cluster, Vec<Problem>> {
     );
     let backup = backup::check(ensemble, &mut problems);
     let tls = tls::check(spec.tls.as_ref(), &mut problems);
+    let outside = clients::check(spec, &mut problems);
     if !problems.is_empty() {
         problems.dedup();
         return Err(problems);
@@ -152,6 +154,9 @@ pub fn validate(ensemble: &ZooKeeperEnsemble) -> Result<Cluster, Vec<Problem>> {
         after_node_lost,
         pod_monitor: spec.pod_monitor.clone(),
         tls,
+        sasl: spec.sasl.clone(),
+        access: spec.access.clone(),
+        outside,
         backup,
         restore: spec.restore.clone(),
         recover_from: spec.repair.recover_from.clone(),
@@ -185,6 +190,7 @@ fn role_spec(
         let (key, value) = backup::RETAINED;
         config.entry(key.into()).or_insert(value.into());
     }
+    clients::add_keys(spec, &mut config, problems);
     config::check_together(&path, &config, problems);
     let storage = storage::merged(
         &format!("{}.storage", own.path),
@@ -303,7 +309,9 @@ fn check_counts(spec: &ZooKeeperEnsembleSpec, problems: &mut Vec<Problem>) {
 }
 
 fn check_node_ports(
-    ServicesSpec { client, observers }: &ServicesSpec,
+    ServicesSpec {
+        client, observers, ..
+    }: &ServicesSpec,
     problems: &mut Vec<Problem>,
 ) {
     for (name, service) in [("client", client), ("observers", observers)] {

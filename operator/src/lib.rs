@@ -69,6 +69,10 @@ fn steps_between(from: Option<Cluster>, mut to: Cluster) -> String {
         .chain(steps.iter().map(ToString::to_string))
         .collect();
     let text: String = match steps.as_slice() {
+        [] if to.take_over.is_some() => {
+            "the steps of spec.takeOver depend on the StatefulSet; kubectl zke why lists them\n"
+                .into()
+        }
         [] => "nothing to do\n".into(),
         steps => steps
             .iter()

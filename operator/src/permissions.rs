@@ -27,6 +27,10 @@ pub const ENSEMBLES: &[Rule] = &[
     rule("policy", "poddisruptionbudgets", OWN),
     rule("networking.k8s.io", "networkpolicies", OWN),
     rule("monitoring.coreos.com", "podmonitors", OWN),
+    // For `spec.aliases` and `spec.takeOver`.
+    rule("discovery.k8s.io", "endpointslices", &["create", "patch"]),
+    rule("apps", "statefulsets", &["get"]),
+    rule("apps", "statefulsets/scale", &["patch"]),
     // Read by name and never listed, because other Secrets are none of its business.
     rule("", "secrets", &["get", "create", "update"]),
     rule(

@@ -86,6 +86,16 @@ spec:
         {{- end }}]
     {{- end }}
   validations:
+    - expression: >-
+        !has(object.spec.takeOver) || oldObject != null && oldObject.spec.?takeOver == object.spec.?takeOver ||
+        authorizer.group('apps').resource('statefulsets').subresource('scale').namespace(object.metadata.namespace).check('patch').allowed()
+      reason: Forbidden
+      message: "takeOver: only users who may scale StatefulSets in this namespace may change it"
+    - expression: >-
+        !has(object.spec.aliases) || oldObject != null && oldObject.spec.?aliases == object.spec.?aliases ||
+        authorizer.group('').resource('services').namespace(object.metadata.namespace).check('patch').allowed()
+      reason: Forbidden
+      message: "aliases: only users who may change Services in this namespace may change them"
     - expression: variables.wrong.size() == 0
       reason: Invalid
       messageExpression: >-

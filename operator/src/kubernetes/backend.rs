@@ -20,6 +20,7 @@ use crate::observed::http::ask_disks;
 use crate::observed::recovery::Recovery;
 use crate::observed::{Instance, Member, Observed};
 use crate::plan::Step;
+use crate::plan::migrate::SeatStep;
 use crate::reconfigure::{Change, NO_AUTH, ReconfigError};
 use crate::status::with_wrong_manifest;
 use crate::wanted::cluster::Cluster;
@@ -47,6 +48,7 @@ impl<M: Members> Backend for KubernetesBackend<'_, M> {
         let (mut reports, shipper) = futures::join!(asked, ShipperPod::ask(cx, members));
         let silent = contacts.into_keys().filter(|id| !reports.contains_key(id));
         memory.pods.note_silent(silent, cx.now);
+        let has_old_names = seen::seats::translate(cluster, cx.settings, &mut reports);
         let mut observed = seen::observed(
             &cx.ensemble,
             cluster,
@@ -57,6 +59,8 @@ impl<M: Members> Backend for KubernetesBackend<'_, M> {
             cx.now,
         )
         .map_err(|error| BackendError::Contradiction(error.to_string()))?;
+        observed.seats.has_old_names = has_old_names;
+        Box::pin(memory.seats.show(cx, members, &mut observed)).await?;
         let unset = ZooKeeperEnsembleStatus::default();
         observed.set_recovery(Recovery::recorded(
             cx.ensemble.status.as_ref().unwrap_or(&unset),
@@ -186,7 +190,7 @@ impl<M: Members> KubernetesBackend<'_, M> {
             Step::Promote { ids, version } => {
                 self.join(observed, with_roles(ids, &[]), *version).await
             }
-            Step::Rename { version } => {
+            Step::Rename { version } | Step::Seat(SeatStep::Rename(version)) => {
                 let committed = observed.committed.iter().flat_map(|it| &it.servers);
                 let all = committed.map(|(id, it)| (*id, it.role));
                 self.join(observed, all, *version).await
@@ -212,6 +216,7 @@ impl<M: Members> KubernetesBackend<'_, M> {
             Step::Certify(step) => memory.certificates.certify(cx, step).await,
             // The status that was just published is its record.
             Step::Shift(_) | Step::Recover(_) => Ok(()),
+            Step::Seat(step) => Box::pin(memory.seats.take(cx, step)).await,
             Step::Seed { .. } => Box::pin(tasks::seed(cx, observed)).await,
             Step::WithdrawSeed => tasks::delete(cx, names::SEED).await,
             Step::Render { ids } => {

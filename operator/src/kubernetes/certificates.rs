@@ -13,7 +13,7 @@ use serde_json::json;
 
 use super::ensemble_api::EnsembleApi;
 use super::objects::certificate::Certificate;
-use super::objects::names;
+use super::objects::{alias, names};
 use super::secrets::{self, ServerSecrets, files};
 use super::seen::{ask_at, health, stages};
 use crate::backend::{BackendError, Class};
@@ -96,7 +96,8 @@ impl CertCache {
             member.stale_file |=
                 self.lacks_servers_secret && cluster.tls.has_secret_files_at(&member.stages);
         }
-        let services = names::service_hosts(&cluster.name, &cluster.namespace, domain);
+        let mut services = names::service_hosts(&cluster.name, &cluster.namespace, domain);
+        services.extend(alias::certified_names(cluster, domain));
         observed.certificates = review(cluster, &self.store, observed, loaded, &services, cx.now);
         observed.certificates.has_failed = self.has_failed;
     }

@@ -138,7 +138,7 @@ pub(super) async fn update(cx: &EnsembleApi<'_>, observed: &Observed) -> Result<
 
 /// Checks that the ensemble still exists with the manifest that this pass has. An owner reference on a claim can
 /// delete data, so it must not depend on a cache.
-async fn check_ensemble_is_current(cx: &EnsembleApi<'_>) -> Result<(), ApiError> {
+pub(super) async fn check_ensemble_is_current(cx: &EnsembleApi<'_>) -> Result<(), ApiError> {
     let what = format!("reading {}", cx.cluster.name);
     let api: Api<ZooKeeperEnsemble> = cx.api();
     let live = call(&what, api.get_opt(&cx.cluster.name)).await?;

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use kube::{Client, ResourceExt};
 
 use super::Settings;
+use super::aliases::Aliases;
 use super::api::events::Events;
 use super::api::lease::Fence;
 use super::certificates::CertCache;
@@ -13,6 +14,7 @@ use super::failures::Failures;
 use super::owned::Owned;
 use super::password::Rejection;
 use super::pods::Pods;
+use super::seats::Source;
 use super::seen::Seen;
 use super::shared::SharedObjects;
 use super::tasks::ShipperPod;
@@ -85,6 +87,8 @@ pub struct Memory {
     pub(super) volumes: Volumes,
     pub(super) shared: SharedObjects,
     pub(super) shipper: ShipperPod,
+    pub(super) aliases: Aliases,
+    pub(super) seats: Source,
 }
 
 /// Our last write of an object, remembered while the cache still shows a version that it replaced.

@@ -20,9 +20,10 @@ use super::members::Members;
 use super::objects::names;
 use super::owned::Owned;
 use super::queue::Key;
+use super::seen::seats::progress;
 use super::seen::{Seen, id_of, stages};
 use super::status::{accepted, write_status};
-use super::{Settings, claims, ownership, pods};
+use super::{Settings, claims, ownership, pods, seats};
 use crate::backend::{Backend, BackendError, Class};
 use crate::crd::{ZooKeeperEnsemble, ZooKeeperEnsembleStatus};
 use crate::membership::ServerId;
@@ -269,6 +270,7 @@ fn manifest_in_force(
         if !before.is_some_and(|it| has_same_overrides(&cluster, it)) {
             problems.extend(beyond);
         }
+        problems.extend(progress(ensemble, &cluster, seen).err());
         problems.is_empty().then_some(cluster).ok_or(problems)
     });
     let (cluster, problems) = match valid {
@@ -282,10 +284,13 @@ fn manifest_in_force(
             (before, Some(problems.join("; ")))
         }
     };
-    let mut cluster = cluster.map(|it| settings.complete(it));
-    if let Some(Cluster { tls, .. }) = &mut cluster {
-        tls.resume(ensemble.status.as_ref(), &stages::running(seen));
-    }
+    let cluster = cluster.map(|it| settings.complete(it)).and_then(|mut it| {
+        it.tls
+            .resume(ensemble.status.as_ref(), &stages::running(seen));
+        // Without the record of a take-over, not even the last valid manifest can be followed.
+        it.resume_take_over(progress(ensemble, &it, seen).ok()?);
+        Some(it)
+    });
     (cluster, problems)
 }
 
@@ -328,9 +333,13 @@ async fn finish<M: Members>(
                 let notice = Notice::warning("BackupFailed", "Ship", error.to_string());
                 backend.ctx.events.tell(&cx.ensemble, notice).await;
             }
+            let shared = shared.and(Box::pin(seats::tidy(cx)).await);
             shared.and(pods::update(cx, &observed).await)
         }
     };
+    // Aliases follow the pods even during a pause, as any Service does.
+    let aliases = Box::pin(memory.aliases.update(cx, &observed)).await;
+    let shared = shared.and(aliases.inspect_err(|_| memory.seats.restart_wait()));
     // Claims are updated even during a pause, like the status: if the ensemble is deleted meanwhile, its data must be
     // kept or deleted as the manifest says.
     let records = claims::update(cx, &observed).await;

@@ -556,6 +556,7 @@ impl Backend for LocalBackend {
             Step::Certify(step) => self.certificates.certify(cluster, step),
             // The status that was just published is its record.
             Step::Shift(_) | Step::Recover(_) => Ok(()),
+            Step::Seat(_) => unreachable!("no StatefulSet is observed here"),
             Step::Seed { .. } => self.seed(observed),
             Step::WithdrawSeed => {
                 self.tasks.seed.stop();

@@ -8,7 +8,7 @@ use futures::future::select_ok;
 use tokio::time::timeout;
 use zoo::answers::{CLIENT_TLS, Conf, Mode, QUORUM_TLS, Srvr};
 
-use crate::contact::{Contact, endpoint};
+use crate::contact::{Contact, close, endpoint};
 use crate::membership::{Address, Membership, Server, ServerId};
 use crate::observed::certificates::Loaded;
 use crate::observed::{Answer, Load, State};
@@ -46,9 +46,11 @@ pub async fn ask(contact: &Contact) -> Option<Report> {
         four_letter_word(contact, "srvr"),
         four_letter_word(contact, "conf")
     );
-    let membership = conf.as_deref().and_then(membership_in);
     let srvr = srvr?;
     let (state, zxid) = parse_srvr(&srvr)?;
+    // A read-only member answers `conf`, but its membership may be outdated.
+    let current = conf.as_deref().filter(|_| state != State::NotServing);
+    let membership = current.and_then(membership_in);
     // A single voter confirms its membership by itself. Once it has proposed another, it may need servers that are not
     // in it, and those must not be stopped or deleted.
     let proposes = state == State::Leader
@@ -75,6 +77,23 @@ pub async fn ask(contact: &Contact) -> Option<Report> {
         membership,
         certificates: conf.as_deref().map(certificates_in).unwrap_or_default(),
     })
+}
+
+/// The id of any server, and its `/zookeeper/config`. This takes a session, but no four-letter word.
+pub(crate) async fn read_config(
+    contact: &Contact,
+) -> Result<(ServerId, String), node_client::Error> {
+    let builder = node_client::Client::builder()
+        .single_connection()
+        .connect_timeout(CONNECT_TIMEOUT);
+    let client = builder.connect_to(vec![endpoint(contact)]).await?;
+    let [id, ..] = client.ticket().id.0.to_be_bytes();
+    let config = client.config().await;
+    close(client).await;
+    Ok((
+        ServerId(id.into()),
+        String::from_utf8_lossy(&config?.0).into_owned(),
+    ))
 }
 
 /// Sends a four-letter word, and sends it once more if the answer takes long. A lost packet says nothing about the
@@ -155,6 +174,7 @@ fn membership_in(answer: &str) -> Option<Membership> {
     Membership::parse(Conf(answer).membership()?).ok()
 }
 
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(4);
 const ANSWER_TIMEOUT: Duration = Duration::from_millis(800);
 const ASK_AGAIN_AFTER: Duration = Duration::from_millis(300);
 const ANSWER_MAX: usize = 256 * 1024;

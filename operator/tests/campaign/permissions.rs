@@ -53,6 +53,10 @@ pub fn check_all_needed() {
         .filter(|(verb, _)| verb != "list" && verb != "watch")
         // No scenario asks for one. A test on a real cluster creates and deletes one.
         .filter(|(_, resource)| resource != "podmonitors")
+        // The same goes for aliases and take-overs.
+        .filter(|(_, resource)| {
+            resource != "endpointslices" && !resource.starts_with("statefulsets")
+        })
         .collect();
     assert!(idle.is_empty(), "allowed, and never called: {idle:?}");
 }

@@ -13,7 +13,7 @@ use crate::membership::SERVER_ID_MAX;
 pub struct RecoverFrom {
     /// The member that has the copy. Leave it out for the backup.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(with = "Option<i32>", range(min = 1, max = SERVER_ID_MAX))]
+    #[schemars(with = "Option<i32>", range(min = 0, max = SERVER_ID_MAX))]
     pub member: Option<u32>,
     /// The copy's last transaction as `status.copies` shows it, in quotes.
     #[schemars(length(max = 18), regex(pattern = "^0x[0-9a-f]+$"))]

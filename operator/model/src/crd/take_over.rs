@@ -65,9 +65,11 @@ pub struct Record {
     pub phase: Phase,
 }
 
-/// The phases of a take-over. Each is recorded before it begins, and none comes twice.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+/// The phases of a take-over. Each is recorded before it begins.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Phase {
+    /// The StatefulSet has all its seats, and is left alone.
+    Watching,
     /// Members use nothing that Apache's servers lack, so seats can go back.
     Moving,
     /// Members get `reconfigEnabled` and the session secret. They still call each other by the old names.

@@ -3,6 +3,7 @@
 pub mod backup;
 pub mod certificates;
 pub mod recovery;
+pub mod seats;
 mod trouble;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -47,6 +48,8 @@ pub struct Observed {
     pub backup: Backup,
     /// The state of a recovery.
     pub recovery: Recovery,
+    /// The state of a take-over.
+    pub seats: seats::Seats,
 }
 
 /// An ensemble's slot for the update to the operator's new release.

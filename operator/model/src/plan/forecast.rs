@@ -1,7 +1,7 @@
 //! Forecasts the steps that a change takes if all goes well, by running the planner on a world in which every step
 //! succeeds.
 
-use super::{Step, next};
+use super::{Step, migrate, next};
 use crate::crd::spec::Retention;
 use crate::membership::{Address, Membership, Role, Server, ServerId, with_roles};
 use crate::observed::backup::{Bucket, Shipper, Task};
@@ -33,6 +33,7 @@ pub fn carry_out(cluster: &Cluster, desired: &Desired, world: &mut Observed) -> 
 }
 
 fn run(mut cluster: Cluster, mut desired: Desired, world: &mut Observed, max: usize) -> Vec<Step> {
+    migrate::forecast::settle(&cluster, &desired, world);
     settle(world);
     let mut steps = Vec::new();
     while steps.len() < max {
@@ -40,6 +41,7 @@ fn run(mut cluster: Cluster, mut desired: Desired, world: &mut Observed, max: us
             break;
         };
         take(&mut cluster, &mut desired, world, &step);
+        migrate::forecast::settle(&cluster, &desired, world);
         settle(world);
         steps.push(step);
     }
@@ -51,6 +53,9 @@ fn take(cluster: &mut Cluster, templates: &mut Desired, world: &mut Observed, st
     if let Step::Shift(stage) = step {
         cluster.tls.stage = *stage;
         *templates = desired(cluster);
+    }
+    if let Step::Seat(step) = step {
+        migrate::forecast::after(cluster, templates, world, step);
     }
     if world.leader().is_some_and(|id| step.disturbs(id)) {
         cluster.move_leader_of_epoch = None;
@@ -102,7 +107,7 @@ fn after(world: &mut Observed, desired: &Desired, step: &Step) {
         }),
         Step::GrowVolume { id } => change(world, &[*id], |it| it.undersized = false),
         Step::Certify(_) => world.certificates = Certificates::default(),
-        Step::Shift(_) => {}
+        Step::Seat(_) | Step::Shift(_) => {}
         Step::Recover(record) => {
             let (id, mut alone) = (ServerId(record.member), Membership::default());
             alone.servers.insert(id, server(id, Role::Voter));
@@ -126,7 +131,7 @@ fn bootstrap(world: &mut Observed, voters: &[ServerId], observers: &[ServerId]) 
     world.initial = Some(initial);
 }
 
-fn server(id: ServerId, role: Role) -> Server {
+pub(super) fn server(id: ServerId, role: Role) -> Server {
     Server {
         role,
         address: address(id),

@@ -3,7 +3,7 @@
 //! The planner goes through a ranked list of concerns. Each one passes, names a step or names what to wait for. The
 //! search ends at the first that does not pass, so a later concern never overtakes an earlier one.
 //!
-//! 0. `recovery`: begin a new history from a copy or a backup; `suspension`: stop all members
+//! 0. `migrate`: take the seats of a StatefulSet; `recovery`: begin a new history from a copy or a backup; `suspension`: stop all members
 //! 1. claims wait for a volume that the manifest no longer asks for: delete them; the ensemble has never been started: decide
 //!    its first members
 //! 2. `tls`: certificates must be made or changed, or all members are ready for the next stage of TLS
@@ -30,6 +30,7 @@ mod advertise;
 pub(crate) mod copies;
 mod forecast;
 mod membership;
+pub mod migrate;
 mod password;
 mod recovery;
 mod repair;
@@ -174,6 +175,8 @@ pub enum Step {
     },
     /// Remove the pod or process of the seed. On an emptied disk it would found a second ensemble.
     WithdrawSeed,
+    /// Go on with a take-over, or go back.
+    Seat(migrate::SeatStep),
 }
 
 /// Why a plan has no step.
@@ -233,12 +236,18 @@ pub enum Reason {
     Paused(String),
     /// The ensemble matches its manifest, but its update to the operator's new release has to wait for these ensembles.
     Turn(Vec<String>),
+    /// A take-over waits.
+    Seats(migrate::SeatWait),
 }
 
 impl Plan {
     /// True if the ensemble matches its manifest.
     pub fn at_rest(&self) -> bool {
-        self.next.is_none() && matches!(self.waiting, None | Some(Reason::Turn(_)))
+        self.next.is_none()
+            && matches!(
+                self.waiting,
+                None | Some(Reason::Seats(migrate::SeatWait::Asked { .. }) | Reason::Turn(_))
+            )
     }
 }
 
@@ -254,6 +263,7 @@ enum Verdict {
 
 /// The concerns by rank.
 const CONCERNS: &[fn(&Cluster, &Desired, &Observed) -> Verdict] = &[
+    migrate::concern,
     recovery::begin,
     recovery::proceed,
     suspension::concern,
@@ -271,7 +281,7 @@ const CONCERNS: &[fn(&Cluster, &Desired, &Observed) -> Verdict] = &[
     repair::concern,
     password::concern,
     membership::concern,
-    rollout::concern,
+    migrate::paced_rollout,
     repair::discard,
     grow,
     rest,
@@ -279,6 +289,7 @@ const CONCERNS: &[fn(&Cluster, &Desired, &Observed) -> Verdict] = &[
     rollout::move_leader,
     tls::rest,
     rollout::update_slot,
+    migrate::end,
 ];
 
 /// Makes the plan, with a forecast of the steps that follow.

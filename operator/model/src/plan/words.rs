@@ -39,7 +39,7 @@ pub fn are(ids: &[ServerId]) -> String {
 
 impl Step {
     /// All results of [`Self::kind`].
-    pub const KINDS: [&str; 22] = [
+    pub const KINDS: [&str; 28] = [
         "Bootstrap",
         "StartMembers",
         "CreateMember",
@@ -62,6 +62,12 @@ impl Step {
         "ConfirmSeed",
         "WithdrawSeed",
         "EndRecovery",
+        "RecordTakeOver",
+        "VacateSeat",
+        "HoldSeat",
+        "SetOldDataAside",
+        "ReleaseSeat",
+        "ScaleStatefulSet",
     ];
 
     /// The step's name, for status, events and metrics.
@@ -91,6 +97,7 @@ impl Step {
             },
             Self::Seed { .. } => "SeedMember",
             Self::WithdrawSeed => "WithdrawSeed",
+            Self::Seat(step) => step.kind(),
         }
     }
 
@@ -118,6 +125,7 @@ impl Step {
             | Self::Certify(_)
             | Self::Shift(_)
             | Self::Recover(_)
+            | Self::Seat(_)
             | Self::WithdrawSeed => None,
         }
     }
@@ -143,6 +151,7 @@ impl Step {
     pub fn disturbs(&self, leader: ServerId) -> bool {
         match self {
             Self::Restart { id } => *id == leader,
+            Self::Seat(step) => step.disturbs(leader),
             Self::Promote { ids, .. } | Self::Remove { ids, .. } | Self::Stop { ids } => {
                 ids.contains(&leader)
             }
@@ -211,6 +220,7 @@ impl fmt::Display for Step {
             Self::Shift(stage) => write!(f, "switch to: {stage}"),
             Self::Recover(record) => f.write_str(&phase_words(record)),
             Self::Seed { id } => write!(f, "seed member {id}"),
+            Self::Seat(step) => step.fmt(f),
             Self::WithdrawSeed => f.write_str("withdraw the order to seed"),
         }
     }
@@ -331,6 +341,7 @@ impl Reason {
             Self::Suspended => SUSPENDED,
             Self::Paused(_) => "Paused",
             Self::Turn(_) => "WaitsForTurn",
+            Self::Seats(why) => why.name(),
         }
     }
 }
@@ -383,6 +394,7 @@ impl fmt::Display for Reason {
             Self::Paused(step) => {
                 write!(f, "paused by spec.updatePolicy.pause; next: {step}")
             }
+            Self::Seats(why) => why.fmt(f),
             Self::Turn(others) => write!(
                 f,
                 "waiting to be updated to the operator's new release, after {}",

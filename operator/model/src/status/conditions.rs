@@ -9,6 +9,7 @@ use crate::crd::status::{PlanStatus, Summary};
 use crate::membership::ServerId;
 use crate::observed::{Instance, Observed, TroubleKind, UpdateSlot};
 use crate::plan::copies::is_quorum_lost;
+use crate::plan::migrate::SeatWait;
 use crate::plan::safety::{self, Unsafe};
 use crate::plan::suspension::suspends;
 use crate::plan::{Plan, QUORUM_LOST, Reason, SUSPENDED, Step};
@@ -218,6 +219,7 @@ fn reason_of_step(step: &Step, observed: &Observed) -> &'static str {
         Step::Certify(_) if !observed.was_led() => "Bootstrapping",
         Step::Certify(_) => "UpdatingCertificates",
         Step::Shift(_) => "Restarting",
+        Step::Seat(_) => "TakingOver",
         Step::Replace { .. } => "Replacing",
         Step::GrowVolume { .. } => "GrowingVolumes",
         Step::Recover(_) | Step::Seed { .. } | Step::WithdrawSeed => "Recovering",
@@ -333,6 +335,7 @@ fn stalled(
     now: Now,
 ) -> Option<&'static str> {
     match plan.waiting {
+        Some(Reason::Seats(SeatWait::Dns(_))) => return None,
         Some(Reason::NoFreeId) => return Some("NoFreeServerId"),
         Some(Reason::AllLost) => return Some("AllDataLost"),
         Some(Reason::BackupFound(_)) => return Some("BackupFound"),
@@ -360,7 +363,12 @@ fn cause(observed: &Observed, plan: &Plan, error: Option<&str>) -> (&'static str
             Step::Join { .. } | Step::Promote { .. } | Step::Rename { .. } | Step::Remove { .. }
         )
     };
-    if let Some(why @ (Reason::BackupUnknown(_) | Reason::SeedFailed(_))) = &plan.waiting {
+    if let Some(
+        why @ (Reason::Seats(SeatWait::Obstacle(_))
+        | Reason::BackupUnknown(_)
+        | Reason::SeedFailed(_)),
+    ) = &plan.waiting
+    {
         return (why.name(), STALLED_AFTER_SHORT_S);
     }
     match error {

@@ -15,8 +15,10 @@ use crate::crd::recovery::{RecoverFrom, RecoveryStatus};
 use crate::crd::sasl::SaslSpec;
 use crate::crd::sharing::AccessPolicy;
 use crate::crd::spec::StorageSpec;
+use crate::crd::take_over::Alias;
 use crate::membership::{Address, Role, ServerId};
 use crate::wanted::backup::{Backup, Source};
+use crate::wanted::take_over::TakeOver;
 use crate::wanted::tls::Tls;
 
 /// The target state, as the manifest describes it.
@@ -78,6 +80,12 @@ pub struct Cluster {
     /// The data of a new ensemble.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub restore: Option<RestoreSpec>,
+    /// Other Services that lead to the members.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub aliases: Vec<Alias>,
+    /// The StatefulSet whose servers the members replace.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub take_over: Option<TakeOver>,
     /// The consent to a recovery.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub recover_from: Option<RecoverFrom>,

@@ -95,6 +95,7 @@ fn template(cluster: &Cluster, role: Role) -> Template {
         keys.remove("syncEnabled");
         keys.remove("observer.syncEnabled");
     }
+    keys.extend(cluster.mixed_keys());
     add_own_words(&mut keys);
     keys.extend(cluster.sasl.as_ref().map(|_| super::sasl::setting()));
     if keys["admin.enableServer"].eq_ignore_ascii_case("true") {

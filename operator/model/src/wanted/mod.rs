@@ -6,5 +6,6 @@ pub mod desired;
 pub mod earlier;
 pub mod render;
 pub mod sasl;
+pub mod take_over;
 pub mod tls;
 pub mod validate;

@@ -34,6 +34,9 @@ pub struct Tls {
     /// True if the servers use TLS among themselves when the manifest has no `tls`. It comes from the status, too.
     #[serde(skip)]
     pub by_default: bool,
+    /// The highest stage that is possible for now.
+    #[serde(skip)]
+    pub limit: Option<Stage>,
 }
 
 impl Tls {
@@ -59,7 +62,16 @@ impl Tls {
     /// The stage to reach.
     pub fn target(&self) -> Stage {
         let by_default = self.by_default.then_some(BY_DEFAULT);
-        self.goal.or(by_default).unwrap_or_default()
+        self.limited(self.goal.or(by_default).unwrap_or_default())
+    }
+
+    /// As much of a stage as [`Self::limit`] allows.
+    pub(super) fn limited(&self, stage: Stage) -> Stage {
+        let limit = self.limit.unwrap_or(stage);
+        Stage {
+            servers: stage.servers.min(limit.servers),
+            clients: stage.clients.min(limit.clients),
+        }
     }
 
     /// True if members need certificates, now or at the next stage.
@@ -112,6 +124,7 @@ impl Default for Tls {
             ca_renewed_at: None,
             stage: Stage::default(),
             by_default: false,
+            limit: None,
         }
     }
 }

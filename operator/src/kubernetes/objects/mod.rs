@@ -27,6 +27,7 @@ macro_rules! foreign_resource {
     };
 }
 
+pub mod alias;
 pub(super) mod certificate;
 pub mod claim;
 pub(super) mod given;
@@ -36,6 +37,7 @@ pub mod pod;
 pub(super) mod record;
 pub(super) mod requests;
 pub(super) mod sasl;
+pub(super) mod seat;
 pub(super) mod task;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -207,6 +209,7 @@ pub fn member_config(
         role: Role::Observer,
         address: settings.address(cluster, id),
     });
+    seat::use_old_names(cluster, settings, &mut membership);
     // A future voter gets the file of a voter, although it is still an observer in the membership. Once it can vote it
     // must start from the membership that it keeps itself, even if this file is never rewritten.
     let meant = observed.members.get(&id);
@@ -239,6 +242,7 @@ pub fn member_config(
         zoo::network::ID,
     ));
     let text = zoo_cfg(&template, &place, meant, &source);
+    let text = seat::with_shared_sessions(cluster, &text);
     let scope = Scope { ensemble, cluster };
     let mut metadata = scope.metadata(names::member_config(&cluster.name, id));
     metadata.labels = Some(names::member_labels(&cluster.name, id, meant));
@@ -458,10 +462,11 @@ impl Scope<'_> {
         } else {
             may_ask
         };
+        let servers = std::iter::once(members).chain(seat::old_servers(self.cluster));
         let mut among_servers = vec![names::QUORUM_PORT, names::ELECTION_PORT];
         among_servers.extend(self.cluster.observer_port());
         let mut rules = vec![
-            rule(&among_servers, vec![members]),
+            rule(&among_servers, servers.collect()),
             rule(&[names::CLIENT_PORT], may_ask),
             rule(&[names::METRICS_PORT], Vec::new()),
         ];

@@ -165,6 +165,15 @@ pub fn service_hosts(ensemble: &str, namespace: &str, domain: &str) -> Vec<Strin
         observers(ensemble),
         headless_service(ensemble),
     ];
+    in_all_forms(services, namespace, domain)
+}
+
+/// These names with and without namespace and domain.
+pub(crate) fn in_all_forms(
+    names: impl IntoIterator<Item = String>,
+    namespace: &str,
+    domain: &str,
+) -> Vec<String> {
     let forms = |name: String| {
         let (near, far) = (
             format!("{name}.{namespace}"),
@@ -172,7 +181,7 @@ pub fn service_hosts(ensemble: &str, namespace: &str, domain: &str) -> Vec<Strin
         );
         [format!("{far}.{domain}"), far, near, name]
     };
-    services.into_iter().flat_map(forms).collect()
+    names.into_iter().flat_map(forms).collect()
 }
 
 /// Writes [`TLS_STAGE`] into annotations.

@@ -11,6 +11,7 @@ mod pod;
 mod reach;
 mod schema;
 mod storage;
+mod take_over;
 mod tls;
 
 use std::collections::BTreeMap;
@@ -126,6 +127,7 @@ pub fn validate(ensemble: &ZooKeeperEnsemble) -> Result<Cluster, Vec<Problem>> {
         &mut problems,
     );
     let backup = backup::check(ensemble, &mut problems);
+    let take_over = take_over::check(ensemble, &mut problems);
     let tls = tls::check(spec.tls.as_ref(), &mut problems);
     let outside = clients::check(spec, &mut problems);
     if !problems.is_empty() {
@@ -159,6 +161,8 @@ pub fn validate(ensemble: &ZooKeeperEnsemble) -> Result<Cluster, Vec<Problem>> {
         outside,
         backup,
         restore: spec.restore.clone(),
+        aliases: spec.aliases.clone(),
+        take_over,
         recover_from: spec.repair.recover_from.clone(),
         move_leader_of_epoch: spec.move_leader_of_epoch,
         suspended: spec.suspended,

@@ -1,0 +1,77 @@
+//! The effects of a take-over's steps, if all goes well.
+
+use super::SeatStep;
+use crate::membership::{Membership, Role};
+use crate::observed::backup::Task;
+use crate::observed::seats::Occupant;
+use crate::observed::{Instance, Member, Observed};
+use crate::plan::forecast::server;
+use crate::wanted::cluster::Cluster;
+use crate::wanted::desired::{Desired, desired};
+use crate::wanted::take_over::Progress;
+
+/// Applies what a step changes by itself.
+pub(crate) fn after(
+    cluster: &mut Cluster,
+    templates: &mut Desired,
+    world: &mut Observed,
+    step: &SeatStep,
+) {
+    let seats = &mut world.seats;
+    match step {
+        SeatStep::Record(record) => {
+            if seats.survey.take().is_some() {
+                let servers = record
+                    .ids()
+                    .map(|id| (id, server(id, Role::Voter)))
+                    .collect();
+                world.initial = Some(Membership {
+                    version: 0,
+                    servers,
+                });
+            }
+            cluster.resume_take_over(Progress::Recorded(*record.clone()));
+        }
+        SeatStep::Vacate(_) => seats.replicas -= 1,
+        SeatStep::Hold(id) => drop(seats.pods.insert(*id, Occupant::Placeholder(Task::Absent))),
+        SeatStep::SetAside(id) => {
+            drop(seats.pods.insert(*id, Occupant::Placeholder(Task::Running)))
+        }
+        SeatStep::Release(id) => drop(seats.pods.remove(id)),
+        SeatStep::Scale(replicas) => seats.replicas = *replicas,
+        SeatStep::Rename(_) => seats.has_old_names = false,
+        SeatStep::End => cluster.resume_take_over(Progress::Over),
+    }
+    *templates = desired(cluster);
+}
+
+/// Lets the StatefulSet get its pods, the tasks end, and the caches expire.
+pub(crate) fn settle(cluster: &Cluster, templates: &Desired, world: &mut Observed) {
+    let (Some(record), seats) = (cluster.take_over_record(), &mut world.seats) else {
+        return;
+    };
+    seats.moved.clear();
+    seats.has_old_names |= cluster.is_mixed();
+    for id in record.ids() {
+        match (seats.pods.get_mut(&id), record.ordinal(id) < seats.replicas) {
+            (Some(Occupant::Placeholder(task @ Task::Running)), _) => *task = Task::Succeeded,
+            (Some(Occupant::Server), false) => {
+                seats.pods.remove(&id);
+                if seats.foreign.remove(&id) {
+                    world.members.remove(&id);
+                }
+            }
+            (None, true) if !world.members.contains_key(&id) => {
+                seats.pods.insert(id, Occupant::Server);
+                seats.foreign.insert(id);
+                let old = Member {
+                    instance: Instance::Running,
+                    template_hash: Some(templates.voter.hash.clone()),
+                    ..Member::new(Role::Voter, false, server(id, Role::Voter).address)
+                };
+                world.members.insert(id, old);
+            }
+            _ => {}
+        }
+    }
+}

@@ -1,0 +1,331 @@
+//! The requests of a take-over. The StatefulSet and its pods are in no cache, so each pass reads them until it has ended.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use k8s_openapi::api::apps::v1::StatefulSet;
+use k8s_openapi::api::core::v1::{ConfigMap, PersistentVolumeClaim, Pod};
+use kube::ResourceExt;
+use kube::api::{Patch, PatchParams};
+use serde_json::json;
+
+use super::api::{ApiError, call};
+use super::claims::check_ensemble_is_current;
+use super::ensemble_api::{EnsembleApi, post};
+use super::members::Members;
+use super::objects::{names, seat};
+use super::seen::{self, by_name, health};
+use crate::backend::{BackendError, ask_all};
+use crate::contact::Contact;
+use crate::crd::take_over::{Phase, Record};
+use crate::membership::ServerId;
+use crate::observed::Observed;
+use crate::observed::query::read_config;
+use crate::observed::seats::{first_survey, replicas, survey};
+use crate::plan::migrate::SeatStep;
+use crate::status::Now;
+use crate::wanted::take_over::{Progress, TakeOver};
+
+/// The StatefulSet as this pass has read it, and the addresses that earlier passes have seen.
+#[derive(Debug, Default)]
+pub(super) struct Source {
+    set: Option<StatefulSet>,
+    /// The pods with the names of its seats.
+    pods: BTreeMap<ServerId, Pod>,
+    /// Since when each server has had its address. A new operator begins the wait anew.
+    since: BTreeMap<(ServerId, String), Now>,
+}
+
+impl Source {
+    /// Adds the old servers and the state of the seats.
+    pub(super) async fn show(
+        &mut self,
+        cx: &EnsembleApi<'_>,
+        members: &impl Members,
+        observed: &mut Observed,
+    ) -> Result<(), BackendError> {
+        (self.set, self.pods) = Default::default();
+        let Some(wanted) = cx
+            .cluster
+            .take_over
+            .as_ref()
+            .filter(|it| it.progress != Progress::Over)
+        else {
+            return Ok(());
+        };
+        let name = &wanted.stateful_set;
+        self.set = call(
+            format!("reading StatefulSet {name}"),
+            cx.api().get_opt(name),
+        )
+        .await?;
+        let (record, count) = (
+            cx.cluster.take_over_record(),
+            self.set.as_ref().map_or(0, replicas),
+        );
+        observed.seats.replicas = count;
+        match &self.set {
+            None if record.is_some_and(|it| {
+                observed.members.len().min(wanted.seats as usize) >= it.seats as usize
+            }) => {}
+            None => {
+                observed.seats.obstacle = Some(format!(
+                    "this namespace has no StatefulSet {name}; correct the name, or restore it"
+                ))
+            }
+            Some(_)
+                if record.is_some_and(|it| it.phase != Phase::Watching || it.seats == count) => {}
+            Some(set) => match inspect(cx, set).await {
+                Ok(found) => observed.seats.survey = Some(found),
+                Err(why) => observed.seats.obstacle = Some(why),
+            },
+        }
+        if let Some(record) = cx.cluster.old_names() {
+            self.add_old_servers(cx, members, record, observed).await?;
+            seen::seats::set_membership(cx.cluster, cx.settings, record, observed);
+        }
+        if let Some(record) = record {
+            seen::seats::judge_files(cx.cluster, cx.settings, record, &cx.seen, observed);
+            self.judge_names(cx, wanted, observed).await;
+        }
+        Ok(())
+    }
+
+    /// Begins the wait for DNS anew, because the aliases may not have the current addresses.
+    pub(super) fn restart_wait(&mut self) {
+        self.since.clear();
+    }
+
+    /// Sends the requests of a step. The backend itself renames.
+    pub(super) async fn take(
+        &self,
+        cx: &EnsembleApi<'_>,
+        step: &SeatStep,
+    ) -> Result<(), BackendError> {
+        let name = seat::record_name(&cx.cluster.name);
+        let stored = by_name(&cx.seen.configs, &name);
+        let record = || found(cx.cluster.take_over_record());
+        match step {
+            SeatStep::Record(next) => {
+                cx.check_name::<ConfigMap>(&name).await?;
+                let mut config = seat::record(&cx.ensemble, next);
+                config.metadata.resource_version = stored.and_then(ResourceExt::resource_version);
+                cx.apply(&config).await.map(drop)
+            }
+            SeatStep::Vacate(id) => {
+                self.check_unchanged(record()?, *id).await?;
+                self.scale(cx, record()?.ordinal(*id)).await
+            }
+            SeatStep::Hold(id) => {
+                create(
+                    cx,
+                    &seat::placeholder(&cx.ensemble, cx.cluster, cx.settings, record()?, *id),
+                )
+                .await
+            }
+            SeatStep::SetAside(id) => self.set_aside(cx, found(self.pods.get(id))?).await,
+            SeatStep::Release(id) => cx.delete(found(self.pods.get(id))?).await,
+            SeatStep::Scale(replicas) => self.scale(cx, *replicas).await,
+            SeatStep::End => cx.delete(found(stored)?).await,
+            SeatStep::Rename(_) => unreachable!("the backend changes the membership"),
+        }
+    }
+
+    async fn add_old_servers(
+        &mut self,
+        cx: &EnsembleApi<'_>,
+        members: &impl Members,
+        record: &Record,
+        observed: &mut Observed,
+    ) -> Result<(), BackendError> {
+        for id in record.ids() {
+            self.pods
+                .extend(read_pod(cx, &record.pod(id)).await?.map(|it| (id, it)));
+        }
+        let contact =
+            |(id, pod): (&ServerId, &Pod)| Some((*id, vec![Contact::plain(&client_port(pod)?)]));
+        let contacts = self.pods.iter().filter_map(contact).collect();
+        let reports = ask_all(&contacts, |it| members.ask(it)).await;
+        for (id, pod) in &self.pods {
+            observed
+                .seats
+                .pods
+                .insert(*id, seen::seats::occupant(pod, &cx.seen));
+            if seat::is_placeholder(pod) {
+                cx.check_ours(pod)?;
+            } else if !observed.members.contains_key(id) {
+                let mut address = cx.settings.address(cx.cluster, *id);
+                address.host = seat::old_host(cx.cluster, cx.settings, record, *id);
+                let server =
+                    seen::seats::old_server(pod, address, &cx.desired.voter.hash, reports.get(id));
+                observed.members.insert(*id, server);
+                observed.seats.foreign.insert(*id);
+            }
+        }
+        Ok(())
+    }
+
+    /// Finds the servers that cannot be found by their names yet. A name is looked up only after the wait, so that no cache learns
+    /// a wrong answer from us.
+    async fn judge_names(
+        &mut self,
+        cx: &EnsembleApi<'_>,
+        wanted: &TakeOver,
+        observed: &mut Observed,
+    ) {
+        let before = std::mem::take(&mut self.since);
+        for id in observed.members.keys().copied() {
+            let Some(address) = cx.pod_seen(id).or(self.pods.get(&id)).and_then(client_port) else {
+                continue;
+            };
+            let key = (id, address);
+            let since = before.get(&key).copied().unwrap_or(cx.now);
+            let host = cx
+                .cluster
+                .old_names()
+                .map(|it| seat::old_host(cx.cluster, cx.settings, it, id));
+            if health::elapsed(since, cx.now) <= wanted.dns_wait {
+                observed.seats.moved.insert(id);
+            } else if let Some(host) = host
+                && !leads_to(&host, &key.1).await
+            {
+                observed.seats.nameless.insert(id);
+            }
+            self.since.insert(key, since);
+        }
+    }
+
+    /// Checks that the old servers still have the recorded ids and list. The one that `leaves` may be down.
+    async fn check_unchanged(&self, record: &Record, leaves: ServerId) -> Result<(), BackendError> {
+        for (id, pod) in self.pods.iter().filter(|(_, it)| !seat::is_placeholder(it)) {
+            let (said, config) = match ask(pod).await {
+                Err(_) if *id == leaves => continue,
+                answer => answer.map_err(BackendError::Refused)?,
+            };
+            let now = survey(found(self.set.as_ref())?, &config).map_err(BackendError::Refused)?;
+            if said != *id
+                || *record
+                    != (Record {
+                        phase: record.phase,
+                        ..now
+                    })
+            {
+                return Err(BackendError::Refused(format!(
+                    "the id, the list of servers or reconfigEnabled of pod {} is not as it was recorded; undo that, or set seats: 0 and then create the ensemble again",
+                    pod.name_any()
+                )));
+            }
+        }
+        Ok(())
+    }
+
+    async fn scale(&self, cx: &EnsembleApi<'_>, replicas: u32) -> Result<(), BackendError> {
+        let set = found(self.set.as_ref())?;
+        let patch = Patch::Merge(
+            json!({"metadata": {"resourceVersion": set.resource_version()}, "spec": {"replicas": replicas}}),
+        );
+        let (api, name, params) = (
+            cx.api::<StatefulSet>(),
+            set.name_any(),
+            PatchParams::default(),
+        );
+        cx.write(
+            format!("scaling StatefulSet {name}"),
+            api.patch_scale(&name, &params, &patch),
+        )
+        .await?;
+        Ok(())
+    }
+
+    async fn set_aside(&self, cx: &EnsembleApi<'_>, placeholder: &Pod) -> Result<(), BackendError> {
+        if let Some(ended) = by_name(&cx.seen.pods, &seat::cleaner_name(placeholder)) {
+            return cx.delete(ended).await;
+        }
+        let spec = found(self.set.as_ref())?.spec.clone();
+        let mut claims = BTreeMap::new();
+        for volume in spec
+            .volume_claim_templates
+            .iter()
+            .flatten()
+            .map(ResourceExt::name_any)
+        {
+            let name = format!("{volume}-{}", placeholder.name_any());
+            let claim = cx.metadata::<PersistentVolumeClaim>(&name).await?;
+            if claim.is_some_and(|it| it.metadata.deletion_timestamp.is_none()) {
+                claims.insert(volume, name);
+            }
+        }
+        create(
+            cx,
+            &seat::cleaner(
+                cx.cluster,
+                placeholder,
+                spec.template.spec.unwrap_or_default(),
+                &claims,
+            ),
+        )
+        .await
+    }
+}
+
+/// Deletes the placeholders once the manifest has no `takeOver`.
+pub(super) async fn tidy(cx: &EnsembleApi<'_>) -> Result<(), BackendError> {
+    for pod in &cx.seen.pods {
+        if cx.cluster.take_over.is_none() && seat::is_placeholder(pod) {
+            check_ensemble_is_current(cx).await?;
+            cx.delete(&**pod).await?;
+        }
+    }
+    Ok(())
+}
+
+/// Asks the first pod for the list of servers. The error is the obstacle.
+async fn inspect(cx: &EnsembleApi<'_>, set: &StatefulSet) -> Result<Record, String> {
+    let name = format!("{}-0", set.name_any());
+    let pod = read_pod(cx, &name)
+        .await
+        .map_err(|error| error.to_string())?;
+    let (_, config) =
+        ask(&pod.ok_or(format!("it has no pod {name}; all its servers must run"))?).await?;
+    let record = first_survey(set, &config)?;
+    seen::seats::check_alias(cx.cluster, &record).map(|()| record)
+}
+
+async fn ask(pod: &Pod) -> Result<(ServerId, String), String> {
+    let name = pod.name_any();
+    let address = client_port(pod).ok_or(format!("pod {name} does not run yet"))?;
+    let answer = read_config(&Contact::plain(&address)).await;
+    answer.map_err(|why| format!("cannot read /zookeeper/config from pod {name}: {why}; it must have ZooKeeper 3.5 or later, and admit the operator on port 2181"))
+}
+
+async fn leads_to(host: &str, address: &str) -> bool {
+    let lookup = tokio::net::lookup_host((format!("{host}."), names::CLIENT_PORT));
+    match tokio::time::timeout(LOOKUP_TIMEOUT, lookup).await {
+        Ok(Ok(mut all)) => all.any(|it| it.to_string() == address),
+        Ok(Err(_)) | Err(_) => false,
+    }
+}
+
+async fn read_pod(cx: &EnsembleApi<'_>, name: &str) -> Result<Option<Pod>, ApiError> {
+    call(format!("reading pod {name}"), cx.api().get_opt(name)).await
+}
+
+async fn create(cx: &EnsembleApi<'_>, pod: &Pod) -> Result<(), BackendError> {
+    cx.write(
+        format!("creating pod {}", pod.name_any()),
+        cx.api().create(&post(), pod),
+    )
+    .await?;
+    Ok(())
+}
+
+fn client_port(pod: &Pod) -> Option<String> {
+    seen::address_of(pod, names::CLIENT_PORT)
+}
+
+/// An object that the step was planned with.
+fn found<T>(object: Option<T>) -> Result<T, ApiError> {
+    object.ok_or_else(|| ApiError::outdated("moving a seat", "one of its objects is gone"))
+}
+
+const LOOKUP_TIMEOUT: Duration = Duration::from_secs(1);

@@ -40,7 +40,11 @@ enum Command {
     #[command(after_help = RUN_HELP)]
     Run(Box<RunCall>),
     /// Print the CustomResourceDefinition.
-    Crd,
+    Crd {
+        /// Print that of ZooKeeperAccess, too.
+        #[arg(long)]
+        all: bool,
+    },
     /// Print the steps from one manifest to another, without carrying them out.
     Plan {
         /// The target manifest.
@@ -185,7 +189,14 @@ fn main() -> ExitCode {
     match Call::parse().command {
         Command::Local(options) => run_local(options),
         Command::Run(call) => run_kubernetes(*call),
-        Command::Crd => print(&operator::crd::crd_yaml()),
+        Command::Crd { all: false } => print(&operator::crd::crd_yaml()),
+        Command::Crd { all: true } => print(
+            &[
+                operator::crd::crd_yaml(),
+                operator::crd::sharing::crd_yaml(),
+            ]
+            .join("---\n"),
+        ),
         Command::Plan { file, from } => match operator::plan_between(from.as_deref(), &file) {
             Ok(steps) => print(&steps),
             Err(problems) => wrong(&problems),

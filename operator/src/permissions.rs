@@ -19,6 +19,13 @@ pub struct Rule {
 pub const ENSEMBLES: &[Rule] = &[
     rule(crate::crd::GROUP, "zookeeperensembles", READ),
     rule(crate::crd::GROUP, "zookeeperensembles/status", &["patch"]),
+    // It patches an access for its finalizer.
+    rule(
+        crate::crd::GROUP,
+        "zookeeperaccesses",
+        &["get", "list", "watch", "patch"],
+    ),
+    rule(crate::crd::GROUP, "zookeeperaccesses/status", &["patch"]),
     rule("", "pods", OWN),
     rule("", "pods/eviction", &["create"]),
     rule("", "persistentvolumeclaims", OWN),

@@ -103,7 +103,7 @@ spec:
         'managed by the operator, because ' + variables.owned[variables.owner[0]] + '; remove it' :
         !variables.key.matches('^[A-Za-z0-9._-]*$') ? 'keys of zoo.cfg consist of letters, digits, ".", "_" and "-"' :
         variables.lacking.size() > 0 ?
-        'the operator does not support ' + variables.missing[variables.lacking[0]] + ' yet; remove it' :
+        'the operator does not support ' + variables.missing[variables.lacking[0]] + '; remove it' :
         variables.near.size() > 0 ? 'zoo.cfg has no such key; did you mean "' + variables.near[0][0] + '"?' :
         'zoo.cfg has no such key')
     - expression: >-

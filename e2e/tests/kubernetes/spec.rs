@@ -126,7 +126,7 @@ fn refuse_setting(stage: &Stage, ensemble: &Ensemble<'_>) -> Result<()> {
     })?;
     let words = reported["message"].to_string();
     ensure!(
-        words.contains("spec.config.oraclePath: the servers do not support it yet"),
+        words.contains("spec.config.oraclePath: the servers do not support it"),
         "{words}"
     );
     let touched = pods::reborn(&before, &pods::look(stage.namespace(), "demo")?);

@@ -7,6 +7,8 @@ pub mod stage;
 pub mod observed;
 pub mod wanted;
 
+pub mod tenant;
+
 pub mod certificates;
 pub mod plan;
 pub mod status;

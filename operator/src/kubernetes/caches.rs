@@ -122,6 +122,13 @@ impl Caches {
             .collect()
     }
 
+    /// The ensembles that have `spec.access`.
+    pub(super) fn shared(&self) -> Vec<Key> {
+        let all = self.read().flat_map(|scope| scope.ensembles.state());
+        let shared = all.filter(|it| it.0.as_ref().is_ok_and(|it| it.spec.access.is_some()));
+        shared.filter_map(|it| key_of(&*it)).collect()
+    }
+
     /// One ensemble.
     pub(super) fn ensemble(&self, key: &Key) -> Option<Arc<Guarded>> {
         let same = |ensemble: &Guarded| key_of(ensemble).as_ref() == Some(key);

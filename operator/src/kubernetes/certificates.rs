@@ -29,7 +29,7 @@ use crate::status::Now;
 /// The Secrets with certificates, as they were last read or written.
 #[derive(Debug, Default)]
 pub(super) struct CertCache {
-    store: Store,
+    pub(super) store: Store,
     /// The metadata of those that exist.
     secrets: BTreeMap<CertSecret, ObjectMeta>,
     /// True if the Secret with the superuser's digest and the session secret is missing.

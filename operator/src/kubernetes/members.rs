@@ -2,9 +2,11 @@
 
 use std::future::Future;
 
+use node_client::{Builder, Client, Endpoint};
+
 use crate::contact::Contact;
 use crate::observed::http;
-use crate::observed::query::{Report, ask};
+use crate::observed::query::{Report, ask, four_letter_word};
 use crate::reconfigure::{Change, ReconfigError, reconfigure};
 
 /// Access to the members.
@@ -15,6 +17,20 @@ pub trait Members {
     /// Reads a page of a member or of the shipper; `None` if it does not come in time.
     fn get(&self, _address: &str, _path: &str) -> impl Future<Output = Option<String>> {
         std::future::ready(None)
+    }
+
+    /// Reads a member's answer to `conf`; `None` if it does not come in time.
+    fn conf(&self, contact: &Contact) -> impl Future<Output = Option<String>> {
+        four_letter_word(contact, "conf")
+    }
+
+    /// Opens a session with one of these members.
+    fn session(
+        &self,
+        builder: Builder,
+        members: Vec<Endpoint>,
+    ) -> impl Future<Output = Result<Client, node_client::Error>> {
+        builder.connect_to(members)
     }
 
     /// Changes the membership through the first of `contacts` that accepts a session.

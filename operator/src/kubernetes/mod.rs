@@ -5,6 +5,7 @@
 //! `controller` schedules the passes, [`pass`] looks at one ensemble and takes at most one step, and `backend` hands that
 //! step to `pods`, `claims`, `certificates` or the members. Each part keeps its own piece of [`context::Memory`].
 
+pub mod access;
 mod aliases;
 pub mod api;
 mod backend;

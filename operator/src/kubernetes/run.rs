@@ -163,6 +163,11 @@ async fn work(
     monitor.metrics.set_lease_held(true);
     tracing::info!(ensembles = caches.keys().len(), "managing these ensembles");
     let broken = caches.take_tasks();
+    let accesses = Box::pin(super::access::controller::run(
+        ctx,
+        &caches,
+        &options.namespaces,
+    ));
     let controller = Controller {
         ctx,
         caches: &caches,
@@ -172,6 +177,7 @@ async fn work(
     };
     tokio::select! {
         () = controller.run(triggers, stop.recv()) => Ok(()),
+        () = accesses => Err(RunError::Broken("the controller of accesses has ended")),
         () = broken => Err(RunError::Broken("a watch has ended")),
     }
 }

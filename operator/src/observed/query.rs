@@ -98,7 +98,7 @@ pub(crate) async fn read_config(
 
 /// Sends a four-letter word, and sends it once more if the answer takes long. A lost packet says nothing about the
 /// member, but the system only retransmits it after a second. The first answer still counts if it arrives.
-async fn four_letter_word(contact: &Contact, word: &str) -> Option<String> {
+pub(crate) async fn four_letter_word(contact: &Contact, word: &str) -> Option<String> {
     let member = endpoint(contact);
     let exchange = || member.four_letter_word(word, ANSWER_MAX);
     let mut first = pin!(exchange());

@@ -53,6 +53,8 @@ pub fn check_all_needed() {
         .filter(|(verb, _)| verb != "list" && verb != "watch")
         // No scenario asks for one. A test on a real cluster creates and deletes one.
         .filter(|(_, resource)| resource != "podmonitors")
+        // Accesses have passes of their own.
+        .filter(|(_, resource)| !resource.starts_with("zookeeperaccesses"))
         // The same goes for aliases and take-overs.
         .filter(|(_, resource)| {
             resource != "endpointslices" && !resource.starts_with("statefulsets")

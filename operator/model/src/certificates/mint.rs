@@ -37,12 +37,20 @@ pub enum MintError {
     Outdated,
 }
 
+/// Organization and common name.
+type Subject<'a> = (&'a str, &'a str);
+
 /// Makes a CA. Its name is unique, because some clients find an issuer by its name alone.
 pub(super) fn ca(cluster: &Cluster, now: Timestamp) -> Result<Credential, MintError> {
     let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
     let mark = hex::encode(&Sha256::digest(key.public_key_raw())[..MARK_BYTES]);
     let name = ca_prefix(cluster) + &mark;
-    let mut params = params(cluster, &name, Vec::new(), cluster.tls.ca_lifetime, now)?;
+    let mut params = params(
+        (&cluster.namespace, &name),
+        Vec::new(),
+        cluster.tls.ca_lifetime,
+        now,
+    )?;
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
     Ok(credential(&key, &params.self_signed(&key)?))
@@ -64,11 +72,11 @@ pub(super) fn backdating(cluster: &Cluster, leaf: &Certificate) -> i64 {
     }
 }
 
-/// Makes a holder's certificate, which ends with its CA at the latest. Only that of a member is good for a server.
+/// Makes a certificate, which ends with its CA at the latest. Only one with host `names` is good for a server.
 pub(super) fn leaf(
     cluster: &Cluster,
     ca: &Credential,
-    holder: Holder,
+    subject: Subject<'_>,
     names: &[String],
     now: Timestamp,
 ) -> Result<Credential, MintError> {
@@ -77,13 +85,12 @@ pub(super) fn leaf(
         .tls
         .certificate_lifetime
         .min(Duration::from_secs(left));
-    let name = common_name(cluster, holder);
-    let mut params = params(cluster, &name, names.to_vec(), lifetime, now)?;
+    let mut params = params(subject, names.to_vec(), lifetime, now)?;
     params.is_ca = IsCa::ExplicitNoCa;
     params.use_authority_key_identifier_extension = true;
     params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
     params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
-    if holder.id().is_some() {
+    if !names.is_empty() {
         params
             .extended_key_usages
             .push(ExtendedKeyUsagePurpose::ServerAuth);
@@ -132,8 +139,7 @@ fn sealed(store: &KeyStore, password: &str) -> Result<Vec<u8>, MintError> {
 }
 
 fn params(
-    cluster: &Cluster,
-    common_name: &str,
+    (organization, common_name): Subject<'_>,
     names: Vec<String>,
     lifetime: Duration,
     now: Timestamp,
@@ -142,7 +148,7 @@ fn params(
     params.distinguished_name = DistinguishedName::new();
     params
         .distinguished_name
-        .push(DnType::OrganizationName, &cluster.namespace);
+        .push(DnType::OrganizationName, organization);
     params
         .distinguished_name
         .push(DnType::CommonName, common_name);

@@ -8,6 +8,7 @@ mod mint;
 mod pem;
 mod review;
 mod secrets;
+mod tenant;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -208,7 +209,8 @@ impl Store {
                     .all
                     .iter()
                     .find(|it| it.certificate.fingerprint == *ca);
-                mint::leaf(cluster, ca.ok_or(MintError::Outdated)?, holder, names, now)?
+                let (ca, name) = (ca.ok_or(MintError::Outdated)?, common_name(cluster, holder));
+                mint::leaf(cluster, ca, (&cluster.namespace, &name), names, now)?
             }
             Source::CertManager => self
                 .offers

@@ -31,14 +31,32 @@ impl Certificate {
         request: &Request,
     ) -> Self {
         let name = names::certificate(&cluster.name, holder);
+        let common_name = common_name(cluster, holder);
+        Self::named(
+            ensemble,
+            cluster,
+            name,
+            (&cluster.namespace, &common_name),
+            request,
+        )
+    }
+
+    /// The same for any subject. Only a request with host names is for a server.
+    pub(crate) fn named(
+        ensemble: &ZooKeeperEnsemble,
+        cluster: &Cluster,
+        name: String,
+        (organization, common_name): (&str, &str),
+        request: &Request,
+    ) -> Self {
         let mut usages = vec!["digital signature", "client auth"];
-        usages.extend(holder.id().map(|_| "server auth"));
+        usages.extend(request.names.first().map(|_| "server auth"));
         let mut spec = json!({
             "secretName": name,
             "secretTemplate": {"labels": names::labels(&cluster.name), "annotations": BTreeMap::from(names::NOT_ARGOS)},
             "issuerRef": request.issuer,
-            "commonName": common_name(cluster, holder),
-            "subject": {"organizations": [cluster.namespace]},
+            "commonName": common_name,
+            "subject": {"organizations": [organization]},
             "duration": format!("{}s", request.lifetime_s),
             "usages": usages,
             "privateKey": {"algorithm": "ECDSA", "size": 256, "encoding": "PKCS8", "rotationPolicy": "Always"},

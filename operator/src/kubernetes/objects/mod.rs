@@ -339,9 +339,7 @@ impl Scope<'_> {
         let Cluster {
             name, namespace, ..
         } = self.cluster;
-        let service = names::client_service(name);
-        let domain = &settings.cluster_domain;
-        let service = format!("{service}.{namespace}.svc.{domain}:{}", names::CLIENT_PORT);
+        let service = names::client_address(name, namespace, &settings.cluster_domain);
         let data = [
             ("connect", list(Role::Voter)),
             ("observers", list(Role::Observer)),

@@ -128,6 +128,12 @@ pub fn client_service(ensemble: &str) -> String {
     format!("{ensemble}-client")
 }
 
+/// `host:port` of that Service.
+pub(crate) fn client_address(ensemble: &str, namespace: &str, domain: &str) -> String {
+    let service = client_service(ensemble);
+    format!("{service}.{namespace}.svc.{domain}:{CLIENT_PORT}")
+}
+
 /// The Service of the observers, and their PodDisruptionBudget.
 pub fn observers(ensemble: &str) -> String {
     format!("{ensemble}-observers")

@@ -114,11 +114,9 @@ fn problem_of(key: &str, value: &str) -> Option<String> {
         return Some("a value must be a single line".into());
     }
     if let Some((_, what)) = MISSING.iter().find(|(family, _)| key.starts_with(family)) {
-        return Some(format!(
-            "the operator does not support {what} yet; remove it"
-        ));
+        return Some(format!("the operator does not support {what}; remove it"));
     }
-    let lacks = || Some("the servers do not support it yet; remove it".to_owned());
+    let lacks = || Some("the servers do not support it; remove it".to_owned());
     match (keys::find(key), keys::find_family(key)) {
         (Some(known), _) if known.is_refused(value) => lacks(),
         (Some(known), _) => known.complaint(value),

@@ -1,0 +1,264 @@
+//! One pass over the accesses to one ensemble. It remembers nothing: the grants in the ensemble tell who has been admitted.
+//!
+//! A cache is never a reason to lock anybody out or to delete data. The access is read live first.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use kube::{Api, ResourceExt};
+
+use super::host::Host;
+use super::object::{self, NO_ENSEMBLE, ensemble_of, failed, set_finalizer};
+use super::secret::{AccessSecret, cancel_request};
+use super::tree;
+use crate::contact::close;
+use crate::crd::ZooKeeperEnsemble;
+use crate::crd::sharing::{SubtreeRetention, ZooKeeperAccess, ZooKeeperAccessStatus};
+use crate::kubernetes::api::call;
+use crate::kubernetes::context::Context;
+use crate::kubernetes::ensemble_api::EnsembleApi;
+use crate::kubernetes::members::Members;
+use crate::kubernetes::queue::Key;
+use crate::kubernetes::seen::Seen;
+use crate::kubernetes::status::accepted;
+use crate::status::Now;
+use crate::tenant::{NOT_ALLOWED, NotReady, Tenant, identity_kind, quota};
+use crate::wanted::cluster::Cluster;
+use crate::wanted::desired::desired;
+
+/// Looks after these accesses, and locks out all others. Returns the time until the next pass, if nothing changes before.
+pub async fn pass<M: Members>(
+    ctx: &Context<M>,
+    key: &Key,
+    seen: Seen,
+    accesses: &[ZooKeeperAccess],
+    now: Now,
+) -> Duration {
+    let (ensemble, cluster) = match read_ensemble(ctx, key).await {
+        Ok(Some(found)) => found,
+        Ok(None) => return PAUSE_AT_REST,
+        Err(why) => return keep_all(ctx, accesses, |_| Err(why.clone()), now).await,
+    };
+    let cx = EnsembleApi {
+        client: &ctx.client,
+        fence: &ctx.fence,
+        settings: &ctx.settings,
+        ensemble: Arc::new(ensemble),
+        cluster: &cluster,
+        desired: &desired(&cluster),
+        seen,
+        now,
+    };
+    let host = Box::pin(Host::open(&cx, &ctx.members)).await;
+    let mut pause = pause_at_rest(&cluster);
+    let locked_out = match &host {
+        Ok(host) => Box::pin(lock_out_others(host, accesses)).await,
+        Err(why) => Err(why.clone()),
+    };
+    if let Err(why) = locked_out {
+        tracing::debug!(ensemble = %key, "cannot look for grants to withdraw: {}", why.message);
+        pause = pause.min(PAUSE_WAITING);
+    }
+    let host_for = |tenant: &Tenant| {
+        tenant
+            .check_allowed(&cluster)
+            .and(host.as_ref().map_err(Clone::clone))
+    };
+    pause = pause.min(keep_all(ctx, accesses, host_for, now).await);
+    if let Ok(host) = host {
+        close(host.session).await;
+    }
+    pause
+}
+
+/// The ensemble with the manifest in force; `None` if another operator keeps it.
+async fn read_ensemble<M>(
+    ctx: &Context<M>,
+    key: &Key,
+) -> Result<Option<(ZooKeeperEnsemble, Cluster)>, NotReady> {
+    let api: Api<ZooKeeperEnsemble> = Api::namespaced(ctx.client.clone(), &key.namespace);
+    let found = call(format!("reading ensemble {key}"), api.get_opt(&key.name)).await;
+    let ensemble = found
+        .map_err(failed)?
+        .filter(|it| it.metadata.deletion_timestamp.is_none());
+    let ensemble = ensemble.ok_or_else(|| {
+        NotReady::new(
+            NO_ENSEMBLE,
+            format!("there is no ensemble {key}; create it, or an access that names another"),
+        )
+    })?;
+    let keeper = ensemble.status.as_ref().and_then(|it| it.keeper.as_ref());
+    if keeper.is_some_and(|it| Some(&it.operator) != ctx.settings.operator.as_ref()) {
+        return Ok(None);
+    }
+    let Ok(Some(mut cluster)) = accepted(&ensemble) else {
+        return Err(NotReady::new(
+            NO_ENSEMBLE,
+            format!("ensemble {key} has no accepted manifest yet; see its status"),
+        ));
+    };
+    if cluster.access.is_none() {
+        return Err(NotReady::new(
+            NOT_ALLOWED,
+            format!("ensemble {key} is not shared; its owner must set spec.access"),
+        ));
+    }
+    cluster.tls.resume(ensemble.status.as_ref(), &[]);
+    Ok(Some((ensemble, cluster)))
+}
+
+/// A failure of one access holds up no other.
+async fn keep_all<'a, M>(
+    ctx: &Context<M>,
+    accesses: &[ZooKeeperAccess],
+    host_for: impl Fn(&Tenant) -> Result<&'a Host<'a>, NotReady>,
+    now: Now,
+) -> Duration {
+    let mut pause = PAUSE_AT_REST;
+    for (access, tenant) in accesses.iter().filter_map(|it| Some((it, tenant_of(it)?))) {
+        let outcome = match (&access.metadata.deletion_timestamp, host_for(&tenant)) {
+            (Some(_), host) => match Box::pin(finish(ctx, host, &tenant)).await {
+                Ok(()) => continue,
+                Err(why) => Err(why),
+            },
+            (None, Ok(host)) => Box::pin(hand_out(ctx, host, access, &tenant)).await,
+            (None, Err(why)) => Err(why),
+        };
+        if outcome.as_ref().is_err_and(|why| !is_final(why)) {
+            pause = PAUSE_WAITING;
+        }
+        if let Err(error) = object::report(ctx, access, outcome, now).await {
+            tracing::warn!(access = tenant.user(), %error, "the status is out of date");
+            pause = PAUSE_WAITING;
+        }
+    }
+    pause
+}
+
+/// The Secret comes last, so that its identity is confined from its first use.
+async fn hand_out<M>(
+    ctx: &Context<M>,
+    host: &Host<'_>,
+    access: &ZooKeeperAccess,
+    tenant: &Tenant,
+) -> Result<ZooKeeperAccessStatus, NotReady> {
+    let (cx, spec) = (host.cx, &access.spec);
+    let secret = AccessSecret::read(cx, access, tenant).await?;
+    let kind = identity_kind(cx.cluster, spec.identity.or(secret.kind()))?;
+    let identity = Some(tenant.identity(kind));
+    match access.status.iter().any(|it| it.identity == identity) {
+        true => host.enforcement.check_for_renewal()?,
+        false => host.enforcement.check_for_new()?,
+    }
+    if !host.run(tree::claim_parent(&host.session, tenant)).await? {
+        let (parent, mark) = (tenant.parent(), tree::MARK);
+        let message = format!(
+            "{parent} was made by another client; if all below it may belong to this namespace, the ensemble's owner can set its data to {mark:?}"
+        );
+        return Err(NotReady::new("PathTaken", message));
+    }
+    set_finalizer(ctx, access, spec.when_deleted == SubtreeRetention::Delete).await?;
+    let (files, proof) = secret.wanted(host, tenant, kind).await?;
+    let quota = quota(cx.cluster, &spec.quota);
+    host.run(tree::grant(&host.session, tenant, &proof, quota))
+        .await?;
+    secret.write(cx, files).await?;
+    Ok(ZooKeeperAccessStatus {
+        conditions: Vec::new(),
+        path: Some(tenant.path()),
+        identity,
+        secret_name: Some(secret.name()),
+        quota: Some(quota),
+    })
+}
+
+/// Lets a deleted access go. Its data stays if the ensemble is gone or does not allow it any more.
+async fn finish<M>(
+    ctx: &Context<M>,
+    host: Result<&Host<'_>, NotReady>,
+    tenant: &Tenant,
+) -> Result<(), NotReady> {
+    let live = object::read_live(&ctx.client, tenant)
+        .await
+        .map_err(failed)?;
+    let Some(access) = live.filter(|it| it.metadata.deletion_timestamp.is_some()) else {
+        return Ok(());
+    };
+    match (access.spec.when_deleted, host) {
+        (SubtreeRetention::Retain, _) => {}
+        (SubtreeRetention::Delete, Ok(host))
+            if ensemble_of(&access) != Key::of(&host.cx.ensemble) =>
+        {
+            return Ok(());
+        }
+        (SubtreeRetention::Delete, Ok(host)) => {
+            host.run(tree::erase(&host.session, tenant)).await?
+        }
+        (SubtreeRetention::Delete, Err(why)) if is_final(&why) => tracing::warn!(
+            access = tenant.user(),
+            "its data is not deleted: {}",
+            why.message
+        ),
+        (SubtreeRetention::Delete, Err(why)) => return Err(why),
+    }
+    set_finalizer(ctx, &access, false).await
+}
+
+/// Withdraws each grant whose access is deleted or not allowed. That includes those that a restored backup has brought back.
+async fn lock_out_others(host: &Host<'_>, accesses: &[ZooKeeperAccess]) -> Result<(), NotReady> {
+    let (cx, mut outcome) = (host.cx, Ok(()));
+    let stays = |it: &ZooKeeperAccess| {
+        it.metadata.deletion_timestamp.is_none() && ensemble_of(it) == Key::of(&cx.ensemble)
+    };
+    let known: Vec<Tenant> = accesses
+        .iter()
+        .filter(|it| stays(it))
+        .filter_map(tenant_of)
+        .collect();
+    for tenant in host.run(tree::admitted(&host.session)).await? {
+        let checked = async {
+            if tenant.check_allowed(cx.cluster).is_ok()
+                && (known.contains(&tenant)
+                    || object::read_live(cx.client, &tenant)
+                        .await
+                        .map_err(failed)?
+                        .iter()
+                        .any(stays))
+            {
+                return Ok(());
+            }
+            host.run(tree::withdraw(&host.session, &tenant)).await?;
+            tracing::info!(access = tenant.user(), "its grant is withdrawn");
+            cancel_request(cx, &tenant).await.map_err(failed)
+        };
+        if let Err(why) = checked.await {
+            tracing::warn!(
+                access = tenant.user(),
+                "cannot check or withdraw its grant: {}",
+                why.message
+            );
+            outcome = Err(why);
+        }
+    }
+    outcome
+}
+
+fn tenant_of(access: &ZooKeeperAccess) -> Option<Tenant> {
+    Tenant::new(&access.namespace()?, &access.name_any())
+}
+
+/// True if only a change of the ensemble's object can help.
+fn is_final(why: &NotReady) -> bool {
+    [NO_ENSEMBLE, NOT_ALLOWED].contains(&why.reason)
+}
+
+/// Certificates must follow the shared one in time, however short their life is.
+fn pause_at_rest(cluster: &Cluster) -> Duration {
+    let tls = &cluster.tls;
+    (tls.certificate_lifetime.min(tls.client_grace) / 6)
+        .clamp(Duration::from_secs(1), PAUSE_AT_REST)
+}
+
+/// Secrets and nodes are not watched, so a lost one is noticed after this time.
+const PAUSE_AT_REST: Duration = Duration::from_secs(60);
+const PAUSE_WAITING: Duration = Duration::from_secs(5);

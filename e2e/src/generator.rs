@@ -195,6 +195,10 @@ impl Load {
                 serde_json::to_writer(&mut out, &Gap { ms })?;
             }
             ["stop", members @ ..] => serde_json::to_writer(&mut out, &self.stop(members)?)?,
+            ["compare", members @ ..] => {
+                let nodes = self.compare(members).map_err(|error| format!("{error:#}"));
+                serde_json::to_writer(&mut out, &nodes)?;
+            }
             ["log"] => write_log(&lock(&self.logs), &mut out)?,
             _ => bail!("unknown question {question:?}"),
         }
@@ -207,6 +211,21 @@ impl Load {
             ms: self.begin.elapsed().as_millis() as u64,
             acknowledged: self.acknowledged.count(),
         }
+    }
+
+    /// Compares the trees while the writers pause. Their last batches may spoil the first attempts.
+    fn compare(&self, members: &[&str]) -> Result<usize> {
+        let addresses: Vec<SocketAddr> = members
+            .iter()
+            .map(|it| it.parse())
+            .collect::<Result<_, _>>()?;
+        let writers = lock(&self.writers);
+        let writers = writers.as_ref().context("the load has stopped")?;
+        writers.hush(true);
+        let attempt = || check::equal_trees(&addresses);
+        let tree = attempt().or_else(|_| attempt()).or_else(|_| attempt());
+        writers.hush(false);
+        Ok(tree?.len())
     }
 
     /// Stops the load and checks it against the trees of `members`. A second call only repeats the check.

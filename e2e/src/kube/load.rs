@@ -133,6 +133,12 @@ impl<'a> Load<'a> {
         }
     }
 
+    /// Pauses the load while it compares the trees of `members` (`IP:PORT`). Returns the number of nodes.
+    pub fn compare(&self, members: &[String]) -> Result<usize> {
+        let nodes: Result<usize, String> = self.ask(&["compare", &members.join(" ")])?;
+        nodes.map_err(anyhow::Error::msg)
+    }
+
     /// Stops the load, compares the trees of `members` (`HOST:PORT`) and checks every acknowledgement. If there is a
     /// problem, the log of all writes is saved to a file.
     pub fn finish(self, members: &[String]) -> Result<Verdict> {

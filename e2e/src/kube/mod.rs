@@ -12,3 +12,4 @@ pub mod namespace;
 pub mod operator;
 pub mod pods;
 pub mod program;
+pub mod source;

@@ -16,6 +16,7 @@ mod kubernetes;
 mod local;
 mod lost_quorum;
 mod monitoring;
+mod moving_in;
 mod readme;
 mod snapshots;
 mod tls;

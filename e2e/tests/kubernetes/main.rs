@@ -33,6 +33,7 @@ mod second_life;
 mod served;
 mod smoke;
 mod spec;
+mod take_over;
 mod tls;
 mod trouble;
 mod upgrade;

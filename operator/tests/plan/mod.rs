@@ -4,6 +4,7 @@ mod never_ready;
 mod recovery;
 mod replacements;
 mod restarts;
+mod seats;
 mod sizes;
 mod tls;
 mod unheard;

@@ -9,6 +9,7 @@ mod ensembles;
 mod history;
 mod import;
 mod login;
+mod move_in;
 mod offered;
 mod reading;
 mod terminal;

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use k8s_openapi::api::core::v1::ServicePort;
+use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -99,4 +101,10 @@ impl Record {
         let expected = [self.pod(id), self.service.clone()];
         host.split('.').take(2).eq(&expected)
     }
+}
+
+/// True if a port of an alias's Service is meant for ZooKeeper's clients.
+pub fn is_client_port(port: &ServicePort) -> bool {
+    let targets = [IntOrString::Int(2181), IntOrString::String("client".into())];
+    port.port == 2181 || port.target_port.iter().any(|it| targets.contains(it))
 }

@@ -5,12 +5,11 @@ use std::collections::BTreeMap;
 use k8s_openapi::api::core::v1::{Pod, Service, ServicePort, ServiceSpec};
 use k8s_openapi::api::discovery::v1::{Endpoint, EndpointConditions, EndpointPort, EndpointSlice};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
-use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use kube::Resource;
 
 use super::{names, service_port};
 use crate::crd::GROUP;
-use crate::crd::take_over::Alias;
+use crate::crd::take_over::{Alias, is_client_port};
 use crate::membership::{Role, ServerId};
 use crate::observed::{Instance, Observed};
 use crate::wanted::cluster::Cluster;
@@ -161,16 +160,9 @@ pub(crate) fn slice(
 
 /// Leads a port to that of the members' clients, if it is meant for them. Ports are matched by their names.
 fn client_port(port: &ServicePort) -> Option<EndpointPort> {
-    let ours = i32::from(names::CLIENT_PORT);
-    let targets = [IntOrString::Int(ours), IntOrString::String("client".into())];
-    let fits = port.port == ours
-        || port
-            .target_port
-            .as_ref()
-            .is_some_and(|it| targets.contains(it));
-    fits.then(|| EndpointPort {
+    is_client_port(port).then(|| EndpointPort {
         name: port.name.clone(),
-        port: Some(ours),
+        port: Some(names::CLIENT_PORT.into()),
         ..EndpointPort::default()
     })
 }

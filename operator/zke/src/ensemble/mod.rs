@@ -3,6 +3,7 @@
 
 pub mod change;
 pub mod manifest;
+pub mod move_in;
 pub mod redact;
 
 mod cluster;
@@ -47,6 +48,8 @@ pub(crate) enum Command {
         #[command(flatten)]
         choice: Choice,
     },
+    /// Inspect a StatefulSet of Apache ZooKeeper, and print the manifest that takes it over
+    MoveIn(move_in::MoveIn),
     /// Stop all members, and keep their data
     Suspend(Changed),
     /// Start a suspended ensemble
@@ -111,6 +114,7 @@ pub(crate) async fn run(
         Command::Restart(changed) => order(changed).await?.restart().await,
         Command::MoveLeader(changed) => order(changed).await?.move_leader().await,
         Command::Recover { changed, choice } => order(changed).await?.recover(choice).await,
+        Command::MoveIn(command) => command.run(kube, output).await,
         Command::Suspend(changed) => order(changed).await?.suspend().await,
         Command::Resume(changed) => order(changed).await?.resume().await,
         Command::Report { named, to } => {

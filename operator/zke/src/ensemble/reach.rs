@@ -81,7 +81,10 @@ pub(crate) async fn reach(kube: &Kube, name: &str, is_super: bool) -> Result<Rea
             forwards.spawn(forward(
                 listener,
                 cluster.api(),
-                format!("{name}-{}", member.id),
+                member
+                    .pod
+                    .clone()
+                    .unwrap_or_else(|| format!("{name}-{}", member.id)),
                 port,
             ));
         }
@@ -132,7 +135,7 @@ async fn identity(place: &Place, name: &str) -> Result<Arc<ClientConfig>> {
 }
 
 /// Serves one member's port. The client only sees a closed connection, so each new kind of failure is printed.
-async fn forward(listener: TcpListener, pods: Api<Pod>, pod: String, port: u16) {
+pub(super) async fn forward(listener: TcpListener, pods: Api<Pod>, pod: String, port: u16) {
     let (mut connections, mut told) = (JoinSet::new(), String::new());
     loop {
         tokio::select! {

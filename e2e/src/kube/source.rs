@@ -1,0 +1,146 @@
+//! The StatefulSet `zk` with three of Apache's servers, as the source of a take-over. It has the Services `zk` and `zk-headless`.
+
+use std::process::Command;
+
+use anyhow::Result;
+use serde_json::{Value, json};
+
+use crate::kube::fault::script;
+use crate::kube::namespace::Namespace;
+use crate::kube::program::show;
+
+/// The manner of a chart.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Source {
+    /// The official image with its defaults, a second volume for the log, and a probe that needs a quorum.
+    Official,
+    /// Bitnami's image, user and probe.
+    Bitnami,
+    /// Ids from 0 as in CloudPirates' chart. As with pravega's operator, the membership is dynamic, and only ready pods have names.
+    Dynamic,
+}
+
+impl Source {
+    /// Creates the objects on the project's own cluster, and waits until the servers serve. Java remembers addresses for a second.
+    pub fn create(self, namespace: &Namespace<'_>) -> Result<()> {
+        show(Command::new(script("images")).args(["--load", self.image()]))?;
+        let service = |name: &str, mut spec: Value| {
+            spec["selector"] = json!({"app": "zk"});
+            spec["ports"] = json!([{"name": "zookeeper", "port": 2181, "targetPort": "client"}]);
+            json!({"apiVersion": "v1", "kind": "Service", "metadata": {"name": name}, "spec": spec})
+        };
+        let items = [
+            service("zk", json!({})),
+            service(
+                "zk-headless",
+                json!({"clusterIP": "None", "publishNotReadyAddresses": self != Self::Dynamic}),
+            ),
+            self.stateful_set(namespace),
+        ];
+        namespace
+            .apply(&json!({"apiVersion": "v1", "kind": "List", "items": items}).to_string())?;
+        namespace.kubectl(&[
+            "wait",
+            "statefulset/zk",
+            "--for=jsonpath={.status.readyReplicas}=3",
+            "--timeout=180s",
+        ])?;
+        namespace
+            .exec(
+                "zk-0",
+                &[
+                    "timeout",
+                    "120",
+                    "sh",
+                    "-c",
+                    "until zkServer.sh status; do sleep 1; done",
+                ],
+            )
+            .map(drop)
+    }
+
+    /// The host names of the pods, each with the port for clients.
+    #[must_use]
+    pub fn addresses(namespace: &Namespace<'_>) -> Vec<String> {
+        (0..3).map(|it| host(namespace, it) + ":2181").collect()
+    }
+
+    fn image(self) -> &'static str {
+        match self {
+            Self::Official | Self::Dynamic => "apache",
+            Self::Bitnami => "apache-bitnami",
+        }
+    }
+
+    fn stateful_set(self, namespace: &Namespace<'_>) -> Value {
+        let first = u32::from(self != Self::Dynamic);
+        let id = format!("$((${{HOSTNAME##*-}} + {first}))");
+        let servers = [0, 1, 2].map(|it| match (self, host(namespace, it), first + it) {
+            (Self::Bitnami, host, id) => format!("{host}:2888:3888::{id}"),
+            (Self::Official | Self::Dynamic, host, id) => {
+                format!("server.{id}={host}:2888:3888;2181")
+            }
+        });
+        let official =
+            format!("ZOO_MY_ID={id} exec /docker-entrypoint.sh zkServer.sh start-foreground");
+        let (user, start, probe, folders): (_, _, _, &[&str]) = match self {
+            Self::Official => (1000, official, "zkServer.sh status", &["/data", "/datalog"]),
+            Self::Dynamic => (
+                1000,
+                official,
+                "echo ruok | nc -w 2 localhost 2181 | grep imok",
+                &["/data"],
+            ),
+            Self::Bitnami => (
+                1001,
+                format!("ZOO_SERVER_ID={id} exec /entrypoint.sh /run.sh"),
+                "/opt/bitnami/scripts/zookeeper/healthcheck.sh",
+                &["/bitnami/zookeeper"],
+            ),
+        };
+        let (servers, flags) = (
+            servers.join(" "),
+            "-Dsun.net.inetaddr.ttl=1 -Dsun.net.inetaddr.negative.ttl=0",
+        );
+        let mut env = vec![
+            ("ZOO_SERVERS", servers.as_str()),
+            ("JVMFLAGS", flags),
+            ("ZOO_4LW_COMMANDS_WHITELIST", "srvr,ruok"),
+        ];
+        if self == Self::Dynamic {
+            env.extend([
+                ("ZOO_CONF_DIR", "/data"),
+                ("ZOO_DATA_LOG_DIR", "/data"),
+                ("ZOO_CFG_EXTRA", "reconfigEnabled=true skipACL=yes"),
+            ]);
+        }
+        let volumes = || ["data", "log"].into_iter().zip(folders);
+        let container = json!({
+            "name": "zookeeper",
+            "image": format!("localhost/zookeeper-{}:e2e", self.image()),
+            "command": ["bash", "-c", start],
+            "env": Vec::from_iter(env.iter().map(|(name, value)| json!({"name": name, "value": value}))),
+            "ports": [{"name": "client", "containerPort": 2181}],
+            "readinessProbe": {"exec": {"command": ["sh", "-c", probe]}, "periodSeconds": 3, "timeoutSeconds": 5},
+            "securityContext": {"allowPrivilegeEscalation": false, "capabilities": {"drop": ["ALL"]}},
+            "volumeMounts": Vec::from_iter(volumes().map(|(name, path)| json!({"name": name, "mountPath": path}))),
+        });
+        let claim = json!({"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}});
+        let security = json!({"runAsNonRoot": true, "runAsUser": user, "fsGroup": user, "seccompProfile": {"type": "RuntimeDefault"}});
+        json!({"apiVersion": "apps/v1", "kind": "StatefulSet", "metadata": {"name": "zk"}, "spec": {
+            "replicas": 3,
+            "serviceName": "zk-headless",
+            "podManagementPolicy": if self == Self::Dynamic { "OrderedReady" } else { "Parallel" },
+            "selector": {"matchLabels": {"app": "zk"}},
+            "template": {"metadata": {"labels": {"app": "zk"}}, "spec": {"securityContext": security, "containers": [container]}},
+            "volumeClaimTemplates": Vec::from_iter(volumes().map(|(name, _)| json!({"metadata": {"name": name}, "spec": claim}))),
+        }})
+    }
+}
+
+fn host(namespace: &Namespace<'_>, ordinal: u32) -> String {
+    format!(
+        "zk-{ordinal}.zk-headless.{}.svc.cluster.local",
+        namespace.name
+    )
+}

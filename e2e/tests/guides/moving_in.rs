@@ -1,0 +1,60 @@
+//! Follows `docs/guide/moving-in.md`.
+
+use anyhow::{Result, ensure};
+use e2e::kube::load::{Load, Plan};
+use e2e::kube::operator::Operator;
+use e2e::kube::source::Source;
+
+use crate::stage::{Stage, is_long};
+use crate::terminal::shows;
+
+const PAGE: &str = "docs/guide/moving-in.md";
+
+#[test]
+fn a_stateful_set_is_taken_over_and_its_names_outlive_it() -> Result<()> {
+    if !is_long("moving-in") {
+        return Ok(());
+    }
+    let Some((stage, mut terminal)) = Stage::set("moving-in")? else {
+        return Ok(());
+    };
+    Operator::find()?;
+    if !stage.may_use_helm() {
+        return stage.passed(terminal);
+    }
+    let namespace = &stage.namespace;
+    Source::Bitnami.create(namespace)?;
+    let load = Load::start(namespace, "load", &Plan::steady("zk:2181"))?;
+    terminal.open(PAGE)?;
+    terminal.replace("kubectl zke", "zke -n $OWN_NAMESPACE");
+    shows(&terminal.run("move-in")?, &["Suspend GitOps"])?;
+    terminal.run("apply -f demo.yaml")?;
+    stage
+        .demo()
+        .patch(&serde_json::json!({"takeOver": {"dnsWait": "3s"}}))?;
+    shows(
+        &terminal.run("seats: 1}")?,
+        &["1 of 3 seats taken", "zk-1", "demo-3"],
+    )?;
+    terminal.run("seats: 0}")?;
+    ensure!(namespace.list("pods", "app=zk")?.len() == 3);
+    terminal.run("finish: true}")?;
+    ensure!(stage.demo().see()?.is_at_rest());
+
+    namespace.kubectl(&[
+        "delete",
+        "statefulset/zk",
+        "service/zk",
+        "service/zk-headless",
+        "--wait=false",
+    ])?;
+    terminal.run("takeOver: null")?;
+    terminal.until("! kubectl get pod zk-2 && kubectl get service zk zk-headless")?;
+    let mut names = Source::addresses(namespace);
+    names.push("zk:2181".into());
+    ensure!(load.finish(&names)?.expired == 0);
+
+    stage.demo().patch(&serde_json::json!({"aliases": null}))?;
+    terminal.until("! kubectl get service zk && ! kubectl get endpointslice demo.alias.zk")?;
+    stage.passed(terminal)
+}

@@ -1,0 +1,223 @@
+//! Take-overs: the steps in and back, what holds them up, and the members behind the old host names.
+
+use expect_test::expect;
+use operator::crd::take_over::{Phase, Record};
+use operator::kubernetes::objects::alias::hosts;
+use operator::membership::ServerId;
+use operator::observed::backup::Task;
+use operator::observed::seats::Occupant;
+use operator::observed::{Condemned, Instance, Observed, State};
+use operator::plan::{carry_out, next};
+use operator::wanted::cluster::Cluster;
+use operator::wanted::desired::desired;
+use operator::wanted::take_over::Progress;
+use operator::wanted::validate::validate_all;
+
+use super::member;
+use crate::demo::{at_rest, cluster};
+
+/// Three servers whose ids begin at 0.
+fn record(phase: Phase) -> Record {
+    Record {
+        stateful_set: "zk".into(),
+        service: "zk-headless".into(),
+        selector: [].into(),
+        seats: 3,
+        first_id: 0,
+        is_dynamic: false,
+        phase,
+    }
+}
+
+fn asking(fields: &str, progress: Progress) -> Cluster {
+    let mut cluster = cluster(&format!(
+        "aliases: [{{service: zk-headless, hosts: zk}}], takeOver: {{statefulSet: zk, {fields}}}"
+    ));
+    cluster.tls.resume(None, &[]);
+    cluster.resume_take_over(progress);
+    cluster
+}
+
+fn moving(seats: u32) -> Cluster {
+    asking(
+        &format!("seats: {seats}"),
+        Progress::Recorded(record(Phase::Moving)),
+    )
+}
+
+fn untouched() -> Observed {
+    let mut world = Observed::default();
+    (world.seats.survey, world.seats.replicas) = (Some(record(Phase::Watching)), 3);
+    world
+}
+
+fn with_seats(seats: u32) -> Observed {
+    let mut world = untouched();
+    steps(
+        &asking(&format!("seats: {seats}"), Progress::New),
+        &mut world,
+    );
+    world
+}
+
+fn steps(cluster: &Cluster, world: &mut Observed) -> String {
+    let steps = carry_out(cluster, &desired(cluster), world);
+    steps.iter().map(|step| format!("{step}\n")).collect()
+}
+
+/// The plan when members have `taken` seats, the manifest asks for `wanted`, and something has happened.
+fn plan(taken: u32, wanted: u32, change: impl FnOnce(&mut Observed)) -> String {
+    let (mut world, cluster) = (with_seats(taken), moving(wanted));
+    change(&mut world);
+    next(&cluster, &desired(&cluster), &world).to_string()
+}
+
+fn occupy(world: &mut Observed, id: u32, occupant: Occupant) {
+    world.seats.pods.insert(ServerId(id), occupant);
+}
+
+#[test]
+fn seats_move_from_the_top_and_servers_dial_with_tls_only_under_their_own_names() {
+    expect![[""]].assert_eq(&steps(
+        &asking("finish: true", Progress::New),
+        &mut untouched(),
+    ));
+}
+
+#[test]
+fn an_old_server_returns_only_without_its_data() {
+    expect![[""]].assert_eq(&steps(&moving(0), &mut with_seats(2)));
+}
+
+#[test]
+fn no_server_stops_while_another_is_away_or_cannot_be_found() {
+    let plans = [
+        plan(1, 1, |_| {}),
+        plan(1, 2, |it| member(it, 0).answer = None),
+        plan(1, 2, |it| {
+            member(it, 2).answer.as_mut().unwrap().state = State::Unconfirmed
+        }),
+        plan(1, 2, |it| it.seats.moved = [ServerId(2)].into()),
+        plan(1, 2, |it| it.seats.nameless = [ServerId(2)].into()),
+        plan(1, 0, |it| {
+            occupy(
+                it,
+                2,
+                Occupant::Placeholder(Task::Failing("its pod fails".into())),
+            )
+        }),
+        plan(1, 0, |it| {
+            occupy(it, 2, Occupant::Placeholder(Task::Succeeded));
+            member(it, 0).answer = None;
+        }),
+    ];
+    expect![[""]].assert_eq(&plans.join("\n"));
+}
+
+#[test]
+fn a_member_that_never_joined_can_give_its_seat_back() {
+    let plan = plan(1, 0, |it| {
+        occupy(it, 2, Occupant::Placeholder(Task::Succeeded));
+        member(it, 2).answer = None;
+        it.seats.nameless = [ServerId(2)].into();
+    });
+    assert_eq!(plan, "stop member 2");
+}
+
+#[test]
+fn a_member_that_was_to_leave_starts_again_if_the_quorum_needs_it() {
+    let plan = plan(1, 0, |it| {
+        occupy(it, 2, Occupant::Placeholder(Task::Succeeded));
+        (member(it, 2).answer, member(it, 2).instance) = (None, Instance::Stopped);
+        member(it, 0).answer = None;
+    });
+    assert_eq!(plan, "start member 2");
+}
+
+#[test]
+fn no_member_starts_beside_an_old_server_with_its_id() {
+    for (replicas, occupant, expected) in [
+        (3, Some(Occupant::Server), "scale the StatefulSet to 2"),
+        (2, Some(Occupant::Server), "waiting for member 2 to stop"),
+        (2, None, "hold seat 2 with a placeholder pod"),
+    ] {
+        let plan = plan(1, 1, |it| {
+            (member(it, 2).instance, it.seats.replicas) = (Instance::Stopped, replicas);
+            it.seats.pods.remove(&ServerId(2));
+            it.seats.pods.extend(occupant.map(|it| (ServerId(2), it)));
+        });
+        assert_eq!(plan, expected);
+    }
+}
+
+#[test]
+fn any_number_of_seats_is_reached_from_halfway_and_after_meddling() {
+    let changes: [fn(&mut Observed); 7] = [
+        |it| it.seats.replicas = 3,
+        |it| it.seats.replicas = 1,
+        |it| it.seats.replicas = 0,
+        |it| drop(it.members.remove(&ServerId(2))),
+        |it| drop(it.seats.pods.remove(&ServerId(2))),
+        |it| occupy(it, 2, Occupant::Placeholder(Task::Succeeded)),
+        |it| member(it, 2).condemned = Some(Condemned::VolumeDeleted),
+    ];
+    for (at, change) in changes.iter().enumerate() {
+        for wanted in 0..=3 {
+            let mut world = with_seats(1);
+            change(&mut world);
+            let steps = steps(&moving(wanted), &mut world);
+            let (old, replicas) = (world.seats.foreign.len() as u32, world.seats.replicas);
+            assert!(
+                world.is_whole() && [old, replicas] == [3 - wanted; 2],
+                "change {at}, {wanted} seats:\n{steps}"
+            );
+        }
+    }
+}
+
+#[test]
+fn members_restart_at_finish_even_if_the_old_servers_had_reconfiguration() {
+    for is_dynamic in [false, true] {
+        let at = |phase| {
+            asking(
+                "finish: true",
+                Progress::Recorded(Record {
+                    is_dynamic,
+                    ..record(phase)
+                }),
+            )
+        };
+        let (mixed, mut finishing) = (desired(&at(Phase::Moving)).voter, at(Phase::Finishing));
+        assert_eq!(mixed.keys["reconfigEnabled"], is_dynamic.to_string());
+        assert!(!mixed.stage.has_tls());
+        finishing.tls.stage = mixed.stage;
+        assert_ne!(desired(&finishing).voter.hash, mixed.hash);
+    }
+}
+
+#[test]
+fn a_host_name_outlives_its_member() {
+    let behind = |cluster: &Cluster, world: &Observed| {
+        Vec::from_iter(
+            hosts(cluster, world)
+                .into_iter()
+                .map(|(host, id)| (host, id.0)),
+        )
+    };
+    assert_eq!(behind(&moving(1), &with_seats(1)), [(2, 2)]);
+    let cluster = cluster("");
+    assert_eq!(behind(&cluster, &with_seats(3)), [(0, 0), (1, 1), (2, 2)]);
+    let mut world = at_rest(&cluster);
+    let lost = world.members.remove(&ServerId(2)).unwrap();
+    assert_eq!(behind(&cluster, &world), [(0, 1), (1, 1), (2, 3)]);
+    world.members.insert(ServerId(4), lost);
+    assert_eq!(behind(&cluster, &world), [(0, 1), (1, 4), (2, 3)]);
+}
+
+#[test]
+fn mistakes_in_the_manifest_come_with_their_cures() {
+    let text = "{apiVersion: zookeeper.ensemble.dev/v1alpha1, kind: ZooKeeperEnsemble, metadata: {name: zk}, spec: {tls: {}, \
+        aliases: [{service: zk-headless}, {service: a.b}, {service: c}, {service: c}], takeOver: {statefulSet: zk}}}";
+    let problems = validate_all(text).unwrap_err();
+    expect![[""]].assert_eq(&Vec::from_iter(problems.iter().map(ToString::to_string)).join("\n"));
+}

@@ -17,6 +17,11 @@ annotations:
       name: zookeeperensembles.zookeeper.ensemble.dev
       displayName: ZooKeeper ensemble
       description: Voters that form the quorum, and observers that serve reads and never vote
+    - kind: ZooKeeperAccess
+      version: v1alpha1
+      name: zookeeperaccesses.zookeeper.ensemble.dev
+      displayName: ZooKeeper access
+      description: An application's subtree, identity and quota in an ensemble
   artifacthub.io/crdsExamples: |
     - apiVersion: zookeeper.ensemble.dev/v1alpha1
       kind: ZooKeeperEnsemble

@@ -26,6 +26,7 @@ pub(crate) fn yaml(name: &str) -> Value {
 #[test]
 fn the_definition_in_the_chart_is_the_one_of_the_types() {
     expect_file![file("files/crd.yaml")].assert_eq(&operator::crd::crd_yaml());
+    expect_file![file("files/crd-access.yaml")].assert_eq(&operator::crd::sharing::crd_yaml());
 }
 
 #[test]

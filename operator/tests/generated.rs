@@ -41,12 +41,35 @@ fn the_page_of_fields_is_fresh() {
             writeln!(text, "- {}", plain(&rule["message"])).unwrap();
         }
     }
+    write_tables(&mut text, schema);
+    expect_test::expect_file![file].assert_eq(&text);
+}
+
+#[test]
+fn the_crd_and_the_page_of_an_access_are_fresh() {
+    let (top, yaml) = (
+        Path::new(env!("CARGO_MANIFEST_DIR")).join(".."),
+        operator::crd::sharing::crd_yaml(),
+    );
+    let file = top.join("crds/zookeeperaccesses.zookeeper.ensemble.dev.yaml");
+    expect_test::expect_file![file].assert_eq(&yaml);
+    let crd: Value = serde_yaml::from_str(&yaml).unwrap();
+    let file = top.join("docs/reference/access.md");
+    let old = std::fs::read_to_string(&file).unwrap();
+    let mut text = old.split("\n## `spec`").next().unwrap().to_owned();
+    write_tables(
+        &mut text,
+        &crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"],
+    );
+    expect_test::expect_file![file].assert_eq(&text);
+}
+
+fn write_tables(text: &mut String, schema: &Value) {
     for part in ["spec", "status"] {
         writeln!(text, "\n## `{part}`\n").unwrap();
         text.push_str("| field | type | default | meaning |\n|---|---|---|---|\n");
-        write_fields(&mut text, "", &schema["properties"][part]);
+        write_fields(text, "", &schema["properties"][part]);
     }
-    expect_test::expect_file![file].assert_eq(&text);
 }
 
 /// Writes a row for each field below `parent`. The fields of Kubernetes' own types have no description, and get no row.

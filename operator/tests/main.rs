@@ -5,6 +5,7 @@
 mod api_model;
 mod campaign;
 mod chart;
+mod clients;
 mod converge;
 mod demo;
 mod every_key;

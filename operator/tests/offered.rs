@@ -12,6 +12,12 @@ fn all_that_a_release_has_offered_is_there() {
     add_schema("value ", &yaml("values.schema.json"), &mut all);
     let version = &yaml("files/crd.yaml")["spec"]["versions"][0];
     add_schema("field ", &version["schema"]["openAPIV3Schema"], &mut all);
+    let version = &yaml("files/crd-access.yaml")["spec"]["versions"][0];
+    add_schema(
+        "field access",
+        &version["schema"]["openAPIV3Schema"],
+        &mut all,
+    );
     for file in ["files/rules/ensembles.yaml", "files/rules/operator.yaml"].map(yaml) {
         for rule in items(&file["groups"]).flat_map(|group| items(&group["rules"])) {
             let name = rule["alert"].as_str().or(rule["record"].as_str());

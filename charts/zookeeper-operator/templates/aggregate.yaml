@@ -8,7 +8,7 @@ metadata:
     "rbac.authorization.k8s.io/aggregate-to-admin" "true")) | nindent 2 }}
 rules:
   - apiGroups: [zookeeper.ensemble.dev]
-    resources: [zookeeperensembles, zookeeperensembles/status, zookeeperensembles/scale]
+    resources: [zookeeperensembles, zookeeperensembles/status, zookeeperensembles/scale, zookeeperaccesses, zookeeperaccesses/status]
     verbs: [get, list, watch]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -18,7 +18,7 @@ metadata:
     "rbac.authorization.k8s.io/aggregate-to-edit" "true" "rbac.authorization.k8s.io/aggregate-to-admin" "true")) | nindent 2 }}
 rules:
   - apiGroups: [zookeeper.ensemble.dev]
-    resources: [zookeeperensembles]
+    resources: [zookeeperensembles, zookeeperaccesses]
     verbs: [create, update, patch, delete, deletecollection]
   - apiGroups: [zookeeper.ensemble.dev]
     resources: [zookeeperensembles/scale]

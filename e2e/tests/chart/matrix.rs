@@ -227,18 +227,17 @@ fn the_test_ensemble_has_a_valid_name_under_a_long_release_name() -> Result<()> 
 
 #[test]
 fn the_definition_is_the_one_of_the_types_and_stays() -> Result<()> {
-    let file = std::fs::read_to_string(chart().join("files/crd.yaml"))?;
-    let file: Value = serde_yaml::from_str(&file)?;
-    let objects = render("")?;
-    let rendered = the(&objects, "CustomResourceDefinition")?;
-    ensure!(
-        plain(&rendered["spec"]) == plain(&file["spec"]),
-        "the rendered CRD differs from files/crd.yaml"
-    );
-    let policy = |it: &Value| it["metadata"]["annotations"]["helm.sh/resource-policy"].clone();
-    ensure!(policy(rendered) == "keep");
-    let objects = render("crds: {keep: false}")?;
-    ensure!(policy(the(&objects, "CustomResourceDefinition")?).is_null());
+    for (values, policy) in [("", Some("keep")), ("crds: {keep: false}", None)] {
+        let objects = render(values)?;
+        for name in ["files/crd.yaml", "files/crd-access.yaml"] {
+            let file: Value = serde_yaml::from_str(&std::fs::read_to_string(chart().join(name))?)?;
+            let mut all = of_kind(&objects, "CustomResourceDefinition").into_iter();
+            let same = all.find(|it| plain(&it["spec"]) == plain(&file["spec"]));
+            let kept =
+                same.map(|it| it["metadata"]["annotations"]["helm.sh/resource-policy"].as_str());
+            ensure!(kept == Some(policy), "{name} with {values:?}: {kept:?}");
+        }
+    }
     let objects = render("crds: {install: false}")?;
     ensure!(of_kind(&objects, "CustomResourceDefinition").is_empty());
     Ok(())

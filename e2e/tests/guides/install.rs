@@ -225,7 +225,7 @@ const MAKE_RELEASE: &str = r#"programs=$(.ci/static release zookeeper-node zooke
 rm -rf "$FOLDER"
 ZK_PROGRAMS=$programs .ci/release "$FOLDER""#;
 
-const CHECK_FILES: &str = r#"cmp zookeeper-operator-VERSION.crd.yaml "$REPOSITORY"/crds/*.yaml
+const CHECK_FILES: &str = r#"cmp zookeeper-operator-VERSION.crd.yaml "$REPOSITORY"/crds/zookeeperensembles.*.yaml
 cmp licenses/LICENSE "$REPOSITORY/LICENSE"
 ls licenses/third-party/{rust-standard-library.html,libc6-dev.txt,LGPL-2.1}
 cmp bin/zke bin/kubectl-zke

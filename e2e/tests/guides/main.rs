@@ -18,6 +18,8 @@ mod lost_quorum;
 mod monitoring;
 mod moving_in;
 mod readme;
+mod sasl;
+mod sharing;
 mod snapshots;
 mod tls;
 mod troubleshooting;

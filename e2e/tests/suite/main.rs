@@ -9,6 +9,7 @@ mod kill;
 mod mixed;
 mod operator;
 mod operator_tls;
+mod outside;
 mod page;
 mod secure;
 mod slow_readers;

@@ -47,7 +47,8 @@ impl Api {
 
     fn answer(&self, method: &Method, path: &str, body: Value) -> (u16, Value) {
         let mut state = self.0.lock().unwrap();
-        let short = path.rsplit("namespaces/ns/").next().unwrap().to_owned();
+        let short = path.rsplit("namespaces/").next().unwrap();
+        let short = short.strip_prefix("ns/").unwrap_or(short);
         let request = format!("{method} {short}");
         let refused = state
             .refuse
@@ -102,6 +103,10 @@ impl Api {
 
     pub(super) fn object(&self, key: &str) -> Value {
         self.0.lock().unwrap().objects[key].clone()
+    }
+
+    pub(super) fn has(&self, key: &str) -> bool {
+        self.0.lock().unwrap().objects.contains_key(key)
     }
 
     pub(super) fn lose(&self, key: &str) {

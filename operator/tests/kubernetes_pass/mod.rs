@@ -1,6 +1,7 @@
 //! Single passes against a small API server: which requests are sent, in which order, and what happens when one is
 //! rejected.
 
+mod accesses;
 mod api;
 mod certificates;
 mod earlier;
@@ -9,6 +10,7 @@ mod host_names;
 mod late_caches;
 mod others;
 mod passwords;
+mod sasl;
 mod specs;
 mod stopped_rollouts;
 mod volumes;

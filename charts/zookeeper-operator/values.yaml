@@ -68,6 +68,12 @@ admissionPolicy:
 ## Allow `pod.overrides` to reach beyond a member's own pod: Secrets, other service accounts, foreign volumes, the node.
 anyPodOverrides: false
 
+solr:
+  ## Keep an ensemble for each `ZookeeperCluster` of Solr's operator. Stop pravega's operator first.
+  enabled: false
+  ## Install a CRD for `ZookeeperCluster`, if the cluster has none. It stays when the chart is removed.
+  installCrd: false
+
 rbac:
   ## Create the operator's roles and role bindings.
   create: true

@@ -163,6 +163,9 @@ struct RunCall {
     /// accounts, the node.
     #[arg(long, env = "ANY_POD_OVERRIDES")]
     any_pod_overrides: bool,
+    /// Keep an ensemble for each ZookeeperCluster, the object by which Solr's operator asks for ZooKeeper.
+    #[arg(long, env = "SERVE_SOLR")]
+    solr: bool,
     /// Format of the log, which is written to standard error.
     #[arg(long, env = "LOG_FORMAT", value_enum, default_value_t = LogFormat::Text)]
     log_format: LogFormat,
@@ -300,6 +303,7 @@ fn run_kubernetes(call: RunCall) -> ExitCode {
         identity: call.identity.unwrap_or_else(own_name),
         concurrency: call.concurrency.into(),
         updates_at_once: call.updates_at_once.into(),
+        solr: call.solr,
         crash,
     };
     let outcome = tokio::runtime::Runtime::new().map(|runtime| runtime.block_on(run::run(options)));

@@ -48,6 +48,20 @@ pub const ENSEMBLES: &[Rule] = &[
     rule("events.k8s.io", "events", &["create"]),
 ];
 
+/// Further rights in those namespaces, for `--solr`.
+pub const SOLR: &[Rule] = &[
+    rule(SOLR_GROUP, "zookeeperclusters", &["list", "watch"]),
+    rule(SOLR_GROUP, "zookeeperclusters/status", &["patch"]),
+    rule(
+        crate::crd::GROUP,
+        "zookeeperensembles",
+        &["create", "patch"],
+    ),
+    rule("apps", "statefulsets", &["get"]),
+];
+/// API group of the objects that Solr's operator writes.
+pub(crate) const SOLR_GROUP: &str = "zookeeper.pravega.io";
+
 /// Rights in the whole cluster: for zones, lost nodes, and the volumes lost with them.
 pub const NODES: &[Rule] = &[
     rule("", "nodes", &["list", "watch"]),
@@ -97,6 +111,7 @@ pub fn chart_yaml() -> String {
         "nodes": rules(NODES),
         "lease": rules(LEASE),
         "check": rules(CHECK),
+        "solr": rules(SOLR),
     });
     serde_yaml::to_string(&lists).expect("rules are plain data")
 }
@@ -107,7 +122,7 @@ mod tests {
 
     #[test]
     fn no_rule_is_wider_than_it_says() {
-        for rule in [ENSEMBLES, NODES, LEASE, CHECK].concat() {
+        for rule in [ENSEMBLES, NODES, LEASE, SOLR, CHECK].concat() {
             let words = rule
                 .verbs
                 .iter()

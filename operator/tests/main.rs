@@ -21,6 +21,7 @@ mod plan;
 mod promotions;
 mod saved;
 mod seen;
+mod solr;
 mod stale_answers;
 mod status;
 mod update;

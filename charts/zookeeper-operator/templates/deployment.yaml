@@ -54,6 +54,9 @@ spec:
             {{- if include "operator.clusterSetsUsers" . }}
             - --cluster-sets-users
             {{- end }}
+            {{- if (.Values.solr | default dict).enabled }}
+            - --solr
+            {{- end }}
             {{- if .Values.anyPodOverrides }}
             - --any-pod-overrides
             {{- end }}

@@ -32,6 +32,7 @@ mod secrets;
 pub mod seen;
 pub mod shared;
 pub mod show;
+mod solr;
 mod status;
 mod tasks;
 mod update_slots;

@@ -47,6 +47,8 @@ pub struct Options {
     pub concurrency: usize,
     /// How many ensembles may be updated to a new release at a time.
     pub updates_at_once: usize,
+    /// True if the `ZookeeperCluster` objects of Solr's operator get ensembles.
+    pub solr: bool,
     /// Where to crash, for tests.
     pub crash: Crash,
 }
@@ -178,6 +180,9 @@ async fn work(
     tokio::select! {
         () = controller.run(triggers, stop.recv()) => Ok(()),
         () = accesses => Err(RunError::Broken("the controller of accesses has ended")),
+        () = super::solr::run(&ctx.client, &ctx.fence, &options.namespaces), if options.solr => {
+            Err(RunError::Broken("the watch of ZookeeperClusters has ended"))
+        }
         () = broken => Err(RunError::Broken("a watch has ended")),
     }
 }

@@ -6,6 +6,7 @@ pub mod desired;
 pub mod earlier;
 pub mod render;
 pub mod sasl;
+pub mod solr;
 pub mod take_over;
 pub mod tls;
 pub mod validate;

@@ -1,0 +1,105 @@
+//! The translation of a `ZookeeperCluster` into an ensemble.
+
+use operator::crd::spec::Retention;
+use operator::wanted::cluster::RoleSpec;
+use operator::wanted::solr::{ensemble_name, translate};
+use serde_json::{Value, json};
+
+use crate::demo::cluster;
+
+const NAME: &str = "books-solrcloud-zookeeper";
+
+/// The voters after validation, and the ignored fields.
+fn voters(theirs: &Value) -> (RoleSpec, Vec<String>) {
+    let translation = translate(NAME, theirs);
+    let spec = translation.spec.to_string();
+    (
+        cluster(&spec[1..spec.len() - 1]).voters,
+        translation.ignored,
+    )
+}
+
+#[test]
+fn the_defaults_of_solrs_operator_give_a_valid_ensemble() {
+    let object: Value =
+        serde_yaml::from_str(include_str!("golden/zookeeper-cluster.yaml")).unwrap();
+    let (voters, ignored) = voters(&object["spec"]);
+    assert_eq!(ignored, ["spec.containers"]);
+    for (key, value) in [
+        ("jute.maxbuffer", "4194304"),
+        ("skipACL", "yes"),
+        ("autopurge.purgeInterval", "1"),
+    ] {
+        assert_eq!(voters.config[key], value);
+    }
+    assert_eq!(
+        (voters.storage.when_deleted, voters.resources),
+        (Retention::Delete, None)
+    );
+    assert!(voters.pod.labels.keys().eq(["solr-cloud", "technology"]));
+    let affinity = json!(voters.pod.affinity).to_string();
+    assert!(
+        affinity.contains("books-solr-zk") && !affinity.contains(NAME),
+        "{affinity}"
+    );
+}
+
+#[test]
+fn volumes_outlive_the_ensemble_unless_the_policy_says_otherwise() {
+    let claim = json!({"storageClassName": "fast", "resources": {"requests": {"storage": "7Gi"}}});
+    for (policy, expected) in [
+        (Value::Null, Retention::Retain),
+        (json!("Delete"), Retention::Delete),
+    ] {
+        let storage = voters(&json!({"persistence": {"reclaimPolicy": policy, "spec": claim}}))
+            .0
+            .storage;
+        assert_eq!(
+            (
+                storage.size.0.as_str(),
+                storage.storage_class.as_deref(),
+                storage.when_deleted
+            ),
+            ("7Gi", Some("fast"), expected)
+        );
+    }
+}
+
+#[test]
+fn a_setting_that_an_ensemble_refuses_is_reported_and_stops_nothing() {
+    let more = json!({"clientPort": "1", "maxCnxns": "1\nskipACL=no", "zookeeper.skipACL": "no"});
+    let (voters, ignored) = voters(
+        &json!({"replicas": 4, "conf": {"additionalConfig": more}, "pod": {"env": [{"name": "A"}]}}),
+    );
+    assert_eq!(
+        ignored,
+        [
+            "spec.pod.env.A",
+            "spec.conf.additionalConfig.clientPort",
+            "spec.conf.additionalConfig.maxCnxns"
+        ]
+    );
+    assert_eq!(
+        (voters.replicas, voters.config["skipACL"].as_str()),
+        (4, "no")
+    );
+}
+
+#[test]
+fn an_object_of_any_shape_is_translated() {
+    for odd in [
+        json!(null),
+        json!(7),
+        json!({"pod": [], "conf": "x", "ports": {}}),
+    ] {
+        assert_eq!(voters(&odd).0.replicas, 3);
+    }
+}
+
+#[test]
+fn long_names_are_shortened_and_stay_apart() {
+    let [a, b, c] = [32, 33, 34]
+        .map(|length| ensemble_name(&format!("{}-solrcloud-zookeeper", "x".repeat(length))));
+    assert_eq!([a.len(), b.len(), c.len()], [40; 3]);
+    assert!(a != b && b != c);
+}

@@ -47,10 +47,14 @@ pub fn plan_between(from: Option<&Path>, to: &Path) -> Result<String, Vec<String
 }
 
 fn steps_between(from: Option<Cluster>, mut to: Cluster) -> String {
+    if from.as_ref().is_none_or(|it| it.follow.is_some()) {
+        to.fit_tls_to_source(None);
+    }
     to.tls.resume(None, &[]);
     let mut world = observed::Observed::default();
     let mut renewal: &[&str] = &[];
     if let Some(mut from) = from {
+        from.fit_tls_to_source(None);
         from.tls.resume(None, &[]);
         to.tls.stage = from.tls.stage;
         renewal = plan::renewal(&from.tls, &to.tls);

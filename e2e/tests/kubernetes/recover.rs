@@ -160,7 +160,7 @@ fn check_back(ensemble: &Ensemble<'_>, voters: &[u32], unplanned: u64) -> Result
     Ok(())
 }
 
-fn zke(ensemble: &Ensemble<'_>, arguments: &[&str]) -> Result<String> {
+pub(crate) fn zke(ensemble: &Ensemble<'_>, arguments: &[&str]) -> Result<String> {
     let (namespace, program) = (ensemble.namespace, e2e::tools::zke()?);
     let mut command = namespace
         .cluster

@@ -13,6 +13,7 @@ mod outside;
 mod page;
 mod secure;
 mod slow_readers;
+mod standby;
 mod stories;
 mod upgrade;
 mod zke_ensembles;

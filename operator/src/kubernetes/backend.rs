@@ -11,7 +11,7 @@ use super::objects::{names, record};
 use super::seen;
 use super::status::{accepted_text, notices, unobserved, write_status};
 use super::tasks::{self, ShipperPod};
-use super::{claims, pods, sasl, secrets};
+use super::{claims, follow, pods, sasl, secrets};
 use crate::backend::{Backend, BackendError, Class, ask_all, leader_first, removal};
 use crate::contact::Contact;
 use crate::crd::ZooKeeperEnsembleStatus;
@@ -66,6 +66,7 @@ impl<M: Members> Backend for KubernetesBackend<'_, M> {
             cx.ensemble.status.as_ref().unwrap_or(&unset),
             cx.now,
         ));
+        Box::pin(follow::observe(cx, members, &mut observed)).await;
         let metrics = async |id| {
             let address = seen::address_of(cx.pod_seen(id)?, names::METRICS_PORT)?;
             members.get(&address, "/metrics").await
@@ -215,7 +216,7 @@ impl<M: Members> KubernetesBackend<'_, M> {
             Step::Restart { id } => pods::restart(cx, observed, *id).await,
             Step::Certify(step) => memory.certificates.certify(cx, step).await,
             // The status that was just published is its record.
-            Step::Shift(_) | Step::Recover(_) => Ok(()),
+            Step::Shift(_) | Step::Recover(_) | Step::PromoteStandby => Ok(()),
             Step::Seat(step) => Box::pin(memory.seats.take(cx, step)).await,
             Step::Seed { .. } => Box::pin(tasks::seed(cx, observed)).await,
             Step::WithdrawSeed => tasks::delete(cx, names::SEED).await,

@@ -16,6 +16,7 @@ pub mod context;
 mod controller;
 mod ensemble_api;
 mod failures;
+mod follow;
 pub mod members;
 mod merge_patch;
 pub mod objects;

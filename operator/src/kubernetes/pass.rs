@@ -23,7 +23,7 @@ use super::queue::Key;
 use super::seen::seats::progress;
 use super::seen::{Seen, id_of, stages};
 use super::status::{accepted, write_status};
-use super::{Settings, claims, ownership, pods, seats};
+use super::{Settings, claims, follow, ownership, pods, seats};
 use crate::backend::{Backend, BackendError, Class};
 use crate::crd::{ZooKeeperEnsemble, ZooKeeperEnsembleStatus};
 use crate::membership::ServerId;
@@ -123,6 +123,8 @@ pub fn pause(outcome: &Result<Outcome, BackendError>, memory: &Memory) -> Durati
         (None, Ok(outcome)) if outcome.done.is_some() => PAUSE_STEP,
         (None, Ok(outcome)) if outcome.plan.waiting == Some(Reason::Suspended) => PAUSE_AT_REST,
         (None, Ok(outcome)) if !outcome.plan.at_rest() => PAUSE_WAITING,
+        // No watch tells that the source has stopped, and clients wait from then on.
+        (None, Ok(outcome)) if outcome.status.is_standby() => PAUSE_WAITING,
         (None, _) => PAUSE_AT_REST,
     }
 }
@@ -285,6 +287,7 @@ fn manifest_in_force(
         }
     };
     let cluster = cluster.map(|it| settings.complete(it)).and_then(|mut it| {
+        it.fit_tls_to_source(ensemble.status.as_ref());
         it.tls
             .resume(ensemble.status.as_ref(), &stages::running(seen));
         // Without the record of a take-over, not even the last valid manifest can be followed.
@@ -343,6 +346,7 @@ async fn finish<M: Members>(
     // Claims are updated even during a pause, like the status: if the ensemble is deleted meanwhile, its data must be
     // kept or deleted as the manifest says.
     let records = claims::update(cx, &observed).await;
+    let records = records.and(Box::pin(follow::update(cx, &observed)).await);
     Ok(Outcome {
         cluster: Some(cluster.clone()),
         plan: outcome.plan,

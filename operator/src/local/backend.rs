@@ -479,6 +479,7 @@ impl Backend for LocalBackend {
         let reported = leader.and_then(|report| report.membership);
         observed.set_committed(reported, &cluster.external, |id| self.address(id));
         observed.set_recovery(Recovery::recorded(&self.status, Now::now()));
+        files::observe_standby(cluster, &self.dir, &self.status, &mut observed).await;
         self.ask_disks(&mut observed).await;
         let ports = self.ports();
         self.tasks
@@ -500,8 +501,9 @@ impl Backend for LocalBackend {
         if ensemble.status.as_ref() != Some(&same_time) {
             let mut next = ensemble.clone();
             next.status = Some(status.clone());
-            // The record of a recovery must survive a power cut.
-            match status.recovery.is_some() && status.leader.is_none() {
+            // The record of a recovery or a promotion must survive a power cut.
+            let is_promoted = status.follow.is_some() && !status.is_standby();
+            match (status.recovery.is_some() || is_promoted) && status.leader.is_none() {
                 true => write_yaml(&self.dir.status_file(), &next)?,
                 false => write_status(&self.dir.status_file(), &next)?,
             }
@@ -555,7 +557,7 @@ impl Backend for LocalBackend {
             Step::Replace { .. } | Step::GrowVolume { .. } => Ok(()),
             Step::Certify(step) => self.certificates.certify(cluster, step),
             // The status that was just published is its record.
-            Step::Shift(_) | Step::Recover(_) => Ok(()),
+            Step::Shift(_) | Step::Recover(_) | Step::PromoteStandby => Ok(()),
             Step::Seat(_) => unreachable!("no StatefulSet is observed here"),
             Step::Seed { .. } => self.seed(observed),
             Step::WithdrawSeed => {

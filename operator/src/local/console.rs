@@ -103,9 +103,15 @@ impl Console {
 
     fn draw(&self, cluster: &Cluster, status: &ZooKeeperEnsembleStatus) -> String {
         let mut table = String::new();
-        let leader = status
-            .leader
-            .map_or("no leader".into(), |leader| format!("leader {leader}"));
+        let leader = status.leader.map_or(
+            if status.is_standby() {
+                "standby"
+            } else {
+                "no leader"
+            }
+            .into(),
+            |leader| format!("leader {leader}"),
+        );
         let epoch = status
             .epoch
             .map_or(String::new(), |epoch| format!(", epoch {epoch}"));
@@ -175,11 +181,14 @@ fn ready_line(status: &ZooKeeperEnsembleStatus) -> String {
         [] => String::new(),
         ids => format!(", {name} {}", ids.join(" ")),
     };
-    let leader = with("leader").join(" ");
+    let leader = match status.is_standby() {
+        true => "standby".into(),
+        false => format!("leader {}", with("leader").join(" ")),
+    };
     let (followers, observers) = (
         part("followers", with("follower")),
         part("observers", with("observer")),
     );
     let connect = status.connect_string.as_deref().unwrap_or_default();
-    format!("ready: leader {leader}{followers}{observers}; connect to {connect}")
+    format!("ready: {leader}{followers}{observers}; connect to {connect}")
 }

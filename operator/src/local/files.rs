@@ -1,11 +1,16 @@
-//! Writes a member's `zoo.cfg`.
+//! Writes a member's `zoo.cfg`, and reads from it whether the member is a standby.
 
 use super::certificates::{Folder, MEMBER_NAME};
-use super::home::{Home, MemberRecord};
+use super::home::{Dir, Home, MemberRecord};
 use crate::certificates::{CertSecret, TRUST_FILE, key_file};
+use crate::crd::ZooKeeperEnsembleStatus;
 use crate::membership::{Role, Server, ServerId};
 use crate::observed::Observed;
 use crate::observed::certificates::Holder;
+use crate::observed::follow::{is_standby_file, mark_in};
+use crate::observed::query::ask;
+use crate::observed::source::ask_source;
+use crate::wanted::cluster::Cluster;
 use crate::wanted::cluster::OBSERVER_PORT;
 use crate::wanted::desired::Desired;
 use crate::wanted::render::{MembershipSource, Place, super_digest, zoo_cfg};
@@ -53,7 +58,26 @@ pub(super) fn render(
             .entry("admin.serverAddress".into())
             .or_insert(record.address.host.clone());
     }
-    zoo_cfg(&template, &place, record.role, &source)
+    observed.add_standby_keys(&mut template.keys);
+    let role = observed.standby().map_or(record.role, |_| Role::Observer);
+    zoo_cfg(&template, &place, role, &source)
+}
+
+/// Finds out if the ensemble is a standby, and how its source is doing.
+pub(super) async fn observe_standby(
+    cluster: &Cluster,
+    dir: &Dir,
+    status: &ZooKeeperEnsembleStatus,
+    observed: &mut Observed,
+) {
+    let read = |id: &ServerId| Some((*id, dir.member(*id).read_zoo_cfg()?));
+    let files: Vec<(ServerId, String)> = observed.members.keys().filter_map(read).collect();
+    let marks: Vec<&str> = files.iter().filter_map(|(_, file)| mark_in(file)).collect();
+    observed.set_follow(cluster.follow.as_ref(), status.follow.as_ref(), &marks);
+    for (id, file) in &files {
+        observed.note_standby_file(*id, file);
+    }
+    ask_source(cluster, observed, async |it| ask(&it).await).await;
 }
 
 /// Where a member gets the membership from. The list that it wrote itself is kept, because with another one it might
@@ -66,7 +90,13 @@ fn membership_source(
     observed: &Observed,
     id: ServerId,
 ) -> MembershipSource {
-    let kept = home.kept_membership().filter(|_| record.started);
+    if let Some(list) = observed.standby_list(id) {
+        return MembershipSource::Servers(list);
+    }
+    let lists_source = home.read_zoo_cfg().is_some_and(|it| is_standby_file(&it));
+    let kept = home
+        .kept_membership()
+        .filter(|_| record.started && !lists_source);
     let mut membership = observed.known().cloned().unwrap_or_default();
     if let Some((lines, kept)) = kept {
         let committed = observed.committed.as_ref();

@@ -157,6 +157,7 @@ async fn one_pass(
         trouble,
     } = passes;
     let mut cluster: Cluster = manifest.cluster().clone();
+    cluster.fit_tls_to_source(Some(backend.previous()));
     cluster.tls.resume(Some(backend.previous()), &[]);
     let cluster = &cluster;
     backend.set_ensemble(manifest.ensemble());

@@ -39,7 +39,8 @@ pub(crate) async fn ask_disks(
     let heard = observed
         .members
         .iter_mut()
-        .filter(|(_, it)| it.answer.is_some());
+        // The metrics of a member that has yet to see its promotion are those of an observer.
+        .filter(|(_, it)| it.answer.as_ref().is_some_and(|it| it.standby.is_none()));
     let asked = heard.map(|(id, member)| async move {
         member.disk = metrics(*id).await.as_deref().and_then(disk_in);
     });

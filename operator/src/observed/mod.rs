@@ -2,5 +2,6 @@
 
 pub(crate) mod http;
 pub mod query;
+pub(crate) mod source;
 
 pub use crate::earlier::observed::*;

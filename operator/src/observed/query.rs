@@ -11,6 +11,7 @@ use zoo::answers::{CLIENT_TLS, Conf, Mode, QUORUM_TLS, Srvr};
 use crate::contact::{Contact, close, endpoint};
 use crate::membership::{Address, Membership, Server, ServerId};
 use crate::observed::certificates::Loaded;
+use crate::observed::follow::Position;
 use crate::observed::{Answer, Load, State};
 
 /// A member's answers.
@@ -73,6 +74,7 @@ pub async fn ask(contact: &Contact) -> Option<Report> {
             loss: Srvr(&srvr).loss(),
             load: load_in(&srvr),
             version: version_in(&srvr).map(str::to_owned),
+            standby: position_in(&srvr),
         },
         membership,
         certificates: conf.as_deref().map(certificates_in).unwrap_or_default(),
@@ -139,6 +141,14 @@ fn version_in(srvr: &str) -> Option<&str> {
         .split_once([',', '\n'])?;
     let own = full.split_once("-zookeeper-node-").map(|(_, own)| own);
     own.or_else(|| full.split('-').next())
+}
+
+fn position_in(srvr: &str) -> Option<Position> {
+    let (_, rest) = srvr.split_once("\nStandby at: 0x")?;
+    Some(Position {
+        zxid: u64::from_str_radix(rest.split_once('\n')?.0, 16).ok()?,
+        is_confirmed: !Srvr(srvr).is_unconfirmed(),
+    })
 }
 
 fn load_in(srvr: &str) -> Option<Load> {

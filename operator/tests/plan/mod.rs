@@ -1,5 +1,6 @@
 //! Plans as text: a current ensemble, a target manifest, and every step from one to the other.
 
+mod follow;
 mod never_ready;
 mod recovery;
 mod replacements;

@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use super::access::{BudgetSpec, NetworkPolicySettings, PodMonitorSettings, ServicesSpec};
 use super::backup::{BackupSpec, RestoreSpec};
+use super::follow::FollowSpec;
 use super::maintenance::{RepairSpec, UpdatePolicy};
 use super::pod::PodSettings;
 use super::rules::{same_class, same_log, same_log_class, same_medium};
@@ -167,6 +168,10 @@ pub struct ZooKeeperEnsembleSpec {
     /// Replace the servers of a running StatefulSet one by one. Only a new ensemble can begin this.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub take_over: Option<TakeOverSpec>,
+
+    /// Be a standby of an ensemble elsewhere: copy its data and serve clients, without voting. Only a new ensemble can begin this.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub follow: Option<FollowSpec>,
 
     /// How changes are rolled out.
     #[serde(default)]

@@ -5,6 +5,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::backup::BackupStatus;
+use super::follow::FollowStatus;
 use super::leader_changes::LeaderChanges;
 use super::recovery::{CopyStatus, RecoverFrom, RecoveryStatus};
 use super::tls::TlsStatus;
@@ -31,7 +32,8 @@ pub struct ZooKeeperEnsembleStatus {
     pub bound_storage: Vec<String>,
 
     /// `Ready`, `Available`, `Reconciling`, `Stalled`, `Degraded`, `ScaleAllowed`, `ConfigInSync`. Only while they apply:
-    /// `ExpansionPending`, `QuorumOnOneNode`, `Ephemeral`, `BackedUp`, `RecoveryRefused`.
+    /// `ExpansionPending`, `QuorumOnOneNode`, `Ephemeral`, `BackedUp`, `RecoveryRefused`, `Standby`, `PromotionRefused`, `FollowIgnored`,
+    /// `SourceReturned`.
     #[schemars(extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["type"]))]
     pub conditions: Vec<Condition>,
 
@@ -94,6 +96,10 @@ pub struct ZooKeeperEnsembleStatus {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub backup: Option<BackupStatus>,
 
+    /// The state of a standby, or the record of its promotion.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub follow: Option<FollowStatus>,
+
     /// The copies of the data, the best one first. Only after `QuorumLost`, until the recovery is done.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub copies: Vec<CopyStatus>,
@@ -121,6 +127,13 @@ pub struct ZooKeeperEnsembleStatus {
 
     /// The operator's next steps, or the reason why it is waiting.
     pub plan: PlanStatus,
+}
+
+impl ZooKeeperEnsembleStatus {
+    /// True if the ensemble follows a source, and is not promoted yet.
+    pub fn is_standby(&self) -> bool {
+        self.follow.as_ref().is_some_and(FollowStatus::is_standby)
+    }
 }
 
 /// The state of an ensemble at a glance.

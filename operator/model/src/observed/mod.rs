@@ -2,6 +2,7 @@
 
 pub mod backup;
 pub mod certificates;
+pub mod follow;
 pub mod recovery;
 pub mod seats;
 mod trouble;
@@ -13,6 +14,7 @@ use crate::stage::Stage;
 
 use self::backup::Backup;
 use self::certificates::Certificates;
+use self::follow::{Follow, Position};
 use self::recovery::{Disk, Recovery};
 
 pub use self::trouble::{Condemned, Disruption, Trouble, TroubleKind};
@@ -48,6 +50,8 @@ pub struct Observed {
     pub backup: Backup,
     /// The state of a recovery.
     pub recovery: Recovery,
+    /// The state of a standby, also after its promotion.
+    pub follow: Option<Follow>,
     /// The state of a take-over.
     pub seats: seats::Seats,
 }
@@ -193,6 +197,8 @@ pub struct Answer {
     pub load: Option<Load>,
     /// The version of its program, if it reported that.
     pub version: Option<String>,
+    /// Its data, if it runs as a standby.
+    pub standby: Option<Position>,
 }
 
 /// The load of a member.
@@ -320,7 +326,7 @@ impl Observed {
     /// and can write to its disk.
     pub fn in_sync(&self, id: ServerId) -> bool {
         let (Some(member), Some(committed)) = (self.members.get(&id), &self.committed) else {
-            return false;
+            return self.standby().is_some() && self.keeps_up(id);
         };
         let Some(answer) = &member.answer else {
             return false;
@@ -367,6 +373,7 @@ impl Observed {
         let member = self.members.get(&id);
         let role = self.known().and_then(|it| it.role(id));
         role == Some(Role::Voter)
+            && self.standby().is_none()
             && member.is_some_and(|member| member.state().is_some_and(State::observes))
     }
 
@@ -392,14 +399,14 @@ impl Observed {
 
     /// True if all members of the membership are ready.
     pub fn is_whole(&self) -> bool {
-        let committed = self.committed.as_ref();
+        let committed = self.in_force();
         committed.is_some_and(|committed| committed.servers.keys().all(|id| self.ready(*id)))
     }
 
     /// How many transactions a member is behind the leader, if known. A learner that has taken none since the leader's
     /// epoch began still shows a zxid of the previous epoch; it lacks all that the leader has proposed since.
     pub fn lag(&self, id: ServerId) -> Option<u64> {
-        let leader = self.leader_zxid()?;
+        let leader = self.leader_zxid().or_else(|| self.standby()?.leader_zxid)?;
         let member = self.members.get(&id)?.answer.as_ref()?.zxid;
         Some(match epoch(leader) == epoch(member) {
             true => leader.saturating_sub(member),

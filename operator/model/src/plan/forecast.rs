@@ -29,12 +29,15 @@ pub(super) fn forecast(
 
 /// Carries out all steps on `world` until nothing is left to do.
 pub fn carry_out(cluster: &Cluster, desired: &Desired, world: &mut Observed) -> Vec<Step> {
+    if world.follow.is_none() {
+        world.set_follow(cluster.follow.as_ref(), None, &[]);
+    }
     run(cluster.clone(), desired.clone(), world, STEPS_MAX)
 }
 
 fn run(mut cluster: Cluster, mut desired: Desired, world: &mut Observed, max: usize) -> Vec<Step> {
     migrate::forecast::settle(&cluster, &desired, world);
-    settle(world);
+    settle(&cluster, world);
     let mut steps = Vec::new();
     while steps.len() < max {
         let Some(step) = next(&cluster, &desired, world).next else {
@@ -42,7 +45,7 @@ fn run(mut cluster: Cluster, mut desired: Desired, world: &mut Observed, max: us
         };
         take(&mut cluster, &mut desired, world, &step);
         migrate::forecast::settle(&cluster, &desired, world);
-        settle(world);
+        settle(&cluster, world);
         steps.push(step);
     }
     steps
@@ -108,6 +111,7 @@ fn after(world: &mut Observed, desired: &Desired, step: &Step) {
         Step::GrowVolume { id } => change(world, &[*id], |it| it.undersized = false),
         Step::Certify(_) => world.certificates = Certificates::default(),
         Step::Seat(_) | Step::Shift(_) => {}
+        Step::PromoteStandby => world.follow = None,
         Step::Recover(record) => {
             let (id, mut alone) = (ServerId(record.member), Membership::default());
             alone.servers.insert(id, server(id, Role::Voter));
@@ -125,7 +129,8 @@ fn bootstrap(world: &mut Observed, voters: &[ServerId], observers: &[ServerId]) 
     for (id, role) in with_roles(voters, observers) {
         world
             .members
-            .insert(id, Member::new(role, true, address(id)));
+            .entry(id)
+            .or_insert(Member::new(role, true, address(id)));
         initial.servers.insert(id, server(id, role));
     }
     world.initial = Some(initial);
@@ -139,11 +144,15 @@ pub(super) fn server(id: ServerId, role: Role) -> Server {
 }
 
 /// Lets time pass until every member that can serve does: the running voters elect a leader, the others follow.
-fn settle(world: &mut Observed) {
+fn settle(cluster: &Cluster, world: &mut Observed) {
     let leader = world.leader();
     settle_tasks(world);
     world.certificates.waits_for = None;
     world.certificates.lacking.clear();
+    if world.standby().is_some() {
+        return super::follow::settle(cluster, world);
+    }
+    world.follow = None;
     if world.committed.is_none() {
         world.committed = world.initial.clone();
     }

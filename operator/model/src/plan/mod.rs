@@ -21,6 +21,7 @@
 //! 13. all members are up: done; otherwise wait for the rest
 //! 14. restarts that only a new operator release requires, when this ensemble has an update slot; a leader that is to move
 //!
+//! A standby has a list of its own, in `follow`.
 //! Several voters become one only when that one is ready with the current template. Until then all concerns aim at three.
 //!
 //! While the manifest says to pause, steps are planned but not taken. If the cluster refuses a volume, the step that needs
@@ -28,6 +29,7 @@
 
 mod advertise;
 pub(crate) mod copies;
+pub(crate) mod follow;
 mod forecast;
 mod membership;
 pub mod migrate;
@@ -175,6 +177,8 @@ pub enum Step {
     },
     /// Remove the pod or process of the seed. On an emptied disk it would found a second ensemble.
     WithdrawSeed,
+    /// Record in the status that a standby leaves its source for good.
+    PromoteStandby,
     /// Go on with a take-over, or go back.
     Seat(migrate::SeatStep),
 }
@@ -232,6 +236,10 @@ pub enum Reason {
     Sessions(Timestamp),
     /// All members are stopped, as the manifest asks.
     Suspended,
+    /// No member of a standby has a leader.
+    NotFollowing,
+    /// The volumes are those of a standby, and nothing names its source.
+    SourceUnknown,
     /// The manifest says to pause; this would be the next step.
     Paused(String),
     /// The ensemble matches its manifest, but its update to the operator's new release has to wait for these ensembles.
@@ -268,6 +276,7 @@ const CONCERNS: &[fn(&Cluster, &Desired, &Observed) -> Verdict] = &[
     recovery::proceed,
     suspension::concern,
     recovery::restore,
+    follow::convert,
     repair::cancel_wrong_volumes,
     bootstrap,
     tls::certify,
@@ -326,7 +335,7 @@ pub fn next(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Plan {
     }
     let mut plan = Plan::default();
     let (refused, mut postponed) = (observed.volume_refused, Vec::new());
-    for concern in CONCERNS {
+    for concern in observed.standby().map_or(CONCERNS, |_| follow::CONCERNS) {
         match concern(cluster, desired, observed) {
             Verdict::Pass => {}
             Verdict::Do(Step::Restart { id }) if tls::lacks_certificate(desired, observed, id) => {

@@ -233,7 +233,7 @@ pub(super) fn waits_for_third_voter(cluster: &Cluster, observed: &Observed, id: 
 }
 
 /// Outdated members, except those that wait for an update slot.
-fn due(desired: &Desired, observed: &Observed) -> impl Iterator<Item = ServerId> {
+pub(super) fn due(desired: &Desired, observed: &Observed) -> impl Iterator<Item = ServerId> {
     let waits = matches!(observed.turn, UpdateSlot::Behind(_));
     outdated(desired, observed)
         .filter(move |id| !waits || !is_release_update(desired, observed, *id))

@@ -249,7 +249,7 @@ fn led_membership(observed: &Observed) -> Result<&Membership, Unsafe> {
 
 /// The number of healthy voters.
 pub fn healthy_voters(observed: &Observed) -> usize {
-    let committed = observed.committed.iter();
+    let committed = observed.in_force().into_iter();
     committed
         .flat_map(|committed| committed.voters())
         .filter(|id| observed.healthy(*id))

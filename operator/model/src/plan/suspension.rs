@@ -52,7 +52,7 @@ pub(super) fn stop(observed: &Observed, is_chosen: impl Fn(ServerId, &Member) ->
     }
 }
 
-fn needs_stop(member: &Member) -> bool {
+pub(super) fn needs_stop(member: &Member) -> bool {
     match member.instance {
         Instance::Running => true,
         Instance::New | Instance::Stopped | Instance::Failed => member.pod.name.is_some(),

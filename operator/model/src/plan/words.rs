@@ -39,7 +39,7 @@ pub fn are(ids: &[ServerId]) -> String {
 
 impl Step {
     /// All results of [`Self::kind`].
-    pub const KINDS: [&str; 28] = [
+    pub const KINDS: [&str; 29] = [
         "Bootstrap",
         "StartMembers",
         "CreateMember",
@@ -62,6 +62,7 @@ impl Step {
         "ConfirmSeed",
         "WithdrawSeed",
         "EndRecovery",
+        "PromoteStandby",
         "RecordTakeOver",
         "VacateSeat",
         "HoldSeat",
@@ -97,6 +98,7 @@ impl Step {
             },
             Self::Seed { .. } => "SeedMember",
             Self::WithdrawSeed => "WithdrawSeed",
+            Self::PromoteStandby => "PromoteStandby",
             Self::Seat(step) => step.kind(),
         }
     }
@@ -126,6 +128,7 @@ impl Step {
             | Self::Shift(_)
             | Self::Recover(_)
             | Self::Seat(_)
+            | Self::PromoteStandby
             | Self::WithdrawSeed => None,
         }
     }
@@ -169,6 +172,7 @@ impl Step {
             | Self::Recover(_)
             | Self::Seed { .. }
             | Self::WithdrawSeed
+            | Self::PromoteStandby
             | Self::Shift(_) => false,
         }
     }
@@ -222,6 +226,7 @@ impl fmt::Display for Step {
             Self::Seed { id } => write!(f, "seed member {id}"),
             Self::Seat(step) => step.fmt(f),
             Self::WithdrawSeed => f.write_str("withdraw the order to seed"),
+            Self::PromoteStandby => f.write_str("promote the standby"),
         }
     }
 }
@@ -339,6 +344,8 @@ impl Reason {
             Self::Seeding | Self::Sessions(_) => "Recovering",
             Self::SeedFailed(_) => "SeedFailed",
             Self::Suspended => SUSPENDED,
+            Self::NotFollowing => "NotFollowing",
+            Self::SourceUnknown => "SourceUnknown",
             Self::Paused(_) => "Paused",
             Self::Turn(_) => "WaitsForTurn",
             Self::Seats(why) => why.name(),
@@ -391,6 +398,8 @@ impl fmt::Display for Reason {
             Self::SeedFailed(why) => write!(f, "cannot seed the first voter: {why}"),
             Self::Sessions(at) => write!(f, "waiting until {at:.0} for old sessions to time out"),
             Self::Suspended => f.write_str("suspended by spec.suspended"),
+            Self::NotFollowing => f.write_str(NOT_FOLLOWING),
+            Self::SourceUnknown => f.write_str(SOURCE_UNKNOWN),
             Self::Paused(step) => {
                 write!(f, "paused by spec.updatePolicy.pause; next: {step}")
             }
@@ -453,6 +462,9 @@ pub const QUORUM_LOST: &str = "QuorumLost";
 /// Reason of the conditions while `spec.suspended` keeps the members stopped.
 pub const SUSPENDED: &str = "Suspended";
 pub(super) const KEEPS_THREE_VOTERS: &str = "the ensemble keeps three voters until one is ready with the new image and settings; to shrink first, take that change back";
+const NOT_FOLLOWING: &str = "waiting for the source's leader; if it runs, check that the members reach its ports, that it admits them, and that both sides agree on TLS";
+const SOURCE_UNKNOWN: &str =
+    "the volumes are those of a standby that was never promoted; put spec.follow back";
 const DISK_BLOCKED: &str = "its disk is full or hangs, so it acknowledges no writes; if it is full, free some space or increase storage.size";
 const UNHEARD: &str = "its pod is ready, but it does not answer the operator; if this lasts, a network policy may be in the way";
 /// How many problems the one-line summary names.

@@ -223,6 +223,7 @@ fn reason_of_step(step: &Step, observed: &Observed) -> &'static str {
         Step::Replace { .. } => "Replacing",
         Step::GrowVolume { .. } => "GrowingVolumes",
         Step::Recover(_) | Step::Seed { .. } | Step::WithdrawSeed => "Recovering",
+        Step::PromoteStandby => "Promoting",
     }
 }
 

@@ -2,6 +2,7 @@
 
 mod backup;
 mod conditions;
+mod follow;
 mod leader_changes;
 mod recovery;
 mod summary;
@@ -77,6 +78,7 @@ pub fn compute(
         connect_string: connect_string(observed),
         tls: tls(cluster, observed, plan),
         backup: backup::status(cluster, observed, previous.backup.as_ref()),
+        follow: None,
         copies: copies(cluster, observed),
         recovery: previous.recovery.clone(),
         spent_consent: None,
@@ -86,6 +88,7 @@ pub fn compute(
         plan: plan_status(plan, trouble),
     };
     recovery::record(cluster, observed, plan, &mut status);
+    follow::record(cluster, observed, plan, &mut status);
     let mut facts = conditions::facts(cluster, desired, observed, plan, &status, previous, now);
     facts.extend(warnings::warnings(cluster, observed));
     facts.extend(backup::backed_up(
@@ -95,6 +98,7 @@ pub fn compute(
         now,
     ));
     facts.extend(recovery::refused(cluster, observed, &status));
+    follow::amend(cluster, observed, &mut facts);
     status.conditions = conditions::dated(facts, &status, previous, now);
     status.summary = summary::summary(cluster, observed, &status, &previous.summary);
     status
@@ -266,6 +270,9 @@ pub fn worth_writing(
         status.observed_at = None;
         for member in status.members.iter_mut().filter(|_| !with_progress) {
             (member.zxid, member.lag) = (None, None);
+        }
+        if let Some(record) = status.follow.as_mut().filter(|_| !with_progress) {
+            follow::drop_progress(record);
         }
         if let Some(backup) = status.backup.as_mut().filter(|_| !with_progress) {
             (backup.zxid, backup.complete_until) = (None, None);

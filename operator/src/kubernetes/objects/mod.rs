@@ -227,7 +227,7 @@ pub fn member_config(
         trust_store: &format!("{TLS}/{TRUST_FILE}"),
         probes_from: "127.0.0.1,::1",
     };
-    let source = MembershipSource::Servers(membership);
+    let source = MembershipSource::Servers(observed.standby_list(id).unwrap_or(membership));
     let mut template = desired.template(meant).clone();
     if observed.was_led() && !may_begin_again(cluster, observed) {
         let (key, value) = NO_NEW_HISTORY;
@@ -241,7 +241,9 @@ pub fn member_config(
         domain,
         zoo::network::ID,
     ));
-    let text = zoo_cfg(&template, &place, meant, &source);
+    observed.add_standby_keys(&mut template.keys);
+    let role = observed.standby().map_or(meant, |_| Role::Observer);
+    let text = zoo_cfg(&template, &place, role, &source);
     let text = seat::with_shared_sessions(cluster, &text);
     let scope = Scope { ensemble, cluster };
     let mut metadata = scope.metadata(names::member_config(&cluster.name, id));

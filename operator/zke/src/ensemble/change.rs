@@ -1,6 +1,7 @@
 //! The changes that commands make to a spec, and how a status shows their progress. No I/O.
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
+use operator_model::crd::follow::PROMOTION_REFUSED;
 use operator_model::crd::recovery::RecoverFrom;
 use operator_model::crd::{ZooKeeperEnsemble, ZooKeeperEnsembleSpec, ZooKeeperEnsembleStatus};
 use operator_model::plan::SUSPENDED;
@@ -18,6 +19,8 @@ pub enum Change {
     Recover(RecoverFrom),
     /// The value of `suspended`.
     Suspended(bool),
+    /// The value of `follow.promoteAt`.
+    Promote(String),
 }
 
 /// The state of a change, with the operator's words.
@@ -42,6 +45,7 @@ impl Change {
                 json!({"repair": {"recoverFrom": {"member": from.member, "zxid": from.zxid}}})
             }
             Self::Suspended(value) => json!({"suspended": value}),
+            Self::Promote(at) => json!({"follow": {"promoteAt": at}}),
         }
     }
 
@@ -53,6 +57,7 @@ impl Change {
             Self::MoveLeader(epoch) => spec.move_leader_of_epoch = Some(*epoch),
             Self::Recover(from) => spec.repair.recover_from = Some(from.clone()),
             Self::Suspended(value) => spec.suspended = *value,
+            Self::Promote(at) => spec.follow.get_or_insert_default().promote_at = Some(at.clone()),
         }
         spec
     }
@@ -83,6 +88,7 @@ impl Change {
             }
             Self::Restart(_) | Self::Recover(_) | Self::Suspended(false) => is_ready,
             Self::MoveLeader(epoch) => is_ready && status.epoch > Some(*epoch),
+            Self::Promote(_) => status.leader.is_some(),
             Self::Suspended(true) => ready.is_some_and(|it| it.reason == SUSPENDED),
         };
         if is_done {
@@ -97,8 +103,10 @@ impl Change {
         let reason = condition.reason.as_str();
         condition.status == "True"
             && match (self, condition.type_.as_str()) {
-                (Self::Recover(_), "RecoveryRefused") => true,
-                (Self::Recover(_) | Self::Suspended(true), "Stalled") => {
+                (Self::Recover(_), "RecoveryRefused") | (Self::Promote(_), PROMOTION_REFUSED) => {
+                    true
+                }
+                (Self::Recover(_) | Self::Promote(_) | Self::Suspended(true), "Stalled") => {
                     [INVALID_SPEC, "SeedFailed"].contains(&reason)
                 }
                 (_, kind) => kind == "Stalled" && reason != "DeadlineExceeded",

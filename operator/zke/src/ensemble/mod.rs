@@ -12,6 +12,7 @@ mod place;
 
 mod complete;
 mod order;
+mod promote;
 mod reach;
 mod report;
 mod show;
@@ -50,6 +51,13 @@ pub(crate) enum Command {
     },
     /// Inspect a StatefulSet of Apache ZooKeeper, and print the manifest that takes it over
     MoveIn(move_in::MoveIn),
+    /// Make a standby an ensemble of its own. Start this while the source runs, and stop the source when it says so
+    Promote {
+        #[command(flatten)]
+        changed: Changed,
+        #[command(flatten)]
+        proof: promote::Proof,
+    },
     /// Stop all members, and keep their data
     Suspend(Changed),
     /// Start a suspended ensemble
@@ -115,6 +123,7 @@ pub(crate) async fn run(
         Command::MoveLeader(changed) => order(changed).await?.move_leader().await,
         Command::Recover { changed, choice } => order(changed).await?.recover(choice).await,
         Command::MoveIn(command) => command.run(kube, output).await,
+        Command::Promote { changed, proof } => order(changed).await?.promote(proof).await,
         Command::Suspend(changed) => order(changed).await?.suspend().await,
         Command::Resume(changed) => order(changed).await?.resume().await,
         Command::Report { named, to } => {

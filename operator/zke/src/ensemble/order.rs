@@ -10,6 +10,7 @@ use operator_model::crd::{ZooKeeperEnsemble, ZooKeeperEnsembleStatus};
 
 use super::change::{Change, State};
 use super::place::Place;
+use super::promote::{Guard, Proof};
 use super::show;
 use crate::output::{self, Exit, Output, Progress};
 
@@ -144,6 +145,37 @@ impl Order {
         self.output
             .ask("Type the ensemble's name to go on:", &[name])?;
         self.give(Change::Recover(from)).await
+    }
+
+    pub(super) async fn promote(&self, proof: Proof) -> Result<()> {
+        self.check_awake()?;
+        let Self {
+            name,
+            status,
+            place,
+            ..
+        } = self;
+        let refuse = |words: &str| Err(Exit::Conflict.because(format!("{name} {words}")).into());
+        let record = match (&status.follow, &self.ensemble.spec.follow) {
+            (None, _) => return refuse("is not a standby"),
+            _ if !status.is_standby() => return refuse("is already promoted"),
+            (_, None) => return refuse("has lost spec.follow; put it back first"),
+            (Some(it), _) if it.spent_consent.is_some() => {
+                return refuse("has a refused spec.follow.promoteAt; remove that first");
+            }
+            (Some(record), Some(_)) => record,
+        };
+        let (output, max_wait) = (self.output, self.wait.max_wait.unsigned_abs());
+        let guard = Guard {
+            output,
+            place,
+            name,
+            status,
+            record,
+            max_wait,
+        };
+        self.give(Change::Promote(guard.consent(proof).await?))
+            .await
     }
 
     fn check_awake(&self) -> Result<()> {

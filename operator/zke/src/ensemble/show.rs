@@ -210,6 +210,7 @@ fn problems(status: &ZooKeeperEnsembleStatus) -> impl Iterator<Item = &Condition
         .iter()
         .filter(|it| match it.type_.as_str() {
             "Ready" | "Reconciling" | "ScaleAllowed" | "Available" => false,
+            "Standby" => true,
             "ConfigInSync" | "BackedUp" => it.status == "False",
             _ => it.status == "True",
         })

@@ -156,12 +156,14 @@ fn is_owned(key: &str, owned: &str) -> bool {
 }
 
 /// Keys that the operator manages, and why. A name that ends in `.` stands for all keys that begin with it.
-const OWNED: [(&str, &str); 33] = [
+const OWNED: [(&str, &str); 35] = [
     ("ssl.", TLS),
     ("sslQuorum", TLS),
     ("portUnification", TLS),
     ("client.portUnification", TLS),
     ("client.plainFrom", TLS),
+    ("standby", FOLLOW),
+    ("standby.promoteAt", FOLLOW),
     ("clientPort", SAME_PORT),
     ("clientPortAddress", SERVICE),
     ("secureClientPort", SAME_PORT),
@@ -216,6 +218,7 @@ const OWNED: [(&str, &str); 33] = [
     ),
 ];
 
+const FOLLOW: &str = "spec.follow makes and promotes a standby";
 const SAME_PORT: &str = "all members must have the same client port";
 const SERVICE: &str = "members must listen where their Service sends clients";
 const MAJORITY: &str = "the quorum is the majority of spec.voters.replicas";

@@ -7,6 +7,7 @@ mod backup;
 mod clients;
 mod config;
 mod documents;
+mod follow;
 mod pod;
 mod reach;
 mod schema;
@@ -98,6 +99,7 @@ pub fn validate(ensemble: &ZooKeeperEnsemble) -> Result<Cluster, Vec<Problem>> {
     let mut problems = Vec::new();
     let spec = &ensemble.spec;
     check_counts(spec, &mut problems);
+    follow::check(spec, &mut problems);
     check_node_ports(&spec.services, &mut problems);
     storage::check("spec.storage", &spec.storage, &mut problems);
     let common = config::check("spec.config", &spec.config, &mut problems);
@@ -161,6 +163,7 @@ pub fn validate(ensemble: &ZooKeeperEnsemble) -> Result<Cluster, Vec<Problem>> {
         outside,
         backup,
         restore: spec.restore.clone(),
+        follow: spec.follow.clone(),
         aliases: spec.aliases.clone(),
         take_over,
         recover_from: spec.repair.recover_from.clone(),

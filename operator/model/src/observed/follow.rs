@@ -1,0 +1,193 @@
+//! The facts about a standby and its source, and the lines of `zoo.cfg` that make a member part of one.
+//!
+//! The manifest makes a standby only of a new ensemble. From then on the status decides, or the members' homes if that is lost.
+//! So `spec.follow` cannot overwrite a history, and its removal cannot begin one.
+
+use std::collections::BTreeMap;
+
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+
+use super::{Answer, LAG_MAX, Member, Observed, State};
+use crate::crd::follow::{FollowSpec, FollowState, FollowStatus, source, zxid_in};
+use crate::membership::{Membership, Role, Server, ServerId};
+
+/// An ensemble that follows another one, or once did.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Follow {
+    /// The record, with the observations of this pass.
+    pub record: FollowStatus,
+    /// The last transaction of the source's leader, if that has answered in this pass.
+    pub leader_zxid: Option<u64>,
+    /// The members whose `zoo.cfg` is that of a standby.
+    pub unpromoted: Vec<ServerId>,
+}
+
+/// The data of a member that runs as a standby.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Position {
+    /// The end of what it has on disk.
+    pub zxid: u64,
+    /// True if its history is known to be complete, so that it could vote.
+    pub is_confirmed: bool,
+}
+
+impl Follow {
+    /// The text by which a member's home remembers this state.
+    pub fn mark(&self) -> &str {
+        self.promoted_at().unwrap_or(FOLLOWING)
+    }
+
+    fn promoted_at(&self) -> Option<&str> {
+        self.record
+            .zxid
+            .as_deref()
+            .filter(|_| !self.record.is_standby())
+    }
+}
+
+impl Observed {
+    /// The state of a standby; `None` after its promotion, and for any other ensemble.
+    pub fn standby(&self) -> Option<&Follow> {
+        self.follow.as_ref().filter(|it| it.record.is_standby())
+    }
+
+    /// The committed membership, or the one that a standby would start with.
+    pub(crate) fn in_force(&self) -> Option<&Membership> {
+        self.committed
+            .as_ref()
+            .or(self.standby().and(self.initial.as_ref()))
+    }
+
+    /// Decides if this is a standby. `marks` are those of the members' homes.
+    pub fn set_follow(
+        &mut self,
+        spec: Option<&FollowSpec>,
+        recorded: Option<&FollowStatus>,
+        marks: &[&str],
+    ) {
+        let begins = spec.is_some() && self.initial.is_none() && self.members.is_empty();
+        let mut record = recorded.cloned().unwrap_or_default();
+        if let Some(zxid) = marks.iter().find(|it| **it != FOLLOWING) {
+            (record.state, record.zxid) = (FollowState::Promoted, Some((*zxid).into()));
+        }
+        if !record.is_standby() {
+            // It has a history, even before its first leader.
+            self.remembered = self.remembered.take().or(self.initial.clone());
+        } else if self.was_led() || !(begins || recorded.is_some() || !marks.is_empty()) {
+            return;
+        } else if let Some(spec) = spec.filter(|it| it.servers != record.servers) {
+            (record.servers, record.source_zxid) = (spec.servers.clone(), None);
+        }
+        self.follow = Some(Follow {
+            record,
+            ..Follow::default()
+        });
+    }
+
+    /// Takes the answers of the source's voters.
+    pub fn set_source(&mut self, answers: &[Answer]) {
+        let (own, now) = (self.positions().max(), self.recovery.now);
+        let is_served = self.members.values().any(Member::serves);
+        let Some(Follow {
+            record,
+            leader_zxid,
+            ..
+        }) = &mut self.follow
+        else {
+            return;
+        };
+        let leaders = answers.iter().filter(|it| it.state == State::Leader);
+        *leader_zxid = leaders.map(|it| it.zxid).max();
+        if !record.is_standby() {
+            return;
+        }
+        let serves = is_served || answers.iter().any(|it| it.state != State::NotServing);
+        record.state = match serves || answers.len() > record.servers.len() / 2 {
+            true => FollowState::SourceRuns,
+            false => FollowState::SourceDown,
+        };
+        record.zxid = own.map(|it| format!("{it:#x}"));
+        // Under load the standby may always be behind this reading, but not behind the one before.
+        let before = zxid_in(&record.source_zxid);
+        if before.is_some() && own >= before {
+            record.complete_until.clone_from(&record.source_seen_at);
+        }
+        if let Some(zxid) = leader_zxid.filter(|it| Some(*it) >= before) {
+            (record.source_zxid, record.source_seen_at) =
+                (Some(format!("{zxid:#x}")), Some(Time(now)));
+        }
+    }
+
+    /// Takes a member's `zoo.cfg`, and judges it if it is that of a standby.
+    pub fn note_standby_file(&mut self, id: ServerId, zoo_cfg: &str) {
+        let wanted = self.standby_list(id).map(|it| it.lines());
+        if let (Some(follow), Some(member)) = (&mut self.follow, self.members.get_mut(&id))
+            && is_standby_file(zoo_cfg)
+        {
+            follow.unpromoted.push(id);
+            let listed = zoo_cfg.lines().filter(|it| it.starts_with("server."));
+            member.stale_file = wanted.is_none_or(|wanted| !listed.eq(wanted));
+        }
+    }
+
+    /// The servers for the `zoo.cfg` of a standby's member: the source's voters, and itself as an observer.
+    pub fn standby_list(&self, id: ServerId) -> Option<Membership> {
+        let mut list = source(&self.standby()?.record.servers);
+        let (role, address) = (Role::Observer, self.members.get(&id)?.address.clone());
+        list.servers.insert(id, Server { role, address });
+        Some(list)
+    }
+
+    /// Adds the keys of a standby, or of a promoted one. They are no part of a template, so a promotion restarts nobody.
+    pub fn add_standby_keys(&self, keys: &mut BTreeMap<String, String>) {
+        // A recovery may go back to before the promotion.
+        let follow = self
+            .follow
+            .as_ref()
+            .filter(|_| self.recovery.record.is_none());
+        let pair = follow.map(|it| it.promoted_at().map_or(STANDBY, |zxid| (PROMOTE_AT, zxid)));
+        keys.extend(pair.map(|(key, value)| (key.into(), value.into())));
+    }
+
+    /// The last transactions of those future voters that could vote.
+    pub(crate) fn positions(&self) -> impl Iterator<Item = u64> {
+        let voters = self.initial.iter().flat_map(Membership::voters);
+        voters
+            .filter(|id| self.keeps_data(*id))
+            .filter_map(|id| self.position(id))
+    }
+
+    /// The last transaction of a standby's member, if it has a complete history.
+    pub(crate) fn position(&self, id: ServerId) -> Option<u64> {
+        let position = self.members.get(&id)?.answer.as_ref()?.standby?;
+        (position.is_confirmed && position.zxid > 0).then_some(position.zxid)
+    }
+
+    /// True if a standby's member serves, keeps up as far as is known, and could be promoted.
+    pub(super) fn keeps_up(&self, id: ServerId) -> bool {
+        let answer = self.members.get(&id).and_then(|it| it.answer.as_ref());
+        answer.is_some_and(|it| it.state == State::Observer && !it.disk_blocked)
+            && self.position(id).is_some()
+            && self.lag(id).is_none_or(|lag| lag <= LAG_MAX)
+    }
+}
+
+/// The [mark](Follow::mark) that a `zoo.cfg` shows.
+pub fn mark_in(zoo_cfg: &str) -> Option<&str> {
+    zoo_cfg
+        .lines()
+        .find_map(|line| match line.split_once('=')? {
+            STANDBY => Some(FOLLOWING),
+            (PROMOTE_AT, zxid) => Some(zxid),
+            _ => None,
+        })
+}
+
+/// True if a `zoo.cfg` makes its member follow the source.
+pub fn is_standby_file(zoo_cfg: &str) -> bool {
+    mark_in(zoo_cfg) == Some(FOLLOWING)
+}
+
+const FOLLOWING: &str = "following";
+const STANDBY: (&str, &str) = ("standby", "true");
+const PROMOTE_AT: &str = "standby.promoteAt";

@@ -1,0 +1,208 @@
+//! The plan of a standby. Each member observes the source by itself, so there is no leader to ask and no quorum to protect.
+//!
+//! ```text
+//! SourceRuns ⇄ SourceDown ──promoteAt──▶ Promoted: members get their own list, and the usual concerns take over
+//! ```
+//!
+//! The initial membership is the one that a promotion would start. It follows the manifest until then.
+
+use std::cmp::Reverse;
+
+use super::{Reason, Step, Verdict, for_all, repair, rollout, suspension, tls};
+use crate::crd::follow::{FollowState, FollowStatus, LATEST, first_id, source, zxid_in};
+use crate::crd::spec::Retention;
+use crate::membership::{Membership, Role, SERVER_ID_MAX, ServerId};
+use crate::observed::follow::Position;
+use crate::observed::{Answer, Condemned, Instance, Member, Observed, State};
+use crate::wanted::cluster::Cluster;
+use crate::wanted::desired::Desired;
+
+/// The concerns of a standby, by rank.
+pub(super) const CONCERNS: &[fn(&Cluster, &Desired, &Observed) -> Verdict] = &[
+    suspension::concern,
+    know_source,
+    promote,
+    repair::cancel_wrong_volumes,
+    enlist,
+    tls::certify,
+    shift,
+    dismiss,
+    super::start,
+    restart,
+    super::grow,
+    reach_source,
+    super::rest,
+    repair::rest,
+    tls::rest,
+    rollout::update_slot,
+];
+
+/// Why `promoteAt` has no effect, as a reason and in words. `None` if it has one, or is not set.
+pub(crate) fn refusal(cluster: &Cluster, observed: &Observed) -> Option<(&'static str, String)> {
+    let consent = Some(consent(cluster)?.clone());
+    let record = &observed.standby()?.record;
+    if record.state == FollowState::SourceRuns || record.spent_consent == consent {
+        let words = "it was set while the source ran; remove it, stop the source, and set it anew";
+        return Some(("SourceRan", words.into()));
+    }
+    let (heard, quorum) = (
+        observed.positions().count(),
+        observed.initial.as_ref().map_or(1, Membership::quorum),
+    );
+    if heard < quorum {
+        let words = format!(
+            "{quorum} voters must answer with a complete history, and {heard} do; bring the others back, or lower spec.voters.replicas"
+        );
+        return Some(("TooFewCopies", words));
+    }
+    // For `latest`, that is all.
+    let needed = zxid_in(&consent)?.max(zxid_in(&record.source_zxid).unwrap_or_default());
+    let own = observed.positions().max().filter(|own| *own < needed)?;
+    let words = format!(
+        "the standby ends at {own:#x}, and the source at {needed:#x}; start the source and try again, or accept the loss with {LATEST:?}"
+    );
+    Some(("StandbyBehind", words))
+}
+
+/// The value of `promoteAt`.
+pub(crate) fn consent(cluster: &Cluster) -> Option<&String> {
+    cluster.follow.as_ref()?.promote_at.as_ref()
+}
+
+/// After the promotion: gives members their own list. They change over as soon as they find it in their file.
+pub(super) fn convert(_: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
+    let is_due = |id| observed.follow.iter().any(|it| it.unpromoted.contains(id));
+    let due = observed
+        .members
+        .iter()
+        .filter(|(id, it)| is_due(*id) && runs(it) && !it.retired);
+    for_all(due, |ids| Verdict::Do(Step::Render { ids }))
+}
+
+/// For a forecast: lets every member catch up, and the source stop if the manifest expects that.
+pub(super) fn settle(cluster: &Cluster, world: &mut Observed) {
+    let state = consent(cluster).map_or(State::Observer, |_| State::NotServing);
+    let standby = Some(Position {
+        zxid: u64::MAX,
+        is_confirmed: true,
+    });
+    for member in world.members.values_mut() {
+        if member.instance == Instance::Stopping {
+            member.instance = Instance::Stopped;
+        }
+        let answer = Answer {
+            state,
+            standby,
+            ..Answer::default()
+        };
+        member.answer = (member.instance == Instance::Running).then_some(answer);
+        member.pod.ready = None;
+    }
+    world.set_source(&[]);
+}
+
+fn record(observed: &Observed) -> &FollowStatus {
+    &observed
+        .standby()
+        .expect("only a standby has these concerns")
+        .record
+}
+
+fn know_source(_: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
+    match record(observed).servers.is_empty() {
+        true => Verdict::Wait(Reason::SourceUnknown),
+        false => Verdict::Pass,
+    }
+}
+
+fn promote(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
+    match consent(cluster).is_some() && refusal(cluster, observed).is_none() {
+        true => Verdict::Do(Step::PromoteStandby),
+        false => Verdict::Pass,
+    }
+}
+
+/// Records the members that the manifest asks for, and creates their homes. Of too many, those with the most data stay.
+fn enlist(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
+    let listed = observed.initial.clone().unwrap_or_default();
+    let first = first_id(cluster.follow.as_ref(), &source(&record(observed).servers));
+    let has_home = |id: &ServerId| observed.members.contains_key(id);
+    let mut free = (first..=SERVER_ID_MAX)
+        .map(ServerId)
+        .filter(|id| !has_home(id) && !cluster.external.contains(id));
+    let [voters, observers] = [Role::Voter, Role::Observer].map(|role| {
+        let mut ids: Vec<ServerId> = observed.with_role(role).collect();
+        ids.sort_by_key(|id| Reverse((listed.role(*id).is_some(), observed.position(*id))));
+        let all = ids.into_iter().chain(free.by_ref());
+        let mut ids: Vec<ServerId> = all.take(cluster.role(role).replicas).collect();
+        ids.sort();
+        ids
+    });
+    let is_set_up = |ids: &[ServerId], role| {
+        ids.iter().all(has_home) && listed.with_role(role).eq(ids.iter().copied())
+    };
+    if voters.len() < cluster.voters.replicas {
+        Verdict::Wait(Reason::NoFreeId)
+    } else if is_set_up(&voters, Role::Voter) && is_set_up(&observers, Role::Observer) {
+        Verdict::Pass
+    } else {
+        Verdict::Do(Step::Bootstrap { voters, observers })
+    }
+}
+
+/// Members do not talk to each other, so they need no stages in between.
+fn shift(cluster: &Cluster, _: &Desired, _: &Observed) -> Verdict {
+    match cluster.tls.target() {
+        target if target == cluster.tls.stage => Verdict::Pass,
+        target => Verdict::Do(Step::Shift(target)),
+    }
+}
+
+/// Lets surplus and lost members go, but only while a voter follows the source. Otherwise theirs may be the best copy.
+fn dismiss(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
+    let listed = observed.initial.clone().unwrap_or_default();
+    if !listed
+        .voters()
+        .any(|id| observed.healthy(id) && observed.keeps_data(id))
+    {
+        return Verdict::Pass;
+    }
+    let step = observed.members.iter().find_map(|(&id, member)| {
+        let data = cluster.role(member.role).storage.when_scaled_down;
+        if listed.role(id).is_some() {
+            let why = member.condemned.clone()?;
+            let may = cluster.replace_damaged || matches!(why, Condemned::NodeLost(_));
+            return may.then_some(Step::Replace { id, why });
+        }
+        let is_due = !member.retired || member.replaced && data == Retention::Delete;
+        match member.instance {
+            Instance::Stopping => None,
+            _ if suspension::needs_stop(member) => Some(Step::Stop { ids: vec![id] }),
+            _ => is_due.then_some(Step::Retire { id, data }),
+        }
+    });
+    step.map_or(Verdict::Pass, Verdict::Do)
+}
+
+/// Restarts outdated members: one at a time, except for those that serve nobody.
+fn restart(_: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
+    let member = |id: &ServerId| observed.members.get(id);
+    let stale = rollout::running(observed).filter(|id| member(id).is_some_and(|it| it.stale_file));
+    let listed = || observed.initial.iter().flat_map(|it| it.servers.keys());
+    let is_spare = |id: &ServerId| listed().all(|other| other == id || observed.ready(*other));
+    let mut due = rollout::due(desired, observed).chain(stale);
+    let id = due.find(|id| member(id).is_some_and(Member::is_idle) || is_spare(id));
+    id.map_or(Verdict::Pass, |id| Verdict::Do(Step::Restart { id }))
+}
+
+fn reach_source(_: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
+    let members = || observed.members.values();
+    match members().any(|it| it.answer.is_some()) && !members().any(Member::serves) {
+        true => Verdict::Wait(Reason::NotFollowing),
+        false => Verdict::Pass,
+    }
+}
+
+fn runs(member: &Member) -> bool {
+    matches!(member.instance, Instance::Running | Instance::Failed)
+}

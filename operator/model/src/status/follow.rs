@@ -1,0 +1,110 @@
+//! The record and the conditions of a standby.
+
+use super::conditions::Fact;
+use crate::crd::ZooKeeperEnsembleStatus;
+use crate::crd::follow::{FollowState, FollowStatus, LATEST, PROMOTION_REFUSED};
+use crate::observed::{Member, Observed};
+use crate::plan::follow::{consent, refusal};
+use crate::plan::{Plan, Step};
+use crate::wanted::cluster::Cluster;
+
+/// Records the state. One write promotes the standby and gives it a membership.
+pub(super) fn record(
+    cluster: &Cluster,
+    observed: &Observed,
+    plan: &Plan,
+    status: &mut ZooKeeperEnsembleStatus,
+) {
+    status.follow = observed.follow.as_ref().map(|it| it.record.clone());
+    let Some(record) = status.follow.as_mut().filter(|it| it.is_standby()) else {
+        return;
+    };
+    if plan.next == Some(Step::PromoteStandby) {
+        record.state = FollowState::Promoted;
+        status.membership.clone_from(&status.initial);
+    }
+    // A forgotten field must not turn the next break in the network into a second history.
+    let consent = consent(cluster).cloned();
+    let is_spent = record.state != FollowState::SourceDown || record.spent_consent == consent;
+    record.spent_consent = consent.filter(|_| is_spent);
+}
+
+/// Clears the fields that change all the time while the source runs.
+pub(super) fn drop_progress(record: &mut FollowStatus) {
+    if record.state == FollowState::SourceRuns {
+        (record.zxid, record.source_zxid) = (None, None);
+        (record.source_seen_at, record.complete_until) = (None, None);
+    }
+}
+
+/// Adds a standby's conditions, and corrects those that assume a leader.
+pub(super) fn amend(cluster: &Cluster, observed: &Observed, facts: &mut Vec<Fact>) {
+    let mut add =
+        |kind, holds, reason, words: &str| facts.push((kind, holds, reason, words.into()));
+    let Some(follow) = &observed.follow else {
+        if cluster.follow.is_some() {
+            add(
+                IGNORED,
+                true,
+                "HasOwnHistory",
+                "spec.follow has no effect on an ensemble with data of its own; remove it, or create a new ensemble",
+            );
+        }
+        return;
+    };
+    let record = &follow.record;
+    if !record.is_standby() {
+        let mut words = format!("promoted at {}", follow.mark());
+        if record.spent_consent.as_deref() == Some(LATEST) {
+            words = format!("{words}; {}", record.loss());
+        }
+        add("Standby", false, "Promoted", &words);
+        if follow.leader_zxid.is_some() {
+            add(
+                RETURNED,
+                true,
+                RETURNED,
+                "the former source has a leader, and a history of its own; stop it, and move its data aside",
+            );
+        }
+        return;
+    }
+    add(
+        "Standby",
+        true,
+        FOLLOWING,
+        "the members observe the source, and do not vote",
+    );
+    if cluster.follow.is_none() {
+        add(
+            IGNORED,
+            true,
+            "NotPromoted",
+            "removing spec.follow does not end a standby; put it back, and run zke promote",
+        );
+    }
+    if let Some((reason, words)) = refusal(cluster, observed) {
+        add(
+            PROMOTION_REFUSED,
+            true,
+            reason,
+            &format!("spec.follow.promoteAt has no effect: {words}"),
+        );
+    }
+    let serves = observed.members.values().any(Member::serves);
+    for (kind, holds, reason, words) in facts {
+        match *kind {
+            "Ready" if *holds => *reason = FOLLOWING,
+            "Available" if serves => (*holds, *reason) = (true, FOLLOWING),
+            "ScaleAllowed" => {
+                (*holds, *reason, *words) =
+                    (true, FOLLOWING, "no quorum depends on a standby".into())
+            }
+            _ => {}
+        }
+    }
+}
+
+const FOLLOWING: &str = "Following";
+const IGNORED: &str = "FollowIgnored";
+const RETURNED: &str = "SourceReturned";

@@ -1,0 +1,76 @@
+//! Checks `spec.follow`.
+
+use super::Problem;
+use crate::crd::ZooKeeperEnsembleSpec;
+use crate::crd::follow::{LATEST, first_id, source, voter, zxid_in};
+use crate::membership::SERVER_ID_MAX;
+
+pub(super) fn check(spec: &ZooKeeperEnsembleSpec, problems: &mut Vec<Problem>) {
+    let Some(follow) = &spec.follow else { return };
+    let mut refuse = |field: &str, words: &str| {
+        problems.push(Problem::new(&format!("spec.{field}"), words.into()));
+    };
+    if follow.servers.is_empty() {
+        refuse("follow.servers", "is empty; list all voters of the source");
+    }
+    for (id, text) in &follow.servers {
+        if voter(id, text).is_none() {
+            let words = format!(
+                "{text:?} is not a voter that can be called; write its id and address, as in 1: \"zk1.example:2888:3888\""
+            );
+            refuse(&format!("follow.servers.{id}"), &words);
+        }
+    }
+    if let Some(text) = &follow.promote_at {
+        if text != LATEST && zxid_in(&follow.promote_at).is_none() {
+            refuse(
+                "follow.promoteAt",
+                "write a zxid such as \"0x1000000e0\", or \"latest\"",
+            );
+        }
+        return;
+    }
+    let source = source(&follow.servers);
+    let first = first_id(Some(follow), &source);
+    let count = i64::from(spec.voters.replicas) + i64::from(spec.observers.replicas);
+    if source.voters().any(|id| id.0 >= first)
+        || i64::from(first) + count - 1 > SERVER_ID_MAX.into()
+    {
+        let words = format!(
+            "{count} members need ids above the source's and up to {SERVER_ID_MAX}; set another than {first}"
+        );
+        refuse("follow.firstId", &words);
+    }
+    let own = spec.voters.storage.as_ref().and_then(|it| it.ephemeral);
+    for (field, is_set, words) in [
+        (
+            "observers.viaFollowers",
+            spec.observers.via_followers,
+            "a standby has no followers",
+        ),
+        (
+            "backup",
+            spec.backup.is_some(),
+            "back up the source, and add this after the promotion",
+        ),
+        (
+            "restore",
+            spec.restore.is_some(),
+            "a standby gets its data from the source",
+        ),
+        (
+            "takeOver",
+            spec.take_over.is_some(),
+            "choose one way to move in",
+        ),
+        (
+            "storage.ephemeral",
+            own.unwrap_or(spec.storage.ephemeral),
+            "a standby needs volumes",
+        ),
+    ] {
+        if is_set {
+            refuse(field, &format!("does not go with spec.follow; {words}"));
+        }
+    }
+}

@@ -5,6 +5,7 @@ import org.apache.hadoop.hbase.LocalHBaseCluster;
 import org.apache.hadoop.hbase.TableName;
 import org.apache.hadoop.hbase.client.*;
 import org.apache.hadoop.hbase.util.Bytes;
+import org.apache.hadoop.metrics2.lib.DefaultMetricsSystem;
 
 /** A master and two region servers on local files. A round finds them through ZooKeeper, creates a table, and writes a row. */
 class HBase extends Application {
@@ -24,7 +25,10 @@ class HBase extends Application {
             config.set(server + ".port", "0");
             config.set(server + ".info.port", "-1");
         }
-        new LocalHBaseCluster(config, 1, 2).startup();
+        DefaultMetricsSystem.setMiniClusterMode(true);
+        LocalHBaseCluster cluster = new LocalHBaseCluster(config, 1, 2);
+        cluster.startup();
+        await(() -> cluster.getActiveMaster().getServerManager().countOfRegionServers() == 2);
     }
 
     @Override

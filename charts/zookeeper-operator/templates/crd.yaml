@@ -1,10 +1,13 @@
 {{- if .Values.crds.install }}
-{{- $crd := .Files.Get "files/crd.yaml" | fromYaml }}
-{{- $annotations := mergeOverwrite (dict) .Values.commonAnnotations .Values.crds.annotations }}
-{{- if .Values.crds.keep }}
+{{- range $file := list "files/crd.yaml" "files/crd-access.yaml" }}
+{{- $crd := $.Files.Get $file | fromYaml }}
+{{- $annotations := mergeOverwrite (dict) $.Values.commonAnnotations $.Values.crds.annotations }}
+{{- if $.Values.crds.keep }}
 {{- $_ := set $annotations "helm.sh/resource-policy" "keep" }}
 {{- end }}
 {{- $_ := set $crd.metadata "annotations" $annotations }}
-{{- $_ := set $crd.metadata "labels" (include "operator.labels" . | fromYaml) }}
-{{- toYaml $crd }}
+{{- $_ := set $crd.metadata "labels" (include "operator.labels" $ | fromYaml) }}
+---
+{{ toYaml $crd }}
+{{- end }}
 {{- end }}

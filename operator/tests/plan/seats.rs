@@ -78,7 +78,48 @@ fn occupy(world: &mut Observed, id: u32, occupant: Occupant) {
 
 #[test]
 fn seats_move_from_the_top_and_servers_dial_with_tls_only_under_their_own_names() {
-    expect![[""]].assert_eq(&steps(
+    expect![[r#"
+        record that StatefulSet zk has all 3 seats
+        begin to take over StatefulSet zk
+        stop the old server 2
+        hold seat 2 with a placeholder pod
+        create member 2 as a future voter
+        start member 2
+        stop the old server 1
+        hold seat 1 with a placeholder pod
+        create member 1 as a future voter
+        start member 1
+        stop the old server 0
+        hold seat 0 with a placeholder pod
+        create member 0 as a future voter
+        start member 0
+        give up the way back
+        switch to: between servers accept both and dial plain, with clients no TLS
+        restart member 0
+        start member 0
+        restart member 1
+        start member 1
+        restart member 2
+        start member 2
+        give the members their own host names
+        record that the members have their own host names
+        switch to: between servers accept both and dial TLS, with clients no TLS
+        restart member 0
+        start member 0
+        restart member 2
+        start member 2
+        restart member 1
+        start member 1
+        switch to: between servers TLS only, with clients no TLS
+        restart member 0
+        start member 0
+        restart member 1
+        start member 1
+        restart member 2
+        start member 2
+        end the take-over
+    "#]]
+    .assert_eq(&steps(
         &asking("finish: true", Progress::New),
         &mut untouched(),
     ));
@@ -86,7 +127,20 @@ fn seats_move_from_the_top_and_servers_dial_with_tls_only_under_their_own_names(
 
 #[test]
 fn an_old_server_returns_only_without_its_data() {
-    expect![[""]].assert_eq(&steps(&moving(0), &mut with_seats(2)));
+    expect![[r#"
+        set the data of the old server 1 aside
+        stop member 1
+        delete the data of member 1
+        release seat 1
+        scale the StatefulSet to 2
+        set the data of the old server 2 aside
+        stop member 2
+        delete the data of member 2
+        release seat 2
+        scale the StatefulSet to 3
+        record that StatefulSet zk has all 3 seats
+    "#]]
+    .assert_eq(&steps(&moving(0), &mut with_seats(2)));
 }
 
 #[test]
@@ -111,7 +165,14 @@ fn no_server_stops_while_another_is_away_or_cannot_be_found() {
             member(it, 0).answer = None;
         }),
     ];
-    expect![[""]].assert_eq(&plans.join("\n"));
+    expect![[r#"
+        1 of 3 seats taken; raise spec.takeOver.seats to go on, or lower the seats to go back
+        cannot stop the old server 1 yet: member 0 is not serving
+        cannot stop the old server 1 yet: member 2 is not serving
+        waiting for DNS caches to learn of member 2 (spec.takeOver.dnsWait)
+        no seat of the StatefulSet can move: the old host name of server 2 does not lead to it; the cluster's DNS must read EndpointSlices, as CoreDNS does
+        no seat of the StatefulSet can move: server 2 must not return with its old data, but its pod fails
+        cannot stop member 2 yet: member 0 is not serving"#]].assert_eq(&plans.join("\n"));
 }
 
 #[test]
@@ -219,5 +280,11 @@ fn mistakes_in_the_manifest_come_with_their_cures() {
     let text = "{apiVersion: zookeeper.ensemble.dev/v1alpha1, kind: ZooKeeperEnsemble, metadata: {name: zk}, spec: {tls: {}, \
         aliases: [{service: zk-headless}, {service: a.b}, {service: c}, {service: c}], takeOver: {statefulSet: zk}}}";
     let problems = validate_all(text).unwrap_err();
-    expect![[""]].assert_eq(&Vec::from_iter(problems.iter().map(ToString::to_string)).join("\n"));
+    expect![[r#"
+        spec.aliases[0].service: zk-headless is one of the ensemble's own Services; give the ensemble another name
+        spec.aliases[1].service: "a.b" cannot be part of a host name; use lower-case letters, digits and "-", without namespace and domain
+        spec.aliases[3].service: c is listed twice; remove one
+        spec.takeOver.statefulSet: is also the ensemble's name, so their pods would collide; give the ensemble another name
+        spec.aliases: must keep the old host names alive; add {service: SERVICE, hosts: zk} with the StatefulSet's serviceName
+        spec.tls: cannot be used while seats may go back; set it with or after spec.takeOver.finish"#]].assert_eq(&Vec::from_iter(problems.iter().map(ToString::to_string)).join("\n"));
 }

@@ -3,6 +3,7 @@
 use expect_test::expect;
 use operator::crd::take_over::{Phase, Record};
 use operator::kubernetes::objects::alias::hosts;
+use operator::kubernetes::objects::member_config;
 use operator::membership::ServerId;
 use operator::observed::backup::Task;
 use operator::observed::seats::Occupant;
@@ -11,10 +12,11 @@ use operator::plan::{carry_out, next};
 use operator::wanted::cluster::Cluster;
 use operator::wanted::desired::desired;
 use operator::wanted::take_over::Progress;
-use operator::wanted::validate::validate_all;
+use operator::wanted::validate::{parse, validate_all};
 
 use super::member;
 use crate::demo::{at_rest, cluster};
+use crate::seen::scene::settings;
 
 /// Three servers whose ids begin at 0.
 fn record(phase: Phase) -> Record {
@@ -34,6 +36,7 @@ fn asking(fields: &str, progress: Progress) -> Cluster {
         "aliases: [{{service: zk-headless, hosts: zk}}], takeOver: {{statefulSet: zk, {fields}}}"
     ));
     cluster.tls.resume(None, &[]);
+    cluster.resume_take_over(Progress::New);
     cluster.resume_take_over(progress);
     cluster
 }
@@ -248,11 +251,37 @@ fn members_restart_at_finish_even_if_the_old_servers_had_reconfiguration() {
                 }),
             )
         };
-        let (mixed, mut finishing) = (desired(&at(Phase::Moving)).voter, at(Phase::Finishing));
+        let (mixed, finishing) = (desired(&at(Phase::Moving)).voter, at(Phase::Finishing));
         assert_eq!(mixed.keys["reconfigEnabled"], is_dynamic.to_string());
         assert!(!mixed.stage.has_tls());
-        finishing.tls.stage = mixed.stage;
         assert_ne!(desired(&finishing).voter.hash, mixed.hash);
+    }
+}
+
+#[test]
+fn the_session_secret_comes_with_finish_and_the_old_names_go_after_it() {
+    let ensemble = parse("{apiVersion: zookeeper.ensemble.dev/v1alpha1, kind: ZooKeeperEnsemble, metadata: {name: demo}, spec: {}}").unwrap();
+    for (phase, expected) in [
+        (Phase::Moving, [false, true]),
+        (Phase::Finishing, [true, true]),
+        (Phase::Renamed, [true, false]),
+    ] {
+        let cluster = asking("finish: true", Progress::Recorded(record(phase)));
+        let config = member_config(
+            &ensemble,
+            &cluster,
+            &desired(&cluster),
+            &settings(),
+            &with_seats(3),
+            ServerId(2),
+            "super:x",
+        );
+        let file = &config.data.unwrap()["zoo.cfg"];
+        assert_eq!(
+            ["sessionSecret", "server.0:zk-0.zk-headless."].map(|it| file.contains(it)),
+            expected,
+            "{file}"
+        );
     }
 }
 

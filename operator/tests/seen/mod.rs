@@ -5,7 +5,7 @@ mod adoption;
 mod failed_pods;
 mod first_members;
 #[allow(unreachable_pub)]
-mod scene;
+pub(crate) mod scene;
 mod volumes;
 
 use std::sync::Arc;

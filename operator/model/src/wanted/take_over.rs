@@ -43,6 +43,9 @@ impl Cluster {
         let Some(take_over) = &mut self.take_over else {
             return;
         };
+        if progress == Progress::New {
+            self.tls.stage = Stage::default();
+        }
         take_over.progress = progress;
         self.tls.limit = match self.take_over_phase() {
             Some(Phase::Watching | Phase::Moving) => Some(Stage::default()),
@@ -52,7 +55,6 @@ impl Cluster {
             }),
             Some(Phase::Renamed) | None => None,
         };
-        self.tls.stage = self.tls.limited(self.tls.stage);
     }
 
     /// The record of a take-over that is under way.

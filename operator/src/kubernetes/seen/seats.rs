@@ -120,7 +120,8 @@ pub(crate) fn old_server(
     template_hash: &str,
     report: Option<&Report>,
 ) -> Member {
-    let is_ready = condition::of_pod(pod, "Ready").is_some_and(|it| it.status == "True");
+    let is_ready = condition::of_pod(pod, "Ready").is_some_and(|it| it.status == "True")
+        && !condition::is_terminating(pod);
     let containers = pod
         .status
         .iter()

@@ -2,12 +2,16 @@
 
 use std::process::Command;
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
+use node_core::proto::client::Request as CoreRequest;
 use serde_json::{Value, json};
 
+use crate::client::{Client, Request};
 use crate::kube::fault::script;
+use crate::kube::forward::Forward;
 use crate::kube::namespace::Namespace;
 use crate::kube::program::show;
+use crate::servers::MAX_WAIT;
 
 /// The manner of a chart.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -45,18 +49,20 @@ impl Source {
             "--for=jsonpath={.status.readyReplicas}=3",
             "--timeout=180s",
         ])?;
-        namespace
-            .exec(
-                "zk-0",
-                &[
-                    "timeout",
-                    "120",
-                    "sh",
-                    "-c",
-                    "until zkServer.sh status; do sleep 1; done",
-                ],
-            )
-            .map(drop)
+        namespace.exec(
+            "zk-0",
+            &[
+                "timeout",
+                "120",
+                "sh",
+                "-c",
+                "until zkServer.sh status; do sleep 1; done",
+            ],
+        )?;
+        match self {
+            Self::Dynamic => reconfigure(namespace),
+            Self::Official | Self::Bitnami => Ok(()),
+        }
     }
 
     /// The host names of the pods, each with the port for clients.
@@ -98,10 +104,7 @@ impl Source {
                 &["/bitnami/zookeeper"],
             ),
         };
-        let (servers, flags) = (
-            servers.join(" "),
-            "-Dsun.net.inetaddr.ttl=1 -Dsun.net.inetaddr.negative.ttl=0",
-        );
+        let (servers, flags) = (servers.join(" "), "-Djava.security.properties=/conf/dns");
         let mut env = vec![
             ("ZOO_SERVERS", servers.as_str()),
             ("JVMFLAGS", flags),
@@ -118,7 +121,7 @@ impl Source {
         let container = json!({
             "name": "zookeeper",
             "image": format!("localhost/zookeeper-{}:e2e", self.image()),
-            "command": ["bash", "-c", start],
+            "command": ["bash", "-c", format!("printf 'networkaddress.cache.%s=1\\n' ttl negative.ttl > /conf/dns; {start}")],
             "env": Vec::from_iter(env.iter().map(|(name, value)| json!({"name": name, "value": value}))),
             "ports": [{"name": "client", "containerPort": 2181}],
             "readinessProbe": {"exec": {"command": ["sh", "-c", probe]}, "periodSeconds": 3, "timeoutSeconds": 5},
@@ -136,6 +139,20 @@ impl Source {
             "volumeClaimTemplates": Vec::from_iter(volumes().map(|(name, _)| json!({"metadata": {"name": name}, "spec": claim}))),
         }})
     }
+}
+
+/// Gives the membership the version of a transaction, as it has after servers have joined one by one.
+fn reconfigure(namespace: &Namespace<'_>) -> Result<()> {
+    let forward = Forward::start(namespace, "pod/zk-0", 2181)?;
+    let mut client = Client::connect(forward.address, MAX_WAIT)?;
+    let reply = client.call(&Request::of(&CoreRequest::Reconfig {
+        joining: Some(format!("server.2={}:2888:3888;2181", host(namespace, 2))),
+        leaving: None,
+        new_members: None,
+        from_config: -1,
+    }))?;
+    ensure!(reply.err == 0, "the reconfig failed with {}", reply.err);
+    Ok(client.close()?)
 }
 
 fn host(namespace: &Namespace<'_>, ordinal: u32) -> String {

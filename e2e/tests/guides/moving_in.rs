@@ -36,6 +36,12 @@ fn a_stateful_set_is_taken_over_and_its_names_outlive_it() -> Result<()> {
         &terminal.run("seats: 1}")?,
         &["1 of 3 seats taken", "zk-1", "demo-3"],
     )?;
+    terminal
+        .shell("kubectl patch zke demo --type merge -p 'spec: {takeOver: null, aliases: null}'")?;
+    terminal.until("kubectl get zke demo | grep InvalidSpec")?;
+    terminal.shell("kubectl get pod/zk-2 pod/demo-3 endpointslice/demo.alias.zk")?;
+    terminal
+        .shell("sed 's/seats: 0/seats: 1\\n    dnsWait: 3s/' demo.yaml | kubectl apply -f -")?;
     terminal.run("seats: 0}")?;
     ensure!(namespace.list("pods", "app=zk")?.len() == 3);
     terminal.run("finish: true}")?;

@@ -2,9 +2,11 @@
 
 use anyhow::{Result, ensure};
 use e2e::kube::forward::Forward;
+use e2e::kube::pods;
 use e2e::zke::Zke;
+use serde_json::json;
 
-use crate::stage::Stage;
+use crate::stage::{CHANGE, Stage};
 
 #[test]
 fn on_the_cluster_users_come_from_a_secret_and_change_with_a_restart() -> Result<()> {
@@ -22,5 +24,17 @@ fn on_the_cluster_users_come_from_a_secret_and_change_with_a_restart() -> Result
     terminal.run("restartedAt")?;
     stage.at_rest()?;
     ensure!(logs_in("SECOND-PASSWORD")? && !logs_in("FIRST-PASSWORD")?);
+
+    let before = pods::look(&stage.namespace, "demo")?;
+    stage
+        .demo()
+        .patch(&json!({"sasl": {"secretName": "typo"}}))?;
+    stage
+        .demo()
+        .wait("the mistake to be named", CHANGE, |seen| {
+            let error = seen.0["status"]["plan"]["lastError"].as_str()?;
+            error.contains("Secret typo").then_some(())
+        })?;
+    ensure!(pods::reborn(&before, &pods::look(&stage.namespace, "demo")?).is_empty());
     stage.passed(terminal)
 }

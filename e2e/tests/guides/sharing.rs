@@ -76,16 +76,7 @@ fn on_the_cluster_two_applications_share_an_ensemble_and_stay_apart() -> Result<
     terminal.run("otherClients")?;
     stage.at_rest()?;
     ensure!(as_stranger(&stage, &["get", "/common"])?.is_err());
-    let password = stage.namespace.kubectl(&[
-        "get",
-        "secret",
-        "demo-super",
-        "-o=go-template={{.data.password | base64decode}}",
-    ])?;
-    let forward = Forward::start(&stage.namespace, "service/demo-client", 2181)?;
-    let all = Zke::on(&forward.address.to_string())
-        .password(&password)
-        .run(&["--super", "find", "/"])?;
+    let all = all_paths(&stage)?;
     ensure!(
         all.contains(&format!("{solr}/hello")) && !all.contains(&cart),
         "{all}"
@@ -156,6 +147,19 @@ fn python(namespace: &Namespace<'_>, arguments: &[&str]) -> Result<String> {
     let output = namespace.exec("app", &[&["/usr/bin/python3", "-c"], arguments].concat())?;
     say(format!("{}: {output}", namespace.name));
     Ok(output)
+}
+
+fn all_paths(stage: &Stage) -> Result<String> {
+    let password = stage.namespace.kubectl(&[
+        "get",
+        "secret",
+        "demo-super",
+        "-o=go-template={{.data.password | base64decode}}",
+    ])?;
+    let forward = Forward::start(&stage.namespace, "service/demo-client", 2181)?;
+    Zke::on(&forward.address.to_string())
+        .password(&password)
+        .run(&["--super", "find", "/"])
 }
 
 /// Runs `zke` without an identity.

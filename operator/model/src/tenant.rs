@@ -228,4 +228,5 @@ pub fn quota(cluster: &Cluster, asked: &QuotaSpec) -> Quota {
 
 /// The reason of an access that the ensemble refuses.
 pub const NOT_ALLOWED: &str = "NotAllowed";
-const NOT_ENFORCED: &str = "NotEnforced";
+/// The reason of one that waits for the members.
+pub const NOT_ENFORCED: &str = "NotEnforced";

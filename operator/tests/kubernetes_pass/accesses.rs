@@ -200,6 +200,18 @@ async fn with_an_issuer_the_certificate_is_requested_beside_the_ensemble_and_cop
     );
 }
 
+#[tokio::test]
+async fn a_standby_leaves_the_grants_of_its_source_alone() {
+    let scene = Scene::new(plain()).await;
+    scene.pass().await;
+    scene.api.lose(ACCESS);
+    scene
+        .api
+        .edit(ENSEMBLE, |it| it["status"]["follow"] = json!({}));
+    scene.pass_with(json!([])).await;
+    assert!(scene.node(GRANT).await.unwrap().contains("digest:"));
+}
+
 /// A shared ensemble of one member, and the access `shop/cart`.
 struct Scene {
     api: Api,

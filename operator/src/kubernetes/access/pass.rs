@@ -22,7 +22,7 @@ use crate::kubernetes::queue::Key;
 use crate::kubernetes::seen::Seen;
 use crate::kubernetes::status::accepted;
 use crate::status::Now;
-use crate::tenant::{NOT_ALLOWED, NotReady, Tenant, identity_kind, quota};
+use crate::tenant::{NOT_ALLOWED, NOT_ENFORCED, NotReady, Tenant, identity_kind, quota};
 use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::desired;
 
@@ -56,7 +56,9 @@ pub async fn pass<M: Members>(
         Err(why) => Err(why.clone()),
     };
     if let Err(why) = locked_out {
-        tracing::debug!(ensemble = %key, "cannot look for grants to withdraw: {}", why.message);
+        if why.reason != NOT_ENFORCED {
+            tracing::warn!(ensemble = %key, "a deleted access may still be admitted: {}", why.message);
+        }
         pause = pause.min(PAUSE_WAITING);
     }
     let host_for = |tenant: &Tenant| {
@@ -101,6 +103,13 @@ async fn read_ensemble<M>(
         return Err(NotReady::new(
             NOT_ALLOWED,
             format!("ensemble {key} is not shared; its owner must set spec.access"),
+        ));
+    }
+    // Its writes would go to the source, and withdraw the grants of all accesses that only the source's cluster has.
+    if ensemble.status.iter().any(|it| it.is_standby()) {
+        return Err(NotReady::new(
+            NOT_ALLOWED,
+            format!("ensemble {key} is a standby; ask its source, or promote it"),
         ));
     }
     cluster.tls.resume(ensemble.status.as_ref(), &[]);

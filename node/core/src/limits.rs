@@ -40,11 +40,17 @@ pub enum Limit {
     Tls,
     /// The JAAS file, `enforce.auth.…`, or [`SASL_TOKEN_BYTES`]: the connection closes.
     Authentication,
+    /// A hard quota: the request fails.
+    Quota,
+    /// A soft quota: the request succeeds.
+    SoftQuota,
+    /// The leader lacks one of ClickHouse's operations: the request fails.
+    OldLeader,
 }
 
 impl Limit {
     /// All limits.
-    pub const ALL: [Self; 15] = [
+    pub const ALL: [Self; 18] = [
         Self::Connections,
         Self::Acl,
         Self::Identities,
@@ -60,6 +66,9 @@ impl Limit {
         Self::Writes,
         Self::Tls,
         Self::Authentication,
+        Self::Quota,
+        Self::SoftQuota,
+        Self::OldLeader,
     ];
 
     /// The name in the metrics.
@@ -81,6 +90,9 @@ impl Limit {
             Self::Writes => "writes",
             Self::Tls => "tls",
             Self::Authentication => "authentication",
+            Self::Quota => "quota",
+            Self::SoftQuota => "soft_quota",
+            Self::OldLeader => "old_leader",
         }
     }
 
@@ -110,6 +122,13 @@ impl Limit {
                 "connection closed: TLS has failed. If the other side is one of yours, compare its certificate and trust store with this server's"
             }
             Self::Authentication => "authentication has failed or is missing",
+            Self::Quota => {
+                "write refused: it exceeds a hard quota. Delete nodes, or raise the limit below /zookeeper/quota"
+            }
+            Self::SoftQuota => "a write exceeds a soft quota. /zookeeper/quota shows the usage",
+            Self::OldLeader => {
+                "write refused: the leader lacks ClickHouse's operations. Upgrade all voters, or turn clickHouseExtensions off"
+            }
             Self::Unread => {
                 "connection closed: the client does not read its watch events. Raise jute.maxbuffer to let more of them wait"
             }
@@ -279,6 +298,9 @@ pub const ANSWER_FRAMES: usize = 4;
 
 /// Up to this size, such a reply is made in one step.
 pub const LIST_BYTES: usize = ANSWER_FRAMES * 1024 * 1024;
+
+/// The most bytes of ClickHouse's lists in one reply, if they look at each child. Those cannot be made in pieces.
+pub const DETAILED_LIST_BYTES: usize = 8 * LIST_BYTES;
 
 /// A child counts for at least this many of those bytes. So one step lists about 200,000.
 pub const CHILD_BYTES: usize = 20;

@@ -388,7 +388,9 @@ keys! {
     "globalOutstandingLimit", "1000", "requests", Number(1, INT), NotYet, "The most requests that may wait in the server.";
     "jute.maxbuffer", "1048575", "bytes", Number(1024, INT), Used, "The size of the largest request and the largest znode. Raising it also allows more operations in a `multi`, longer lists of children and of watches, longer ACLs, more identities, and more unread events.";
     "jute.maxbuffer.extrasize", "", "bytes", Number(0, INT), NotYet, "How much larger than jute.maxbuffer a stored record may be; the same again if absent.";
-    "enforceQuota", "false", "", TrueFalse, NotYet, "If true, writes that exceed a hard quota are refused.";
+    "enforceQuota", "false", "", TrueFalse, Used, "If true, writes that exceed a hard quota are refused, and those that exceed a soft one are logged. The leader decides, so set it on all servers.";
+    "confinement", "off", "", OneOf(&["off", "granted", "all"]), Used, "Unless it is `off`, each child of `/zookeeper/grants` reserves a subtree for some identities, and keeps them inside it. Other clients keep the rest of the tree with `granted`, and reach nothing with `all`. Set it on all servers. Apache's server does not know this key.";
+    "clickHouseExtensions", "false", "", TrueFalse, Used, "If true, the server has the operations of ClickHouse Keeper, and announces them to ClickHouse. Apache's server does not know this key.";
     "skipACL", "no", "", YesNo, Used, "If yes, ACLs are not checked.";
     "enableEagerACLCheck", "false", "", TrueFalse, NotYet, "If true, a follower checks ACLs before it forwards a write.";
     "extendedTypesEnabled", "false", "", TrueFalse, Used, "If true, clients can create TTL nodes.";

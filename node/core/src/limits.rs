@@ -541,6 +541,9 @@ pub const EXPIRED_BYTES: usize = 128 * 1024;
 /// The most containers and TTL nodes examined at once.
 pub const EXAMINED_AT_ONCE: usize = 20_000;
 
+/// The most bytes of proposals in flight for which a leader works out the tree's digest. It does so in one step.
+pub const FORECAST_BYTES: usize = 512 * 1024;
+
 /// Maximum number of messages in a batch of the driver.
 pub const BATCH_MESSAGES: usize = 512;
 

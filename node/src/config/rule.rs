@@ -87,10 +87,10 @@ pub(super) fn unknown(name: &str, value: &str, is_set: impl Fn(&str) -> bool) ->
             Feature::of(near.name),
             format!("{name} is unknown, and a key for protection is never ignored{hint}"),
         ),
-        (Some(Support::NotYet | Support::Never(_)), _) => Verdict::Doubt(format!(
-            "{name} is not supported yet and has no effect{hint}"
-        )),
-        (Some(Support::Refused) | None, _) => {
+        (Some(Support::Never(why)), _) if near.is_none() => {
+            Verdict::Doubt(format!("{name} has no effect: {why}{hint}"))
+        }
+        (Some(Support::NotYet | Support::Never(_) | Support::Refused) | None, _) => {
             let name = as_typed(name);
             Verdict::Doubt(format!("the key {name} is unknown and has no effect{hint}"))
         }
@@ -246,7 +246,7 @@ const PROTECTING: &[&str] = &[
     "admin.needClientAuth",
     "sessionRequireClientSASLAuth",
     "enforce.auth.enabled",
-    "security.auth_to_local",
+    "sasl.bindSessions",
     "DigestAuthenticationProvider.digestAlg",
 ];
 

@@ -56,7 +56,7 @@ pub enum Support {
     NotYet,
     /// Not supported yet, and ignoring it would be unsafe or surprising: an error if it is turned on.
     Refused,
-    /// Only the default is supported, for this reason.
+    /// Only the default is supported, for this reason. In a family, each key that is not listed causes a warning.
     Never(&'static str),
     /// Will never be supported, for this reason: it belongs to a part of Apache's server that this one does not have.
     Meaningless(&'static str),
@@ -206,6 +206,13 @@ pub fn interval(text: &str) -> Option<Duration> {
 
 const JVM: Support = Meaningless("there is no JVM");
 const THREADS: Support = Meaningless("threads and buffers are not configured here");
+const BUDGETS: Support = Meaningless(
+    "clients always wait when the writes in flight take 40 MiB (5 MiB on a learner), or one connection has 1,000 unanswered requests; clientMemoryLimitInMb limits the rest",
+);
+const DIALS: Support = Meaningless(
+    "a learner calls its leader every 100 ms for a second, and for twice as long after each failure, up to initLimit",
+);
+const PROBES: Support = Meaningless("connections between servers are always probed, once a second");
 const BY_FILES: Support = Meaningless("changed certificates are always taken up");
 const BY_FIRST_BYTE: Support =
     Meaningless("the first byte tells TLS from plain, whenever it comes");
@@ -228,19 +235,41 @@ pub const FAMILIES: &[(&str, Support)] = &[
     ("metricsProvider.ssl.", Refused),
     ("quorum.auth.", Refused),
     ("authProvider.", Used),
-    ("X509AuthenticationProvider.", NotYet),
+    (
+        "X509AuthenticationProvider.",
+        Never("an identity is always the whole subject of a certificate"),
+    ),
     ("superUser.", Used),
-    ("kerberos.", NotYet),
-    ("sasl.", NotYet),
-    ("audit.", NotYet),
+    (
+        "kerberos.",
+        Never("the system's Kerberos library finds hosts and renews tickets, as krb5.conf says"),
+    ),
+    ("sasl.", Never("the other keys of SASL are for clients")),
+    (
+        "audit.",
+        Never("the audit log needs no Java class; see audit.file and audit.format"),
+    ),
     (
         "metricsProvider.",
         Meaningless("the metrics have no threads and no queue to tune"),
     ),
-    ("admin.", NotYet),
-    ("connection_throttle_", NotYet),
-    ("request_", NotYet),
-    ("multiAddress.", NotYet),
+    (
+        "admin.",
+        Never("the AdminServer's timeouts and its version of HTTP are fixed"),
+    ),
+    (
+        "connection_throttle_",
+        Meaningless(
+            "new sessions wait in a fair queue with the writes, and maxClientCnxns and maxCnxns limit their number",
+        ),
+    ),
+    ("request_", BUDGETS),
+    (
+        "multiAddress.",
+        Meaningless(
+            "a server may always have several addresses, and they are called instead of pinged",
+        ),
+    ),
     ("jvm.", JVM),
     ("java.", JVM),
     ("sun.", JVM),
@@ -271,11 +300,11 @@ keys! {
     "clientPortAddress", "", "", Text, Used, "The address that the client port binds to; all addresses if absent.";
     "secureClientPort", "", "", Number(0, 65535), Used, "The port for clients with TLS.";
     "secureClientPortAddress", "", "", Text, Used, "The address that the TLS client port binds to.";
-    "clientPortListenBacklog", "-1", "connections", Number(-1, INT), NotYet, "The most connections that may wait to be accepted.";
+    "clientPortListenBacklog", "-1", "connections", Number(-1, INT), Used, "The most connections that may wait to be accepted; 0 or less leaves that to the server. `net.core.somaxconn` caps it.";
     "tickTime", "3000", "milliseconds", Number(1, INT), Used, "The length of a tick, the unit of other settings.";
     "initLimit", "", "ticks", Number(1, INT), Used, "How long a learner may take to connect and synchronise. Required in an ensemble.";
     "syncLimit", "", "ticks", Number(1, INT), Used, "How long a leader and a learner may hear nothing from each other. Required in an ensemble.";
-    "connectToLearnerMasterLimit", "0", "ticks", Number(0, INT), NotYet, "How long a learner tries to connect; 0 means initLimit.";
+    "connectToLearnerMasterLimit", "0", "ticks", Number(0, INT), DIALS, "How long a learner tries to connect; 0 means initLimit.";
     "minSessionTimeout", "-1", "milliseconds", Number(-1, INT), Used, "The shortest session timeout that a client can get; -1 means two ticks.";
     "maxSessionTimeout", "-1", "milliseconds", Number(-1, INT), Used, "The longest session timeout that a client can get; -1 means twenty ticks.";
     "maxClientCnxns", "60", "connections", Number(0, INT), Used, "The most connections from one address; 0 means no limit.";
@@ -377,24 +406,24 @@ keys! {
     "flushDelay", "0", "milliseconds", Number(0, INT), Meaningless("waiting transactions are flushed together, without a delay"), "How long a flush waits for more transactions.";
     "maxWriteQueuePollTime", "", "milliseconds", Number(0, INT), Meaningless("waiting transactions are flushed together, without a delay"), "How long the log's queue is polled.";
     "maxBatchSize", "1000", "transactions", Number(0, INT), Meaningless("batches are limited by their size in bytes"), "The most transactions per flush.";
-    "snapshot.compression.method", "", "", OneOf(&["", "gz", "snappy"]), NotYet, "How snapshots are compressed. Compressed snapshots can be read in any case.";
+    "snapshot.compression.method", "", "", OneOf(&["", "gz", "snappy"]), Used, "How periodic snapshots are compressed. A server's first snapshot, and one that a leader has sent, are not. All kinds are read in any case.";
     "snapshot.trust.empty", "false", "", TrueFalse, Used, "If true, a log without a snapshot is trusted to be complete.";
     "datadir.autocreate", "true", "", TrueFalse, Used, "If true, missing data directories are created.";
     "db.autocreate", "", "", TrueFalse, Used, "If true, a server without data takes part in elections at once. If false, a leader must first give it everything. If absent, it takes part at once only if no voter has any data.";
     "serializeLastProcessedZxid.enabled", "true", "", TrueFalse, Used, "If true, a snapshot ends with its last zxid.";
-    "digest.enabled", "true", "", TrueFalse, Used, "If true, the tree's digest is kept up to date and written into snapshots. It is not yet compared with other servers' digests, and not yet part of proposals.";
-    "closeSessionTxn.enabled", "true", "", TrueFalse, NotYet, "If true, the transaction that closes a session lists the nodes that it deletes.";
-    "forceSnapshotSync", "false", "", TrueFalse, NotYet, "If true, learners always get a snapshot. For tests.";
-    "globalOutstandingLimit", "1000", "requests", Number(1, INT), NotYet, "The most requests that may wait in the server.";
+    "digest.enabled", "true", "", TrueFalse, Used, "If true, the tree's digest is written into snapshots and into some proposals, and [compared](server.md#digests) with the leader's.";
+    "closeSessionTxn.enabled", "true", "", TrueFalse, Used, "If true, the transaction that closes a session lists the nodes that it deletes. The leader's value counts.";
+    "forceSnapshotSync", "false", "", TrueFalse, Meaningless("it is a switch for Apache's tests; empty a learner's data to give it a snapshot"), "If true, learners always get a snapshot. For tests.";
+    "globalOutstandingLimit", "1000", "requests", Number(1, INT), BUDGETS, "The most requests that may wait in the server.";
     "jute.maxbuffer", "1048575", "bytes", Number(1024, INT), Used, "The size of the largest request and the largest znode. Raising it also allows more operations in a `multi`, longer lists of children and of watches, longer ACLs, more identities, and more unread events.";
-    "jute.maxbuffer.extrasize", "", "bytes", Number(0, INT), NotYet, "How much larger than jute.maxbuffer a stored record may be; the same again if absent.";
+    "jute.maxbuffer.extrasize", "", "bytes", Number(0, INT), Meaningless("servers always take transactions that are up to 64 MiB larger than jute.maxbuffer"), "How much larger than jute.maxbuffer a stored record may be; the same again if absent.";
     "enforceQuota", "false", "", TrueFalse, Used, "If true, writes that exceed a hard quota are refused, and those that exceed a soft one are logged. The leader decides, so set it on all servers.";
     "confinement", "off", "", OneOf(&["off", "granted", "all"]), Used, "Unless it is `off`, each child of `/zookeeper/grants` reserves a subtree for some identities, and keeps them inside it. Other clients keep the rest of the tree with `granted`, and reach nothing with `all`. Set it on all servers. Apache's server does not know this key.";
     "clickHouseExtensions", "false", "", TrueFalse, Used, "If true, the server has the operations of ClickHouse Keeper, and announces them to ClickHouse. Apache's server does not know this key.";
     "skipACL", "no", "", YesNo, Used, "If yes, ACLs are not checked.";
-    "enableEagerACLCheck", "false", "", TrueFalse, NotYet, "If true, a follower checks ACLs before it forwards a write.";
+    "enableEagerACLCheck", "false", "", TrueFalse, Meaningless("only the leader checks a write, because only it knows the ACLs that are about to change"), "If true, a follower checks ACLs before it forwards a write.";
     "extendedTypesEnabled", "false", "", TrueFalse, Used, "If true, clients can create TTL nodes.";
-    "emulate353TTLNodes", "false", "", TrueFalse, NotYet, "If true, TTL nodes from version 3.5.3 can be read.";
+    "emulate353TTLNodes", "false", "", TrueFalse, Never("TTL nodes in a snapshot of the beta 3.5.3 look like nodes of ended sessions, and are deleted; create them again"), "If true, TTL nodes from version 3.5.3 can be read.";
     "localSessionsEnabled", "false", "", TrueFalse, NotYet, "If true, a session may be known to one server only.";
     "localSessionsUpgradingEnabled", "false", "", TrueFalse, NotYet, "If true, a local session becomes a global one when it needs to.";
     "readonlymode.enabled", "false", "", TrueFalse, NotYet, "If true, reads are served without a quorum.";
@@ -413,10 +442,11 @@ keys! {
     "java.security.auth.login.config", "", "", Text, Used, "The JAAS file with the users or keytabs for SASL. Apache's server takes it as an option of Java.";
     "sasl.serverconfig", "Server", "", Text, Used, "The section of the JAAS file for clients.";
     "SASLAuthenticationProvider.superPassword", "", "", Text, Used, "The password of the user `super` for DIGEST-MD5, who matches every `sasl` entry of an ACL.";
-    "letAnySaslUserDoX", "", "", Text, NotYet, "An id in ACLs that every SASL identity matches.";
+    "sasl.bindSessions", "false", "", TrueFalse, Used, "If true, a session [belongs to the SASL user](security.md#sessions) who first writes with it. The leader's value counts. Apache's server does not know this key.";
+    "letAnySaslUserDoX", "", "", Text, Used, "An id for `sasl` entries of ACLs that every client with a SASL identity matches.";
     "kerberos.removeHostFromPrincipal", "false", "", TrueFalse, Used, "If true, a client's identity lacks the host of its principal.";
     "kerberos.removeRealmFromPrincipal", "false", "", TrueFalse, Used, "If true, it lacks the realm, provided that this is the server's own.";
-    "security.auth_to_local", "DEFAULT", "", Text, Refused, "Rules that turn principals into identities.";
+    "security.auth_to_local", "DEFAULT", "", Text, Used, "[Rules](security.md#kerberos-names) that turn Kerberos principals into users.";
     "quorum.auth.enableSasl", "false", "", TrueFalse, Used, "If true, other servers may authenticate with SASL.";
     "quorum.auth.learnerRequireSasl", "false", "", TrueFalse, Used, "If true, this server authenticates when it calls others.";
     "quorum.auth.serverRequireSasl", "false", "", TrueFalse, Used, "If true, other servers must authenticate.";
@@ -427,7 +457,7 @@ keys! {
     "enforce.auth.enabled", "false", "", TrueFalse, Used, "If true, clients must authenticate.";
     "enforce.auth.schemes", "", "", Text, Used, "The schemes that count as authenticated, separated by commas. Anybody can get an identity of `digest` or `ip`.";
     "allowSaslFailedClients", "false", "", TrueFalse, Used, "If true, clients that fail to authenticate with SASL may stay connected.";
-    "ensembleAuthName", "", "", Text, NotYet, "The names by which clients may refer to this ensemble.";
+    "ensembleAuthName", "", "", Text, Used, "The names of this ensemble, separated by commas. A client that asks for another with the scheme `ensemble` loses its connection.";
     "metricsProvider.className", "", "", Text, Used, "A class name that ends with PrometheusMetricsProvider turns on the metrics, which are served over HTTP.";
     "metricsProvider.httpHost", "0.0.0.0", "", Text, Used, "The address that the metrics port binds to.";
     "metricsProvider.httpPort", "7000", "", Number(0, 65535), Used, "The port of the metrics.";
@@ -447,22 +477,22 @@ keys! {
     "audit.enable", "false", "", TrueFalse, Used, "If true, each write of this server's clients gets a line in the audit log.";
     "audit.file", "", "", Text, Used, "The file to which the audit log is appended; standard output if absent.";
     "audit.format", "text", "", OneOf(&["text", "json"]), Used, "The form of the audit log: Apache's, or one JSON object for each line.";
-    "tcpKeepAlive", "false", "", TrueFalse, NotYet, "If true, election connections use TCP keepalive.";
-    "clientTcpKeepAlive", "false", "", TrueFalse, NotYet, "If true, client connections use TCP keepalive.";
+    "tcpKeepAlive", "false", "", TrueFalse, PROBES, "If true, election connections use TCP keepalive.";
+    "clientTcpKeepAlive", "false", "", TrueFalse, Used, "If true, client connections use TCP keepalive.";
     "leader.nodelay", "true", "", TrueFalse, Meaningless("small packets are never held back"), "If true, the leader sends small packets at once.";
     "follower.nodelay", "true", "", TrueFalse, Meaningless("small packets are never held back"), "If true, a learner sends small packets at once.";
     "leader.ackLoggingFrequency", "1000", "transactions", Number(1, INT), Meaningless("acknowledgements are measured, not logged"), "How often the leader logs how long acknowledgements took.";
-    "leader.maxConcurrentSnapSyncs", "10", "learners", Number(1, INT), NotYet, "How many learners can get a snapshot at the same time.";
-    "leader.maxConcurrentDiffSyncs", "100", "learners", Number(1, INT), NotYet, "How many learners can get a difference at the same time.";
-    "leaderConnectDelayDuringRetryMs", "100", "milliseconds", Number(0, INT), NotYet, "The pause between two attempts to connect to the leader.";
-    "leader.maxTimeToWaitForEpoch", "-1", "milliseconds", Number(-1, INT), NotYet, "How long a new leader waits for a quorum.";
-    "quorumCnxnTimeoutMs", "-1", "milliseconds", Number(-1, INT), NotYet, "How long an election connection may be silent.";
+    "leader.maxConcurrentSnapSyncs", "10", "learners", Number(1, INT), Meaningless("a snapshot is sent in small pieces straight from the tree, so no learner is turned away"), "How many learners can get a snapshot at the same time.";
+    "leader.maxConcurrentDiffSyncs", "100", "learners", Number(1, INT), Meaningless("each difference is limited to 64 MiB instead, and no learner is turned away"), "How many learners can get a difference at the same time.";
+    "leaderConnectDelayDuringRetryMs", "100", "milliseconds", Number(0, INT), DIALS, "The pause between two attempts to connect to the leader.";
+    "leader.maxTimeToWaitForEpoch", "-1", "milliseconds", Number(-1, INT), Meaningless("a new leader waits 1.5 s for a quorum, and twice as long after each failure, up to initLimit"), "How long a new leader waits for a quorum.";
+    "quorumCnxnTimeoutMs", "-1", "milliseconds", Number(-1, INT), PROBES, "How long an election connection may be silent.";
     "serverCnxnFactory", "", "", Text, Meaningless("there is one implementation of connections"), "The class that serves connections.";
     "watchManagerName", "", "", Text, Meaningless("there is one implementation of watches"), "The class that keeps watches.";
     "quorum.cnxn.threads.size", "20", "threads", Number(1, INT), THREADS, "Threads for authenticating election connections.";
     "intBufferStartingSizeBytes", "1024", "bytes", Number(1, INT), THREADS, "The initial size of a buffer.";
-    "largeRequestMaxBytes", "104857600", "bytes", Number(-1, INT), NotYet, "The most bytes of large requests that may wait.";
-    "largeRequestThreshold", "-1", "bytes", Number(-1, INT), NotYet, "The size from which a request counts as large.";
+    "largeRequestMaxBytes", "104857600", "bytes", Number(-1, INT), BUDGETS, "The most bytes of large requests that may wait.";
+    "largeRequestThreshold", "-1", "bytes", Number(-1, INT), BUDGETS, "The size from which a request counts as large.";
     "maxResponseCacheSize", "400", "replies", Number(-1, INT), Meaningless("building a reply is faster than looking it up"), "How many replies are cached.";
     "maxGetChildrenResponseCacheSize", "400", "replies", Number(-1, INT), Meaningless("building a reply is faster than looking it up"), "How many lists of children are cached.";
     "skipLearnerRequestToNextProcessor", "false", "", TrueFalse, THREADS, "A shortcut between two threads.";

@@ -11,23 +11,24 @@ mod leading;
 mod pipeline;
 pub mod prep;
 mod question;
+mod requests;
 pub mod session;
 pub mod session_moves;
+mod settings;
 mod touches;
 pub mod work;
 
 use std::collections::{BTreeMap, VecDeque};
 
 use crate::jute::DecodeError;
-use crate::member::prep::{PrepSettings, WriteRequest};
+use crate::member::prep::WriteRequest;
 use crate::member::session::{Owner, SessionIds};
 use crate::peer::Peer;
-use crate::peer::effect::{self, Effect, Effects, Forward, Input, LogCommand, Notice};
-use crate::proto::client::{ConnectRequest, OpCode, Request, Response};
-use crate::proto::code::ErrorCode;
+use crate::peer::effect::{self, Effect, Effects, Input, LogCommand, Notice};
+use crate::proto::client::{ConnectRequest, OpCode};
 use crate::proto::data::SessionTimeout;
 use crate::proto::election::PeerState;
-use crate::proto::quorum::{ForwardedRequest, Packet, Proposal};
+use crate::proto::quorum::{Packet, Proposal};
 use crate::proto::txn::{TxnEntry, TxnHeader};
 use crate::quorum::config::QuorumConfig;
 use crate::replica::Replica;
@@ -39,8 +40,10 @@ use connections::Connections;
 pub use leaderless::HOLD_MS;
 use leaderless::Leaderless;
 use leading::Leading;
-use pipeline::{Pending, Pipeline, Place};
+use pipeline::{Pipeline, Place};
 use question::Question;
+use requests::answer_sync;
+pub use settings::MemberSettings;
 use work::Work;
 
 /// The ensemble's configuration in a tree. The peer must be given it with any history that it did not build up itself:
@@ -66,36 +69,6 @@ pub fn restored(
         replica.apply(&entry.header, &entry.txn);
     }
     Ok(replica)
-}
-
-/// The settings of a member.
-#[derive(Clone, Debug)]
-pub struct MemberSettings {
-    /// The leader's checks.
-    pub prep: PrepSettings,
-    /// `tickTime`.
-    pub tick_ms: u64,
-    /// `minSessionTimeout`, ms.
-    pub min_session_timeout_ms: i32,
-    /// `maxSessionTimeout`, ms.
-    pub max_session_timeout_ms: i32,
-    /// `znode.container.checkIntervalMs`.
-    pub container_interval_ms: u64,
-    /// `znode.container.maxPerMinute`, at least 1.
-    pub containers_per_minute: u64,
-    /// `znode.container.maxNeverUsedIntervalMs`; 0 means never.
-    pub container_never_used_ms: i64,
-    /// `reconfigEnabled`.
-    pub reconfig_enabled: bool,
-    /// The fewest voters that a reconfiguration may leave: 1 if `standaloneEnabled` is false, otherwise 2.
-    pub min_voters: usize,
-}
-
-impl MemberSettings {
-    /// The session timeout for a client that asks for `asked_ms`, in ms.
-    fn granted_ms(&self, asked_ms: i32) -> i32 {
-        asked_ms.clamp(self.min_session_timeout_ms, self.max_session_timeout_ms)
-    }
 }
 
 /// Everything that can happen to a member.
@@ -490,75 +463,6 @@ impl Member {
         self.touch_connected(cx.clock.now);
     }
 
-    fn write(&mut self, cx: &mut Context<'_>, connection: ConnectionId, request: WriteRequest) {
-        let known = self
-            .connections
-            .client(connection)
-            .is_some_and(|client| client.session == request.session);
-        if known && (self.is_serving() || self.leaderless.is_some()) {
-            self.submit(cx, connection, request, 0);
-        } else {
-            cx.work(Work::Close(connection));
-        }
-    }
-
-    /// Passes a client's request to the leader, if there is one. `leaders` is the number of leaders that have had it
-    /// before.
-    fn submit(
-        &mut self,
-        cx: &mut Context<'_>,
-        connection: ConnectionId,
-        request: WriteRequest,
-        leaders: u8,
-    ) {
-        let leaders = leaders + u8::from(self.is_serving());
-        let pending = Pending::new(connection, request.clone(), leaders);
-        let place = self.pipeline.push(pending);
-        let (session, xid, is_sync) = (request.session, request.xid, request.op == OpCode::Sync);
-        match &mut self.service {
-            Service::Leader(_) if is_sync => {
-                self.answer_later(cx, Question::SyncHere(session, place));
-                self.run(cx);
-            }
-            Service::Leader(_) => {
-                self.propose(cx, &request, Some(Owner::Local));
-                self.run(cx);
-            }
-            Service::Learner { syncs } => {
-                if is_sync {
-                    syncs.push_back((session, place));
-                }
-                let request = ForwardedRequest {
-                    session,
-                    xid,
-                    op: request.op as i32,
-                    body: request.body,
-                    auth: Some(request.ids),
-                };
-                self.input(cx, Input::Forward(Forward::Request(request)));
-            }
-            // The next leader will get it.
-            Service::Stopped | Service::Settling { .. } => {}
-        }
-    }
-
-    fn sync_reply(&mut self, cx: &mut Context<'_>) {
-        let Service::Learner { syncs, .. } = &mut self.service else {
-            return;
-        };
-        if let Some((session, place)) = syncs.pop_front() {
-            self.pipeline.answer(session, place);
-            self.release_syncs(cx, session);
-        }
-    }
-
-    /// Answers the completed syncs that are now first in their session's queue.
-    fn release_syncs(&mut self, cx: &mut Context<'_>, session: SessionId) {
-        while let Some(pending) = self.pipeline.take_answered(session) {
-            answer_sync(cx, pending);
-        }
-    }
-
     fn closed(&mut self, connection: ConnectionId) {
         if let Some(leaderless) = &mut self.leaderless {
             leaderless.closed(connection);
@@ -572,20 +476,4 @@ impl Member {
         self.closed(connection);
         cx.work(Work::Close(connection));
     }
-}
-
-/// Answers a sync, if its client is still there.
-fn answer_sync(cx: &mut Context<'_>, pending: Pending) {
-    let Some(connection) = pending.connection else {
-        return;
-    };
-    let result = match Request::decode(pending.request.op, pending.request.body) {
-        Ok(Request::Sync { path }) => Ok(Response::Path(path)),
-        _ => Err(ErrorCode::MARSHALLING_ERROR),
-    };
-    cx.work(Work::Reply {
-        connection,
-        xid: pending.request.xid,
-        result: Box::new(result),
-    });
 }

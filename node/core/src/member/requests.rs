@@ -1,0 +1,106 @@
+//! The way of a client's write or sync to the leader, and the answer to a sync.
+
+use super::pipeline::Pending;
+use super::prep::WriteRequest;
+use super::question::Question;
+use super::session::Owner;
+use super::work::Work;
+use super::{Context, Member, Service};
+use crate::peer::effect::{Forward, Input};
+use crate::proto::client::{OpCode, Request, Response};
+use crate::proto::code::ErrorCode;
+use crate::proto::quorum::ForwardedRequest;
+use crate::replica::watch::ConnectionId;
+use crate::zxid::SessionId;
+
+impl Member {
+    pub(super) fn write(
+        &mut self,
+        cx: &mut Context<'_>,
+        connection: ConnectionId,
+        request: WriteRequest,
+    ) {
+        let known = self
+            .connections
+            .client(connection)
+            .is_some_and(|client| client.session == request.session);
+        if known && (self.is_serving() || self.leaderless.is_some()) {
+            self.submit(cx, connection, request, 0);
+        } else {
+            cx.work(Work::Close(connection));
+        }
+    }
+
+    /// Passes a client's request to the leader, if there is one. `leaders` is the number of leaders that have had it
+    /// before.
+    pub(super) fn submit(
+        &mut self,
+        cx: &mut Context<'_>,
+        connection: ConnectionId,
+        request: WriteRequest,
+        leaders: u8,
+    ) {
+        let leaders = leaders + u8::from(self.is_serving());
+        let pending = Pending::new(connection, request.clone(), leaders);
+        let place = self.pipeline.push(pending);
+        let (session, xid, is_sync) = (request.session, request.xid, request.op == OpCode::Sync);
+        match &mut self.service {
+            Service::Leader(_) if is_sync => {
+                self.answer_later(cx, Question::SyncHere(session, place));
+                self.run(cx);
+            }
+            Service::Leader(_) => {
+                self.propose(cx, &request, Some(Owner::Local));
+                self.run(cx);
+            }
+            Service::Learner { syncs } => {
+                if is_sync {
+                    syncs.push_back((session, place));
+                }
+                let request = ForwardedRequest {
+                    session,
+                    xid,
+                    op: request.op as i32,
+                    body: request.body,
+                    auth: Some(request.ids),
+                };
+                self.input(cx, Input::Forward(Forward::Request(request)));
+            }
+            // The next leader will get it.
+            Service::Stopped | Service::Settling { .. } => {}
+        }
+    }
+
+    pub(super) fn sync_reply(&mut self, cx: &mut Context<'_>) {
+        let Service::Learner { syncs, .. } = &mut self.service else {
+            return;
+        };
+        if let Some((session, place)) = syncs.pop_front() {
+            self.pipeline.answer(session, place);
+            self.release_syncs(cx, session);
+        }
+    }
+
+    /// Answers the completed syncs that are now first in their session's queue.
+    pub(super) fn release_syncs(&mut self, cx: &mut Context<'_>, session: SessionId) {
+        while let Some(pending) = self.pipeline.take_answered(session) {
+            answer_sync(cx, pending);
+        }
+    }
+}
+
+/// Answers a sync, if its client is still there.
+pub(super) fn answer_sync(cx: &mut Context<'_>, pending: Pending) {
+    let Some(connection) = pending.connection else {
+        return;
+    };
+    let result = match Request::decode(pending.request.op, pending.request.body) {
+        Ok(Request::Sync { path }) => Ok(Response::Path(path)),
+        _ => Err(ErrorCode::MARSHALLING_ERROR),
+    };
+    cx.work(Work::Reply {
+        connection,
+        xid: pending.request.xid,
+        result: Box::new(result),
+    });
+}

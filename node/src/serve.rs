@@ -429,7 +429,8 @@ fn member(config: &Config, peer: PeerConfig, found: Recovered, recalled: Zxid) -
     let mut peer = Peer::new(peer, found, Time(0));
     peer.recall_config_version(recalled);
     peer.keep_recent(config.storage.commit_log_count as usize);
-    Member::new(settings, peer, ids, applied)
+    let policy = quorum.map(|_| sessions.policy).unwrap_or_default();
+    Member::new(settings, peer, ids, applied).with_policy(policy)
 }
 
 fn snapshots(config: &Config) -> SnapshotSettings {

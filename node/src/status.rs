@@ -8,7 +8,7 @@ use node_core::member::HOLD_MS;
 use node_core::proto::election::PeerState;
 use node_core::quorum::config::QuorumConfig;
 use node_core::zxid::{Epoch, ServerId, Zxid};
-use zoo::answers::{DISK, EPOCH, Mode, UNCONFIRMED};
+use zoo::answers::{DISK, EPOCH, Mode, READ_ONLY, UNCONFIRMED};
 use zoo::server_list::HostPort;
 
 use crate::storage::log_writer::{DiskState, LogStats};
@@ -29,8 +29,14 @@ pub struct Status {
     pub state: PeerState,
     /// True if it is standalone by configuration.
     pub standalone: bool,
-    /// True if clients are served.
+    /// True if it serves under a leader, which may be itself.
     pub serving: bool,
+    /// True if it has no leader, and answers reads all the same.
+    pub read_only: bool,
+    /// True if it leads, and leaves the clients to the other servers.
+    pub turns_clients_away: bool,
+    /// Number of sessions that only this server knows.
+    pub local_sessions: usize,
     /// True if its history is not known to be complete, so it may not vote.
     pub cannot_vote: bool,
     /// The epoch of its history.
@@ -91,6 +97,9 @@ impl Default for Status {
             state: PeerState::Looking,
             standalone: false,
             serving: false,
+            read_only: false,
+            turns_clients_away: false,
+            local_sessions: 0,
             cannot_vote: false,
             epoch: Epoch(0),
             accepted_epoch: Epoch(0),
@@ -176,6 +185,15 @@ impl Status {
     /// The mode as in `srvr` and `mntr`.
     #[must_use]
     pub fn mode(&self) -> &'static str {
+        if self.read_only {
+            READ_ONLY
+        } else {
+            self.role()
+        }
+    }
+
+    /// Its part in the ensemble. A read-only server is looking for a leader.
+    pub(crate) fn role(&self) -> &'static str {
         match self.state {
             _ if self.standalone => Mode::Standalone.word(),
             PeerState::Leading => Mode::Leader.word(),

@@ -162,7 +162,6 @@ fn doubtful_keys_are_named() {
         warn DIR/zoo.cfg:6: the key foo.bar is unknown and has no effect
         note DIR/zoo.cfg:7: nio.numWorkerThreads has no meaning in this server: threads and buffers are not configured here
         warn DIR/zoo.cfg:8: ssl.keyStore.location has no effect: no port uses it; set secureClientPort or client.portUnification
-        warn DIR/zoo.cfg:9: localSessionsEnabled=true is not supported yet and has no effect
         warn DIR/zoo.cfg:10: forceSync=no: a power failure loses writes that were acknowledged
         warn DIR/zoo.cfg:11: skipACL=yes: every client may read and change everything
         note DIR/zoo.cfg:12: leader.nodelay has no meaning in this server: small packets are never held back

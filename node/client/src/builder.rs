@@ -100,7 +100,11 @@ impl Builder {
     }
 
     /// Adds an identity of the scheme `digest`. Without TLS, the password travels in clear.
+    /// The user `super` asks for [an administrator's session](Ticket::ADMINISTRATOR).
     pub fn digest(mut self, user: &str, password: &str) -> Self {
+        if user == "super" && self.ticket == Ticket::NEW {
+            self.ticket = Ticket::ADMINISTRATOR;
+        }
         let (scheme, auth) = ("digest".into(), format!("{user}:{password}").into());
         self.identities.push(Request::Auth { scheme, auth });
         self

@@ -27,6 +27,12 @@ impl Ticket {
         password: Bytes::from_static(&[0; 16]),
     };
 
+    /// Asks for a new session [for an administrator](ConnectRequest::ADMINISTRATOR).
+    pub const ADMINISTRATOR: Self = Self {
+        id: SessionId(0),
+        password: Bytes::from_static(ConnectRequest::ADMINISTRATOR),
+    };
+
     /// The first frame of a connection. A server that is behind `last_zxid_seen` refuses it.
     #[must_use]
     pub fn handshake(&self, last_zxid_seen: Zxid, timeout: Duration) -> BytesMut {

@@ -530,6 +530,9 @@ pub fn ephemeral_weight(bytes: usize, levels: usize) -> usize {
 /// Otherwise the leader's next ping could be so late that its followers look for another leader.
 pub const NODES_PER_TICK: usize = 2_000;
 
+/// The ended sessions that a leader can tell from local ones. They take about 8 MB.
+pub const ENDED_SESSIONS: usize = 250_000;
+
 /// The most containers and TTL nodes that the leader deletes at once, whatever may be deleted per minute. Deleting
 /// hundreds of thousands would keep its followers waiting for so long that they look for another leader, which would
 /// begin with the same ones again.

@@ -121,6 +121,12 @@ mutants! {
     PauseEndsSessions,
     /// A backup gets transactions that are flushed, but not committed.
     ShipsProposals,
+    /// A leader takes a session that has ended for a local one, and lets it write.
+    EndedPassesForLocal,
+    /// The upgrade of a local session is not sent again to the next leader.
+    UpgradeLost,
+    /// The clients of a read-only server stay connected when it finds a leader.
+    ReadersStay,
     /// Not a bug but normal for Apache's followers, so a leader must accept it: they acknowledge a proposal before
     /// NEWLEADER.
     EarlyAck,

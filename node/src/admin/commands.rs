@@ -52,7 +52,7 @@ commands! {
     "get_trace_mask" "gtmk", false, |call| Ok(call.mask());
     "hash", true, |call| Ok(call.digests());
     "initial_configuration" "icfg", true, |call| Ok(json!({"initial_configuration": call.shared.config.shown}));
-    "is_read_only" "isro", true, |_| Ok(json!({"read_only": false}));
+    "is_read_only" "isro", true, |call| Ok(json!({"read_only": call.status.read_only}));
     "last_snapshot" "lsnp", true, |call| Ok(call.last_snapshot());
     "leader" "lead", true, |call| call.leader();
     "monitor" "mntr", false, |call| Ok(call.monitor());
@@ -289,7 +289,7 @@ impl Call<'_> {
             "non_mtlsremote_conn_count": metrics.counted.remote_without_certificate.get(),
         });
         let all = json!({
-            "version": VERSION, "read_only": false, "server_stats": stats, "client_response": answers, "node_count": sight.tree.nodes,
+            "version": VERSION, "read_only": status.read_only, "server_stats": stats, "client_response": answers, "node_count": sight.tree.nodes,
         });
         let proposals = (
             "proposal_stats",

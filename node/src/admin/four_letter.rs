@@ -56,7 +56,10 @@ impl Command {
 /// Answers a word.
 pub(crate) async fn answer(command: Command, argument: Vec<u8>, shared: &Arc<Shared>) -> String {
     let word = command.word();
-    if command != Command::Srvr && !shared.config.access.four_letter_words.allows(word) {
+    // The clients of a read-only server look for a better one with `isro`.
+    let is_needed = command == Command::Srvr
+        || command == Command::Isro && shared.config.sessions.policy.read_only;
+    if !is_needed && !shared.config.access.four_letter_words.allows(word) {
         return format!("{word} is not executed because it is not in the whitelist.\n");
     }
     let make = move |shared: &Shared| text(command, &argument, shared);
@@ -82,7 +85,7 @@ fn text(command: Command, argument: &[u8], shared: &Shared) -> String {
             }
             metrics.trace_mask.load(Ordering::Relaxed).to_string()
         }
-        Command::Isro => if shared.is_serving() { "rw" } else { "null" }.into(),
+        Command::Isro => isro(shared, &status).into(),
         _ if !shared.is_serving() => {
             format!(
                 "This ZooKeeper instance is {NOT_SERVING} requests\n{}",
@@ -112,13 +115,13 @@ fn text(command: Command, argument: &[u8], shared: &Shared) -> String {
             metrics.reset();
             "Server stats reset.\n".into()
         }
-        Command::Srvr => format!("Zookeeper version: {VERSION}\n{}", summary(shared, &status)),
+        Command::Srvr => heading(&status) + &summary(shared, &status),
         Command::Stat => {
             let (clients, summary) = (
                 connections(shared, |_| String::new()),
                 summary(shared, &status),
             );
-            format!("Zookeeper version: {VERSION}\nClients:\n{clients}\n{summary}")
+            format!("{}Clients:\n{clients}\n{summary}", heading(&status))
         }
         Command::Wchc => {
             facts::watches(shared).map_or_else(|why| why, |all| groups(all, "")) + "\n"
@@ -129,6 +132,23 @@ fn text(command: Command, argument: &[u8], shared: &Shared) -> String {
         }
         Command::Wchs => watch_summary(shared.watches.lock().counts()) + "\n",
     }
+}
+
+fn isro(shared: &Shared, status: &Status) -> &'static str {
+    match shared.is_serving() {
+        true if status.read_only => "ro",
+        true if status.serving && !status.turns_clients_away => "rw",
+        _ => "null",
+    }
+}
+
+/// The first lines of `srvr` and `stat`.
+fn heading(status: &Status) -> String {
+    let mut text = format!("Zookeeper version: {VERSION}\n");
+    if status.read_only {
+        text += "READ-ONLY mode; serving only read-only clients\n";
+    }
+    text
 }
 
 fn watch_summary(counts: WatchCounts) -> String {

@@ -8,6 +8,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use node_core::member::ClientPolicy;
 use node_core::zxid::{ServerId, Zxid};
 use zoo::network::Origins;
 
@@ -229,6 +230,8 @@ pub struct Sessions {
     pub events_max: usize,
     /// Length of the largest request in bytes (`jute.maxbuffer`).
     pub frame_max_bytes: usize,
+    /// The clients that a member of an ensemble takes, and the sessions that they get.
+    pub policy: ClientPolicy,
 }
 
 /// Settings for log and snapshots.

@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use node_core::member::{ClientPolicy, SessionKind};
 use zoo::server_list::is_member_key;
 
 use super::access::{access, sasl};
@@ -170,6 +171,19 @@ fn sessions(values: &mut Values) -> Sessions {
             events => events as usize,
         },
         frame_max_bytes: values.count("jute.maxbuffer") as usize,
+        policy: client_policy(values),
+    }
+}
+
+fn client_policy(values: &Values) -> ClientPolicy {
+    ClientPolicy {
+        sessions: match values.flag("localSessionsEnabled") {
+            false => SessionKind::Global,
+            true if values.flag("localSessionsUpgradingEnabled") => SessionKind::Upgradable,
+            true => SessionKind::Local,
+        },
+        read_only: values.flag("readonlymode.enabled"),
+        leader_serves: values.flag("leaderServes"),
     }
 }
 

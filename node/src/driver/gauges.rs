@@ -210,9 +210,17 @@ impl Driver {
         if let Some(age) = self.gauges.age(before, committed) {
             self.shared.metrics.counted.quorum_latency.time(age);
         }
-        self.shared.freshness.renew(peer.fresh_until());
+        self.shared.freshness.renew(member.fresh_until());
         let mut status = self.shared.status.lock();
         status.serving = member.is_serving();
+        if member.is_read_only() && !status.read_only {
+            tracing::warn!(
+                "there is no quorum: until it is back, this server answers only reads, and its data may be old"
+            );
+        }
+        status.read_only = member.is_read_only();
+        status.turns_clients_away = member.turns_clients_away();
+        status.local_sessions = member.local_sessions();
         status.state = peer.state();
         status.cannot_vote = peer.standing() != Standing::Whole;
         (status.epoch, status.accepted_epoch) = (peer.current_epoch(), peer.accepted_epoch());

@@ -165,7 +165,8 @@ table! {
     computed {
         Gauge, "zookeeper_node_build_info", "1, with the label `version`.", |_| labelled(["version"], [([VERSION.split(',').next().unwrap_or(VERSION)], 1.0)]);
         Gauge, "zookeeper_node_server_id", "This server's id.", |s| s.status.my_id.0;
-        Gauge, "zookeeper_node_role", "1 for the `role` that this server has.", |s| states("role", &ROLES, s.status.mode());
+        Gauge, "zookeeper_node_role", "1 for the `role` that this server has.", |s| states("role", &ROLES, s.status.role());
+        Gauge, "zookeeper_node_read_only", "1 while it answers reads without a quorum. Its role is `looking` then.", |s| u8::from(s.status.read_only);
         Gauge, "zookeeper_node_can_vote", "0 while its history is not known to be complete.", |s| u8::from(!s.status.cannot_vote);
         Gauge, "zookeeper_node_leader_id", "The id of the leader under which it serves, or 0.", |s| s.status.leader.filter(|_| s.status.serving).map_or(0, |id| id.0);
         Gauge, "zookeeper_node_epoch", "The epoch of its history.", |s| s.status.epoch.0;
@@ -226,7 +227,7 @@ table! {
         Gauge, "ephemerals_count", "Ephemeral nodes.", |s| s.tree.ephemerals;
         Gauge, "approximate_data_size", "Characters of paths and bytes of data.", |s| s.tree.data_size;
         Gauge, "global_sessions", "Sessions of the ensemble.", |s| s.tree.sessions;
-        Gauge, "local_sessions", "0, because all sessions are global here.", |_| 0_u8;
+        Gauge, "local_sessions", "Sessions that only this server knows.", |s| s.status.local_sessions;
         Gauge, "watch_count", "Watches of this server's clients.", |s| s.clients.watches;
         Gauge, "quota_count_limit_per_namespace", "Nodes that the quotas below a first name allow. This and the next three cover only the first 1,000 nodes below /zookeeper/quota, of which a quota takes three or more, and no very long or deep paths.", |s| s.by_namespace(|it| it.limits.count_hard_limit().unwrap_or(it.limits.count));
         Gauge, "quota_bytes_limit_per_namespace", "Bytes that they allow.", |s| s.by_namespace(|it| it.limits.byte_hard_limit().unwrap_or(it.limits.bytes));

@@ -212,7 +212,7 @@ impl<'a> Session<'a> {
             last_zxid_seen: Zxid::ZERO,
             timeout_ms: SESSION_MS,
             session: SessionId(0),
-            password: None,
+            password: Some(Bytes::from_static(ConnectRequest::ADMINISTRATOR)),
             read_only: None,
         };
         report.send(Message::Connect(connection.clone(), request));

@@ -32,10 +32,10 @@ impl Mode {
 pub struct Srvr<'a>(pub &'a str);
 
 impl Srvr<'_> {
-    /// True if the server says explicitly that it does not serve clients.
+    /// True if the server says explicitly that it does not serve clients, or serves only reads. Either way it has no quorum.
     #[must_use]
     pub fn is_not_serving(self) -> bool {
-        self.0.contains(NOT_SERVING)
+        self.0.contains(NOT_SERVING) || field(self.0, MODE) == Some(READ_ONLY)
     }
 
     /// True if one of our servers began this answer, and the line with the epoch is missing or incomplete. A member of an
@@ -171,6 +171,8 @@ const OUR_NAME: &str = "zookeeper-node";
 const BUILT_WITHOUT_EPOCH: &str = "built on 2026-11-24";
 /// In `srvr`: the label of the [`Mode`].
 pub const MODE: &str = "Mode:";
+/// In `srvr`: the word in place of a [`Mode`] on a server that answers reads without a quorum.
+pub const READ_ONLY: &str = "read-only";
 /// In `srvr`: the label of the last zxid.
 pub const ZXID: &str = "Zxid:";
 /// In `srvr`: the label of the epoch in which a member of an ensemble serves. Apache's servers do not have it.

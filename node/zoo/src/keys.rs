@@ -319,7 +319,7 @@ keys! {
     "quorum.allowFrom", "127.0.0.0/8,::1", "", Origins, Used, "The quorum and election ports let in a server that calls from the host in its `server.N` line, and any server that calls from one of these places. List proxies and NAT gateways here, and servers that start before `reconfig` has added them. In a host name, `{id}` stands for the caller's id. `0.0.0.0/0,::/0` lets everyone in, as Apache's servers do.";
     "quorumListenOnAllIPs", "false", "", TrueFalse, Used, "If true, the quorum and election ports bind to all addresses instead of this server's own.";
     "electionPortBindRetry", "3", "attempts", Number(0, INT), Used, "How often the server tries to bind the election port; 0 means forever.";
-    "leaderServes", "yes", "", YesNo, NotYet, "If no, the leader does not serve clients.";
+    "leaderServes", "yes", "", YesNo, Used, "If no, the leader leaves the clients to the other servers, unless it is the only voter.";
     "cnxTimeout", "5000", "milliseconds", Number(1, INT), Used, "How long connecting to another server's election port may take.";
     "fastleader.minNotificationInterval", "200", "milliseconds", Number(1, INT), Used, "The shortest time between two notifications in an election.";
     "fastleader.maxNotificationInterval", "60000", "milliseconds", Number(1, INT), Used, "The longest time between two notifications in an election.";
@@ -424,9 +424,9 @@ keys! {
     "enableEagerACLCheck", "false", "", TrueFalse, Meaningless("only the leader checks a write, because only it knows the ACLs that are about to change"), "If true, a follower checks ACLs before it forwards a write.";
     "extendedTypesEnabled", "false", "", TrueFalse, Used, "If true, clients can create TTL nodes.";
     "emulate353TTLNodes", "false", "", TrueFalse, Never("TTL nodes in a snapshot of the beta 3.5.3 look like nodes of ended sessions, and are deleted; create them again"), "If true, TTL nodes from version 3.5.3 can be read.";
-    "localSessionsEnabled", "false", "", TrueFalse, NotYet, "If true, a session may be known to one server only.";
-    "localSessionsUpgradingEnabled", "false", "", TrueFalse, NotYet, "If true, a local session becomes a global one when it needs to.";
-    "readonlymode.enabled", "false", "", TrueFalse, NotYet, "If true, reads are served without a quorum.";
+    "localSessionsEnabled", "false", "", TrueFalse, Used, "If true, a new session is known only to its server, and costs no write. It cannot move or have ephemeral nodes. No effect on a standalone server.";
+    "localSessionsUpgradingEnabled", "false", "", TrueFalse, Used, "If true, a local session becomes a global one when it creates an ephemeral node.";
+    "readonlymode.enabled", "false", "", TrueFalse, Used, "If true, a server without a quorum answers reads for the clients that accept old data.";
     "znode.container.checkIntervalMs", "60000", "milliseconds", Number(1, INT), Used, "How often the leader looks for empty containers and expired TTL nodes.";
     "znode.container.maxPerMinute", "10000", "nodes", Number(1, INT), Used, "The most containers and TTL nodes deleted per minute.";
     "znode.container.maxNeverUsedIntervalMs", "300000", "milliseconds", Number(0, LONG), Used, "The time after which a container that never had a child is deleted; 0 means never.";

@@ -17,20 +17,33 @@ use crate::peer::effect::{Forward, Input};
 use crate::proto::client::{ConnectRequest, ConnectResponse, OpCode};
 use crate::proto::data::SessionTimeout;
 use crate::replica::watch::ConnectionId;
-use crate::zxid::SessionId;
+use crate::zxid::{SessionId, Zxid};
 
 impl Member {
+    /// True if it leads, and leaves the clients to the other servers (`leaderServes=no`). The only voter may have no others.
+    #[must_use]
+    pub fn turns_clients_away(&self) -> bool {
+        !self.policy.leader_serves
+            && matches!(self.service, Service::Leader(_))
+            && self.peer.config().voters().count() > 1
+    }
+
     pub(super) fn connect(
         &mut self,
         cx: &mut Context<'_>,
         connection: ConnectionId,
         request: ConnectRequest,
     ) {
-        if !self.is_serving() {
+        if !self.is_serving() && !self.is_read_only() {
             return self.keep_handshake(cx, connection, request);
         }
+        if self.is_read_only() && !self.takes_reader(cx, &request)
+            || self.turns_clients_away() && !request.is_of_administrator()
+        {
+            return cx.work(Work::Close(connection));
+        }
         // A client that has seen a newer state than this server's must find another one.
-        let seen_here = self.committed.max(cx.replica.last_zxid());
+        let seen_here = self.newest_known(cx);
         if request.last_zxid_seen > seen_here && !mutant!(NoLastZxidSeen) {
             cx.work(Work::ClientIsAhead {
                 connection,
@@ -49,7 +62,7 @@ impl Member {
                 has_read_only,
                 self.served_from,
             );
-            return self.begin_session(cx, connection, client);
+            return self.begin_session(cx, connection, client, &request);
         }
         let session = request.session;
         let named = request.password.as_deref().unwrap_or_default();
@@ -61,7 +74,7 @@ impl Member {
             return;
         }
         if !is_right {
-            cx.work(refuse(connection, has_read_only));
+            cx.work(self.refuse(connection, has_read_only));
             return;
         }
         if let Some(old) = self.connections.established(session) {
@@ -74,6 +87,16 @@ impl Member {
         self.ask_for_session(cx, connection);
     }
 
+    /// The greatest zxid that a client may have seen. A read-only server can show a proposal that is never committed. Its clients
+    /// would be refused until somebody else writes, so the start of the epoch counts, too.
+    fn newest_known(&self, cx: &Context<'_>) -> Zxid {
+        let applied = self.committed.max(cx.replica.last_zxid());
+        match self.policy.read_only && self.is_serving() {
+            true => applied.max(self.served_epoch.start()),
+            false => applied,
+        }
+    }
+
     /// Asks the leader if the session of a reconnected client is alive.
     pub(super) fn ask_for_session(&mut self, cx: &mut Context<'_>, connection: ConnectionId) {
         let Some(client) = self.connections.client(connection) else {
@@ -83,7 +106,10 @@ impl Member {
             session: client.session,
             timeout_ms: client.timeout_ms,
         };
-        if matches!(self.service, Service::Leader(_)) {
+        self.local.touch(self.session_time(cx.clock.now), wanted);
+        if self.is_read_only() {
+            self.answer_connect(cx, connection, false);
+        } else if matches!(self.service, Service::Leader(_)) {
             let question = Question::MovedHere(connection, wanted.session);
             self.client_moved(cx.clock.now, wanted, question);
             self.run(cx);
@@ -94,18 +120,21 @@ impl Member {
         }
     }
 
-    fn begin_session(&mut self, cx: &mut Context<'_>, connection: ConnectionId, client: Client) {
+    fn begin_session(
+        &mut self,
+        cx: &mut Context<'_>,
+        connection: ConnectionId,
+        client: Client,
+        request: &ConnectRequest,
+    ) {
         self.connections.connect(connection, client);
-        let mut body = BytesMut::new();
-        body.put_i32(client.timeout_ms);
-        let request = WriteRequest {
-            session: client.session,
-            xid: 0,
-            op: OpCode::CreateSession,
-            body: body.freeze(),
-            ids: Arc::default(),
-        };
-        self.submit(cx, connection, request, 0);
+        if self.is_read_only() || self.policy.has_local_sessions() && !request.is_of_administrator()
+        {
+            self.keep_local(cx.clock.now, client);
+            self.answer_connect(cx, connection, false);
+        } else {
+            self.submit(cx, connection, creation(client), 0);
+        }
     }
 
     pub(super) fn revalidated(&mut self, cx: &mut Context<'_>, session: SessionId, valid: bool) {
@@ -114,16 +143,21 @@ impl Member {
         }
     }
 
+    /// Accepts a handshake if the leader has confirmed its session, or if that is a local one.
     pub(super) fn answer_connect(
         &mut self,
         cx: &mut Context<'_>,
         connection: ConnectionId,
-        valid: bool,
+        is_confirmed: bool,
     ) {
         let Some(client) = self.connections.client(connection) else {
             return;
         };
-        if valid {
+        let is_local = self.local.contains(client.session);
+        if is_local {
+            self.keep_local(cx.clock.now, client);
+        }
+        if is_confirmed || is_local {
             if let Some(old) = self.connections.establish(connection) {
                 self.close(cx, old);
             }
@@ -134,7 +168,7 @@ impl Member {
             });
         } else {
             self.connections.remove(connection);
-            cx.work(refuse(connection, client.has_read_only));
+            cx.work(self.refuse(connection, client.has_read_only));
         }
     }
 
@@ -160,14 +194,27 @@ impl Member {
             timeout_ms: client.timeout_ms,
             session: client.session,
             password: Bytes::copy_from_slice(&password),
-            read_only: client.has_read_only.then_some(false),
+            read_only: client.has_read_only.then_some(self.is_read_only()),
+        }
+    }
+
+    fn refuse(&self, connection: ConnectionId, has_read_only: bool) -> Work {
+        Work::Connected {
+            connection,
+            response: ConnectResponse::expired(has_read_only.then_some(self.is_read_only())),
         }
     }
 }
 
-fn refuse(connection: ConnectionId, has_read_only: bool) -> Work {
-    Work::Connected {
-        connection,
-        response: ConnectResponse::expired(has_read_only.then_some(false)),
+/// The request that makes a client's session known to all servers.
+pub(super) fn creation(client: Client) -> WriteRequest {
+    let mut body = BytesMut::new();
+    body.put_i32(client.timeout_ms);
+    WriteRequest {
+        session: client.session,
+        xid: 0,
+        op: OpCode::CreateSession,
+        body: body.freeze(),
+        ids: Arc::default(),
     }
 }

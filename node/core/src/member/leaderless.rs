@@ -180,10 +180,10 @@ impl Member {
         has_clients.then_some(first.max(again))
     }
 
-    /// The connections on which pings may still be answered.
+    /// The connections on which pings may still be answered. Those of a read-only server need no lease.
     fn open_connections(&self) -> impl Iterator<Item = &Connections> {
         let dismissed = self.leaderless.iter().map(|l| &l.dismissed);
-        dismissed.chain([&self.connections])
+        dismissed.chain((!self.is_read_only()).then_some(&self.connections))
     }
 
     /// This server's history is replaced, or has a gap. Closes the connections of all clients with a session: what they
@@ -193,6 +193,7 @@ impl Member {
             self.close(cx, connection);
         }
         self.close_returning(cx);
+        self.local.forget_upgrading();
     }
 
     /// Closes the connections of all clients that have come back with a session, and wait for their handshake.
@@ -242,11 +243,12 @@ impl Member {
         if !is_next && !mutant!(ResentAcrossEpochs) {
             self.close_known_clients(cx);
         }
+        self.local.cancel_upgrades();
         let sessions = cx.replica.sessions();
         let gone = self
             .connections
             .all_established()
-            .filter(|(s, _)| !sessions.contains_key(s));
+            .filter(|(s, _)| !sessions.contains_key(s) && !self.local.contains(*s));
         for connection in gone.map(|(_, id)| id).collect::<Vec<_>>() {
             self.close(cx, connection);
         }

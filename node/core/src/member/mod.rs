@@ -6,11 +6,14 @@
 
 mod connect;
 mod connections;
+mod ended_sessions;
 mod leaderless;
 mod leading;
+mod local_sessions;
 mod pipeline;
 pub mod prep;
 mod question;
+mod read_only;
 mod requests;
 pub mod session;
 pub mod session_moves;
@@ -40,10 +43,12 @@ use connections::Connections;
 pub use leaderless::HOLD_MS;
 use leaderless::Leaderless;
 use leading::Leading;
+use local_sessions::LocalSessions;
 use pipeline::{Pipeline, Place};
 use question::Question;
+use read_only::ReadOnly;
 use requests::answer_sync;
-pub use settings::MemberSettings;
+pub use settings::{ClientPolicy, MemberSettings, SessionKind};
 use work::Work;
 
 /// The ensemble's configuration in a tree. The peer must be given it with any history that it did not build up itself:
@@ -158,8 +163,11 @@ enum Service {
 /// One server of an ensemble: see the module.
 pub struct Member {
     settings: MemberSettings,
+    policy: ClientPolicy,
     peer: Peer,
     service: Service,
+    read_only: ReadOnly,
+    local: LocalSessions,
     ids: SessionIds,
     connections: Connections,
     /// Sessions that were active since the leader last asked: when, and their timeouts.
@@ -188,6 +196,9 @@ impl Member {
     pub fn new(settings: MemberSettings, peer: Peer, ids: SessionIds, applied: Zxid) -> Self {
         Self {
             settings,
+            policy: ClientPolicy::default(),
+            read_only: ReadOnly::Off,
+            local: LocalSessions::new(peer.beat_ms()),
             peer,
             service: Service::Stopped,
             ids,
@@ -205,13 +216,19 @@ impl Member {
         }
     }
 
+    /// Replaces the default policy of a new member.
+    #[must_use]
+    pub fn with_policy(self, policy: ClientPolicy) -> Self {
+        Self { policy, ..self }
+    }
+
     /// The half that takes part in consensus.
     #[must_use]
     pub fn peer(&self) -> &Peer {
         &self.peer
     }
 
-    /// True if clients are served.
+    /// True if it serves under a leader, which may be itself.
     #[must_use]
     pub fn is_serving(&self) -> bool {
         matches!(self.service, Service::Learner { .. } | Service::Leader(_))
@@ -245,8 +262,15 @@ impl Member {
             }
             _ => self.leaderless.as_ref().and_then(Leaderless::next_deadline),
         };
-        let own = own.into_iter().chain(self.unheard_deadline());
-        own.fold(self.peer.next_deadline(), Time::min)
+        let all = [
+            own,
+            self.unheard_deadline(),
+            self.local.next_deadline(),
+            self.read_only.next_deadline(),
+        ];
+        all.into_iter()
+            .flatten()
+            .fold(self.peer.next_deadline(), Time::min)
     }
 
     /// Advances the member by one event. Never blocks and never fails.
@@ -277,6 +301,8 @@ impl Member {
                     self.leader_tick(cx);
                     self.close_overdue(cx);
                     self.close_unheard(cx);
+                    self.expire_local(cx);
+                    self.begin_read_only_if_due(cx);
                 }
             }
             Event::Connect(connection, request) => self.connect(cx, connection, request),
@@ -328,6 +354,7 @@ impl Member {
                 version: config.version,
                 time: cx.clock.wall_ms,
             }),
+            Effect::RoleChanged(role) => self.role_changed(cx, role.state),
             Effect::InstallSnapshot { zxid, rest, .. } => {
                 self.close_known_clients(cx);
                 self.committed = rest.last().map_or(*zxid, |last| last.zxid);
@@ -389,7 +416,7 @@ impl Member {
     }
 
     fn commit(&mut self, cx: &mut Context<'_>, proposal: Proposal) {
-        let entry = match TxnEntry::decode(proposal.data) {
+        let mut entry = match TxnEntry::decode(proposal.data) {
             Ok(entry) => Box::new(entry),
             Err(error) => {
                 let line = format!(
@@ -404,7 +431,9 @@ impl Member {
         let TxnHeader {
             session, cxid, op, ..
         } = entry.header;
-        let (syncs, waiting) = if mutant!(ResentThoughCommitted) && !self.is_serving() {
+        let is_upgrade = self.policy.has_local_sessions() && self.local.committed(&mut entry);
+        let (syncs, waiting) = if is_upgrade || mutant!(ResentThoughCommitted) && !self.is_serving()
+        {
             (vec![], None)
         } else if self.records_moves && session_moves::is_refusal(&entry) {
             self.pipeline.forget_abandoned(session);
@@ -457,6 +486,12 @@ impl Member {
             self.service = Service::Learner {
                 syncs: VecDeque::new(),
             };
+        }
+        if self.policy.has_local_sessions() {
+            self.ask_for_consent(cx);
+        }
+        if self.turns_clients_away() {
+            self.close_known_clients(cx);
         }
         cx.work(Work::Serve);
         self.resume(cx);

@@ -109,6 +109,10 @@ impl Pipeline {
         (syncs, found)
     }
 
+    pub(super) fn has_requests(&self, session: SessionId) -> bool {
+        self.sessions.contains_key(&session)
+    }
+
     /// True if nobody waits for the oldest request of a session.
     pub(super) fn has_abandoned(&self, session: SessionId) -> bool {
         let oldest = self.sessions.get(&session).and_then(VecDeque::front);

@@ -24,7 +24,9 @@ impl Member {
             .connections
             .client(connection)
             .is_some_and(|client| client.session == request.session);
-        if known && (self.is_serving() || self.leaderless.is_some()) {
+        if known && self.is_read_only() {
+            self.write_while_read_only(cx, connection, &request);
+        } else if known && (self.is_serving() || self.leaderless.is_some()) {
             self.submit(cx, connection, request, 0);
         } else {
             cx.work(Work::Close(connection));
@@ -40,26 +42,36 @@ impl Member {
         request: WriteRequest,
         leaders: u8,
     ) {
+        if self.local.contains(request.session) && self.serve_locally(cx, connection, &request) {
+            return;
+        }
         let leaders = leaders + u8::from(self.is_serving());
         let pending = Pending::new(connection, request.clone(), leaders);
         let place = self.pipeline.push(pending);
-        let (session, xid, is_sync) = (request.session, request.xid, request.op == OpCode::Sync);
+        let (session, is_sync) = (request.session, request.op == OpCode::Sync);
         match &mut self.service {
             Service::Leader(_) if is_sync => {
                 self.answer_later(cx, Question::SyncHere(session, place));
-                self.run(cx);
+                return self.run(cx);
             }
+            Service::Learner { syncs } if is_sync => syncs.push_back((session, place)),
+            _ => {}
+        }
+        self.send_to_leader(cx, request);
+    }
+
+    /// Proposes or forwards a request.
+    #[inline]
+    pub(super) fn send_to_leader(&mut self, cx: &mut Context<'_>, request: WriteRequest) {
+        match self.service {
             Service::Leader(_) => {
                 self.propose(cx, &request, Some(Owner::Local));
                 self.run(cx);
             }
-            Service::Learner { syncs } => {
-                if is_sync {
-                    syncs.push_back((session, place));
-                }
+            Service::Learner { .. } => {
                 let request = ForwardedRequest {
-                    session,
-                    xid,
+                    session: request.session,
+                    xid: request.xid,
                     op: request.op as i32,
                     body: request.body,
                     auth: Some(request.ids),

@@ -7,6 +7,7 @@ use std::hash::Hasher;
 use sha1::{Digest, Sha1};
 use siphasher::sip128::{Hasher128, SipHasher24};
 
+use super::ended_sessions::EndedSessions;
 pub use crate::hash::apaches_password;
 use crate::peer::effect::LinkId;
 use crate::proto::data::SessionTimeout;
@@ -173,6 +174,8 @@ pub struct SessionTracker {
     reports: BTreeMap<LinkId, Report>,
     sessions: BTreeMap<SessionId, Tracked>,
     buckets: BTreeMap<Time, BTreeSet<SessionId>>,
+    /// `None` unless local sessions may write.
+    ended: Option<EndedSessions>,
 }
 
 impl SessionTracker {
@@ -187,11 +190,23 @@ impl SessionTracker {
             reports: BTreeMap::new(),
             sessions: BTreeMap::new(),
             buckets: BTreeMap::new(),
+            ended: None,
         };
         for (session, timeout_ms) in sessions {
             tracker.add(now, session, timeout_ms);
         }
         tracker
+    }
+
+    /// Lets the local sessions of all servers write.
+    pub(super) fn admit_local(&mut self) {
+        self.ended = Some(EndedSessions::default());
+    }
+
+    /// True if the session counts as a local one of some server.
+    pub(super) fn is_local(&self, session: SessionId) -> bool {
+        let ended = self.ended.as_ref();
+        ended.is_some_and(|ended| !self.sessions.contains_key(&session) && !ended.contains(session))
     }
 
     /// Begins to track a session.
@@ -299,6 +314,9 @@ impl SessionTracker {
 
     /// Checks if `owner` may write for the session. The first one that asks becomes its owner.
     pub fn check(&mut self, session: SessionId, owner: Owner) -> SessionCheck {
+        if self.is_local(session) {
+            return SessionCheck::Alive;
+        }
         match self.sessions.get_mut(&session) {
             Some(tracked) if tracked.is_evicted && !tracked.closing => SessionCheck::Moved,
             Some(tracked) if !tracked.closing || mutant!(Zk1208) => {
@@ -354,6 +372,9 @@ impl SessionTracker {
 
     /// Forgets a session that has ended.
     pub fn remove(&mut self, session: SessionId) {
+        if let Some(ended) = &mut self.ended {
+            ended.insert(session);
+        }
         if let Some(tracked) = self.sessions.remove(&session) {
             self.leave_bucket(tracked.expires, session);
         }

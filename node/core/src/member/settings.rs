@@ -31,3 +31,41 @@ impl MemberSettings {
         asked_ms.clamp(self.min_session_timeout_ms, self.max_session_timeout_ms)
     }
 }
+
+/// The clients that a member takes, and the sessions that they get.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ClientPolicy {
+    /// The kind of a new session.
+    pub sessions: SessionKind,
+    /// `readonlymode.enabled`.
+    pub read_only: bool,
+    /// `leaderServes`.
+    pub leader_serves: bool,
+}
+
+impl ClientPolicy {
+    pub(super) fn has_local_sessions(self) -> bool {
+        self.sessions != SessionKind::Global
+    }
+}
+
+impl Default for ClientPolicy {
+    fn default() -> Self {
+        Self {
+            sessions: SessionKind::Global,
+            read_only: false,
+            leader_serves: true,
+        }
+    }
+}
+
+/// The kind of a new session (`localSessionsEnabled`, `localSessionsUpgradingEnabled`).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SessionKind {
+    /// All servers know it.
+    Global,
+    /// Only its own server knows it, so it cannot have ephemeral nodes.
+    Local,
+    /// It is local until it creates an ephemeral node.
+    Upgradable,
+}

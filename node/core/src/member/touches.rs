@@ -16,11 +16,12 @@ impl Member {
     /// Notes that these clients were heard, by this server or by one of its learners.
     pub(super) fn touched(&mut self, now: Time, sessions: &[SessionTimeout], by: Owner) {
         let now = self.session_time(now);
+        let sessions = sessions
+            .iter()
+            .filter(|heard| !self.local.touch(now, **heard));
         if let Service::Leader(leading) = &mut self.service {
-            let sessions = sessions.iter();
             sessions.for_each(|heard| leading.sessions.touch(now, *heard, by));
         } else {
-            let sessions = sessions.iter();
             self.touched
                 .extend(sessions.map(|heard| (heard.session, (now, heard.timeout_ms))));
         }

@@ -87,6 +87,8 @@ pub enum Work {
     CloseAll,
     /// Start serving clients.
     Serve,
+    /// The same without a leader. The member refuses all writes.
+    ServeReads,
 }
 
 impl Work {
@@ -198,7 +200,7 @@ pub fn perform(
         } => clients.refused_as_ahead(connection, seen, here),
         Work::Hold => clients.hold(),
         Work::CloseAll => clients.close_all(),
-        Work::Serve => clients.serve(),
+        Work::Serve | Work::ServeReads => clients.serve(),
     }
 }
 

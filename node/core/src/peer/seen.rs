@@ -35,6 +35,11 @@ impl Peer {
         self.local.disk_blocked && self.local.waits_for_log()
     }
 
+    /// True while the end of its log is being removed. The tree may be loaded again afterwards.
+    pub(crate) fn is_truncating(&self) -> bool {
+        self.local.history.is_truncating()
+    }
+
     /// Until this time, the state here counts as fresh: this server has heard its leader recently, or a quorum if it
     /// leads itself. After a suspension, this lies in the past until they are heard again.
     #[must_use]

@@ -17,6 +17,9 @@ impl Check<'_> {
             return Err(ErrorCode::BAD_ARGUMENTS);
         }
         self.check_ttl(mode, request.ttl)?;
+        if self.is_local && mode.is_ephemeral() {
+            return Err(ErrorCode::EPHEMERAL_ON_LOCAL_SESSION);
+        }
         path::validate_roughly(&request.path)?;
         let acl = self.fix_up(request.acl)?;
         let parent = self.node(path::parent(&request.path));

@@ -100,6 +100,8 @@ pub(crate) struct Check<'a> {
     replica: &'a Replica,
     stamp: Stamp,
     session: SessionId,
+    /// True if only one server knows the session.
+    is_local: bool,
     ids: &'a [Id],
     /// The number of bytes that identities may still add to this request's ACLs.
     acl_bytes: usize,
@@ -182,6 +184,7 @@ impl Prep {
             replica,
             stamp,
             session: request.session,
+            is_local: sessions.is_local(request.session),
             ids: &request.ids,
             acl_bytes: replica.acl_scale * limits::ACL_ADDED_BYTES,
             last_acl: None,

@@ -23,6 +23,16 @@ pub struct ConnectRequest {
 }
 
 impl ConnectRequest {
+    /// The password with which our tools ask for a new session. That is global, and even a leader with `leaderServes=no` grants it.
+    /// It gives no rights. Apache's servers ignore it.
+    pub const ADMINISTRATOR: &'static [u8; 16] = b"administrator\0\0\0";
+
+    /// True if it asks for a new session with [that password](Self::ADMINISTRATOR).
+    #[must_use]
+    pub fn is_of_administrator(&self) -> bool {
+        self.session == SessionId(0) && self.password.as_deref() == Some(&Self::ADMINISTRATOR[..])
+    }
+
     /// Decodes the frame.
     pub fn decode(frame: Bytes) -> Result<Self, DecodeError> {
         let mut input = Reader::new(frame);

@@ -69,6 +69,10 @@ pub(crate) struct Checkers {
     pub(crate) recounting: BTreeSet<SessionId>,
     /// The last executed request of each session.
     last_cxid: BTreeMap<SessionId, i32>,
+    /// True if sessions may begin without a transaction.
+    pub(crate) has_local_sessions: bool,
+    /// Every session that has ever been global.
+    begun: BTreeSet<SessionId>,
 }
 
 impl Checkers {
@@ -92,7 +96,13 @@ impl Checkers {
             requests: BTreeMap::new(),
             recounting: BTreeSet::new(),
             last_cxid: BTreeMap::new(),
+            has_local_sessions: false,
+            begun: BTreeSet::new(),
         }
+    }
+
+    pub(crate) fn is_local(&self, session: SessionId) -> bool {
+        self.has_local_sessions && !self.begun.contains(&session)
     }
 
     /// The number of epochs with an established leader.
@@ -399,21 +409,27 @@ impl Checkers {
                 // Every later one records that the session has moved.
                 let is_new = self.model.sessions.insert(session);
                 assert_eq!(is_new, cxid == 0, "{entry:?}");
+                assert_eq!(
+                    is_new,
+                    self.begun.insert(session),
+                    "{entry:?} after its end"
+                );
                 return None;
             }
             Txn::Error { code } if code == ErrorCode::SESSION_MOVED.0 => return None,
             Txn::Error { code } if code == ErrorCode::SESSION_EXPIRED.0 => {
                 assert!(!self.model.sessions.contains(&session), "{entry:?}");
+                assert!(request.is_none() || !self.is_local(session), "{entry:?}");
                 return None;
             }
             _ => {}
         }
         assert!(
-            self.model.sessions.remove(&session),
+            self.model.sessions.contains(&session) || self.is_local(session),
             "{entry:?} for a session that is no more"
         );
-        if op != OpCode::CloseSession as i32 {
-            self.model.sessions.insert(session);
+        if op == OpCode::CloseSession as i32 {
+            self.model.sessions.remove(&session);
         }
         if cxid != 0 && !self.recounting.contains(&session) {
             let last = self.last_cxid.insert(session, cxid).unwrap_or(0);

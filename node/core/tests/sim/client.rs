@@ -1,6 +1,7 @@
 //! Simulated clients. Their sessions move, expire and end; they write, read and watch. Each checks what it was
 //! promised.
 
+mod read_only;
 mod requests;
 mod watches;
 
@@ -44,6 +45,11 @@ pub(crate) struct Client {
     recounts: bool,
     connection: Option<ConnectionId>,
     is_open: bool,
+    pub(crate) accepts_read_only: bool,
+    /// True while it is connected to a read-only server.
+    is_read_only: bool,
+    /// True if its session was local when it last connected. Another server then says that it has expired, even during its upgrade.
+    was_local: bool,
     since: u64,
     in_flight: VecDeque<Sent>,
     /// The time of the last answer.
@@ -125,6 +131,9 @@ impl Client {
         self.connection = None;
         self.is_open = false;
         self.in_flight.clear();
+        if std::mem::take(&mut self.is_read_only) {
+            self.lose_session();
+        }
     }
 }
 
@@ -262,13 +271,14 @@ impl World {
         let timeout_ms = client.asks_ms.unwrap_or(any_ms);
         client.connection = Some(id);
         client.since = now;
+        client.was_local = client.session.is_some_and(|it| self.checkers.is_local(it));
         let request = ConnectRequest {
             protocol_version: 0,
             last_zxid_seen: client.last_zxid,
             timeout_ms,
             session: client.session.unwrap_or(SessionId(0)),
             password: client.session.map(|_| client.password.clone()),
-            read_only: Some(false),
+            read_only: Some(client.accepts_read_only),
         };
         self.send_to_server(id, ToServer::Connect(request));
     }
@@ -353,6 +363,12 @@ impl World {
         }
         match message {
             ToClient::Closed => self.disconnect(index),
+            ToClient::Connected(response) if response.read_only == Some(true) => {
+                self.connected_reader(index, &response)
+            }
+            ToClient::Reply(xid, zxid, answer) if self.clients[index].is_read_only => {
+                self.reader_is_answered(index, xid, zxid, &answer)
+            }
             ToClient::Connected(response) => self.connected_client(index, response),
             ToClient::Event(zxid, event, path) => {
                 if zxid.0 < 0 {
@@ -377,7 +393,7 @@ impl World {
         if response.timeout_ms == 0 {
             self.counts.expired += 1;
             self.ended.extend(client.session);
-            if let Some(session) = client.session {
+            if let Some(session) = client.session.filter(|_| !client.was_local) {
                 self.recorder.expired(session);
                 assert!(
                     !self.checkers.model.sessions.contains(&session),
@@ -421,6 +437,11 @@ impl World {
         let session = client.session.unwrap();
         let sent = client.in_flight.pop_front().expect("a request waits");
         assert_eq!(sent.xid, xid, "{session:?} is answered out of order");
+        if sent.request == Request::CloseSession && self.checkers.is_local(session) {
+            assert_eq!(answer, Ok(Response::Empty));
+            client.lose_session();
+            return client.disconnect();
+        }
         self.recorder.is_answered(sent.op, zxid, &answer);
         assert!(
             zxid >= client.last_zxid,

@@ -24,6 +24,8 @@ pub(crate) struct Counts {
     pub(crate) kept: u64,
     /// Requests that were sent again to another leader.
     pub(crate) resent: u64,
+    /// Requests that read-only servers have answered.
+    pub(crate) read_only: u64,
     /// DIFFs that leaders have read from their logs.
     pub(crate) logged_diffs: u64,
     /// Transactions that backups have read.
@@ -56,6 +58,7 @@ impl Counts {
         self.expired += run.expired;
         self.kept += run.kept;
         self.resent += run.resent;
+        self.read_only += run.read_only;
         self.logged_diffs += run.logged_diffs;
         self.shipped += run.shipped;
         self.reconfigs += run.reconfigs;
@@ -90,6 +93,7 @@ impl fmt::Display for Counts {
         )?;
         writeln!(f, "  {} DIFFs from the log", self.logged_diffs)?;
         writeln!(f, "  {} transactions shipped", self.shipped)?;
+        writeln!(f, "  {} answers in read-only mode", self.read_only)?;
         let (ms, seed) = self.unwritten;
         writeln!(
             f,

@@ -20,6 +20,7 @@ mod moves;
 mod network;
 mod node;
 mod order;
+mod policies;
 mod reconfig;
 mod recorder;
 mod rng;

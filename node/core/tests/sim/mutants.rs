@@ -36,7 +36,7 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 
 use node_core::mutant::{Mutant, put_back};
 
-use runner::{Outcome, run_mixed, run_seed};
+use runner::{Outcome, run_mixed, run_seed, run_with_policy};
 use stories::Story;
 
 /// The most seeds to try for a mutant.
@@ -57,12 +57,20 @@ const BY_STORY: &[(Mutant, Story)] = &[
     (Mutant::PauseEndsSessions, stories::STALLS),
 ];
 
+/// Mutants that need local sessions or read-only mode.
+const BY_POLICY: &[Mutant] = &[
+    Mutant::EndedPassesForLocal,
+    Mutant::UpgradeLost,
+    Mutant::ReadersStay,
+];
+
 /// Runs a mutant's story under a seed, or a random scenario if it has none.
 fn run(mutant: Mutant, seed: u64, traced: bool) -> Outcome {
     let scenario = setting("SIM_SCENARIO");
     let story = BY_STORY.iter().find(|(about, _)| *about == mutant);
     match story.filter(|_| scenario.is_none()) {
         Some((_, story)) => run_seed(seed, &story.setup, traced, story.tell),
+        None if BY_POLICY.contains(&mutant) => run_with_policy(seed, traced),
         None => run_mixed(seed, scenario.as_deref(), traced),
     }
 }

@@ -82,6 +82,8 @@ pub(crate) struct Node {
     pub(crate) reported_up: BTreeSet<ServerId>,
     /// True while it serves clients.
     pub(crate) serving: bool,
+    /// True if it last began to do that without a leader.
+    pub(crate) is_read_only: bool,
     /// The offset of its wall clock.
     pub(crate) skew_ms: i64,
     pub(crate) clock: LocalClock,
@@ -121,6 +123,7 @@ impl Node {
             superseded: Vec::new(),
             reported_up: BTreeSet::new(),
             serving: false,
+            is_read_only: false,
             skew_ms,
             clock: LocalClock {
                 real: 0,
@@ -344,7 +347,9 @@ impl World {
                 node.tree.history.push(entry.header.zxid);
             }
             let is_apply = matches!(work, Work::Apply { .. });
+            node.is_read_only |= matches!(work, Work::ServeReads);
             if matches!(work, Work::Serve) {
+                node.is_read_only = false;
                 checkers.serves(id, &node.tree);
             }
             work::perform(work, &mut node.tree.replica, &mut node.watches, &mut outbox);

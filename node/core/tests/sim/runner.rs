@@ -5,6 +5,8 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
+use node_core::member::{ClientPolicy, SessionKind};
+
 use crate::counts::Counts;
 use crate::scenario::Scenario;
 use crate::world::{Setup, World};
@@ -53,6 +55,27 @@ pub(crate) fn run_mixed(seed: u64, name: Option<&str>, traced: bool) -> Outcome 
     let scenario = Scenario::of(seed, name);
     run_seed(seed, &scenario.setup, traced, |world| {
         world.note(|| format!("{scenario:?}"));
+        scenario.run(world);
+    })
+}
+
+/// The same with local sessions, read-only mode, a leader that does not serve, or several of them.
+pub(crate) fn run_with_policy(seed: u64, traced: bool) -> Outcome {
+    let scenario = Scenario::of(seed, None);
+    let policy = ClientPolicy {
+        sessions: match seed % 7 {
+            0 => SessionKind::Global,
+            _ => SessionKind::Upgradable,
+        },
+        read_only: seed % 3 != 1,
+        leader_serves: seed % 4 != 3,
+    };
+    run_seed(seed, &scenario.setup, traced, |world| {
+        let mut servers = world.ids();
+        // The settings have yet to reach one server.
+        servers.retain(|id| seed % 5 != 4 || id.0 != scenario.setup.voters);
+        world.note(|| format!("{scenario:?} {policy:?} on {servers:?}"));
+        world.set_policy(policy, &servers);
         scenario.run(world);
     })
 }

@@ -302,6 +302,11 @@ impl World {
 
     fn answer_read(&mut self, id: ConnectionId, session: SessionId, xid: i32, request: &Request) {
         let node = self.connections[&id].node;
+        let may_serve = self.policy(node).leader_serves || !self.nodes[&node].leads;
+        assert!(
+            may_serve || *request == Request::Ping,
+            "leader {node} serves"
+        );
         let node = self.nodes.get_mut(&node).unwrap();
         let caller = Caller {
             connection: id,

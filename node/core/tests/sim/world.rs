@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use bytes::Bytes;
 use node_core::member::prep::PrepSettings;
 use node_core::member::session::{Secret, SessionIds};
-use node_core::member::{Member, MemberSettings};
+use node_core::member::{ClientPolicy, Member, MemberSettings, SessionKind};
 use node_core::peer::effect::{Input, LinkId};
 use node_core::peer::standing::Standing;
 use node_core::peer::{Peer, PeerConfig, Timing};
@@ -100,6 +100,7 @@ pub(crate) struct World {
     /// When the last request of each session, and the last sync, from one end of a connection gets its turn on the leader.
     pub(crate) last_requests: BTreeMap<(End, Option<SessionId>), u64>,
     pub(crate) owed: Owed,
+    policies: BTreeMap<ServerId, ClientPolicy>,
 }
 
 pub(crate) const TIMING: Timing = Timing {
@@ -166,6 +167,7 @@ impl World {
             last_forwarded: None,
             last_requests: BTreeMap::new(),
             owed: Owed::default(),
+            policies: BTreeMap::new(),
         };
         for id in (1..=all).map(ServerId) {
             world.nodes.insert(id, Node::new(id.0 * 137 % 500));
@@ -175,6 +177,19 @@ impl World {
             world.schedule(100, Event::Wake { client });
         }
         world
+    }
+
+    /// Sets the policy of these servers, before they start. Two of three clients accept a read-only server.
+    pub(crate) fn set_policy(&mut self, policy: ClientPolicy, servers: &[ServerId]) {
+        self.policies = servers.iter().map(|id| (*id, policy)).collect();
+        self.checkers.has_local_sessions = policy.sessions != SessionKind::Global;
+        for (index, client) in self.clients.iter_mut().enumerate() {
+            client.accepts_read_only = index % 3 != 2;
+        }
+    }
+
+    pub(crate) fn policy(&self, id: ServerId) -> ClientPolicy {
+        self.policies.get(&id).copied().unwrap_or_default()
     }
 
     pub(crate) fn ids(&self) -> Vec<ServerId> {
@@ -189,7 +204,7 @@ impl World {
         if self.is_up(id) || self.nodes[&id].disk_fails {
             return;
         }
-        let now = Time(self.nodes[&id].clock.local(self.now));
+        let (now, policy) = (Time(self.nodes[&id].clock.local(self.now)), self.policy(id));
         let node = self.nodes.get_mut(&id).unwrap();
         let mut config = PeerConfig {
             my_id: id,
@@ -248,7 +263,7 @@ impl World {
             transactions: self.setup.snapshot_every,
             bytes: None,
         };
-        let member = Member::new(settings, peer, ids, applied);
+        let member = Member::new(settings, peer, ids, applied).with_policy(policy);
         node.server = Some(Server::new(member, keeps_disk, snapshots));
         self.note(|| format!("start {id}"));
         self.step(id, Input::Tick);
@@ -361,15 +376,15 @@ impl World {
     /// True if every server serves and has everything that was committed.
     pub(crate) fn is_healthy(&self) -> bool {
         self.leader().is_some()
-            && self
-                .nodes
-                .values()
-                .all(|n| n.serving && n.tree.history.len() == self.checkers.zxids.len())
+            && self.nodes.values().all(|n| {
+                n.serving && !n.is_read_only && n.tree.history.len() == self.checkers.zxids.len()
+            })
     }
 
-    /// True if each server knows exactly the clients' sessions.
+    /// True if each server knows exactly the clients' global sessions.
     pub(crate) fn only_live_sessions(&self) -> bool {
-        let live: BTreeSet<SessionId> = self.clients.iter().filter_map(|c| c.session).collect();
+        let mut live: BTreeSet<SessionId> = self.clients.iter().filter_map(|c| c.session).collect();
+        live.retain(|session| !self.checkers.is_local(*session));
         let mut sessions = self.nodes.values().map(|n| n.tree.replica.sessions());
         sessions.all(|sessions| sessions.keys().eq(&live))
     }

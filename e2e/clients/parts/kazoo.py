@@ -15,16 +15,13 @@ from servers import OURS, free_ports
 # kazoo's harness uses X509Extension, which later releases of pyOpenSSL lack.
 PACKAGES = ["kazoo==2.11.0", "pytest==8.*", "pytest-timeout", "objgraph", "gevent", "eventlet", "pyjks", "pyopenssl==24.*",
             "pure-sasl", "kerberos"]
-# The tests that do not pass on our server, by design.
-DELIBERATE = {"test_connection.TestReadOnlyMode.test_read_only": "failed"}
 
 
 def cases(kind, folder):
     results = suite(kind, folder)
     for name, result in results.items():
-        expected = DELIBERATE.get(name, "passed") if kind == OURS else "passed"
-        if result != "passed" or name in DELIBERATE or "SASL" in name or "SSL" in name:
-            yield name, result, expected
+        if result != "passed" or "ReadOnly" in name or "SASL" in name or "SSL" in name:
+            yield name, result, "passed"
     counts = Counter(results.values())
     total = ", ".join(f"{counts[word]} {word}" for word in ("passed", "failed", "skipped"))
     yield "all tests", total, total if results else "some tests"

@@ -10,8 +10,8 @@ from kazoo.testing import common
 def start(args):
     config = args[-1]
     if "ZOOKEEPER_NODE" in os.environ:
-        # Our server takes Java's options as keys. It has no read-only mode, so that option is left out.
-        options = [word[2:] for word in args if word.startswith(("-Dzookeeper.Digest", "-Djava.security.auth"))]
+        # Our server takes Java's options as keys.
+        options = [word[2:] for word in args if word.startswith(("-Dzookeeper.Digest", "-Djava.security.auth", "-Dreadonlymode"))]
         with open(config, "a") as file:
             file.writelines(f"{option}\n" for option in options)
         with_kerberos = os.environ.get("ZOOKEEPER_JAAS_AUTH") == "gssapi"

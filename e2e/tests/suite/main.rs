@@ -11,6 +11,7 @@ mod operator;
 mod operator_tls;
 mod page;
 mod secure;
+mod sessions;
 mod slow_readers;
 mod stories;
 mod upgrade;

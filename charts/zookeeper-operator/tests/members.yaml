@@ -195,6 +195,29 @@ tests:
         eval_time: 70m
         exp_samples: [{labels: '{alertname="ZooKeeperSnapshotsFailing"}', value: 60}]
 
+  - name: digests differ before the first scrape, and later under either name of the counter
+    interval: 1m
+    input_series:
+      - {series: 'digest_mismatches_count_total{namespace="shop",ensemble="demo",member="1"}', values: '1x10'}
+      - {series: 'uptime{namespace="shop",ensemble="demo",member="1"}', values: '5000+60000x10'}
+      - {series: 'digest_mismatches_count_total{namespace="shop",ensemble="demo",member="2"}', values: '0x4 1x5'}
+      - {series: 'digest_mismatches_count{namespace="shop",ensemble="demo",member="3"}', values: '0x4 1x5'}
+      - {series: 'digest_mismatches_count{namespace="shop",ensemble="demo",member="4"}', values: '7x10'}
+      - {series: 'uptime{namespace="shop",ensemble="demo",member="4"}', values: '9000000+60000x10'}
+    promql_expr_test:
+      - expr: *minutes
+        eval_time: 10m
+        exp_samples: [{labels: '{alertname="ZooKeeperDigestMismatch"}', value: 23}]
+    alert_rule_test:
+      - eval_time: 2m
+        alertname: ZooKeeperDigestMismatch
+        exp_alerts:
+          - exp_labels: {severity: critical, namespace: shop, ensemble: demo, member: "1"}
+            exp_annotations:
+              summary: Member 1 of ZooKeeper ensemble shop/demo has other data than its leader
+              description: "The digest of its tree has differed from that of its leader in the last hour. Clients can read different data from different members."
+              runbook_url: docs/runbooks/ZooKeeperDigestMismatch.md
+
   - name: requests queue up at one member, and burst at another
     interval: 1m
     input_series:

@@ -399,6 +399,19 @@ groups:
           description: A snapshot failed in the last hour. No data is lost, but without new snapshots the log cannot be purged and each start takes longer.
           runbook_url: docs/runbooks/ZooKeeperSnapshotsFailing.md
 
+      - alert: ZooKeeperDigestMismatch
+        expr: |-
+          (max by (namespace, ensemble, member) (
+            (digest_mismatches_count_total{ensemble!=""} or digest_mismatches_count{ensemble!=""}) > 0 and uptime < 3600000
+            or increase(digest_mismatches_count_total{ensemble!=""}[1h])
+            or increase(digest_mismatches_count{ensemble!=""}[1h])
+          ) unless on (namespace, ensemble) ensemble:zookeeper_suspended:bool == 1) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: Member {{ $labels.member }} of ZooKeeper ensemble {{ $labels.namespace }}/{{ $labels.ensemble }} has other data than its leader
+          description: The digest of its tree has differed from that of its leader in the last hour. Clients can read different data from different members.
+          runbook_url: docs/runbooks/ZooKeeperDigestMismatch.md
+
       - alert: ZooKeeperCertificateEnding
         expr: |-
           min by (namespace, ensemble, member) (

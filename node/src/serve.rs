@@ -402,7 +402,7 @@ fn member(config: &Config, peer: PeerConfig, found: Recovered, recalled: Zxid) -
         prep: PrepSettings {
             skip_acl: config.access.skip_acl,
             extended_types: config.features.extended_types,
-            enforce_quota: false,
+            enforce_quota: config.access.enforce_quota,
             ephemeral_bytes: sessions.ephemeral_bytes,
             multi_operations: limits::multi_operations(sessions.frame_max_bytes),
         },

@@ -141,10 +141,17 @@ impl Shared {
         self.serving.load(Ordering::Acquire)
     }
 
+    /// Gives a replica this server's settings.
+    pub(crate) fn configure(&self, replica: &mut Replica) {
+        replica.acl_scale = self.scale();
+        replica.announces_extensions = self.config.access.extensions;
+        replica.confine(self.config.access.confinement);
+    }
+
     /// Replaces the replica. Snapshots of the old one end. That one can hold millions of nodes, so another thread frees
     /// its memory.
     pub fn replace_replica(&self, mut replica: Replica) {
-        replica.acl_scale = self.scale();
+        self.configure(&mut replica);
         let mut current = self.replica.write();
         self.generation.fetch_add(1, Ordering::Relaxed);
         let old = std::mem::replace(&mut *current, replica);

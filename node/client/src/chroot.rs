@@ -59,13 +59,18 @@ impl Chroot {
         match &mut response {
             _ if self.0.is_empty() => {}
             Response::Path(path) | Response::PathStat(path, _) => *path = self.strip(path).into(),
-            Response::Names(paths) if op == OpCode::GetEphemerals => {
+            Response::Names(paths)
+                if matches!(op, OpCode::GetEphemerals | OpCode::ListRecursive) =>
+            {
                 *paths = paths.iter().map(|path| self.strip(path)).collect()
             }
             Response::Multi(results) => {
                 for result in results {
                     if let MultiResult::Create(path) | MultiResult::Create2(path, _) = result {
                         *path = self.strip(path).into();
+                    }
+                    if let MultiResult::Read(op, read) = result {
+                        **read = self.leave(*op, std::mem::replace(read, Response::Empty));
                     }
                 }
             }
@@ -82,7 +87,7 @@ impl Chroot {
     }
 }
 
-/// The path of a request, if it is one of Apache's and has exactly one.
+/// The path of a request, if any client may send it and it has exactly one.
 pub(crate) fn path_of(request: &mut Request) -> Option<&mut String> {
     match request {
         Request::Create(CreateRequest { path, .. })
@@ -96,6 +101,13 @@ pub(crate) fn path_of(request: &mut Request) -> Option<&mut String> {
         | Request::GetChildren2 { path, .. }
         | Request::GetAllChildrenNumber { path }
         | Request::GetEphemerals { prefix: Some(path) }
+        | Request::FilteredList { path, .. }
+        | Request::DetailedList { path, .. }
+        | Request::ListRecursive { path, .. }
+        | Request::CheckNotExists { path, .. }
+        | Request::CheckStat { path, .. }
+        | Request::TryRemove { path, .. }
+        | Request::RemoveRecursive { path, .. }
         | Request::Sync { path }
         | Request::Check { path, .. }
         | Request::AddWatch { path, .. }

@@ -248,7 +248,10 @@ fn tag(op: OpCode) -> &'static str {
         OpCode::CheckWatches => "CHKW",
         OpCode::RemoveWatches => "REMW",
         OpCode::WhoAmI => "HOMI",
-        OpCode::Check => "CHEC",
+        OpCode::Check | OpCode::CheckNotExists | OpCode::CheckStat => "CHEC",
+        OpCode::CreateIfNotExists => "CREA",
+        OpCode::TryRemove | OpCode::RemoveRecursive => "DELE",
+        OpCode::FilteredList | OpCode::DetailedList | OpCode::ListRecursive => "GETC",
         OpCode::Sasl | OpCode::Auth | OpCode::Error => "NA",
     }
 }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use node_core::proto::election::PeerState;
+use node_core::replica::confinement::Confinement;
 use node_core::replica::watch::WatchCounts;
 use zoo::answers::{
     CERTIFICATE, LAST_CHANGE, MEMBERSHIP, MODE, NOT_SERVING, PROPOSED_VERSION, SERVER_ID, TRUSTED,
@@ -268,6 +269,11 @@ fn conf(shared: &Shared, status: &Status) -> String {
     line("maxSessionTimeout", &sessions.max_session_timeout_ms);
     line("clientPortListenBacklog", &"-1");
     fingerprints(shared, &mut line);
+    match config.access.confinement {
+        Confinement::Off => {}
+        Confinement::Granted => line("confinement", &"granted"),
+        Confinement::All => line("confinement", &"all"),
+    }
     let Some(quorum) = &config.quorum else {
         line(SERVER_ID, &"1");
         return text;

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use node_core::member::session::Secret;
 use node_core::proto::data::Id;
 use node_core::replica::acl::{DigestScheme, Hash};
+use node_core::replica::confinement::Confinement;
 use sasl::jaas::Jaas;
 use sasl::{Acceptor, Initiator, Keytab, Password, Service, Shortening};
 
@@ -18,6 +19,12 @@ use super::{ConfigError, FourLetterWords, Problem};
 pub struct Access {
     /// True if ACLs are not checked.
     pub skip_acl: bool,
+    /// The meaning of grants.
+    pub confinement: Confinement,
+    /// True if hard quotas refuse writes.
+    pub enforce_quota: bool,
+    /// True if clients may use ClickHouse's operations.
+    pub extensions: bool,
     /// The scheme `digest`; `None` if it is off.
     pub digest: Option<DigestScheme>,
     /// The identities of the schemes `sasl` and `x509` that may do everything.
@@ -184,6 +191,9 @@ pub(super) fn access(values: &mut Values) -> Access {
     check_providers(values);
     Access {
         skip_acl,
+        confinement: confinement(values),
+        enforce_quota: values.flag("enforceQuota"),
+        extensions: values.flag("clickHouseExtensions"),
         digest: digest(values),
         super_users,
         required_schemes: required_schemes(values),
@@ -191,6 +201,14 @@ pub(super) fn access(values: &mut Values) -> Access {
         four_letter_words: four_letter_words(
             &values.text("4lw.commands.whitelist").unwrap_or_default(),
         ),
+    }
+}
+
+fn confinement(values: &Values) -> Confinement {
+    match values.word("confinement") {
+        Some("granted") => Confinement::Granted,
+        Some("all") => Confinement::All,
+        _ => Confinement::Off,
     }
 }
 

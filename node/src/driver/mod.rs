@@ -94,7 +94,7 @@ impl Driver {
         report: Report,
         started: Instant,
     ) -> anyhow::Result<Self> {
-        shared.replica.write().acl_scale = shared.scale();
+        shared.configure(&mut shared.replica.write());
         let audit = shared.config.audit.as_ref();
         Ok(Self {
             audit: audit.map(|audit| Audit::open(audit, &shared)).transpose()?,

@@ -218,7 +218,7 @@ impl Port {
         let Some(ids) = ids.filter(|ids| access.is_enough(ids)) else {
             return refuse(StatusCode::UNAUTHORIZED, "Not authenticated");
         };
-        match self.shared.replica.read().tree().gives_all_rights(&ids) {
+        match self.shared.replica.read().gives_all_rights(&ids) {
             true => Ok(ids),
             false => refuse(StatusCode::FORBIDDEN, "Not authorized"),
         }

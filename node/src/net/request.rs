@@ -48,6 +48,11 @@ impl OneRequest<'_> {
         limits::multi_operations(self.shared.config.sessions.frame_max_bytes)
     }
 
+    /// Without ClickHouse's extensions, a multi that has one cannot be decoded.
+    fn is_known(&self, request: &Request) -> bool {
+        !request.is_extension() || self.shared.config.access.extensions
+    }
+
     /// Reports a request that cannot be decoded only because of a limit.
     fn report(&self, error: &DecodeError) {
         if *error == DecodeError::TooMany {
@@ -62,7 +67,8 @@ impl OneRequest<'_> {
         let mut input =
             Reader::new(Bytes::copy_from_slice(body)).limit_operations(self.operations_max());
         let request = Request::read(op, &mut input).inspect_err(|error| self.report(error));
-        let added = added_bytes(&request.ok()?, self.ids, self.shared.scale());
+        let request = request.as_ref().ok().filter(|it| self.is_known(it))?;
+        let added = added_bytes(request, self.ids, self.shared.scale());
         Some(body.len() + ids_len(self.ids) + added)
     }
 
@@ -111,6 +117,7 @@ impl OneRequest<'_> {
                 Ok(None)
             }
             Err(_) => Err(ErrorCode::MARSHALLING_ERROR),
+            Ok(request) if !self.is_known(request) => Err(ErrorCode::MARSHALLING_ERROR),
             Ok(request) => {
                 let answer = self.look_up(request, replica);
                 if read::is_too_long(request, &answer) {
@@ -265,7 +272,10 @@ pub(super) fn path_of(request: &Request) -> &str {
         Request::Exists { path, .. }
         | Request::GetData { path, .. }
         | Request::GetChildren { path, .. }
-        | Request::GetChildren2 { path, .. } => path,
+        | Request::GetChildren2 { path, .. }
+        | Request::FilteredList { path, .. }
+        | Request::DetailedList { path, .. }
+        | Request::ListRecursive { path, .. } => path,
         _ => "",
     }
 }

@@ -24,7 +24,7 @@ pub(super) struct Pending {
     pub(super) connection: Option<ConnectionId>,
     /// The request, in case it has to be sent to another leader.
     pub(super) request: WriteRequest,
-    /// For `sync`: true if the leader has answered, and only earlier requests hold it up.
+    /// True if the leader has answered this `sync`, or lacks this operation. Then only earlier requests hold it up.
     pub(super) answered: bool,
     /// The number of leaders that have had it.
     pub(super) leaders: u8,
@@ -90,8 +90,9 @@ impl Pipeline {
             let request = &pending.request;
             request.xid == cxid && may_answer(op, request.op)
         };
-        let may_be_passed =
-            |pending: &Pending| pending.connection.is_none() || pending.request.op == OpCode::Sync;
+        let may_be_passed = |pending: &Pending| {
+            pending.connection.is_none() || pending.answered || pending.request.op == OpCode::Sync
+        };
         let place = queue
             .iter()
             .position(|pending| is_this(pending) || !may_be_passed(pending));
@@ -171,11 +172,12 @@ impl Pipeline {
     }
 }
 
-/// True if a commit of this operation may answer such a request. Failed requests are committed as errors, and the steps of a
-/// restore as ordinary writes.
+/// True if a commit of this operation may answer such a request. Failed requests are committed as errors, the steps of a
+/// restore as ordinary writes, and ClickHouse's writes as multis.
 fn may_answer(op: i32, pending: OpCode) -> bool {
     op == pending as i32
         || pending == OpCode::Restore
+        || op == OpCode::Multi as i32 && pending.is_extension()
         || op == OpCode::Error as i32 && pending != OpCode::Sync
 }
 

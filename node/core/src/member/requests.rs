@@ -6,9 +6,11 @@ use super::question::Question;
 use super::session::Owner;
 use super::work::Work;
 use super::{Context, Member, Service};
+use crate::limits::Limit;
 use crate::peer::effect::{Forward, Input};
 use crate::proto::client::{OpCode, Request, Response};
 use crate::proto::code::ErrorCode;
+use crate::proto::dialect::Extension;
 use crate::proto::quorum::ForwardedRequest;
 use crate::replica::watch::ConnectionId;
 use crate::zxid::SessionId;
@@ -55,6 +57,15 @@ impl Member {
                 return self.run(cx);
             }
             Service::Learner { syncs } if is_sync => syncs.push_back((session, place)),
+            // Such a leader might never answer.
+            Service::Learner { .. }
+                if self.peer.leader_lacks(Extension::ClickHouseWrites)
+                    && is_extension(&request) =>
+            {
+                cx.work(Work::Reached(Limit::OldLeader, session));
+                self.pipeline.answer(session, place);
+                return self.release_syncs(cx, session);
+            }
             _ => {}
         }
         self.send_to_leader(cx, request);
@@ -101,14 +112,25 @@ impl Member {
     }
 }
 
-/// Answers a sync, if its client is still there.
+/// True if the request is or contains one of ClickHouse's writes.
+fn is_extension(request: &WriteRequest) -> bool {
+    match request.op {
+        OpCode::Multi => {
+            Request::decode(request.op, request.body.clone()).is_ok_and(|it| it.is_extension())
+        }
+        op => op.is_extension(),
+    }
+}
+
+/// Answers a sync, or a write that the leader lacks, if its client is still there.
 pub(super) fn answer_sync(cx: &mut Context<'_>, pending: Pending) {
     let Some(connection) = pending.connection else {
         return;
     };
     let result = match Request::decode(pending.request.op, pending.request.body) {
         Ok(Request::Sync { path }) => Ok(Response::Path(path)),
-        _ => Err(ErrorCode::MARSHALLING_ERROR),
+        Ok(_) => Err(ErrorCode::UNIMPLEMENTED),
+        Err(_) => Err(ErrorCode::MARSHALLING_ERROR),
     };
     cx.work(Work::Reply {
         connection,

@@ -7,6 +7,7 @@ use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use crate::limits::{self, Limit};
+use crate::proto::client::multi::MultiResult;
 use crate::proto::client::{ConnectResponse, EventType, OpCode, Response};
 use crate::proto::code::ErrorCode;
 use crate::proto::data::{Id, perms};
@@ -227,9 +228,12 @@ fn set_config(
     let mut fired = Vec::new();
     watches.trigger(
         change.as_slice(),
-        |connection, acl, _| {
-            replica.tree().options().skip_acl
-                || acl::permits(acl, perms::READ, &clients.identities(connection))
+        |connection, acl, path| {
+            let (ids, skip_acl) = (
+                clients.identities(connection),
+                replica.tree().options().skip_acl,
+            );
+            replica.reach(&ids).may_read(path) && (skip_acl || acl::permits(acl, perms::READ, &ids))
         },
         &mut fired,
     );
@@ -265,11 +269,23 @@ fn apply(
             (_, Ok(_)) if op == OpCode::Restore => {
                 clients.reply(connection, xid, replica, &Ok(Response::Empty))
             }
+            (_, Ok(Response::Multi(results))) if op.is_extension() => {
+                clients.reply(connection, xid, replica, &only_result(results))
+            }
             (_, result) => clients.reply(connection, xid, replica, &result),
         }
     }
     if mutant!(WatchAfterReply) {
         notify(&entry.header, &applied.changes, replica, watches, clients);
+    }
+}
+
+/// The answer to one of ClickHouse's writes, which is logged as a multi even if it comes alone.
+fn only_result(mut results: Vec<MultiResult>) -> Result<Response, ErrorCode> {
+    match results.pop() {
+        Some(MultiResult::Error(code)) => Err(code),
+        Some(MultiResult::Create(path)) => Ok(Response::Path(path)),
+        _ => Ok(Response::Empty),
     }
 }
 
@@ -297,6 +313,10 @@ fn notify(
         watches.trigger(
             std::slice::from_ref(change),
             |connection, acl, path| {
+                let ids = || clients.identities(connection);
+                if replica.grants().is_some() && !replica.reach(&ids()).may_read(path) {
+                    return false;
+                }
                 events += 1;
                 bytes += path.len().saturating_sub(limits::LONG_TEXT_BYTES);
                 if events > events_max
@@ -306,7 +326,6 @@ fn notify(
                     missing.insert(connection);
                     return false;
                 }
-                let ids = || clients.identities(connection);
                 skip_acl || checked.permits(connection, acl, perms::READ, ids)
             },
             &mut fired,

@@ -9,6 +9,7 @@ use crate::peer::election::vote::Vote;
 use crate::peer::local::Local;
 use crate::peer::local::standing::Standing;
 use crate::peer::zab::leader::Leader;
+use crate::proto::dialect::Extension;
 use crate::proto::election::PeerState;
 use crate::quorum::config::QuorumConfig;
 use crate::quorum::configs::Configs;
@@ -254,6 +255,11 @@ impl Peer {
     #[must_use]
     pub fn takes_late_syncs(&self, link: LinkId) -> bool {
         matches!(&self.roles.current, Role::Leading(leader) if leader.takes_late_syncs(link))
+    }
+
+    /// True if this server learns from a leader without the extension.
+    pub(crate) fn leader_lacks(&self, extension: Extension) -> bool {
+        matches!(&self.roles.current, Role::Following(it) | Role::Observing(it) if !it.dialect.has(extension))
     }
 
     /// On the leader: the number of proposals waiting for acks.

@@ -239,7 +239,7 @@ fn is_world(id: &Id) -> bool {
     id.scheme == "world" && id.id == "anyone"
 }
 
-fn is_authenticated(scheme: &str) -> bool {
+pub(super) fn is_authenticated(scheme: &str) -> bool {
     matches!(scheme, "digest" | "sasl" | "x509")
 }
 

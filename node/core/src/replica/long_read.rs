@@ -9,14 +9,14 @@ use bytes::{BufMut, BytesMut};
 
 use crate::jute::Jute;
 use crate::limits::{self, Limit};
+use crate::proto::client::click_house::Filter;
 use crate::proto::client::{OpCode, ReplyHeader, Request, multi};
 use crate::proto::code::ErrorCode;
 use crate::proto::data::Stat;
 use crate::replica::Replica;
-use crate::replica::acl::CheckedAcls;
-use crate::replica::read::{Caller, TOO_LONG, readable_cached};
+use crate::replica::read::{Caller, Reply, TOO_LONG, watch_of};
 use crate::replica::tree::{Frozen, FrozenView, NodeId};
-use crate::replica::watch::{ConnectionId, WatchKind, WatchTable, WatcherType};
+use crate::replica::watch::{ConnectionId, WatchTable, WatcherType};
 
 /// A reply in progress.
 #[derive(Debug)]
@@ -51,9 +51,11 @@ enum Part {
     Error(ErrorCode),
     Data(NodeId, Stat),
     /// A list that has not begun, with its first child.
-    List(Option<NodeId>, Stat),
-    /// The rest of a list, from this child on.
-    Names(Option<NodeId>, Stat),
+    List(OpCode, Option<NodeId>, Stat),
+    /// The rest of a list, from this child on, and the stat if one follows.
+    Names(Option<NodeId>, Option<Stat>),
+    /// A result that was made at the beginning, because stats and ACLs cannot be frozen.
+    Made(OpCode, BytesMut),
 }
 
 impl LongRead {
@@ -65,24 +67,28 @@ impl LongRead {
         xid: i32,
         request: &Request,
     ) -> Self {
-        let (mut frozen, mut checked) = (Frozen::default(), CheckedAcls::new(replica.acl_scale));
+        let room = caller
+            .answer_bytes
+            .min(limits::DETAILED_LIST_BYTES * replica.acl_scale);
+        let (mut frozen, mut reply) = (Frozen::default(), Reply::new(replica, caller, room));
         let ops = match request {
             Request::MultiRead(ops) => &ops[..],
             one => std::slice::from_ref(one),
         };
-        let part = |op| {
-            look_up(replica, caller, &mut checked, &mut frozen, op).unwrap_or_else(Part::Error)
-        };
+        let part = |op| look_up(&mut reply, &mut frozen, op).unwrap_or_else(Part::Error);
         let parts: VecDeque<_> = ops.iter().map(part).collect();
         replica.tree.freeze(Some(frozen));
-        let mut watch = None;
-        if let Request::GetChildren { path, watch: true }
-        | Request::GetChildren2 { path, watch: true } = request
-            && matches!(parts.front(), Some(Part::List(..)))
-            && !watches.has(caller.connection, path, WatcherType::Children)
-        {
-            watches.add(caller.connection, path, WatchKind::Child);
-            watch = Some((caller.connection, path.clone()));
+        let (mut watch, is_multi) = (None, request.op() == OpCode::MultiRead);
+        let wanted = ops.iter().zip(&parts).filter_map(|(op, part)| match part {
+            _ if is_multi && !replica.announces_extensions => None,
+            Part::Error(code) => watch_of(op, Some(*code)),
+            _ => watch_of(op, None),
+        });
+        for (path, kind) in wanted {
+            if !is_multi && !watches.has(caller.connection, path, WatcherType::Children) {
+                watch = Some((caller.connection, path.to_owned()));
+            }
+            watches.add(caller.connection, path, kind);
         }
         let is_throttled = matches!(parts.back(), Some(Part::Error(ErrorCode::THROTTLED_OP)));
         let zxid = replica.last_zxid();
@@ -151,6 +157,7 @@ impl LongRead {
     fn write(&mut self, view: FrozenView<'_>, part: Part) -> Option<()> {
         let (out, is_multi) = (&mut self.body.last, self.op == OpCode::MultiRead);
         match part {
+            Part::Error(TOO_LONG) if self.reached != Some(Limit::Answer) => return None,
             Part::Error(code) if is_multi => multi::write_error(code, out),
             Part::Error(code) => self.header.err = code.0,
             Part::Data(id, stat) => {
@@ -165,15 +172,23 @@ impl LongRead {
                 out.put_slice(bytes);
                 stat.write(out);
             }
-            Part::List(first, stat) => {
+            Part::Made(op, bytes) => {
+                self.room = self.room.checked_sub(bytes.len())?;
                 if is_multi {
-                    multi::write_success(OpCode::GetChildren, out);
+                    multi::write_success(op, out);
+                }
+                out.put_slice(&bytes);
+            }
+            Part::List(op, first, stat) => {
+                if is_multi {
+                    multi::write_success(op, out);
                 }
                 out.put_i32(stat.num_children);
+                let stat = (op != OpCode::GetChildren).then_some(stat);
                 self.parts.push_front(Part::Names(first, stat));
             }
-            Part::Names(None, stat) if self.op == OpCode::GetChildren2 => stat.write(out),
-            Part::Names(None, _) => {}
+            Part::Names(None, Some(stat)) => stat.write(out),
+            Part::Names(None, None) => {}
             Part::Names(mut next, stat) => {
                 while let Some(id) = next
                     && !self.body.is_piece_full()
@@ -202,25 +217,28 @@ impl LongRead {
     }
 }
 
-fn look_up(
-    replica: &Replica,
-    caller: &Caller<'_>,
-    checked: &mut CheckedAcls<()>,
-    frozen: &mut Frozen,
-    op: &Request,
-) -> Result<Part, ErrorCode> {
+fn look_up(reply: &mut Reply<'_>, frozen: &mut Frozen, op: &Request) -> Result<Part, ErrorCode> {
     match op {
-        Request::GetData { path, .. } => {
-            let node = readable_cached(replica, caller, path, checked)?;
+        Request::GetData { .. } => {
+            let node = reply.node(op)?;
             frozen.data.insert(node.id());
             Ok(Part::Data(node.id(), node.stat()))
         }
-        Request::GetChildren { path, .. } | Request::GetChildren2 { path, .. } => {
-            let node = readable_cached(replica, caller, path, checked)?;
+        Request::GetChildren { .. }
+        | Request::GetChildren2 { .. }
+        | Request::FilteredList {
+            filter: Filter::All,
+            ..
+        } => {
+            let node = reply.node(op)?;
             frozen.lists.insert(node.id());
-            Ok(Part::List(node.first_child(), node.stat()))
+            Ok(Part::List(op.op(), node.first_child(), node.stat()))
         }
-        _ => Err(ErrorCode::UNIMPLEMENTED),
+        _ => {
+            let mut bytes = BytesMut::new();
+            reply.answer(op)?.encode(&mut bytes);
+            Ok(Part::Made(op.op(), bytes))
+        }
     }
 }
 

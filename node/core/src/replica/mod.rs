@@ -3,6 +3,8 @@
 //! Commits, recovery and synchronization all go through [`Replica::apply`], in the order of their zxids.
 
 pub mod acl;
+mod click_house;
+pub mod confinement;
 mod index;
 pub mod long_read;
 pub mod path;
@@ -13,8 +15,9 @@ pub mod watch;
 
 use std::collections::BTreeMap;
 
-use crate::proto::data::SessionTimeout;
+use crate::proto::data::{Id, SessionTimeout};
 use crate::proto::txn::{Txn, TxnHeader};
+use crate::replica::confinement::{Confinement, Grants, Reach, is_grant};
 use crate::replica::tree::{Applied, DataTree, Restored, SnapshotId, TreeOptions};
 use crate::zxid::{SessionId, Zxid};
 
@@ -26,6 +29,10 @@ pub struct Replica {
     last_zxid: Zxid,
     /// The [factor](crate::limits::scale) for the limits on the ACLs of a request. It is a setting of this server, and 1 at first.
     pub acl_scale: usize,
+    /// True if ClickHouse's feature flags can be read. It is a setting of this server, too, and false at first.
+    pub announces_extensions: bool,
+    /// The grants in the tree, if this server confines its clients.
+    grants: Option<Box<Grants>>,
 }
 
 impl Replica {
@@ -37,6 +44,8 @@ impl Replica {
             sessions: BTreeMap::new(),
             last_zxid: Zxid::ZERO,
             acl_scale: 1,
+            announces_extensions: false,
+            grants: None,
         }
     }
 
@@ -53,7 +62,29 @@ impl Replica {
             sessions,
             last_zxid: zxid,
             acl_scale: 1,
+            announces_extensions: false,
+            grants: None,
         }
+    }
+
+    /// Sets what the grants in the tree mean. At first they mean nothing.
+    pub fn confine(&mut self, mode: Confinement) {
+        self.grants = (mode != Confinement::Off).then(|| Grants::of(&self.tree, mode).into());
+    }
+
+    pub(crate) fn grants(&self) -> Option<&Grants> {
+        self.grants.as_deref()
+    }
+
+    #[inline]
+    pub(crate) fn reach<'a>(&'a self, ids: &'a [Id]) -> Reach<'a> {
+        Reach::new(self.grants(), ids)
+    }
+
+    /// True if these identities may take and restore a snapshot.
+    #[must_use]
+    pub fn gives_all_rights(&self, ids: &[Id]) -> bool {
+        self.reach(ids).is_everything() && self.tree.gives_all_rights(ids)
     }
 
     /// The tree.
@@ -86,6 +117,11 @@ impl Replica {
             _ => {}
         }
         let applied = self.tree.apply(header, txn);
+        if let Some(grants) = &self.grants
+            && applied.changes.iter().any(|change| is_grant(&change.path))
+        {
+            self.confine(grants.mode);
+        }
         self.last_zxid = self.last_zxid.max(header.zxid);
         applied
     }

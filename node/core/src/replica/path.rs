@@ -8,6 +8,8 @@ pub const ZOOKEEPER: &str = "/zookeeper";
 pub const CONFIG: &str = "/zookeeper/config";
 /// The root of all quota nodes.
 pub const QUOTA: &str = "/zookeeper/quota";
+/// The parent of all grants.
+pub const GRANTS: &str = "/zookeeper/grants";
 
 /// The full check: the path must be absolute, without empty, `.` or `..` segments, and without control or private-use
 /// characters.
@@ -61,6 +63,13 @@ pub fn parent(path: &str) -> &str {
         Some(("", _)) | None => "/",
         Some((parent, _)) => parent,
     }
+}
+
+/// True if `path` is `top`, or lies below it.
+#[must_use]
+pub fn is_within(path: &str, top: &str) -> bool {
+    let rest = path.strip_prefix(top.trim_end_matches('/'));
+    rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
 }
 
 /// The path of a child.

@@ -3,19 +3,24 @@
 //! [`read`] answers every read request and registers its watch in the same step. [`read_plainly`] is the fast path: it
 //! answers the most common reads directly from request bytes to reply bytes.
 
+mod reply;
+
 use bytes::{BufMut, BytesMut};
 
 use crate::jute::{self, Jute};
 use crate::limits;
 use crate::proto::client::multi::MultiResult;
-use crate::proto::client::{EventType, Names, OpCode, ReplyHeader, Request, Response, write_frame};
+use crate::proto::client::{
+    EventType, Names, OpCode, ReplyHeader, Request, Response, SetWatches, write_frame,
+};
 use crate::proto::code::ErrorCode;
-use crate::proto::data::{Id, Stat, perms};
+use crate::proto::data::{Id, perms};
 use crate::replica::Replica;
-use crate::replica::acl::{self, CheckedAcls};
 use crate::replica::tree::Node;
 use crate::replica::watch::{ConnectionId, WatchKind, WatchTable, WatcherType};
+use crate::replica::{acl, click_house};
 use crate::zxid::SessionId;
+pub(super) use reply::Reply;
 
 /// The error for a list of too many children. Every client knows this one.
 pub(super) const TOO_LONG: ErrorCode = ErrorCode::MARSHALLING_ERROR;
@@ -43,6 +48,10 @@ macro_rules! leaders_request {
             | Request::SetData { .. }
             | Request::SetAcl { .. }
             | Request::Check { .. }
+            | Request::CheckNotExists { .. }
+            | Request::CheckStat { .. }
+            | Request::TryRemove { .. }
+            | Request::RemoveRecursive { .. }
             | Request::Multi(_)
             | Request::Reconfig { .. }
             | Request::Sync { .. }
@@ -58,7 +67,10 @@ pub fn needs_watches(request: &Request) -> bool {
         Request::Exists { watch, .. }
         | Request::GetData { watch, .. }
         | Request::GetChildren { watch, .. }
-        | Request::GetChildren2 { watch, .. } => *watch,
+        | Request::GetChildren2 { watch, .. }
+        | Request::FilteredList { watch, .. }
+        | Request::DetailedList { watch, .. } => *watch,
+        Request::MultiRead(ops) => ops.iter().any(needs_watches),
         Request::CheckWatches { .. }
         | Request::RemoveWatches { .. }
         | Request::AddWatch { .. }
@@ -67,7 +79,7 @@ pub fn needs_watches(request: &Request) -> bool {
         Request::GetAcl { .. }
         | Request::GetAllChildrenNumber { .. }
         | Request::GetEphemerals { .. }
-        | Request::MultiRead(_)
+        | Request::ListRecursive { .. }
         | Request::WhoAmI
         | Request::Ping
         | Request::Auth { .. }
@@ -87,9 +99,12 @@ pub fn read(
     request: &Request,
     missed: &mut Vec<(EventType, String)>,
 ) -> Result<Response, ErrorCode> {
-    let tree = replica.tree();
-    let connection = caller.connection;
+    let (connection, reach) = (caller.connection, replica.reach(caller.ids));
+    if request.path().is_some_and(|path| !reach.may_read(path)) {
+        return Err(ErrorCode::NO_AUTH);
+    }
     match request {
+        Request::GetData { path, .. } if is_flags(replica, path) => Ok(click_house::flags()),
         Request::Exists { path, watch } => exists(replica, watches, caller, path, *watch),
         Request::GetData { path, watch } => {
             let node = readable(replica, caller, path)?;
@@ -98,25 +113,19 @@ pub fn read(
             }
             Ok(Response::Data(node.data_bytes(), node.stat()))
         }
-        Request::GetChildren { path, watch } => {
-            let (names, _) = children(replica, watches, caller, path, *watch)?;
-            Ok(Response::Names(names))
-        }
-        Request::GetChildren2 { path, watch } => {
-            let (names, stat) = children(replica, watches, caller, path, *watch)?;
-            Ok(Response::NamesStat(names, stat))
-        }
+        Request::GetChildren { .. }
+        | Request::GetChildren2 { .. }
+        | Request::FilteredList { .. }
+        | Request::DetailedList { .. }
+        | Request::ListRecursive { .. } => children(replica, watches, caller, request),
         Request::GetAcl { path } => get_acl(replica, caller, path),
         Request::GetAllChildrenNumber { path } => {
             let count = readable(replica, caller, path)?.descendant_count();
+            let count = count - reach.hidden_below(replica.tree(), path);
             Ok(Response::Number(i32::try_from(count).unwrap_or(i32::MAX)))
         }
-        Request::GetEphemerals { prefix } => Ok(Response::Names(ephemerals(
-            replica,
-            caller,
-            prefix.as_deref(),
-        ))),
-        Request::MultiRead(ops) => Ok(Response::Multi(multi_read(replica, caller, ops))),
+        Request::GetEphemerals { prefix } => Ok(ephemerals(replica, caller, prefix.as_deref())),
+        Request::MultiRead(ops) => Ok(Response::Multi(multi_read(replica, watches, caller, ops))),
         Request::WhoAmI => Ok(Response::Clients(
             caller.ids.iter().map(Into::into).collect(),
         )),
@@ -130,7 +139,7 @@ pub fn read(
         }
         Request::AddWatch { path, mode } => add_watch(watches, connection, path, *mode),
         Request::SetWatches(set) => {
-            let events = watches.set_watches(tree, connection, set, &[], &[]);
+            let events = set_watches(replica, watches, caller, set, &[], &[]);
             missed.extend(events.into_iter().filter(|_| !mutant!(MissedWatches)));
             Ok(Response::Empty)
         }
@@ -139,7 +148,8 @@ pub fn read(
             persistent,
             recursive,
         } => {
-            missed.extend(watches.set_watches(tree, connection, set, persistent, recursive));
+            let events = set_watches(replica, watches, caller, set, persistent, recursive);
+            missed.extend(events);
             Ok(Response::Empty)
         }
         Request::Ping => Ok(Response::Empty),
@@ -161,20 +171,9 @@ fn readable<'a>(
     may_read.then_some(node).ok_or(ErrorCode::NO_AUTH)
 }
 
-/// Like `readable`, but remembers the ACL checks of several reads.
-pub(super) fn readable_cached<'a>(
-    replica: &'a Replica,
-    caller: &Caller<'_>,
-    path: &str,
-    checked: &mut CheckedAcls<()>,
-) -> Result<Node<'a>, ErrorCode> {
-    if checked.is_at_limit() {
-        return Err(ErrorCode::THROTTLED_OP);
-    }
-    let node = replica.tree().get(path).ok_or(ErrorCode::NO_NODE)?;
-    let may_read = replica.tree().options().skip_acl
-        || checked.permits((), node.acl(), perms::READ, || caller.ids);
-    may_read.then_some(node).ok_or(ErrorCode::NO_AUTH)
+/// True if the data at this path comes from a setting.
+fn is_flags(replica: &Replica, path: &str) -> bool {
+    replica.announces_extensions && path == click_house::FLAGS_PATH
 }
 
 /// A list that is too long is refused, and sets no watch.
@@ -182,26 +181,66 @@ fn children(
     replica: &Replica,
     watches: &mut WatchTable,
     caller: &Caller<'_>,
-    path: &str,
-    watch: bool,
-) -> Result<(Names, Stat), ErrorCode> {
-    let node = readable(replica, caller, path)?;
-    let names = names(&node, caller.answer_bytes.max(limits::LIST_BYTES));
-    let names = names.ok_or(TOO_LONG)?;
-    if watch {
-        watches.add(caller.connection, path, WatchKind::Child);
+    request: &Request,
+) -> Result<Response, ErrorCode> {
+    let room = caller.answer_bytes.max(limits::LIST_BYTES);
+    let response = Reply::new(replica, caller, room).answer(request)?;
+    if let Some((path, kind)) = watch_of(request, None) {
+        watches.add(caller.connection, path, kind);
     }
-    Ok((names, node.stat()))
+    Ok(response)
+}
+
+/// The watch that a list or a part of a `multiRead` sets, if it has ended with this error or none.
+pub(super) fn watch_of(op: &Request, error: Option<ErrorCode>) -> Option<(&str, WatchKind)> {
+    let kind = match (op, error) {
+        (Request::Exists { .. }, None | Some(ErrorCode::NO_NODE))
+        | (Request::GetData { .. }, None) => WatchKind::Data,
+        (_, None) => WatchKind::Child,
+        (_, Some(_)) => return None,
+    };
+    needs_watches(op).then_some((op.path()?, kind))
+}
+
+/// Drops the watches that are out of the client's reach, because missed events would tell it about those nodes.
+fn set_watches(
+    replica: &Replica,
+    watches: &mut WatchTable,
+    caller: &Caller<'_>,
+    set: &SetWatches,
+    persistent: &[String],
+    recursive: &[String],
+) -> Vec<(EventType, String)> {
+    let (tree, reach) = (replica.tree(), replica.reach(caller.ids));
+    if reach.is_everything() {
+        return watches.set_watches(tree, caller.connection, set, persistent, recursive);
+    }
+    let kept =
+        |paths: &[String]| Vec::from_iter(paths.iter().filter(|it| reach.may_read(it)).cloned());
+    let set = SetWatches {
+        relative_zxid: set.relative_zxid,
+        data: kept(&set.data),
+        exist: kept(&set.exist),
+        child: kept(&set.child),
+    };
+    watches.set_watches(
+        tree,
+        caller.connection,
+        &set,
+        &kept(persistent),
+        &kept(recursive),
+    )
 }
 
 /// Matches the prefix as text, not by path segments.
-fn ephemerals(replica: &Replica, caller: &Caller<'_>, prefix: Option<&str>) -> Names {
+fn ephemerals(replica: &Replica, caller: &Caller<'_>, prefix: Option<&str>) -> Response {
     let mut paths = replica.tree().ephemerals(caller.session);
     let prefix = prefix.unwrap_or_default();
     if !prefix.trim().is_empty() && prefix != "/" {
         paths.retain(|path| path.starts_with(prefix));
     }
-    paths.iter().collect()
+    paths.retain(|path| replica.reach(caller.ids).may_read(path));
+    Response::Names(paths.iter().collect())
 }
 
 /// The names of the children, if they fit into `room` bytes of a reply.
@@ -257,26 +296,27 @@ fn get_acl(replica: &Replica, caller: &Caller<'_>, path: &str) -> Result<Respons
 }
 
 /// Once the reply is full, the other reads fail, and the client may ask for them again.
-fn multi_read(replica: &Replica, caller: &Caller<'_>, ops: &[Request]) -> Vec<MultiResult> {
-    let (mut checked, mut room) = (CheckedAcls::new(replica.acl_scale), caller.answer_bytes);
+fn multi_read(
+    replica: &Replica,
+    watches: &mut WatchTable,
+    caller: &Caller<'_>,
+    ops: &[Request],
+) -> Vec<MultiResult> {
+    let mut reply = Reply::new(replica, caller, caller.answer_bytes);
     let one = |op: &Request| {
-        let (Request::GetData { path, .. } | Request::GetChildren { path, .. }) = op else {
-            return Some(MultiResult::Error(ErrorCode::UNIMPLEMENTED));
-        };
-        let (bytes, result) = match readable_cached(replica, caller, path, &mut checked) {
-            Err(code) => (0, MultiResult::Error(code)),
-            Ok(node) if op.op() == OpCode::GetData => (
-                node.data().unwrap_or_default().len(),
-                MultiResult::GetData(node.data_bytes(), node.stat()),
-            ),
-            Ok(node) => {
-                let names = names(&node, room)?;
-                let least = node.num_children() * limits::CHILD_BYTES;
-                (names.bytes().max(least), MultiResult::GetChildren(names))
-            }
-        };
-        room = room.checked_sub(bytes)?;
-        Some(result)
+        let answer = reply.answer(op);
+        if replica.announces_extensions
+            && let Some((path, kind)) = watch_of(op, answer.as_ref().err().copied())
+        {
+            watches.add(caller.connection, path, kind);
+        }
+        Some(match (op.op(), answer) {
+            (_, Err(TOO_LONG)) => return None,
+            (_, Err(code)) => MultiResult::Error(code),
+            (_, Ok(Response::Data(data, stat))) => MultiResult::GetData(data, stat),
+            (OpCode::GetChildren, Ok(Response::Names(names))) => MultiResult::GetChildren(names),
+            (op, Ok(response)) => MultiResult::Read(op, response.into()),
+        })
     };
     let mut results: Vec<_> = ops.iter().map_while(one).collect();
     results.resize(ops.len(), MultiResult::Error(ErrorCode::THROTTLED_OP));
@@ -289,6 +329,7 @@ fn multi_read(replica: &Replica, caller: &Caller<'_>, ops: &[Request]) -> Vec<Mu
 pub fn is_too_long(request: &Request, answer: &Result<Response, ErrorCode>) -> bool {
     match (request.op(), answer) {
         (OpCode::GetChildren | OpCode::GetChildren2, Err(code)) => *code == TOO_LONG,
+        (op, Err(code)) if op.is_extension() => *code == TOO_LONG,
         (_, Ok(Response::Multi(results))) => {
             results.last() == Some(&MultiResult::Error(ErrorCode::THROTTLED_OP))
         }
@@ -327,7 +368,7 @@ fn add_watch(
 struct PlainRead<'a> {
     xid: i32,
     op: OpCode,
-    path: &'a [u8],
+    path: &'a str,
 }
 
 const EXISTS: i32 = OpCode::Exists as i32;
@@ -336,7 +377,7 @@ const GET_CHILDREN: i32 = OpCode::GetChildren as i32;
 const GET_CHILDREN2: i32 = OpCode::GetChildren2 as i32;
 
 impl<'a> PlainRead<'a> {
-    fn parse(frame: &'a [u8]) -> Option<Self> {
+    fn parse(replica: &Replica, frame: &'a [u8]) -> Option<Self> {
         let (xid, rest) = frame.split_first_chunk()?;
         let (op, rest) = rest.split_first_chunk()?;
         let (len, rest) = rest.split_first_chunk()?;
@@ -349,8 +390,11 @@ impl<'a> PlainRead<'a> {
         };
         let len = usize::try_from(i32::from_be_bytes(*len)).ok()?;
         let (path, watch) = rest.split_at_checked(len)?;
-        let is_plain = watch == [0] && !path.contains(&0) && std::str::from_utf8(path).is_ok();
-        is_plain.then_some(Self {
+        if watch != [0] || path.contains(&0) {
+            return None;
+        }
+        let path = std::str::from_utf8(path).ok()?;
+        (!is_flags(replica, path)).then_some(Self {
             xid: i32::from_be_bytes(*xid),
             op,
             path,
@@ -362,13 +406,13 @@ impl<'a> PlainRead<'a> {
 /// now. False for lists of children: a node may get any number of them until the request is answered.
 #[must_use]
 pub fn is_plain_and_small(replica: &Replica, frame: &[u8], bytes_max: usize) -> bool {
-    let Some(PlainRead { op, path, .. }) = PlainRead::parse(frame) else {
+    let Some(PlainRead { op, path, .. }) = PlainRead::parse(replica, frame) else {
         return false;
     };
     if matches!(op, OpCode::GetChildren | OpCode::GetChildren2) {
         return false;
     }
-    let Some(node) = replica.tree().get_bytes(path) else {
+    let Some(node) = replica.tree().get(path) else {
         return true;
     };
     op != OpCode::GetData || node.data().unwrap_or_default().len() <= bytes_max
@@ -387,16 +431,17 @@ pub fn is_long_list(replica: &Replica, body: &[u8]) -> bool {
 /// Answers a request frame (without its length) that reads one node and sets no watch, by appending the whole reply to
 /// `out`. Returns false, with nothing appended, for any other request and for a long list; use [`read`] for those.
 pub fn read_plainly(replica: &Replica, ids: &[Id], frame: &[u8], out: &mut BytesMut) -> bool {
-    let Some(PlainRead { xid, op, path }) = PlainRead::parse(frame) else {
+    let Some(PlainRead { xid, op, path }) = PlainRead::parse(replica, frame) else {
         return false;
     };
-    let node = replica.tree().get_bytes(path);
+    let node = replica.tree().get(path);
     // A long list may turn out to be too long only at its end, and would then be made twice.
     let is_list = matches!(op, OpCode::GetChildren | OpCode::GetChildren2);
     if is_list && node.is_some_and(|node| node.num_children() > limits::LONG_LIST) {
         return false;
     }
     let result = match node {
+        _ if !replica.reach(ids).may_read(path) => Err(ErrorCode::NO_AUTH),
         None => Err(ErrorCode::NO_NODE),
         Some(node) if !node.permits(perms::READ, ids) => Err(ErrorCode::NO_AUTH),
         Some(node) => Ok(node),

@@ -1,7 +1,7 @@
 //! The text of the audit log.
 
 use node_core::member::prep::WriteRequest;
-use node_core::proto::client::{CreateRequest, OpCode, Request};
+use node_core::proto::client::{CreateRequest, OpCode, Request, click_house};
 use node_core::proto::data::{Acl, Id, perms};
 use node_core::proto::txn::Txn;
 use node_core::replica::acl;
@@ -101,10 +101,12 @@ fn of_write(write: &WriteRequest, txn: Option<&Txn>) -> Vec<Line> {
         (Some(Txn::Multi(all)), request) => {
             let part = |at| match request {
                 Some(Request::Multi(parts)) => parts.get(at),
-                _ => None,
+                one => one.as_ref(),
             };
+            let operations = click_house::by_operation(all).enumerate();
+            let txns = operations.flat_map(|(at, txns)| txns.iter().map(move |txn| (at, txn)));
             let done = |(at, txn)| done(txn, part(at));
-            ("success", all.iter().enumerate().filter_map(done).collect())
+            ("success", txns.filter_map(done).collect())
         }
         (Some(txn), request) => ("success", Vec::from_iter(done(txn, request.as_ref()))),
     };
@@ -133,7 +135,9 @@ fn change(operation: &str, path: &str, more: Option<(&'static str, String)>) -> 
 fn wanted(request: &Request) -> Option<Line> {
     match request {
         Request::Create(create) => change("create", &create.path, node_type(create)),
-        Request::Delete { path, .. } => change("delete", path, None),
+        Request::Delete { path, .. }
+        | Request::TryRemove { path, .. }
+        | Request::RemoveRecursive { path, .. } => change("delete", path, None),
         Request::SetData { path, .. } => change("setData", path, None),
         Request::SetAcl { path, acl, .. } => change("setAcl", path, Some(("acl", acl_text(acl)))),
         Request::Reconfig { .. } => change("reconfig", path::CONFIG, None),

@@ -343,7 +343,7 @@ impl Task {
                 return Ok(Batch::Paused(Pause::Room));
             }
             // A list that is refused takes long, too, but does not fill the outbox.
-            let is_list = matches!(op, Some(OpCode::GetChildren | OpCode::GetChildren2));
+            let is_list = op.is_some_and(is_list);
             if is_costly || self.is_long_read || is_list && began.elapsed() >= TIME_SLICE {
                 return Ok(Batch::Paused(Pause::Sending));
             }
@@ -369,7 +369,8 @@ impl Task {
             _ if 8 + body.len() >= limits::LARGE_REQUEST_BYTES => true,
             Some(OpCode::Multi) => body.len() >= limits::WEIGHT * limits::MULTI_WEIGHT_BYTES,
             Some(OpCode::GetEphemerals | OpCode::MultiRead) => true,
-            Some(OpCode::GetChildren | OpCode::GetChildren2) => read::is_long_list(replica, body),
+            Some(OpCode::DetailedList | OpCode::ListRecursive) => true,
+            Some(op) if is_list(op) => read::is_long_list(replica, body),
             _ => false,
         }
     }
@@ -445,9 +446,9 @@ impl Task {
         let Some(head) = self.input.get(..4 + len) else {
             return Ok(None);
         };
-        Ok(Some(OpCode::from_number(i32::from_be_bytes([
-            head[8], head[9], head[10], head[11],
-        ]))))
+        let op = OpCode::from_number(i32::from_be_bytes([head[8], head[9], head[10], head[11]]));
+        let is_known = |op: &OpCode| !op.is_extension() || self.shared.config.access.extensions;
+        Ok(Some(op.filter(is_known)))
     }
 
     /// True if the driver may answer the read in the next whole frame together with the write before it.
@@ -512,6 +513,14 @@ impl Task {
         let len = self.input.first_chunk().copied();
         len.map(|len| u32::from_be_bytes(len) as usize)
     }
+}
+
+/// True if the operation lists the names of one node's children.
+fn is_list(op: OpCode) -> bool {
+    matches!(
+        op,
+        OpCode::GetChildren | OpCode::GetChildren2 | OpCode::FilteredList
+    )
 }
 
 /// True if a request must wait for the answers to earlier ones, or for the server to be `serving`.

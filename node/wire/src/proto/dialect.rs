@@ -30,6 +30,8 @@ pub enum Extension {
     SnapshotReplacesLog,
     /// A leader that steps down on purpose says so.
     Farewell,
+    /// The leader takes ClickHouse's writes.
+    ClickHouseWrites,
 }
 
 impl Dialect {
@@ -38,7 +40,7 @@ impl Dialect {
     /// The oldest set of extensions.
     pub const FIRST: Self = Self(1);
     /// All extensions that this release knows.
-    pub const LATEST: Self = Self::FIRST;
+    pub const LATEST: Self = Self(2);
 
     /// True if both sides of a connection with this dialect know the extension.
     #[must_use]
@@ -52,6 +54,7 @@ impl Dialect {
             | Extension::Headers
             | Extension::SnapshotReplacesLog
             | Extension::Farewell => 1,
+            Extension::ClickHouseWrites => 2,
         };
         self.0 >= since
     }

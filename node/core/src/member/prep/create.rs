@@ -2,7 +2,7 @@
 
 use super::Check;
 use super::overlay::Node;
-use crate::proto::client::{CreateMode, CreateRequest, OpCode};
+use crate::proto::client::{CreateMode, CreateRequest, OpCode, click_house};
 use crate::proto::code::ErrorCode;
 use crate::proto::data::{StatPersisted, perms};
 use crate::proto::txn::{CreateOp, CreateTxn, Txn};
@@ -12,11 +12,7 @@ use crate::replica::tree::{Owner, TTL_MS_MAX};
 impl Check<'_> {
     /// Makes the checks in the same order as Apache, because the first one that fails is the answer.
     pub(super) fn create(&mut self, request: CreateRequest) -> Result<Txn, ErrorCode> {
-        let mode = CreateMode::from_flags(request.flags).ok_or(ErrorCode::BAD_ARGUMENTS)?;
-        if request.op == OpCode::CreateTtl && !mode.is_ttl() {
-            return Err(ErrorCode::BAD_ARGUMENTS);
-        }
-        self.check_ttl(mode, request.ttl)?;
+        let mode = self.mode(&request)?;
         if self.is_local && mode.is_ephemeral() {
             return Err(ErrorCode::EPHEMERAL_ON_LOCAL_SESSION);
         }
@@ -28,10 +24,15 @@ impl Check<'_> {
         let mut path = request.path;
         if mode.is_sequential() {
             path = path::with_sequence(&path, parent.stat.cversion);
+            // With a number, the root of a subtree becomes its sibling.
+            self.reach.admit_write(&path)?;
         }
         path::validate(&path)?;
         if self.node(&path).is_some() {
-            return Err(ErrorCode::NODE_EXISTS);
+            return match request.op {
+                OpCode::CreateIfNotExists => Ok(click_house::found(path)),
+                _ => Err(ErrorCode::NODE_EXISTS),
+            };
         }
         if matches!(self.owner(&parent), Owner::Session(_)) {
             return Err(ErrorCode::NO_CHILDREN_FOR_EPHEMERALS);
@@ -82,6 +83,18 @@ impl Check<'_> {
         }))
     }
 
+    /// The kind of node, if it fits the operation.
+    fn mode(&self, request: &CreateRequest) -> Result<CreateMode, ErrorCode> {
+        let mode = CreateMode::from_flags(request.flags).ok_or(ErrorCode::BAD_ARGUMENTS)?;
+        match request.op {
+            OpCode::CreateTtl if !mode.is_ttl() => Err(ErrorCode::BAD_ARGUMENTS),
+            OpCode::CreateIfNotExists if mode == CreateMode::Container => {
+                Err(ErrorCode::BAD_ARGUMENTS)
+            }
+            _ => self.check_ttl(mode, request.ttl).map(|()| mode),
+        }
+    }
+
     fn check_ttl(&self, mode: CreateMode, ttl: i64) -> Result<(), ErrorCode> {
         if !mode.is_ttl() {
             return if ttl < 0 {
@@ -98,24 +111,5 @@ impl Check<'_> {
         } else {
             Err(ErrorCode::BAD_ARGUMENTS)
         }
-    }
-
-    /// Refuses a change that would exceed a hard limit. As in Apache, changes that are not yet applied do not count.
-    pub(super) fn check_quota(&self, path: &str, nodes: i64, bytes: i64) -> Result<(), ErrorCode> {
-        let Some(quota) = self
-            .settings
-            .enforce_quota
-            .then(|| self.replica.tree().quota(path))
-            .flatten()
-        else {
-            return Ok(());
-        };
-        let over = |limit: Option<i64>, used: i64| limit.is_some_and(|limit| used > limit);
-        if over(quota.limits.count_hard_limit(), quota.usage.count + nodes)
-            || over(quota.limits.byte_hard_limit(), quota.usage.bytes + bytes)
-        {
-            return Err(ErrorCode::QUOTA_EXCEEDED);
-        }
-        Ok(())
     }
 }

@@ -18,7 +18,7 @@ const LISTED_BYTES: usize = 512 * 1024;
 /// followers wait for the leader's next ping. They would look for another leader, which would start all over.
 pub(crate) const LISTED_NODES: usize = 1000;
 
-fn deletable(path: &str) -> Result<(), ErrorCode> {
+pub(super) fn deletable(path: &str) -> Result<(), ErrorCode> {
     path::validate_roughly(path)?;
     if path::is_special(path) {
         Err(ErrorCode::BAD_ARGUMENTS)

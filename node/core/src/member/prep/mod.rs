@@ -3,11 +3,15 @@
 //! A request is checked against the committed tree plus all changes that are proposed but not yet applied (the
 //! [`Overlay`]), so proposals can be pipelined. Nothing here changes the tree.
 
+mod click_house;
+mod confinement;
 pub(crate) mod create;
 pub(crate) mod delete;
 mod ephemerals;
+mod growth;
 pub(crate) mod multi;
 pub mod overlay;
+mod quota;
 pub(crate) mod reconfig;
 mod restore;
 mod restorer;
@@ -27,10 +31,13 @@ use crate::proto::data::{AclList, Id};
 use crate::proto::txn::Txn;
 use crate::replica::Replica;
 use crate::replica::acl::{self, CheckedAcls, Refusal};
+use crate::replica::confinement::Reach;
 use crate::replica::tree::ScanPosition;
 use crate::zxid::{SessionId, Time, Zxid};
-use ephemerals::Growth;
+use confinement::ProposedGrants;
+use growth::Growth;
 use overlay::{Node, Overlay};
+use quota::Usage;
 pub use reconfig::ReconfigView;
 use restorer::Restorer;
 
@@ -87,7 +94,10 @@ pub struct Stamp {
 pub struct Prep {
     settings: PrepSettings,
     overlay: Overlay,
-    growth: Growth,
+    /// The bytes that proposals add to the sessions' ephemeral nodes.
+    growth: Growth<SessionId>,
+    usage: Usage,
+    grants: ProposedGrants,
     reached: Option<Limit>,
     restorer: Restorer,
 }
@@ -96,15 +106,17 @@ pub struct Prep {
 pub(crate) struct Check<'a> {
     settings: PrepSettings,
     overlay: &'a mut Overlay,
-    growth: &'a mut Growth,
+    growth: &'a mut Growth<SessionId>,
+    usage: &'a mut Usage,
+    reach: Reach<'a>,
     replica: &'a Replica,
     stamp: Stamp,
     session: SessionId,
     /// True if only one server knows the session.
     is_local: bool,
     ids: &'a [Id],
-    /// The number of bytes that identities may still add to this request's ACLs.
-    acl_bytes: usize,
+    /// The number of bytes that may still be added to this request: identities in ACLs, and the deletes of recursive removals.
+    added_bytes: usize,
     /// The ACL that was asked for last, with the list that is stored for it: a multi often has thousands with the same.
     last_acl: Option<(AclList, AclList)>,
     /// ACL checks made so far, by the permissions wanted.
@@ -120,6 +132,8 @@ impl Prep {
             settings,
             overlay: Overlay::new(seed),
             growth: Growth::default(),
+            usage: Usage::default(),
+            grants: ProposedGrants::default(),
             reached: None,
             restorer: Restorer::default(),
         }
@@ -171,6 +185,21 @@ impl Prep {
     ) -> Txn {
         self.overlay.forget_applied(replica.last_zxid());
         self.growth.forget_applied(replica.last_zxid());
+        self.usage.forget_applied(replica.last_zxid());
+        let txn = self.check(stamp, request, owner, replica, sessions, reconfig);
+        self.grants.note(replica, stamp.zxid, &txn);
+        txn
+    }
+
+    fn check(
+        &mut self,
+        stamp: Stamp,
+        request: &WriteRequest,
+        owner: Option<Owner>,
+        replica: &Replica,
+        sessions: &mut SessionTracker,
+        reconfig: &ReconfigView<'_>,
+    ) -> Txn {
         if let Some(why) = refusal(request, owner, sessions) {
             return error(why);
         }
@@ -181,12 +210,14 @@ impl Prep {
             settings: self.settings,
             overlay: &mut self.overlay,
             growth: &mut self.growth,
+            usage: &mut self.usage,
+            reach: Reach::new(owner.and(self.grants.get(replica)), &request.ids),
             replica,
             stamp,
             session: request.session,
             is_local: sessions.is_local(request.session),
             ids: &request.ids,
-            acl_bytes: replica.acl_scale * limits::ACL_ADDED_BYTES,
+            added_bytes: replica.acl_scale * limits::ACL_ADDED_BYTES,
             last_acl: None,
             checked: CheckedAcls::new(replica.acl_scale),
             reached: &mut self.reached,
@@ -208,9 +239,7 @@ impl Prep {
             }
             Request::Multi(ops) => check.multi(ops),
             Request::Restore { path, step } => {
-                let admitted = self
-                    .restorer
-                    .admit(replica.tree(), sessions, request, &step);
+                let admitted = self.restorer.admit(replica, sessions, request, &step);
                 let txn = admitted.and_then(|()| check.restore(path, step));
                 txn.unwrap_or_else(error)
             }
@@ -228,6 +257,7 @@ impl Prep {
                 };
                 check.reconfig(&change, reconfig).unwrap_or_else(error)
             }
+            other if request.op.is_extension() => check.multi(vec![other]),
             other => check.single(other).unwrap_or_else(error),
         }
     }
@@ -288,6 +318,9 @@ pub(crate) fn error(code: ErrorCode) -> Txn {
 impl Check<'_> {
     /// Checks one operation, alone or in a `multi`.
     fn single(&mut self, request: Request) -> Result<Txn, ErrorCode> {
+        if self.replica.grants().is_some() {
+            self.admit(&request)?;
+        }
         match request {
             Request::Create(create) => self.create(create),
             Request::Delete { path, version } => self.delete(path, version),
@@ -299,6 +332,10 @@ impl Check<'_> {
             } => self.set_data(path, data, version),
             Request::SetAcl { path, acl, version } => self.set_acl(path, acl, version),
             Request::Check { path, version } => self.check_version(path, version),
+            Request::CheckNotExists { path, version } => self.check_not_exists(path, version),
+            Request::CheckStat { path, version, stat } => self.check_stat(path, version, &stat),
+            Request::TryRemove { path, version } => self.try_remove(path, version),
+            Request::RemoveRecursive { path, limit } => self.remove_recursive(&path, limit.cast_unsigned()),
             // Handled before, and never part of a multi.
             Request::Sync { .. }
             | Request::Multi(_)
@@ -313,6 +350,9 @@ impl Check<'_> {
             | Request::GetChildren { .. }
             | Request::GetChildren2 { .. }
             | Request::GetAllChildrenNumber { .. }
+            | Request::FilteredList { .. }
+            | Request::DetailedList { .. }
+            | Request::ListRecursive { .. }
             | Request::GetEphemerals { .. }
             | Request::CheckWatches { .. }
             | Request::RemoveWatches { .. }
@@ -339,6 +379,9 @@ impl Check<'_> {
     }
 
     fn put(&mut self, path: &str, node: Option<Node>) {
+        if self.settings.enforce_quota {
+            self.count_usage(path, node.as_ref());
+        }
         self.overlay.put(self.stamp.zxid, path, node);
     }
 
@@ -367,9 +410,13 @@ impl Check<'_> {
         {
             return Ok(stored.clone());
         }
-        let before = self.acl_bytes;
-        let fixed =
-            acl::fix_up_scaled(self.replica.acl_scale, &list, self.ids, &mut self.acl_bytes);
+        let before = self.added_bytes;
+        let fixed = acl::fix_up_scaled(
+            self.replica.acl_scale,
+            &list,
+            self.ids,
+            &mut self.added_bytes,
+        );
         let stored = fixed.map_err(|why| {
             if why == Refusal::TooLong {
                 *self.reached = Some(Limit::Acl);
@@ -378,7 +425,7 @@ impl Check<'_> {
         })?;
         let stored = AclList::from(stored);
         // Identities that take the place of "auth" count each time.
-        if self.acl_bytes == before {
+        if self.added_bytes == before {
             self.last_acl = Some((list, stored.clone()));
         }
         Ok(stored)

@@ -1,6 +1,6 @@
 //! `multi`: all or nothing.
 
-use super::{Check, error};
+use super::{Check, click_house, error};
 use crate::proto::client::Request;
 use crate::proto::code::ErrorCode;
 use crate::proto::txn::Txn;
@@ -25,7 +25,8 @@ impl Check<'_> {
         if failed {
             self.overlay.roll_back(changes);
             self.growth.roll_back(self.stamp.zxid);
+            self.usage.roll_back(self.stamp.zxid);
         }
-        Txn::Multi(txns)
+        Txn::Multi(click_house::flatten(txns))
     }
 }

@@ -10,6 +10,7 @@ use crate::hash::Seed;
 use crate::proto::data::AclList;
 use crate::proto::data::StatPersisted;
 use crate::replica::acl::UnusedAcls;
+use crate::replica::path;
 use crate::replica::tree::DataTree;
 use crate::zxid::{SessionId, Zxid};
 
@@ -163,6 +164,15 @@ impl Overlay {
     pub fn changed(&self) -> BTreeSet<Arc<str>> {
         let changes = self.changes.iter();
         changes.map(|change| change.path.clone()).collect()
+    }
+
+    /// Those of them at and below `top`.
+    pub(super) fn changed_within(&self, top: &str) -> BTreeSet<Arc<str>> {
+        let paths = self.changes.iter().map(|change| &change.path);
+        paths
+            .filter(|it| path::is_within(it, top))
+            .cloned()
+            .collect()
     }
 
     /// Undoes all changes but the first `kept`, which are those before the current proposal.

@@ -45,6 +45,7 @@ impl Check<'_> {
         change: &Change,
         view: &ReconfigView<'_>,
     ) -> Result<Txn, ErrorCode> {
+        self.reach.admit_write(path::CONFIG)?;
         if !view.enabled {
             return Err(ErrorCode::RECONFIG_DISABLED);
         }

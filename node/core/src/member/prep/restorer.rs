@@ -4,7 +4,7 @@ use super::WriteRequest;
 use crate::member::session::SessionTracker;
 use crate::proto::client::Restore;
 use crate::proto::code::ErrorCode;
-use crate::replica::tree::DataTree;
+use crate::replica::Replica;
 use crate::zxid::SessionId;
 
 /// The last restore that has begun.
@@ -26,7 +26,7 @@ impl Restorer {
     /// Fails for a step that may not run, or is not done yet.
     pub(super) fn admit(
         &mut self,
-        tree: &DataTree,
+        replica: &Replica,
         sessions: &mut SessionTracker,
         request: &WriteRequest,
         step: &Restore,
@@ -44,7 +44,7 @@ impl Restorer {
             }
             _ if is_own => {}
             // This is the AdminServer's rule. The client port lets only the superuser's steps through.
-            Restore::Begin if !tree.gives_all_rights(&request.ids) => {
+            Restore::Begin if !replica.gives_all_rights(&request.ids) => {
                 return Err(ErrorCode::NO_AUTH);
             }
             Restore::Begin if self.is_running(sessions) => {

@@ -8,8 +8,8 @@
 
 use super::znode::NodeId;
 use super::{CACHED_HASH_MIN_BYTES, DataTree, Owner};
-use crate::proto::client::Response;
 use crate::proto::client::multi::MultiResult;
+use crate::proto::client::{Response, click_house};
 use crate::proto::code::ErrorCode;
 use crate::proto::data::{AclList, StatPersisted};
 use crate::proto::txn::{CreateOp, CreateTxn, Txn, TxnHeader};
@@ -112,7 +112,11 @@ impl DataTree {
         let failed = txns.iter().position(|txn| matches!(txn, Txn::Error { .. }));
         let mut results = Vec::with_capacity(txns.len());
         changes.reserve(txns.len());
-        for (at, txn) in txns.iter().enumerate() {
+        for (at, operation) in click_house::by_operation(txns).enumerate() {
+            let (txn, deletes) = (&operation[0], &operation[1..]);
+            for delete in deletes.iter().filter(|_| failed.is_none()) {
+                let _already_gone = self.apply_one(header, delete, changes);
+            }
             results.push(match (failed, txn) {
                 (_, Txn::Error { code }) => MultiResult::Error(ErrorCode(*code)),
                 (Some(first), _) if at < first => MultiResult::Error(ErrorCode::OK),
@@ -360,7 +364,7 @@ fn multi_result(txn: &Txn, outcome: Outcome) -> MultiResult {
         (_, Ok(Response::Path(path))) => MultiResult::Create(path),
         (_, Ok(Response::PathStat(path, stat))) => MultiResult::Create2(path, stat),
         (_, Ok(Response::Stat(stat))) => MultiResult::SetData(stat),
-        (Txn::Check { .. }, Ok(_)) => MultiResult::Check,
+        (Txn::Check { path, version }, Ok(_)) => click_house::result_of_check(path, *version),
         (_, Ok(_)) => MultiResult::Delete,
     }
 }

@@ -507,6 +507,13 @@ impl<'a> Node<'a> {
         nodes.children(self.id).map(|id| nodes.name(id))
     }
 
+    /// Its children, each with its name.
+    pub(crate) fn child_nodes(self) -> impl Iterator<Item = (&'a [u8], Self)> {
+        let Self { tree, id } = self;
+        let child = move |id| (tree.nodes.name(id), Self { tree, id });
+        tree.nodes.children(id).map(child)
+    }
+
     /// The number of nodes below it.
     #[must_use]
     pub fn descendant_count(&self) -> usize {

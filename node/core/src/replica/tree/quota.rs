@@ -55,6 +55,13 @@ impl StatsTrack {
         track
     }
 
+    /// Parses the beginning of a node's data.
+    fn of_node(data: &[u8]) -> Self {
+        Self::parse(&String::from_utf8_lossy(
+            &data[..data.len().min(QUOTA_USAGE_BYTES)],
+        ))
+    }
+
     /// The enforced limit on nodes, if there is one.
     #[must_use]
     pub fn count_hard_limit(&self) -> Option<i64> {
@@ -123,7 +130,7 @@ impl DataTree {
                 .get(&node_of(limited, name))?
                 .data()
                 .unwrap_or_default();
-            Some(StatsTrack::parse(&String::from_utf8_lossy(data)))
+            Some(StatsTrack::of_node(data))
         };
         Some(Quota {
             path: limited.to_owned(),
@@ -159,7 +166,7 @@ impl DataTree {
     }
 
     /// The deepest limited subtree that contains `path`; the tree's own root cannot be limited.
-    fn deepest_limited<'a>(&self, path: &'a str) -> Option<&'a str> {
+    pub(crate) fn deepest_limited<'a>(&self, path: &'a str) -> Option<&'a str> {
         let mut id = self.quotas?;
         let (mut end, mut deepest) = (0, None);
         for name in path.strip_prefix('/')?.split('/') {
@@ -194,8 +201,7 @@ impl DataTree {
             return;
         };
         let data = self.nodes.data(id).unwrap_or_default();
-        let data = &data[..data.len().min(QUOTA_USAGE_BYTES)];
-        let mut usage = StatsTrack::parse(&String::from_utf8_lossy(data));
+        let mut usage = StatsTrack::of_node(data);
         // A client can write any number there.
         usage.count = usage.count.wrapping_add(count);
         usage.bytes = usage.bytes.wrapping_add(bytes);

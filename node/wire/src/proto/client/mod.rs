@@ -1,6 +1,7 @@
 //! The client port: handshake, requests, replies and watch events (docs/reference/protocol.md §1.3–§1.8).
 
 mod backup;
+pub mod click_house;
 mod connect;
 pub mod multi;
 mod names;
@@ -114,6 +115,8 @@ pub enum Response {
     Snapshot(SnapshotPart),
     /// `readLog`.
     Log(LogPart),
+    /// `detailedList`.
+    Listing(Box<click_house::Listing>),
 }
 
 impl Response {
@@ -135,6 +138,7 @@ impl Response {
             Self::Token(token) => token.write(out),
             Self::Snapshot(part) => part.write(out),
             Self::Log(part) => part.write(out),
+            Self::Listing(listing) => listing.write(out),
         }
     }
 }

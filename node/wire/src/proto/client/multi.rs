@@ -2,7 +2,7 @@
 
 use bytes::{Bytes, BytesMut};
 
-use super::{CreateMode, CreateRequest, Kind, Names, OpCode, Request};
+use super::{CreateMode, CreateRequest, Kind, Names, OpCode, Request, Response};
 use crate::jute::{DecodeError, Jute, Reader};
 use crate::limits::LEVELS_PER_OPERATION;
 use crate::proto::code::ErrorCode;
@@ -66,7 +66,7 @@ fn fit_mode(create: &mut CreateRequest) -> Result<(), DecodeError> {
             value: create.flags.into(),
         });
     }
-    if mode == Some(CreateMode::Container) {
+    if mode == Some(CreateMode::Container) && create.op != OpCode::CreateIfNotExists {
         create.op = OpCode::CreateContainer;
     }
     Ok(())
@@ -74,15 +74,7 @@ fn fit_mode(create: &mut CreateRequest) -> Result<(), DecodeError> {
 
 /// The number of times that an operation counts towards the limit.
 fn weight(op: &Request) -> usize {
-    let (Request::Create(CreateRequest { path, .. })
-    | Request::Delete { path, .. }
-    | Request::SetData { path, .. }
-    | Request::Check { path, .. }
-    | Request::GetData { path, .. }
-    | Request::GetChildren { path, .. }) = op
-    else {
-        return 1;
-    };
+    let path = op.path().unwrap_or_default();
     1 + path.bytes().filter(|byte| *byte == b'/').count() / LEVELS_PER_OPERATION
 }
 
@@ -117,6 +109,8 @@ pub enum MultiResult {
     GetData(Option<Bytes>, Stat),
     /// `getChildren`.
     GetChildren(Names),
+    /// Any other read, which only ClickHouse sends.
+    Read(OpCode, Box<Response>),
     /// It failed, or another operation did.
     Error(ErrorCode),
 }
@@ -181,6 +175,10 @@ pub fn write_results(results: &[MultiResult], out: &mut BytesMut) {
                 write_success(OpCode::GetChildren, out);
                 names.write(out);
             }
+            MultiResult::Read(op, response) => {
+                write_success(*op, out);
+                response.encode(out);
+            }
             MultiResult::Error(code) => write_error(*code, out),
         }
     }
@@ -204,6 +202,9 @@ pub fn read_results(input: &mut Reader) -> Result<Vec<MultiResult>, DecodeError>
             Some(OpCode::GetData) => MultiResult::GetData(input.read()?, input.read()?),
             Some(OpCode::GetChildren) => MultiResult::GetChildren(input.read()?),
             Some(OpCode::Error) => MultiResult::Error(ErrorCode(input.read()?)),
+            Some(op) if op.fits_multi(Kind::Read) => {
+                MultiResult::Read(op, Response::read(op, input)?.into())
+            }
             _ => {
                 return Err(DecodeError::Value {
                     what: "the type of a result in a multi",

@@ -5,6 +5,7 @@
 
 use bytes::{Bytes, BytesMut};
 
+use super::click_house::{Filter, Listing};
 use super::{
     ClientInfo, CreateRequest, LogPart, Names, Response, Restore, SetWatches, SnapshotPart,
 };
@@ -75,7 +76,8 @@ macro_rules! operations {
             pub fn read(op: OpCode, input: &mut Reader) -> Result<Self, DecodeError> {
                 Ok(match op {
                     $(OpCode::$name => Self::$name $({ $($field: input.read()?),* })?,)*
-                    OpCode::Create | OpCode::Create2 | OpCode::CreateContainer | OpCode::CreateTtl => {
+                    OpCode::Create | OpCode::Create2 | OpCode::CreateContainer | OpCode::CreateTtl
+                    | OpCode::CreateIfNotExists => {
                         Self::Create(CreateRequest::read(op, input)?)
                     }
                     OpCode::Multi => Self::Multi(multi::read_ops(input, Kind::Write)?),
@@ -151,11 +153,16 @@ macro_rules! op_codes {
             /// Decodes the body of a successful reply to `op`.
             pub fn decode(op: OpCode, body: Bytes) -> Result<Self, DecodeError> {
                 let mut input = Reader::new(body);
-                let response = match op {
-                    $(OpCode::$name => Self::$reply $(($(input.read::<$part>()?),*))?,)*
-                };
+                let response = Self::read(op, &mut input)?;
                 input.end()?;
                 Ok(response)
+            }
+
+            /// Reads such a body from the front of `input`.
+            pub(super) fn read(op: OpCode, input: &mut Reader) -> Result<Self, DecodeError> {
+                Ok(match op {
+                    $(OpCode::$name => Self::$reply $(($(input.read::<$part>()?),*))?,)*
+                })
             }
         }
     };
@@ -170,7 +177,7 @@ operations! {
         /// Delete a node.
         Delete = 2: Write, Anywhere, { path: String, version: i32 } -> Empty;
         /// Get a node's stat.
-        Exists = 3: Read, Alone, { path: String, watch: bool } -> Stat(Stat);
+        Exists = 3: Read, Anywhere, { path: String, watch: bool } -> Stat(Stat);
         /// Get a node's data.
         GetData = 4: Read, Anywhere, { path: String, watch: bool } -> Data(Option<Bytes>, Stat);
         /// Set a node's data.
@@ -186,7 +193,7 @@ operations! {
         /// Keep the session alive.
         Ping = 11: Read, Alone, -> Empty;
         /// List children, with the stat.
-        GetChildren2 = 12: Read, Alone, { path: String, watch: bool } -> NamesStat(Names, Stat);
+        GetChildren2 = 12: Read, Anywhere, { path: String, watch: bool } -> NamesStat(Names, Stat);
         /// Check a version.
         Check = 13: Write, InMulti, { path: String, version: i32 } -> Empty;
         /// Change the ensemble's configuration.
@@ -213,6 +220,22 @@ operations! {
         AddWatch = 106: Read, Alone, { path: String, mode: i32 } -> Code(ErrorCode);
         /// List the caller's identities.
         WhoAmI = 107: Read, Alone, -> Clients(Vec<ClientInfo>);
+        /// List all children, the persistent ones or the ephemeral ones.
+        FilteredList = 500: Read, Anywhere, { path: String, watch: bool, filter: Filter } -> NamesStat(Names, Stat);
+        /// Check that there is no node of this version.
+        CheckNotExists = 501: Write, Anywhere, { path: String, version: i32 } -> Empty;
+        /// Delete a subtree, if it has at most `limit` nodes. The limit is unsigned.
+        RemoveRecursive = 503: Write, Anywhere, { path: String, limit: i32 } -> Empty;
+        /// Check a version, and all fields of a stat that are not −1.
+        CheckStat = 504: Write, Anywhere, { path: String, version: i32, stat: Stat } -> Empty;
+        /// Delete a node, unless it is missing, has children or is of another version.
+        TryRemove = 505: Write, Anywhere, { path: String, version: i32 } -> Empty;
+        /// Like `FilteredList`, with the stats or the data of the children.
+        DetailedList = 506: Read, Anywhere, {
+            path: String, watch: bool, filter: Filter, with_stats: bool, with_data: bool
+        } -> Listing(Box<Listing>);
+        /// List the paths of up to `limit` descendants, level by level. The limit is unsigned.
+        ListRecursive = 507: Read, Anywhere, { path: String, limit: i32 } -> Names(Names);
         /// Make a node more like that of a snapshot.
         Restore = 9001: Write, Superuser, { path: String, step: Restore } -> Empty;
         /// Get a part of a snapshot; see [`SnapshotPart`].
@@ -231,6 +254,8 @@ operations! {
         CreateContainer = 19: Write, Anywhere, -> PathStat(String, Stat);
         /// Create a node with a time to live.
         CreateTtl = 21: Write, Anywhere, -> PathStat(String, Stat);
+        /// Create a node, unless it exists.
+        CreateIfNotExists = 502: Write, Anywhere, -> Path(String);
         /// Several writes, all or nothing.
         Multi = 14: Write, Alone, -> Multi(Vec<MultiResult>);
         /// Several reads.
@@ -247,9 +272,76 @@ impl Request {
     pub fn decode(op: OpCode, body: Bytes) -> Result<Self, DecodeError> {
         Self::read(op, &mut Reader::new(body))
     }
+
+    /// The path of the one node that the request is about. Confinement rests on this, so the match names every operation.
+    #[must_use]
+    pub fn path(&self) -> Option<&str> {
+        match self {
+            Self::Create(CreateRequest { path, .. })
+            | Self::Delete { path, .. }
+            | Self::DeleteContainer { path }
+            | Self::Exists { path, .. }
+            | Self::GetData { path, .. }
+            | Self::SetData { path, .. }
+            | Self::GetAcl { path }
+            | Self::SetAcl { path, .. }
+            | Self::GetChildren { path, .. }
+            | Self::GetChildren2 { path, .. }
+            | Self::GetAllChildrenNumber { path }
+            | Self::Check { path, .. }
+            | Self::AddWatch { path, .. }
+            | Self::CheckWatches { path, .. }
+            | Self::RemoveWatches { path, .. }
+            | Self::FilteredList { path, .. }
+            | Self::DetailedList { path, .. }
+            | Self::ListRecursive { path, .. }
+            | Self::CheckNotExists { path, .. }
+            | Self::CheckStat { path, .. }
+            | Self::TryRemove { path, .. }
+            | Self::RemoveRecursive { path, .. }
+            | Self::Restore { path, .. } => Some(path),
+            // These are about several nodes, each of which must be checked.
+            Self::Multi(_)
+            | Self::MultiRead(_)
+            | Self::SetWatches(_)
+            | Self::SetWatches2 { .. }
+            | Self::GetEphemerals { .. }
+            // Under confinement, these are the superuser's.
+            | Self::Reconfig { .. }
+            | Self::ReadSnapshot { .. }
+            | Self::ReadLog { .. }
+            // These look at no node. A `sync` only repeats its path.
+            | Self::Sync { .. }
+            | Self::CreateSession { .. }
+            | Self::CloseSession
+            | Self::Ping
+            | Self::Auth { .. }
+            | Self::Sasl { .. }
+            | Self::WhoAmI => None,
+        }
+    }
+
+    /// True if it uses one of ClickHouse's extensions.
+    #[must_use]
+    #[inline]
+    pub fn is_extension(&self) -> bool {
+        let is_usual = |op: &Self| matches!(op, Self::GetData { .. } | Self::GetChildren { .. });
+        match self {
+            Self::Multi(ops) => ops.iter().any(|op| op.op().is_extension()),
+            Self::MultiRead(ops) => !ops.iter().all(is_usual),
+            one => one.op().is_extension(),
+        }
+    }
 }
 
 impl OpCode {
+    /// True if it is one of ClickHouse's operations.
+    #[must_use]
+    #[inline]
+    pub fn is_extension(self) -> bool {
+        (500..600).contains(&(self as i32))
+    }
+
     /// True if the operation goes through the leader.
     #[must_use]
     pub fn is_write(self) -> bool {

@@ -11,7 +11,7 @@ use crate::zxid::Zxid;
 /// `create` and its variants.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CreateRequest {
-    /// `Create`, `Create2`, `CreateContainer` or `CreateTtl`.
+    /// `Create`, `Create2`, `CreateContainer`, `CreateTtl` or `CreateIfNotExists`.
     pub op: OpCode,
     /// The path from the client; a sequence number may be appended.
     pub path: String,

@@ -87,7 +87,7 @@ pub(crate) struct Learner {
     /// transaction there.
     ask_all: bool,
     /// The extensions that the leader has agreed to.
-    dialect: Dialect,
+    pub(crate) dialect: Dialect,
 }
 
 impl Learner {

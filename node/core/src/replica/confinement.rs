@@ -1,0 +1,214 @@
+//! Confinement: grants reserve subtrees for identities, and keep those inside (docs/reference/security.md).
+//!
+//! The rule depends on paths and identities alone, and is checked before the tree is looked at. So a refusal does not tell whether a
+//! node exists. Nothing is remembered for a connection, so a changed grant also holds for the watches that were set before.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use crate::proto::code::ErrorCode;
+use crate::proto::data::Id;
+use crate::proto::txn::{CreateTxn, Txn};
+use crate::replica::path::{self, is_within};
+use crate::replica::tree::DataTree;
+use crate::replica::{acl, click_house};
+
+/// The values of `confinement`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Confinement {
+    /// Grants mean nothing.
+    #[default]
+    Off,
+    /// Clients without a grant keep the rest of the tree.
+    Granted,
+    /// Clients without a grant reach nothing.
+    All,
+}
+
+/// The part of the tree that one client can reach. ACLs apply within it.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Reach<'a> {
+    /// `None` if it reaches everything.
+    grants: Option<&'a Grants>,
+    ids: &'a [Id],
+}
+
+impl<'a> Reach<'a> {
+    #[inline]
+    pub(crate) fn new(grants: Option<&'a Grants>, ids: &'a [Id]) -> Self {
+        let grants = grants.filter(|_| !ids.iter().any(|id| id.scheme == acl::SUPER));
+        Self { grants, ids }
+    }
+
+    pub(crate) fn is_everything(self) -> bool {
+        self.grants.is_none()
+    }
+
+    /// True if the client may read and watch at this path.
+    #[inline]
+    pub(crate) fn may_read(self, path: &str) -> bool {
+        self.grants.is_none_or(|it| it.lets_read(self.ids, path))
+    }
+
+    /// Fails unless the client may change the node at this path.
+    #[inline]
+    pub(crate) fn admit_write(self, path: &str) -> Result<(), ErrorCode> {
+        let lets_write =
+            |it: &Grants| !is_within(path, path::ZOOKEEPER) && it.is_open(self.ids, path);
+        self.grants
+            .is_none_or(lets_write)
+            .then_some(())
+            .ok_or(ErrorCode::NO_AUTH)
+    }
+
+    /// The number of nodes below `top` that the client cannot find by listing. It can find the root of a closed subtree.
+    pub(crate) fn hidden_below(self, tree: &DataTree, top: &str) -> usize {
+        let roots = self.grants.iter().flat_map(|it| it.subtrees.keys());
+        let is_outermost = |root: &&String| {
+            let mut above = path::ancestors(root)
+                .skip(1)
+                .take_while(|it| is_within(it, top));
+            is_within(root, top) && !self.may_read(root) && above.all(|it| self.may_read(it))
+        };
+        let closed = roots.filter(is_outermost).filter_map(|root| tree.get(root));
+        closed.map(|node| node.descendant_count()).sum()
+    }
+}
+
+/// All grants.
+#[derive(Debug)]
+pub(crate) struct Grants {
+    pub(super) mode: Confinement,
+    /// The grants by the paths of their nodes. The other fields follow from them.
+    nodes: BTreeMap<String, Arc<Grant>>,
+    subtrees: BTreeMap<String, Vec<Arc<Grant>>>,
+    /// The length of the longest key of `subtrees`.
+    longest: usize,
+    confined: BTreeSet<Id>,
+}
+
+impl Grants {
+    /// The grants in a tree.
+    pub(super) fn of(tree: &DataTree, mode: Confinement) -> Self {
+        let nodes = tree
+            .get(path::GRANTS)
+            .into_iter()
+            .flat_map(|top| top.child_nodes());
+        let nodes = nodes.map(|(_, node)| (node.path(), Grant::parse(node.data()).into()));
+        Self::new(mode, nodes.collect())
+    }
+
+    /// The grants after a transaction, if it writes any.
+    pub(crate) fn after(&self, txn: &Txn) -> Option<Self> {
+        let txns = match txn {
+            Txn::Multi(txns) => &txns[..],
+            one => std::slice::from_ref(one),
+        };
+        let mut nodes = None;
+        for txn in txns {
+            let (path, data) = match txn {
+                Txn::Create(CreateTxn { path, data, .. }) | Txn::SetData { path, data, .. } => {
+                    (path, data.as_deref())
+                }
+                Txn::Delete { path } => (path, None),
+                Txn::Error { .. } => return None,
+                _ => continue,
+            };
+            if is_grant(path) {
+                let nodes = nodes.get_or_insert_with(|| self.nodes.clone());
+                nodes.insert(path.clone(), Grant::parse(data).into());
+            }
+        }
+        Some(Self::new(self.mode, nodes?))
+    }
+
+    fn new(mode: Confinement, nodes: BTreeMap<String, Arc<Grant>>) -> Self {
+        // The grants themselves are granted to nobody.
+        let mut subtrees = BTreeMap::from([(path::GRANTS.to_owned(), Vec::new())]);
+        for grant in nodes.values() {
+            if let Some(root) = &grant.subtree {
+                subtrees
+                    .entry(root.clone())
+                    .or_default()
+                    .push(grant.clone());
+            }
+        }
+        Self {
+            mode,
+            longest: subtrees.keys().map(String::len).max().unwrap_or(0),
+            confined: nodes.values().flat_map(|it| &it.ids).cloned().collect(),
+            subtrees,
+            nodes,
+        }
+    }
+
+    fn lets_read(&self, ids: &[Id], path: &str) -> bool {
+        // A quota can be read by those whom it limits.
+        let limited = path
+            .strip_prefix(path::QUOTA)
+            .filter(|it| it.starts_with('/'));
+        let is_needed_by_all = path == path::CONFIG || click_house::ASKED_AT_START.contains(&path);
+        self.is_open(ids, limited.unwrap_or(path)) || is_needed_by_all && self.confines(ids)
+    }
+
+    /// The deepest granted subtree around `path` decides.
+    fn is_open(&self, ids: &[Id], path: &str) -> bool {
+        // A path can have a megabyte, and thousands of watchers.
+        let start = &path[..path.ceil_char_boundary(path.len().min(self.longest + 1))];
+        match path::ancestors(start).find_map(|root| self.subtrees.get(root)) {
+            Some(grants) => grants
+                .iter()
+                .any(|it| ids.iter().any(|id| it.ids.contains(id))),
+            None => self.mode == Confinement::Granted && !self.confines(ids),
+        }
+    }
+
+    fn confines(&self, ids: &[Id]) -> bool {
+        ids.iter().any(|id| self.confined.contains(id))
+    }
+}
+
+/// The data of one child of [`path::GRANTS`].
+#[derive(Debug, Default)]
+pub(crate) struct Grant {
+    subtree: Option<String>,
+    ids: BTreeSet<Id>,
+    /// True if a line means nothing. The others still count, so a mistake in an identity leaves the subtree closed.
+    pub(crate) is_malformed: bool,
+}
+
+impl Grant {
+    pub(crate) fn parse(data: Option<&[u8]>) -> Self {
+        let text = String::from_utf8_lossy(data.unwrap_or_default());
+        let lines = text.trim_start_matches('\u{feff}').lines().map(str::trim);
+        let mut lines = lines.filter(|line| !line.is_empty());
+        let mut grant = Self::default();
+        match lines.next() {
+            None | Some("-") => {}
+            Some(root) if path::validate(root).is_ok() && !is_within(root, path::ZOOKEEPER) => {
+                grant.subtree = Some(root.to_owned());
+            }
+            Some(_) => grant.is_malformed = true,
+        }
+        for id in lines.map(identity) {
+            grant.is_malformed |= id.is_none();
+            grant.ids.extend(id);
+        }
+        grant
+    }
+}
+
+/// True if the node at this path is a grant.
+pub(crate) fn is_grant(path: &str) -> bool {
+    path::parent(path) == path::GRANTS
+}
+
+fn identity(line: &str) -> Option<Id> {
+    let (scheme, name) = line.split_once(':')?;
+    let id = Id {
+        scheme: scheme.to_owned(),
+        id: name.to_owned(),
+    };
+    let is_text = !name.is_empty() && !name.contains(char::REPLACEMENT_CHARACTER);
+    (is_text && acl::is_authenticated(scheme) && acl::is_well_formed(&id)).then_some(id)
+}

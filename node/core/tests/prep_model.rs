@@ -2,6 +2,7 @@
 //! applies each at once, the other late. Their proposals must be the same, and must not fail.
 
 mod restore_scope;
+mod tenants;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -143,7 +144,7 @@ impl Leader {
         let settings = PrepSettings {
             skip_acl: false,
             extended_types: true,
-            enforce_quota: false,
+            enforce_quota: true,
             // Room for two nodes.
             ephemeral_bytes: 500,
             multi_operations: usize::MAX,

@@ -1,5 +1,8 @@
 //! Tests reads: their answers, their refusals, and that the fast path answers the same as the general one.
 
+mod click_house;
+mod confinement;
+
 use bytes::{BufMut, Bytes, BytesMut};
 use node_core::jute::Jute;
 use node_core::limits;

@@ -378,7 +378,9 @@ impl Checkers {
         let request = self.request_of(&entry);
         let answer = self.expected(&entry, request.as_ref());
         let applied = self.replica.apply(&entry.header, &entry.txn);
-        if let Some(answer) = &answer {
+        // ClickHouse's single writes are logged as multis. Their clients check the answers.
+        let is_wrapped = request.as_ref().is_some_and(|it| it.op().is_extension());
+        if let Some(answer) = answer.as_ref().filter(|_| !is_wrapped) {
             assert_eq!(
                 *answer,
                 applied.result,

@@ -43,6 +43,8 @@ pub(crate) struct Client {
     xid: i32,
     /// Numbers its requests from 1 again on every connection, like kazoo.
     recounts: bool,
+    /// True if it also sends ClickHouse's writes.
+    uses_extensions: bool,
     connection: Option<ConnectionId>,
     is_open: bool,
     pub(crate) accepts_read_only: bool,

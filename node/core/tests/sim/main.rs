@@ -11,6 +11,7 @@ mod checkers;
 mod client;
 mod counts;
 mod disk;
+mod extensions;
 mod failover;
 mod faults;
 mod leases;

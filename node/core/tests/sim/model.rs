@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use node_core::proto::client::multi::MultiResult;
-use node_core::proto::client::{CreateMode, EventType, Request, Response};
+use node_core::proto::client::{CreateMode, EventType, OpCode, Request, Response};
 use node_core::proto::code::ErrorCode;
 use node_core::proto::data::Stat;
 use node_core::proto::txn::TxnHeader;
@@ -50,6 +50,8 @@ pub(crate) struct Model {
     nodes: BTreeMap<String, Vec<(Zxid, Option<Znode>)>>,
     events: BTreeMap<String, Vec<(Zxid, EventType)>>,
     pub(crate) sessions: BTreeSet<SessionId>,
+    /// A subtree, and the most nodes that it may have.
+    pub(crate) quota: Option<(&'static str, usize)>,
 }
 
 /// The changes of one transaction.
@@ -172,8 +174,12 @@ impl Draft<'_> {
         match request {
             Request::Create(create) => {
                 let mode = CreateMode::from_flags(create.flags).expect("a mode");
-                self.create(&create.path, create.data.clone(), mode)
-                    .map(Response::Path)
+                match self.create(&create.path, create.data.clone(), mode) {
+                    Err(ErrorCode::NODE_EXISTS) if create.op == OpCode::CreateIfNotExists => {
+                        Ok(Response::Path(create.path.clone()))
+                    }
+                    created => created.map(Response::Path),
+                }
             }
             Request::Delete { path, version } => {
                 self.delete(path, *version)?;
@@ -211,8 +217,44 @@ impl Draft<'_> {
                 }
                 Ok(Response::Empty)
             }
+            other => self.extension(other).map(|()| Response::Empty),
+        }
+    }
+
+    fn extension(&mut self, request: &Request) -> Result<(), ErrorCode> {
+        match request {
+            Request::CheckNotExists { path, version } => match self.get(path) {
+                Some(node) if admit(&node, *version).is_ok() => Err(ErrorCode::NODE_EXISTS),
+                _ => Ok(()),
+            },
+            Request::CheckStat {
+                path,
+                version,
+                stat,
+            } => {
+                let node = self.get(path).ok_or(ErrorCode::NO_NODE)?;
+                match [-1, node.stat().num_children].contains(&stat.num_children) {
+                    true => admit(&node, *version),
+                    false => Err(ErrorCode::BAD_VERSION),
+                }
+            }
+            Request::TryRemove { path, version } => self.delete(path, *version).or(Ok(())),
+            Request::RemoveRecursive { path, limit } => match self.subtree(path) {
+                all if all.len() > *limit as usize => Err(ErrorCode::NOT_EMPTY),
+                all => all.iter().rev().try_for_each(|path| self.delete(path, -1)),
+            },
             other => panic!("{other:?} is not modelled"),
         }
+    }
+
+    /// The paths at and below `top`. Clients use two levels.
+    fn subtree(&self, top: &str) -> BTreeSet<String> {
+        let paths = self.model.nodes.keys().chain(self.nodes.keys());
+        let within = paths.filter(|path| *path == top || parent(path) == top);
+        within
+            .filter(|path| self.get(path).is_some())
+            .cloned()
+            .collect()
     }
 
     fn create(
@@ -237,6 +279,12 @@ impl Draft<'_> {
         }
         if above.owner != SessionId(0) {
             return Err(ErrorCode::NO_CHILDREN_FOR_EPHEMERALS);
+        }
+        if let Some((top, most)) = self.model.quota
+            && parent(&path) == top
+            && self.subtree(top).len() >= most
+        {
+            return Err(ErrorCode::QUOTA_EXCEEDED);
         }
         above.created += 1;
         above.pzxid = zxid;
@@ -282,7 +330,14 @@ impl Draft<'_> {
             results.push(match self.request(op) {
                 Ok(Response::Path(path)) => MultiResult::Create(path),
                 Ok(Response::Stat(stat)) => MultiResult::SetData(stat),
-                Ok(_) if matches!(op, Request::Check { .. }) => MultiResult::Check,
+                Ok(_)
+                    if matches!(
+                        op.op(),
+                        OpCode::Check | OpCode::CheckNotExists | OpCode::CheckStat
+                    ) =>
+                {
+                    MultiResult::Check
+                }
                 Ok(_) => MultiResult::Delete,
                 Err(code) => {
                     let before = std::iter::repeat_n(ErrorCode::OK, at);

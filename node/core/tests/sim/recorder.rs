@@ -15,6 +15,8 @@ use crate::model::Answer;
 pub(crate) struct Recorder {
     pub(crate) events: Vec<Event>,
     ops: u64,
+    /// True after one of ClickHouse's writes. The history checker does not know them, so only the model judges such a run.
+    has_extensions: bool,
     waiting: BTreeMap<u64, Call>,
 }
 
@@ -116,6 +118,7 @@ impl Recorder {
     /// Records a request before it is sent. Returns its number.
     pub(crate) fn asks(&mut self, session: SessionId, request: &Request) -> u64 {
         self.ops += 1;
+        self.has_extensions |= request.is_extension();
         let (op, session, call) = (self.ops, session.0, call(request));
         self.waiting.insert(op, call.clone());
         self.events.push(Event::Invoke { op, session, call });
@@ -152,7 +155,9 @@ impl Recorder {
 
     /// Runs the history checker on everything recorded.
     pub(crate) fn check(&self) {
-        if let Err(violation) = node_history::check(&self.events) {
+        if !self.has_extensions
+            && let Err(violation) = node_history::check(&self.events)
+        {
             panic!("history: {}", violation.report(&self.events));
         }
     }

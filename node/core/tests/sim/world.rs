@@ -402,7 +402,7 @@ fn settings(reconfig_enabled: bool) -> MemberSettings {
         prep: PrepSettings {
             skip_acl: false,
             extended_types: false,
-            enforce_quota: false,
+            enforce_quota: true,
             ephemeral_bytes: usize::MAX,
             multi_operations: usize::MAX,
         },

@@ -1,8 +1,9 @@
 //! The random requests of a client.
 
 use bytes::Bytes;
+use node_core::jute::Reader;
 use node_core::proto::client::{CreateRequest, OpCode, Request};
-use node_core::proto::data::AclList;
+use node_core::proto::data::{AclList, Stat};
 
 use super::Client;
 use crate::rng::Rng;
@@ -29,6 +30,42 @@ fn some_path(rng: &mut Rng) -> String {
 }
 
 impl Client {
+    pub(crate) fn of_click_house() -> Self {
+        Self {
+            uses_extensions: true,
+            ..Self::default()
+        }
+    }
+
+    fn extension(&self, rng: &mut Rng, data: Bytes) -> Request {
+        let (path, version) = (some_path(rng), self.some_version(rng));
+        match rng.range(0, 7) {
+            0 => Request::CheckNotExists { path, version },
+            1 => Request::TryRemove { path, version },
+            2 => Request::RemoveRecursive {
+                path,
+                limit: rng.range(0, 9) as i32,
+            },
+            3 => {
+                let mut stat: Stat = Reader::new(Bytes::from_static(&[0xff; 68])).read().unwrap();
+                stat.num_children = self.some_version(rng);
+                Request::CheckStat {
+                    path,
+                    version,
+                    stat,
+                }
+            }
+            _ => Request::Create(CreateRequest {
+                op: OpCode::CreateIfNotExists,
+                path,
+                data: Some(data),
+                acl: AclList::open(),
+                flags: rng.one_in(4).into(),
+                ttl: -1,
+            }),
+        }
+    }
+
     /// An expected version: sometimes a random one, otherwise −1 for any. Clients that reuse request numbers always
     /// take −1, so that the checkers can tell their requests apart.
     fn some_version(&self, rng: &mut Rng) -> i32 {
@@ -41,6 +78,9 @@ impl Client {
 
     pub(super) fn write(&self, rng: &mut Rng) -> Request {
         let data = Bytes::copy_from_slice(&rng.next().to_be_bytes());
+        if self.uses_extensions && rng.one_in(2) {
+            return self.extension(rng, data);
+        }
         let root = rng.pick(&ROOTS).unwrap();
         match rng.range(0, 40) {
             0..=7 => create(some_path(rng), 0, data),

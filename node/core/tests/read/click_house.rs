@@ -1,0 +1,113 @@
+//! ClickHouse's reads.
+
+use node_core::proto::client::click_house::Filter;
+use node_core::proto::client::multi::MultiResult;
+use node_core::replica::confinement::Confinement;
+
+use super::confinement::Stage;
+use super::*;
+
+fn detailed(path: &str, filter: Filter) -> Request {
+    Request::DetailedList {
+        path: path.into(),
+        watch: true,
+        filter,
+        with_stats: true,
+        with_data: true,
+    }
+}
+
+#[test]
+fn the_flags_come_from_the_setting() {
+    let (mut stage, flags) = (
+        Stage::new(Confinement::Off, ""),
+        plain(OpCode::GetData, "/keeper/feature_flags"),
+    );
+    assert!(
+        matches!(stage.ask(&flags), Ok(Response::Data(Some(bits), _)) if bits[0] & 0xd2 == 0xd2 && bits[1] & 0x20 != 0)
+    );
+    stage.replica.announces_extensions = false;
+    assert_eq!(stage.ask(&flags), Err(ErrorCode::NO_NODE));
+}
+
+#[test]
+fn a_list_has_the_stats_and_data_of_the_children_that_pass_its_filter() {
+    let mut stage = Stage::new(Confinement::Off, "");
+    for (filter, names) in [
+        (Filter::All, &["lock", "bob"][..]),
+        (Filter::Persistent, &["bob"]),
+        (Filter::Ephemeral, &["lock"]),
+    ] {
+        let Ok(Response::Listing(list)) = stage.ask(&detailed("/apps/ann", filter)) else {
+            panic!("no list");
+        };
+        let nodes = names.iter().map(|name| {
+            stage
+                .replica
+                .tree()
+                .get(&format!("/apps/ann/{name}"))
+                .unwrap()
+        });
+        assert_eq!(list.names, names.iter().collect());
+        assert_eq!(
+            (list.stats, list.data),
+            nodes.map(|it| (it.stat(), it.data_bytes())).unzip()
+        );
+    }
+}
+
+#[test]
+fn such_a_list_needs_the_right_to_read_each_child() {
+    let mut stage = Stage::new(Confinement::Off, "");
+    stage.replica = replica();
+    assert_eq!(
+        stage.ask(&detailed("/", Filter::All)),
+        Err(ErrorCode::NO_AUTH)
+    );
+    assert_eq!(stage.watches.watch_count(), 0);
+}
+
+#[test]
+fn a_multi_read_gives_the_answers_and_watches_of_its_parts() {
+    let (path, watch) = (String::from, true);
+    let ops = vec![
+        Request::Exists {
+            path: path("/apps"),
+            watch,
+        },
+        Request::Exists {
+            path: path("/none"),
+            watch,
+        },
+        Request::GetData {
+            path: path("/gone"),
+            watch,
+        },
+        Request::GetChildren2 {
+            path: path("/"),
+            watch,
+        },
+        Request::FilteredList {
+            path: path("/apps"),
+            watch,
+            filter: Filter::All,
+        },
+        detailed("/apps/ann", Filter::Ephemeral),
+    ];
+    let [mut single, mut multi, mut long] = [""; 3].map(|it| Stage::new(Confinement::Off, it));
+    let result = |op: &Request| {
+        single.ask(op).map_or_else(MultiResult::Error, |it| {
+            MultiResult::Read(op.op(), it.into())
+        })
+    };
+    let (expected, request) = (
+        Response::Multi(ops.iter().map(result).collect()),
+        Request::MultiRead(ops),
+    );
+    assert_eq!(multi.ask(&request).unwrap(), expected);
+    assert_eq!(long.ask_long(&request), expected);
+    assert_eq!(
+        [multi, long].map(|it| it.watches.counts()),
+        [single.watches.counts(); 2]
+    );
+}

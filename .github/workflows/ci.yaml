@@ -31,6 +31,8 @@ jobs:
           # The project's cluster needs root and cgroup v1. GitHub's runners have cgroup v2.
           ZK_E2E_KUBERNETES: "no"
       - if: github.ref_type == 'tag'
+        run: e2e/kerberos-image
+      - if: github.ref_type == 'tag'
         run: .ci/release target/upload
       - if: github.ref_type == 'tag'
         uses: actions/upload-artifact@v4

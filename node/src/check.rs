@@ -7,7 +7,7 @@ use anyhow::ensure;
 use node_core::peer::standing::Standing;
 use node_core::replica::tree::TreeOptions;
 
-use crate::config::Config;
+use crate::config::image;
 use crate::storage::StorageError;
 use crate::storage::dirs::{self, DataFile, VERSION_DIR};
 use crate::storage::files::{Dir, RealFiles};
@@ -27,7 +27,7 @@ pub fn check(
         );
         assumed_options(&data_dir)
     } else {
-        let config = Config::read(path)?;
+        let config = image::read(path)?;
         disk::store_options(&config, serve::tree_options(&config))
     };
     if let Some(log_dir) = log_dir {

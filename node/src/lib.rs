@@ -1,6 +1,7 @@
 //! The ZooKeeper server process: sockets, disk and timers around `node_core`.
 
 pub mod check;
+pub mod container;
 mod ports;
 pub mod serve;
 pub mod threads;

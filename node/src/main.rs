@@ -11,7 +11,7 @@ use node::config::ConfigError;
 use node::probe::{self, Question};
 use node::serve::Call;
 use node::storage::StorageError;
-use node::threads;
+use node::{container, threads};
 use node_core::peer::standing::Standing;
 use tikv_jemallocator::Jemalloc;
 use tracing_subscriber::EnvFilter;
@@ -77,11 +77,30 @@ enum Command {
         #[arg(value_name = "ADDRESS", default_value = CLIENT_PORT, value_parser = address)]
         address: String,
     },
+    /// Do the work of the scripts in the images that replace the official one and Bitnami's.
+    #[command(subcommand, after_help = IMAGE_HELP)]
+    Image(Script),
     /// Print the script that completes this program's commands in a shell.
     #[command(after_help = "Example, for ~/.bashrc:\n  source <(zookeeper-node completions bash)")]
     Completions {
         /// The shell.
         shell: Shell,
+    },
+}
+
+#[derive(Subcommand)]
+enum Script {
+    /// Write zoo.cfg and myid from the variables, unless they exist, and the JAAS file.
+    Prepare,
+    /// Print the mode of this container's server: exit code 0 if it serves clients.
+    Status {
+        /// Its configuration file.
+        zoo_cfg: PathBuf,
+    },
+    /// Ask this container's server whether it answers at all.
+    Alive {
+        /// Its configuration file.
+        zoo_cfg: PathBuf,
     },
 }
 
@@ -91,6 +110,7 @@ fn main() -> ExitCode {
         Command::Check { path, log_dir } => check(&path, log_dir.as_deref()),
         Command::Ready { address } => probe(Question::Ready, &address),
         Command::Alive { address } => probe(Question::Alive, &address),
+        Command::Image(script) => image(script),
         Command::Completions { shell } => completions(shell),
     }
 }
@@ -102,8 +122,9 @@ fn serve(call: Call) -> ExitCode {
         .with_writer(std::io::stderr)
         .with_ansi(false)
         .init();
-    match threads::run(threads::processors(), |workers| {
-        node::serve::serve(call, workers)
+    match threads::run(threads::processors(), |workers| async {
+        container::close_root(&call.zoo_cfg)?;
+        node::serve::serve(call, workers).await
     }) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => fail(&start_again(error)),
@@ -118,6 +139,19 @@ fn check(path: &Path, log_dir: Option<&Path>) -> ExitCode {
         Ok(Standing::Empty | Standing::Lost) => ExitCode::from(4),
         Err(error) => fail(&error),
     }
+}
+
+fn image(script: Script) -> ExitCode {
+    // If the reader has closed the pipe, it wants only the exit code.
+    let say = |line: String| drop(writeln!(std::io::stdout(), "{line}"));
+    let done = match script {
+        Script::Prepare => container::prepare(),
+        Script::Status { zoo_cfg } => {
+            container::ask(Question::Ready, &zoo_cfg).map(|mode| say(format!("Mode: {mode}")))
+        }
+        Script::Alive { zoo_cfg } => container::ask(Question::Alive, &zoo_cfg).map(say),
+    };
+    done.map_or_else(|error| fail(&error), |()| ExitCode::SUCCESS)
 }
 
 fn fail(error: &anyhow::Error) -> ExitCode {
@@ -258,6 +292,10 @@ Example:
 Needs the time and the memory of a start. The files of a running server change meanwhile, and may look damaged.
 Exit code: 0 if the server would start; 1 if the check failed; 2 if the command line or the configuration is wrong;
 3 if the server would refuse its data; 4 if it would start without data and without a vote.";
+
+const IMAGE_HELP: &str = "\
+These images set ZOOKEEPER_NODE_CONTRACT to official or bitnami. With it, serve and check read their variables, too,
+such as JVMFLAGS.";
 
 const PROBE_HELP: &str = "\
 Waits for at most 3 seconds. Prints the mode, or one line on standard error that says what is wrong.

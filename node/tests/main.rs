@@ -12,6 +12,7 @@ mod damage;
 mod first_life;
 mod full_disk;
 mod home;
+mod image;
 mod log_writer;
 mod offered;
 mod probe;

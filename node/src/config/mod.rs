@@ -24,6 +24,7 @@ pub mod dynamic;
 mod encoding;
 mod ensemble;
 pub mod home;
+pub mod image;
 mod members;
 pub mod properties;
 mod rule;

@@ -19,7 +19,11 @@ use super::{
 use crate::storage::txn_log::LogOptions;
 
 pub(super) fn read(path: &Path) -> Result<Config, ConfigError> {
-    let (listed, entries): (Vec<Entry>, Vec<Entry>) = read_file(path)?
+    from_entries(path, read_file(path)?)
+}
+
+pub(super) fn from_entries(path: &Path, entries: Vec<Entry>) -> Result<Config, ConfigError> {
+    let (listed, entries): (Vec<Entry>, Vec<Entry>) = entries
         .into_iter()
         .partition(|entry| is_member_key(&entry.key));
     let mut values = Values::new(path, entries);

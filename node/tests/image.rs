@@ -1,0 +1,302 @@
+//! The variables of the official image and of Bitnami's mean what they mean there, and never protect less.
+
+use std::fs;
+use std::io::{BufRead as _, BufReader};
+use std::process::{Child, Command, Stdio};
+
+use expect_test::expect;
+use node::config::ConfigError;
+use node::config::image::{CONTRACT, Contract, Setup, Variables, translate};
+use node::config::properties::parse;
+use node_client::{Client, CreateMode, ErrorCode, Initiator, Password};
+use sasl::jaas::Jaas;
+use tempfile::TempDir;
+
+/// The variables of an image, then those in `given`, which are separated by ` & `.
+fn variables<'a>(stage: &str, given: &'a str) -> Vec<(&'a str, &'a str)> {
+    let (_, stage) = include_str!("../Containerfile")
+        .split_once(&format!(" AS {stage}\n"))
+        .unwrap();
+    let lines = stage.lines().take_while(|line| !line.is_empty());
+    let own = lines
+        .filter_map(|line| line.strip_prefix("ENV "))
+        .flat_map(|it| it.split(' '));
+    let mut words: Vec<&str> = own.collect();
+    words.extend(given.split_terminator(" & "));
+    words
+        .into_iter()
+        .map(|it| it.split_once('=').unwrap())
+        .collect()
+}
+
+fn official(given: &str) -> Setup {
+    translate(
+        Contract::Official,
+        &Variables::from_iter(variables("official", given)),
+    )
+    .unwrap()
+}
+
+fn bitnami(given: &str) -> Result<Setup, ConfigError> {
+    let variables =
+        Variables::from_iter(variables("bitnami", given)).with_files(|path| match path {
+            "/secret" => Ok(b"\xef\xbb\xbfone,two\r\n".to_vec()),
+            _ => Err(ConfigError::Io {
+                act: "read",
+                path: path.into(),
+                source: std::io::ErrorKind::NotFound.into(),
+            }),
+        })?;
+    translate(Contract::Bitnami, &variables)
+}
+
+/// All settings that count beside this `zoo.cfg`.
+fn beside(setup: &Setup, zoo_cfg: &str) -> String {
+    let entries = setup.around(parse(zoo_cfg.as_bytes()).unwrap()).into_iter();
+    entries.map(|it| it.key + "=" + &it.value + "\n").collect()
+}
+
+fn written(setup: &Setup) -> String {
+    String::from_utf8(setup.zoo_cfg()).unwrap()
+}
+
+#[test]
+fn the_official_variables_make_a_file() {
+    assert!(written(&official("")).contains("server.1=localhost:2888:3888;2181\n"));
+    let setup = official(
+        "ZOO_MY_ID=0 & ZOO_SERVERS=server.0=0.0.0.0:2888:3888;2181\n server.2=b:2888:3888;2181\r\n & \
+        ZOO_4LW_COMMANDS_WHITELIST=* & ZOO_CFG_EXTRA=tickTime=500 snapCount=10",
+    );
+    assert_eq!(setup.my_id, "0");
+    expect![""].assert_eq(&written(&setup));
+}
+
+#[test]
+fn bitnamis_variables_make_a_file() {
+    let setup = bitnami(
+        "ZOO_SERVERS=a:2888:3888::4, [::1]:2888:3888:observer::7  & ZOO_PORT_NUMBER=2182 & ZOO_DATA_LOG_DIR= & \
+        ZOO_LISTEN_ALLIPS_ENABLED=YES & ZOO_ENABLE_PROMETHEUS_METRICS=1 & ZOO_CFG_admin_enableServer=false & ZOO_HEAP_SIZE=1024",
+    );
+    expect![""].assert_eq(&written(&setup.unwrap()));
+    assert!(
+        written(&bitnami("ZOO_SERVERS=a:1:2;[::1]:1:2").unwrap())
+            .contains("server.2=[::1]:1:2;2181\n")
+    );
+    assert!(!written(&bitnami("ZOO_SERVERS=a:1:2::1").unwrap()).contains("server."));
+}
+
+#[test]
+fn the_properties_that_apache_reads_count_beside_a_mounted_file() {
+    let setup = official(
+        "SERVER_JVMFLAGS=-Djute.maxbuffer=1 -Dzookeeper.superUser=root -Djava.security.auth.login.config==/jaas & \
+        JVMFLAGS=-Xmx1g -Djute.maxbuffer=4096 -Dzookeeper.snapCount=5 -DskipACL=yes -Dzookeeper.reconfigEnabled=true",
+    );
+    expect![""].assert_eq(&beside(
+        &setup,
+        "snapCount=7\njute.maxbuffer=2\nzookeeper.quorum.allowFrom=10.0.0.0/8",
+    ));
+}
+
+#[test]
+fn a_mounted_file_turns_off_no_protection() {
+    let setup = bitnami(
+        "ZOO_ENABLE_AUTH=yes & ALLOW_ANONYMOUS_LOGIN=yes & ZOO_ENABLE_QUORUM_AUTH=yes & \
+        JVMFLAGS=-Djava.security.auth.login.config=/own & ZOO_TLS_CLIENT_ENABLE=true & ZOO_TLS_CLIENT_KEYSTORE_FILE=/keys & \
+        ZOO_TLS_QUORUM_ENABLE=true & ZOO_TLS_QUORUM_TRUSTSTORE_PASSWORD_FILE=/secret & ZOO_TLS_QUORUM_CLIENT_AUTH=none",
+    );
+    expect![""].assert_eq(&beside(
+        &setup.unwrap(),
+        "sslQuorum=false\nzookeeper.sessionRequireClientSASLAuth=false",
+    ));
+}
+
+#[test]
+fn values_stay_text() {
+    let password = "a\" b=\"\\n\n};é";
+    let setup = bitnami(&format!("ZOO_ENABLE_QUORUM_AUTH=yes & ZOO_QUORUM_SERVER_USERS=a@b,c\" & ZOO_QUORUM_SERVER_PASSWORDS_FILE=/secret & \
+        ZOO_QUORUM_LEARNER_USER=a@b & ZOO_QUORUM_LEARNER_PASSWORD={password} & ZOO_SNAPCOUNT=5\nskipACL=yes")).unwrap();
+    let jaas = Jaas::parse(&setup.jaas).unwrap();
+    assert_eq!(
+        jaas.initiator("QuorumLearner"),
+        Ok(Initiator::Digest("a@b".into(), Password(password.into())))
+    );
+    let users =
+        [("a@b", "one"), ("c\"", "two")].map(|(user, it)| (user.to_owned(), Password(it.into())));
+    assert_eq!(
+        jaas.acceptor("QuorumServer"),
+        Ok(sasl::Acceptor::Digest(users.into()))
+    );
+    assert!(
+        parse(&setup.zoo_cfg())
+            .unwrap()
+            .iter()
+            .all(|it| it.key != "skipACL")
+    );
+}
+
+#[test]
+fn a_wrong_variable_is_named_with_its_cure() {
+    let errors = [
+        "ZOO_SERVER_ID=zk-0",
+        "ZOO_SERVERS=a:2888",
+        "ZOO_SERVERS=a:1:2::2 b:1:2",
+        "ZOO_ENABLE_AUTH=on",
+        "ZOO_TLS_QUORUM_ENABLE=\"true\"",
+        "ALLOW_ANONYMOUS_LOGIN=no",
+        "ZOO_ENABLE_AUTH_FILE=/missing",
+        "ZOO_ENABLE_AUTH=yes & ZOO_SERVER_USERS=a & ZOO_SERVER_PASSWORDS=top secret",
+        "ZOO_ENABLE_QUORUM_AUTH=yes & ZOO_QUORUM_SERVER_USERS=a & ZOO_QUORUM_SERVER_PASSWORDS=b",
+        "JVMFLAGS=@/options",
+    ];
+    expect![""].assert_eq(
+        &errors
+            .map(|it| bitnami(it).err().unwrap().to_string())
+            .join("\n"),
+    );
+}
+
+/// The program with Bitnami's variables, in a temporary folder.
+struct Container {
+    dir: TempDir,
+    given: &'static str,
+    port: u16,
+    server: Option<Child>,
+}
+
+impl Container {
+    fn prepare(given: &'static str) -> Self {
+        let port = std::net::TcpListener::bind("127.0.0.1:0")
+            .unwrap()
+            .local_addr()
+            .unwrap()
+            .port();
+        let container = Self {
+            dir: tempfile::tempdir().unwrap(),
+            given,
+            port,
+            server: None,
+        };
+        assert!(
+            container
+                .command("image prepare")
+                .status()
+                .unwrap()
+                .success()
+        );
+        container
+    }
+
+    fn command(&self, arguments: &str) -> Command {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_zookeeper-node"));
+        command
+            .args(arguments.split(' '))
+            .current_dir(&self.dir)
+            .env_clear();
+        command
+            .envs(variables("bitnami", self.given))
+            .env("ZOO_PORT_NUMBER", self.port.to_string());
+        command.envs([
+            ("ZOO_CONF_DIR", "."),
+            ("ZOO_DATA_DIR", "data"),
+            ("ZOO_ENABLE_ADMIN_SERVER", "no"),
+            ("ZOO_CFG_clientPortAddress", "127.0.0.1"),
+        ]);
+        command
+    }
+
+    /// Starts the server, and waits until it has closed the root. Returns its address.
+    fn start(&mut self) -> String {
+        let server = self
+            .command("serve zoo.cfg")
+            .stderr(Stdio::piped())
+            .spawn()
+            .unwrap();
+        let log = BufReader::new(self.server.insert(server).stderr.as_mut().unwrap());
+        let mut lines = log
+            .lines()
+            .take(50)
+            .map(Result::unwrap)
+            .inspect(|line| println!("{line}"));
+        assert!(lines.any(|line| line.contains("may use /zookeeper/quota")));
+        format!("127.0.0.1:{}", self.port)
+    }
+}
+
+impl Drop for Container {
+    fn drop(&mut self) {
+        if let Some(server) = &mut self.server {
+            server.kill().unwrap();
+            server.wait().unwrap();
+        }
+    }
+}
+
+#[tokio::test]
+async fn with_logins_only_the_users_can_write() {
+    for (given, may_stay) in [
+        (
+            "ZOO_ENABLE_AUTH=yes & ZOO_SERVER_USERS=a,b & ZOO_SERVER_PASSWORDS=x,y",
+            false,
+        ),
+        (
+            "ZOO_ENABLE_AUTH=yes & ZOO_SERVER_USERS=a,b & ZOO_SERVER_PASSWORDS=x,y & ALLOW_ANONYMOUS_LOGIN=yes",
+            true,
+        ),
+    ] {
+        let mut container = Container::prepare(given);
+        let address = container.start();
+        let login = Client::builder().sasl(Initiator::Digest("b".into(), Password("y".into())));
+        let user = login.connect(&address).await.unwrap();
+        user.create("/open", "", CreateMode::Persistent)
+            .await
+            .unwrap();
+        let stranger = Client::builder()
+            .single_connection()
+            .connect(&address)
+            .await
+            .unwrap();
+        assert_eq!(stranger.get("/open").await.is_ok(), may_stay);
+        let refusal = stranger
+            .create("/own", "", CreateMode::Persistent)
+            .await
+            .unwrap_err();
+        assert_eq!(refusal.code() == Some(ErrorCode::NO_AUTH), may_stay);
+        assert_eq!(
+            container
+                .command("image status zoo.cfg")
+                .output()
+                .unwrap()
+                .stdout,
+            b"Mode: standalone\n"
+        );
+    }
+}
+
+#[test]
+fn files_that_exist_stay() {
+    let container = Container::prepare("ZOO_SERVER_ID=2 & ZOO_TICK_TIME=7");
+    let mut again = container.command("image prepare");
+    assert!(
+        again
+            .envs([("ZOO_SERVER_ID", "3"), ("ZOO_TICK_TIME", "8")])
+            .status()
+            .unwrap()
+            .success()
+    );
+    let read = |name| fs::read_to_string(container.dir.path().join(name)).unwrap();
+    assert_eq!(read("data/myid"), "2\n");
+    assert!(read("zoo.cfg").contains("tickTime=7\n"));
+}
+
+#[test]
+fn the_environment_counts_only_with_a_contract() {
+    let container = Container::prepare("JVMFLAGS=-Dzookeeper.enforce.auth.enabled=true");
+    let mut ask = container.command("image alive zoo.cfg");
+    let said = String::from_utf8(ask.output().unwrap().stderr).unwrap();
+    assert!(
+        said.starts_with("zookeeper-node: environment: enforce.auth.enabled needs"),
+        "{said}"
+    );
+    let said = String::from_utf8(ask.env_remove(CONTRACT).output().unwrap().stderr).unwrap();
+    assert!(!said.contains("enforce.auth"), "{said}");
+}

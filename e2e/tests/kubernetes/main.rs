@@ -15,6 +15,7 @@ mod backup;
 mod cert_manager;
 mod crash;
 mod drain;
+mod images;
 mod install;
 mod load;
 mod many;

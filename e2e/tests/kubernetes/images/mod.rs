@@ -1,0 +1,109 @@
+//! A StatefulSet of Apache's servers changes only its image, to ours and back, under load. No operator takes part.
+
+use std::process::Command;
+use std::time::Duration;
+
+use anyhow::{Result, ensure};
+use e2e::kube::cluster::Cluster;
+use e2e::kube::fault::script;
+use e2e::kube::load::{Load, Plan};
+use e2e::kube::namespace::Namespace;
+use e2e::kube::program::show;
+use e2e::report::say;
+
+#[test]
+fn the_official_image_gives_way_to_ours_and_comes_back() -> Result<()> {
+    there_and_back("official", "apache", 1000, include_str!("official.yaml"))
+}
+
+#[test]
+fn bitnamis_image_gives_way_to_ours_and_comes_back() -> Result<()> {
+    there_and_back(
+        "bitnami",
+        "apache-bitnami",
+        1001,
+        include_str!("bitnami.yaml"),
+    )
+}
+
+fn there_and_back(tag: &str, source: &str, user: u64, manifest: &str) -> Result<()> {
+    let title = format!("only the image changes: {tag}");
+    if crate::skips_long(&title) {
+        return Ok(());
+    }
+    let _alone = crate::alone(&title);
+    let Some(cluster) = Cluster::find()?.filter(|it| it.is_own()) else {
+        say("SKIPPED: these images exist only on the cluster of e2e/cluster");
+        return Ok(());
+    };
+    show(Command::new(script("images")).args(["--load", tag, source]))?;
+    let apache = format!("localhost/zookeeper-{source}:e2e");
+    let ours = format!("localhost/zookeeper-node:e2e-{tag}");
+
+    let namespace = Namespace::create(cluster, tag)?;
+    let policy = "pod-security.kubernetes.io/enforce=baseline";
+    cluster.kubectl(&["label", "--overwrite", "namespace", &namespace.name, policy])?;
+    namespace.apply(SERVICE)?;
+    let domain = format!("zk.{}.svc.cluster.local", namespace.name);
+    let roll = |image: &str, program: &str| {
+        say(format!("rolling to {image}"));
+        namespace.apply(&manifest.replace("DOMAIN", &domain).replace("IMAGE", image))?;
+        namespace.kubectl(&["rollout", "status", "statefulset/zk", "--timeout=240s"])?;
+        check_pods(&namespace, program, user)
+    };
+    roll(&apache, "java")?;
+    let members = [0, 1, 2].map(|n| format!("zk-{n}.{domain}:2181"));
+    let plan = Plan {
+        connect: members.to_vec(),
+        writers: 3,
+        pace: Duration::from_millis(200),
+        node: None,
+    };
+    let load = Load::start(&namespace, "load", &plan)?;
+    for (image, program) in [(&ours, "zookeeper-node"), (&apache, "java")] {
+        let began = load.now_ms()?;
+        roll(image, program)?;
+        load.wait_progress(20, crate::AT_REST)?;
+        say(format!(
+            "the longest pause was {:?}",
+            load.gap(began, load.now_ms()?)?
+        ));
+    }
+    ensure!(load.finish(&members)?.expired == 0, "sessions have expired");
+    namespace.passed()
+}
+
+/// Checks that all pods serve with this program and user, pass their probes, and have not crashed.
+fn check_pods(namespace: &Namespace<'_>, program: &str, user: u64) -> Result<()> {
+    let pods = namespace.list("pods", "app=zk")?;
+    assert_eq!(pods.len(), 3);
+    for pod in pods {
+        let name = pod["metadata"]["name"].as_str().unwrap_or_default();
+        namespace
+            .cluster
+            .wait("a server to serve", crate::AT_REST, || {
+                Ok(namespace.exec(name, &["zkServer.sh", "status"]).ok())
+            })?;
+        let probe = pod["spec"]["containers"][0]["livenessProbe"]["exec"]["command"].as_array();
+        let probe: Vec<&str> = probe
+            .into_iter()
+            .flatten()
+            .filter_map(|it| it.as_str())
+            .collect();
+        namespace.exec(name, &probe)?;
+        assert_eq!(
+            namespace.exec(name, &["cat", "/proc/1/comm"])?.trim(),
+            program
+        );
+        assert_eq!(namespace.cluster.user_of(&pod)?, user);
+        assert_eq!(pod["status"]["containerStatuses"][0]["restartCount"], 0);
+    }
+    Ok(())
+}
+
+const SERVICE: &str = "
+apiVersion: v1
+kind: Service
+metadata: {name: zk}
+spec: {clusterIP: None, publishNotReadyAddresses: true, selector: {app: zk}, ports: [{port: 2181}]}
+";

@@ -231,6 +231,10 @@ impl Disk {
         })
     }
 
+    pub(crate) fn dirs(&self) -> Arc<DataDirs> {
+        self.dirs.clone()
+    }
+
     /// State of the log's disk.
     pub fn log_stats(&self) -> &Arc<LogStats> {
         self.log.stats()

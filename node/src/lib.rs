@@ -3,6 +3,7 @@
 pub mod check;
 pub mod container;
 mod ports;
+mod promotion;
 pub mod serve;
 pub mod threads;
 
@@ -19,6 +20,7 @@ pub mod inbox;
 pub mod link;
 pub mod net;
 
+mod backlog;
 pub mod disk;
 pub mod storage;
 

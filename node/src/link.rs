@@ -17,6 +17,7 @@ use parking_lot::Mutex;
 use tokio::io::{AsyncWrite, AsyncWriteExt};
 use tokio::sync::Notify;
 
+use crate::backlog::BacklogReader;
 use crate::shared::ActiveSnapshot;
 
 /// String that follows the tree in a SNAP stream.
@@ -35,6 +36,7 @@ pub struct CatchUp {
 enum Segment {
     Bytes(BytesMut),
     CatchUp(CatchUp),
+    Backlog(BacklogReader),
 }
 
 /// Queue of a link. Bytes are counted from the beginning of the connection, without those of snapshots.
@@ -117,6 +119,13 @@ impl Link {
         self.queue.lock().segments.push_back(segment);
     }
 
+    pub(crate) fn push_backlog(&self, backlog: BacklogReader) {
+        self.queue
+            .lock()
+            .segments
+            .push_back(Segment::Backlog(backlog));
+    }
+
     /// Lets the writer send the queue.
     pub fn wake(&self) {
         self.changed.notify_one();
@@ -127,7 +136,7 @@ impl Link {
     pub fn close(&self) {
         let mut queue = self.queue.lock();
         queue.closing = true;
-        let is_snapshot = |segment: &Segment| matches!(segment, Segment::CatchUp(_));
+        let is_snapshot = |segment: &Segment| !matches!(segment, Segment::Bytes(_));
         let kept = queue.segments.iter().position(is_snapshot);
         let useless = kept.map(|kept| queue.segments.split_off(kept));
         drop(queue);
@@ -190,10 +199,28 @@ async fn send_all(
             Some(Segment::CatchUp(catch_up)) => {
                 send_catch_up(stream, link, catch_up, progress).await?
             }
+            Some(Segment::Backlog(mut backlog)) => {
+                while let Some(piece) = backlog.next().await {
+                    send_piece(stream, link, &piece).await?;
+                    progress();
+                }
+                backlog.finish().await?;
+            }
             None if closing => return Ok(()),
             None => link.changed.notified().await,
         }
     }
+}
+
+async fn send_piece(
+    stream: &mut (impl AsyncWrite + Unpin),
+    link: &Link,
+    piece: &[u8],
+) -> io::Result<()> {
+    if link.is_closing() {
+        return Err(io::Error::other("closed before the learner had caught up"));
+    }
+    send(stream, piece).await
 }
 
 async fn send_catch_up(
@@ -203,10 +230,9 @@ async fn send_catch_up(
     progress: &mut impl FnMut(),
 ) -> io::Result<()> {
     let mut send = async |piece: &[u8]| {
-        if link.is_closing() {
-            return Err(io::Error::other("closed before the learner had caught up"));
-        }
-        send(stream, piece).await.inspect(|()| progress())
+        send_piece(stream, link, piece)
+            .await
+            .inspect(|()| progress())
     };
     if let Some(packets) = catch_up.diff.await {
         drop(catch_up.snapshot);

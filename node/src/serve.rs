@@ -38,6 +38,7 @@ use crate::driver::{Driver, END_TIMEOUT};
 use crate::inbox::{Message, Report};
 use crate::metrics::Metrics;
 use crate::ports::{Ensemble, open_client_ports, open_quorum_ports};
+use crate::promotion;
 use crate::shared::{Freshness, Shared};
 use crate::signals::{Signals, stop_when};
 use crate::status::Status;
@@ -68,8 +69,12 @@ pub async fn serve(call: Call, workers: Handle) -> anyhow::Result<()> {
     // A container's first process receives only those signals that it handles.
     let mut signals = Signals::listen()?;
     raise_open_files();
-    let stop = async move { signals.stop().await };
-    serve_on(call, Arc::new(RealFiles), workers, stop).await
+    let (ordered, promotion) = promotion::watch(call.zoo_cfg.clone());
+    let stop = async move {
+        tokio::select! { () = signals.stop() => {}, () = ordered => {} }
+    };
+    serve_on(call, Arc::new(RealFiles), workers, stop).await?;
+    promotion.start_again_if_ordered()
 }
 
 /// Like [`serve`], but keeps its data in any file system, and runs until `stop` completes or an error ends it.
@@ -426,7 +431,8 @@ fn member(config: &Config, peer: PeerConfig, found: Recovered, recalled: Zxid) -
     let secret = config.access.session_secret;
     let ids = SessionIds::new(peer.my_id, i64::try_from(now_ms).unwrap_or(0), secret);
     let applied = found.last_zxid;
-    let mut peer = Peer::new(peer, found, Time(0));
+    let options = quorum.map(|it| it.options).unwrap_or_default();
+    let mut peer = Peer::with_options(peer, options, found, Time(0));
     peer.recall_config_version(recalled);
     peer.keep_recent(config.storage.commit_log_count as usize);
     let policy = quorum.map(|_| sessions.policy).unwrap_or_default();

@@ -8,7 +8,7 @@ use node_core::member::HOLD_MS;
 use node_core::proto::election::PeerState;
 use node_core::quorum::config::QuorumConfig;
 use node_core::zxid::{Epoch, ServerId, Zxid};
-use zoo::answers::{DISK, EPOCH, Mode, READ_ONLY, UNCONFIRMED};
+use zoo::answers::{DISK, EPOCH, Mode, READ_ONLY, STANDBY_AT, UNCONFIRMED};
 use zoo::server_list::HostPort;
 
 use crate::storage::log_writer::{DiskState, LogStats};
@@ -47,6 +47,8 @@ pub struct Status {
     pub leader: Option<ServerId>,
     /// Last transaction in its log.
     pub last_logged: Zxid,
+    /// On a standby: the end of the source's history on its disk.
+    pub standby_at: Option<Zxid>,
     /// Last transaction that a backup may have, while it serves.
     pub shippable: Option<Zxid>,
     /// State of the log's disk. Unless it works, nothing is acknowledged.
@@ -105,6 +107,7 @@ impl Default for Status {
             accepted_epoch: Epoch(0),
             leader: None,
             last_logged: Zxid::ZERO,
+            standby_at: None,
             shippable: None,
             disk: DiskState::Works,
             saves_since: None,
@@ -162,15 +165,25 @@ impl Status {
     /// The lines at the end of `srvr` that Apache's servers do not have. The epoch is last, and shows that none is missing.
     #[must_use]
     pub fn own_lines(&self) -> String {
-        let mut text = String::new();
-        if self.cannot_vote {
-            text += &format!("{UNCONFIRMED}\n");
-        }
-        text += &self.disk_line();
+        let mut text = self.history_lines() + &self.disk_line();
         if !self.standalone {
             text += &format!("{EPOCH} {}\n", self.epoch.0);
         }
         text
+    }
+
+    /// The lines that it adds while it does not serve. A standby is promoted in that state, so it tells what it has.
+    pub(crate) fn lines_without_leader(&self) -> String {
+        self.standby_at
+            .map(|_| self.history_lines())
+            .unwrap_or_default()
+            + &self.disk_line()
+    }
+
+    fn history_lines(&self) -> String {
+        let unconfirmed = self.cannot_vote.then(|| format!("{UNCONFIRMED}\n"));
+        let standby = self.standby_at.map(|at| format!("{STANDBY_AT} {at}\n"));
+        unconfirmed.into_iter().chain(standby).collect()
     }
 
     /// A line about the disk, or nothing while it works.

@@ -413,6 +413,12 @@ pub const QUORUM_PACKET_BYTES: usize = 64 * 1024 * 1024;
 /// use them up would end all elections.
 pub const EPOCHS_AHEAD: i64 = 10_000;
 
+/// The epochs that a promoted standby leaves to its source. That is an election every hour for eleven years.
+pub const PROMOTION_EPOCHS: i64 = 100_000;
+
+/// How long a refused learner is kept waiting. Apache's would call again at once.
+pub const REFUSED_LEARNER_PAUSE: Duration = Duration::from_secs(3);
+
 /// The most bytes of a learner's first packet. The sender is still unknown.
 pub const LEARNER_INFO_BYTES: usize = 4 * 1024;
 

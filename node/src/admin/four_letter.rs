@@ -90,7 +90,7 @@ fn text(command: Command, argument: &[u8], shared: &Shared) -> String {
         _ if !shared.is_serving() => {
             format!(
                 "This ZooKeeper instance is {NOT_SERVING} requests\n{}",
-                status.disk_line()
+                status.lines_without_leader()
             )
         }
         Command::Conf => conf(shared, &status),

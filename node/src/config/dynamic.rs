@@ -16,7 +16,7 @@ use std::path::{Path, PathBuf};
 use node_core::peer::{PeerConfig, Recovered};
 use node_core::quorum::config::QuorumConfig;
 use node_core::zxid::{ServerId, Zxid};
-use zoo::server_list::{HostPort, Member, is_member_key};
+use zoo::server_list::{HostPort, Member, Role, is_member_key};
 
 use super::properties::{Entry, line_of};
 use super::values::{parse, read_bytes, read_file};
@@ -190,6 +190,16 @@ pub(crate) fn activate_for(
     my_id: ServerId,
     first_line: Option<&Member>,
 ) -> Result<PathBuf, ConfigError> {
+    // No server starts without its own line, so an observer that has never been listed keeps the list that it was given.
+    let is_unlisted =
+        config.member(my_id).is_none() && first_line.is_some_and(|it| it.role == Role::Observer);
+    let is_rewritten = |it: &Entry| {
+        bare_key(it) == "dynamicConfigFile" && version_of(Path::new(&it.value)) > Zxid::ZERO
+    };
+    if is_unlisted && !read_file(zoo_cfg)?.iter().any(is_rewritten) {
+        let dynamic = save_list(zoo_cfg, &config.to_string(), config.version)?;
+        return remove_next(zoo_cfg).map(|()| dynamic);
+    }
     rewrite(zoo_cfg, &config.to_string(), config.version, |settings| {
         let (Some(first), Some(line)) = (first_line, config.member(my_id)) else {
             return;
@@ -248,12 +258,8 @@ pub(super) fn bare_key(entry: &Entry) -> &str {
     entry.key.strip_prefix("zookeeper.").unwrap_or(&entry.key)
 }
 
-fn rewrite(
-    zoo_cfg: &Path,
-    text: &str,
-    version: Zxid,
-    adapt: impl FnOnce(&mut Vec<Entry>),
-) -> Result<PathBuf, ConfigError> {
+/// Writes `zoo.cfg.dynamic.VERSION`, and returns its path.
+fn save_list(zoo_cfg: &Path, text: &str, version: Zxid) -> Result<PathBuf, ConfigError> {
     let absolute = std::path::absolute(zoo_cfg).map_err(io_error("resolve", zoo_cfg))?;
     let dynamic = with_suffix(&absolute, &format!(".dynamic.{:x}", version.0));
     let mut lines: Vec<&str> = text
@@ -263,7 +269,16 @@ fn rewrite(
     lines.sort_unstable();
     let list = lines.join("\n");
     replace_file(&dynamic, (seal(list.as_bytes()) + &list).as_bytes())?;
+    Ok(dynamic)
+}
 
+fn rewrite(
+    zoo_cfg: &Path,
+    text: &str,
+    version: Zxid,
+    adapt: impl FnOnce(&mut Vec<Entry>),
+) -> Result<PathBuf, ConfigError> {
+    let dynamic = save_list(zoo_cfg, text, version)?;
     let moved = |key: &str| is_member_key(key) || ["dynamicConfigFile", "peerType"].contains(&key);
     let mut settings = read_file(zoo_cfg)?;
     settings.retain(|entry| !moved(bare_key(entry)));

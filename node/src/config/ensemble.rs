@@ -10,7 +10,7 @@ use zoo::server_list::{HostPort, Role};
 use super::home::written_id;
 use super::properties::Entry;
 use super::values::Values;
-use super::{ConfigError, Membership, Problem, dynamic, encoding, members, rule};
+use super::{ConfigError, Membership, Problem, dynamic, encoding, members, rule, standby};
 
 /// The content of the server list and of `myid`.
 pub(super) struct Ensemble {
@@ -75,6 +75,8 @@ pub(super) fn read(
         return Ok(Mode::Wrong);
     }
     if standalone {
+        // This reports its keys, which need an ensemble.
+        standby::read(values, None);
         return Ok(Mode::Standalone(lone_clients(
             values,
             &membership,

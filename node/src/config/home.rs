@@ -16,6 +16,7 @@ use zoo::server_list::{Member, Role, is_member_key};
 
 use super::properties::{Entry, line_of};
 use super::servers::ServerSpec;
+use super::standby::Stage;
 use super::values::{read_bytes, read_file};
 use super::{ConfigError, Problem, dynamic, encoding, members};
 use crate::storage::dirs::VERSION_DIR;
@@ -48,7 +49,13 @@ impl Home {
         }
         let lock = lock_dir(conf)?;
         let id = id.or_else(|| written_id(&last(&given, "dataDir").map(PathBuf::from)?));
-        let mut text = match id.filter(|_| !says_observer(&given)) {
+        // A standby's list is the source's. No reconfiguration writes it, and a promotion replaces it.
+        let has_new_list = match Stage::of(&given) {
+            Stage::Following => true,
+            Stage::Promoted => Stage::in_file(&copy) == Some(Stage::Following),
+            Stage::Other => false,
+        };
+        let mut text = match id.filter(|_| !says_observer(&given) && !has_new_list) {
             Some(id) => match kept(&copy, id, &mut given)? {
                 Some(membership) => with_membership(&given, &membership),
                 None => with_own_membership(&given)?,

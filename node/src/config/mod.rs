@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use node_core::member::ClientPolicy;
+use node_core::peer::PeerOptions;
 use node_core::zxid::{ServerId, Zxid};
 use zoo::network::Origins;
 
@@ -29,6 +30,7 @@ mod members;
 pub mod properties;
 mod rule;
 mod servers;
+pub(crate) mod standby;
 pub mod tls;
 mod values;
 mod zoo_cfg;
@@ -335,6 +337,8 @@ pub struct Quorum {
     pub min_notification_interval_ms: u32,
     /// Maximum time between notifications.
     pub max_notification_interval_ms: u32,
+    /// Further settings of the protocol.
+    pub options: PeerOptions,
 }
 
 /// Members, groups and weights, with their version.

@@ -225,6 +225,7 @@ const RAISED: &[(&str, &str)] = &[
 /// The keys that protect data or access. `ssl.` stands for all three families of TLS.
 const PROTECTING: &[&str] = &[
     "oraclePath",
+    "standby",
     "confinement",
     "quorum.allowFrom",
     "quorum.auth.enableSasl",

@@ -4,12 +4,14 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use node_core::member::{ClientPolicy, SessionKind};
+use node_core::peer::PeerOptions;
 use zoo::server_list::is_member_key;
 
 use super::access::{access, sasl};
 use super::ensemble::{self, Ensemble, Mode};
 use super::properties::Entry;
 use super::rule::Feature;
+use super::standby;
 use super::tls::{self, Accepts, Needs};
 use super::values::{Values, read_file};
 use super::{
@@ -35,7 +37,7 @@ pub(super) fn from_entries(path: &Path, entries: Vec<Entry>) -> Result<Config, C
         );
     }
     let data_dir = data_dir.unwrap_or_default();
-    let reconfig = values.flag("reconfigEnabled");
+    let reconfig = values.flag("reconfigEnabled") && !values.flag(standby::FOLLOWS);
     let mode = ensemble::read(path, listed, &mut values, &data_dir, reconfig)?;
     let sessions = sessions(&mut values);
     let storage = storage(&mut values);
@@ -433,12 +435,16 @@ fn quorum(values: &mut Values, ensemble: Ensemble) -> Quorum {
     Quorum {
         my_id: ensemble.my_id,
         role: ensemble.role,
+        options: PeerOptions {
+            standby: standby::read(values, Some(ensemble.role)),
+            forces_snapshots: values.flag("forceSnapshotSync"),
+        },
         membership: ensemble.membership,
         proposed: ensemble.proposed,
         standalone_enabled: values.flag("standaloneEnabled"),
         init_limit,
         sync_limit,
-        observer_sync_enabled: values.flag(sync_key),
+        observer_sync_enabled: values.flag(sync_key) || values.flag(standby::FOLLOWS),
         allow_from: values.origins("quorum.allowFrom"),
         listen_on_all_ips: values.flag("quorumListenOnAllIPs"),
         election_port_bind_retry: values.count("electionPortBindRetry"),

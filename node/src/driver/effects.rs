@@ -12,6 +12,7 @@ use node_core::zxid::{ServerId, Zxid};
 
 use super::persist;
 use super::{Driver, no_disk};
+use crate::backlog::BacklogReader;
 use crate::config::dynamic;
 use crate::disk::Disk;
 use crate::link::CatchUp;
@@ -34,6 +35,15 @@ impl Driver {
                 or_diff,
             } => {
                 self.catch_up(link, zxid, or_diff);
+            }
+            Effect::SendBacklog {
+                link,
+                learner,
+                backlog,
+            } => {
+                let reader = BacklogReader::start(self.disk()?.dirs(), learner, *backlog);
+                self.shared.metrics.counted.diffs.add(1);
+                self.links.send_backlog(link, reader);
             }
             Effect::InstallSnapshot { link, zxid, rest } => {
                 let snapshot = self.links.take_snapshot(link)?;
@@ -63,7 +73,7 @@ impl Driver {
             }
             Effect::LeaderLost(reason) => self.leader_lost(reason),
             Effect::RoleChanged(role) => self.role_changed(&role),
-            Effect::NotVoting(why) => tracing::warn!("{why}"),
+            Effect::NotVoting(why) | Effect::Warn(why) => tracing::warn!("{why}"),
             Effect::Halt(line) => return Err(anyhow!("a rule of the protocol is broken: {line}")),
         }
         Ok(())

@@ -236,6 +236,7 @@ impl Driver {
             self.shared.reconfigured.send_replace(());
         }
         status.last_logged = peer.last_logged();
+        status.standby_at = peer.standby_at();
         status.shippable = peer.last_shippable();
         (status.outstanding, status.pending_syncs) = (member.outstanding(), member.pending_syncs());
         if status.log.is_none() {

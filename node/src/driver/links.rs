@@ -8,6 +8,7 @@ use node_core::peer::effect::{Input, LinkId};
 use node_core::proto::quorum::Packet;
 use node_core::replica::tree::Restored;
 
+use crate::backlog::BacklogReader;
 use crate::inbox::{Message, Report};
 use crate::link::{CatchUp, Link};
 
@@ -69,6 +70,13 @@ impl Links {
     pub(super) fn send_catch_up(&mut self, id: LinkId, catch_up: CatchUp) {
         if let Some(link) = self.open.get(&id) {
             link.push_catch_up(catch_up);
+            self.wake_later(id);
+        }
+    }
+
+    pub(super) fn send_backlog(&mut self, id: LinkId, backlog: BacklogReader) {
+        if let Some(link) = self.open.get(&id) {
+            link.push_backlog(backlog);
             self.wake_later(id);
         }
     }

@@ -62,7 +62,17 @@ impl Srvr<'_> {
     /// Its last zxid.
     #[must_use]
     pub fn zxid(self) -> Option<u64> {
-        u64::from_str_radix(field(self.0, ZXID)?.strip_prefix("0x")?, 16).ok()
+        self.hex(ZXID)
+    }
+
+    /// The zxid up to which a standby has its source's history on disk. It tells that also while it does not serve.
+    #[must_use]
+    pub fn standby_at(self) -> Option<u64> {
+        self.hex(STANDBY_AT)
+    }
+
+    fn hex(self, label: &str) -> Option<u64> {
+        u64::from_str_radix(field(self.0, label)?.strip_prefix("0x")?, 16).ok()
     }
 
     /// The epoch in which it serves.
@@ -175,6 +185,8 @@ pub const MODE: &str = "Mode:";
 pub const READ_ONLY: &str = "read-only";
 /// In `srvr`: the label of the last zxid.
 pub const ZXID: &str = "Zxid:";
+/// In `srvr`: the label of a standby's last zxid on disk.
+pub const STANDBY_AT: &str = "Standby at:";
 /// In `srvr`: the label of the epoch in which a member of an ensemble serves. Apache's servers do not have it.
 pub const EPOCH: &str = "Epoch:";
 /// In `srvr`: the label of the [`Loss`]. It avoids the word "leader", for which scripts search the answer.

@@ -326,6 +326,8 @@ keys! {
     "observer.reconnectDelayMs", "0", "milliseconds", Number(0, INT), NotYet, "How long an observer waits before it reconnects.";
     "observer.election.DelayMs", "200", "milliseconds", Number(0, INT), NotYet, "How long an observer waits before it looks for the leader.";
     "observerMasterPort", "0", "", Number(0, 65535), NotYet, "The port on which a follower serves observers; 0 turns it off.";
+    "standby", "false", "", TrueFalse, Used, "If true, this server observes an ensemble that does not list it, and keeps its own list of servers. Apache's server does not know this key.";
+    "standby.promoteAt", "", "", Text, Used, "The zxid from which former standbys go on as an ensemble of their own, such as `0x1000000e0`. Apache's server does not know this key.";
     "dynamicConfigFile", "", "", Text, Used, "The file with the server, group and weight lines. They must not be in zoo.cfg as well.";
     "standaloneEnabled", "true", "", TrueFalse, Used, "If true, a server list with a single voter means a standalone server.";
     "reconfigEnabled", "false", "", TrueFalse, Used, "If true, the membership can be changed while the ensemble runs.";
@@ -413,7 +415,7 @@ keys! {
     "serializeLastProcessedZxid.enabled", "true", "", TrueFalse, Used, "If true, a snapshot ends with its last zxid.";
     "digest.enabled", "true", "", TrueFalse, Used, "If true, the tree's digest is written into snapshots and into some proposals, and [compared](server.md#digests) with the leader's.";
     "closeSessionTxn.enabled", "true", "", TrueFalse, Used, "If true, the transaction that closes a session lists the nodes that it deletes. The leader's value counts.";
-    "forceSnapshotSync", "false", "", TrueFalse, Meaningless("it is a switch for Apache's tests; empty a learner's data to give it a snapshot"), "If true, learners always get a snapshot. For tests.";
+    "forceSnapshotSync", "false", "", TrueFalse, Used, "If true, learners always get a snapshot. That leaves a hole in the log of one of Apache's servers, so empty such a server before it leads.";
     "globalOutstandingLimit", "1000", "requests", Number(1, INT), BUDGETS, "The most requests that may wait in the server.";
     "jute.maxbuffer", "1048575", "bytes", Number(1024, INT), Used, "The size of the largest request and the largest znode. Raising it also allows more operations in a `multi`, longer lists of children and of watches, longer ACLs, more identities, and more unread events.";
     "jute.maxbuffer.extrasize", "", "bytes", Number(0, INT), Meaningless("servers always take transactions that are up to 64 MiB larger than jute.maxbuffer"), "How much larger than jute.maxbuffer a stored record may be; the same again if absent.";

@@ -42,9 +42,14 @@ impl Member {
         {
             return cx.work(Work::Close(connection));
         }
+        // This client has seen writes that a promotion has lost. It may think that it holds a lock.
+        let is_lost = self.peer.has_lost(request.last_zxid_seen);
+        if is_lost && request.session != SessionId(0) {
+            return cx.work(self.refuse(connection, request.read_only.is_some()));
+        }
         // A client that has seen a newer state than this server's must find another one.
         let seen_here = self.newest_known(cx);
-        if request.last_zxid_seen > seen_here && !mutant!(NoLastZxidSeen) {
+        if request.last_zxid_seen > seen_here && !is_lost && !mutant!(NoLastZxidSeen) {
             cx.work(Work::ClientIsAhead {
                 connection,
                 seen: request.last_zxid_seen,

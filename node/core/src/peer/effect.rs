@@ -10,6 +10,7 @@
 
 use std::sync::Arc;
 
+use super::backlog::Backlog;
 use super::logged_diff::LoggedDiff;
 use crate::proto::data::SessionTimeout;
 use crate::proto::election::{Notification, PeerState};
@@ -181,6 +182,15 @@ pub enum Effect {
         /// A DIFF that may be sent instead, if that is cheaper.
         or_diff: Option<Box<LoggedDiff>>,
     },
+    /// Send the packets of a backlog. Later ones queue behind them. If it stops early, close the connection and send no more.
+    SendBacklog {
+        /// The connection.
+        link: LinkId,
+        /// The server at its other end.
+        learner: ServerId,
+        /// The transactions.
+        backlog: Box<Backlog>,
+    },
     /// Replace the tree with the snapshot received on this connection, and what the leader has committed since.
     InstallSnapshot {
         /// The connection.
@@ -206,6 +216,8 @@ pub enum Effect {
     HistoryWhole,
     /// Log why this server does not vote.
     NotVoting(String),
+    /// Log a problem that may need the administrator.
+    Warn(String),
     /// This server has stopped serving, because it has lost its leader or no longer leads.
     LeaderLost(Reason),
     /// The role or its phase changed.

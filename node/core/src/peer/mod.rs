@@ -11,6 +11,7 @@
 //!          └── Settling (waits for a truncation or a blocked disk) ◄──┘
 //! ```
 
+pub mod backlog;
 mod blocked_disk;
 mod early;
 pub mod effect;
@@ -25,10 +26,11 @@ mod zab;
 use crate::peer::early::EarlyLearners;
 use crate::peer::effect::{Effect, Effects, Forward, Input, Leave, LinkId, Output};
 use crate::peer::election::{Elected, Election};
-pub use crate::peer::local::PeerConfig;
+pub use crate::peer::local::standby::Standby;
 pub use crate::peer::local::standing;
 pub use crate::peer::local::standing::Recovered;
 use crate::peer::local::{Context, Local};
+pub use crate::peer::local::{PeerConfig, PeerOptions};
 pub use crate::peer::timing::Timing;
 use crate::peer::zab::leader::Leader;
 use crate::peer::zab::learner::Learner;
@@ -63,9 +65,20 @@ impl Peer {
     /// Creates a server that is looking for a leader. Its first effects come out of the first step.
     #[must_use]
     pub fn new(config: PeerConfig, recovered: Recovered, now: Time) -> Self {
+        Self::with_options(config, PeerOptions::default(), recovered, now)
+    }
+
+    /// Like [`new`](Self::new), with settings that most ensembles leave alone.
+    #[must_use]
+    pub fn with_options(
+        config: PeerConfig,
+        options: PeerOptions,
+        recovered: Recovered,
+        now: Time,
+    ) -> Self {
         let (end, last_seen_config) = (recovered.last_zxid, recovered.last_seen_config.clone());
         let mut peer = Self {
-            local: Local::new(config, recovered, now),
+            local: Local::new(config, options, recovered, now),
             roles: Roles {
                 current: Role::Settling,
                 links_dialled: 0,
@@ -82,6 +95,7 @@ impl Peer {
         // administrator has corrected in the files since.
         effects.retain(|output| !matches!(output, Output::Effect(Effect::SaveNextConfig(_))));
         let cx = &mut Context::new(now, &mut peer.local, &mut effects);
+        cx.local.explain_promotion(cx.effects);
         peer.roles.look(cx, "started".into());
         peer.started = effects;
         peer
@@ -350,13 +364,17 @@ impl Roles {
         }
         let is_first = cx.local.heard_from.insert(from);
         cx.local.note_role(from, n, is_first);
+        cx.local.note_list(from, n);
         let is_voter = cx.local.configs.is_voter(from);
         let state = self.state();
         // Answer only servers that are looking for a leader. Two servers that have one would answer each other forever.
         let asks = n.state == PeerState::Looking;
         let Role::Looking(election) = &mut self.current else {
             if asks {
-                let notification = cx.local.notification(state, cx.local.round, cx.local.vote);
+                let mut notification = cx.local.notification(state, cx.local.round, cx.local.vote);
+                if self.is_serving() {
+                    cx.local.adapt_answer(from, &mut notification);
+                }
                 cx.effects.push(Effect::Notify {
                     to: from,
                     notification,
@@ -368,6 +386,7 @@ impl Roles {
             && n.config != cx.local.configs.text()
             && let Ok(config) = QuorumConfig::parse(&n.config)
             && cx.local.configs.yields_to(config.version)
+            && cx.local.takes_config(&config)
             // The sender may have got its vote while this server was down.
             && (is_voter || config.is_voter(from))
         {

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::{Peer, Role, Roles};
+use super::{Peer, Role, Roles, Standby};
 use crate::peer::effect::LinkId;
 use crate::peer::election::vote::Vote;
 use crate::peer::local::Local;
@@ -161,6 +161,24 @@ impl Peer {
     #[must_use]
     pub fn last_logged(&self) -> Zxid {
         self.local.history.last()
+    }
+
+    /// On a standby: the zxid up to which it has its source's history on disk.
+    #[must_use]
+    pub fn standby_at(&self) -> Option<Zxid> {
+        let local = &self.local;
+        // While the log is rewritten, only the epoch is certain.
+        (local.options.standby == Standby::Following).then(|| {
+            match local.history.is_durable_to(Zxid::ZERO) {
+                true => local.position(),
+                false => local.current_epoch.start(),
+            }
+        })
+    }
+
+    /// True if this is a promoted standby, and only its former source can have had this zxid.
+    pub(crate) fn has_lost(&self, zxid: Zxid) -> bool {
+        self.local.options.standby.has_lost(zxid)
     }
 
     /// The last transaction applied to the tree.

@@ -163,6 +163,11 @@ impl QuorumConfig {
         }
     }
 
+    /// True if the same sets of servers are quorums in both.
+    pub(crate) fn same_quorums(&self, other: &Self) -> bool {
+        self.voters().eq(other.voters()) && self.hierarchy == other.hierarchy
+    }
+
     /// True if both have the same servers, addresses, roles and groups. Versions may differ.
     #[must_use]
     pub fn same_members(&self, other: &Self) -> bool {

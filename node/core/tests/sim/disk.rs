@@ -162,6 +162,12 @@ impl Disk {
         recovery::records(open.dirs.log_dir(), from)
     }
 
+    pub(crate) fn snapshot_zxids(&self) -> Vec<Zxid> {
+        let open = self.open.as_ref().expect("a leader has a disk");
+        let files = node_storage::dirs::snapshot_files(open.dirs.snap_dir()).unwrap_or_default();
+        files.iter().map(|file| file.zxid).collect()
+    }
+
     /// The files as a backup reads them, if there are any.
     pub(crate) fn committed(&self, newest: Zxid) -> Option<Committed> {
         let dirs = &self.open.as_ref()?.dirs;

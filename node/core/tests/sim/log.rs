@@ -1,11 +1,12 @@
 //! A server's disk and its snapshots. Both take time, while the tree changes.
 
+use node_core::peer::backlog::{Backlog, Stop};
 use node_core::peer::effect::{Input, LinkId};
 use node_core::peer::logged_diff::LoggedDiff;
 use node_core::proto::quorum::Packet;
 use node_core::replica::tree::SnapshotId;
 use node_core::server::DiskReport;
-use node_core::zxid::ServerId;
+use node_core::zxid::{ServerId, Zxid};
 use node_storage::StorageError;
 
 use crate::disk::{Image, LogOp, Tree};
@@ -84,6 +85,21 @@ impl World {
         };
         self.counts.logged_diffs += 1;
         packets.for_each(|packet| self.send_packet(end, packet));
+    }
+
+    /// Sends one of Apache's learners all that it lacks. If it is refused, the administrator replaces it by one of ours.
+    pub(crate) fn send_backlog(&mut self, end: End, learner: ServerId, backlog: Backlog) {
+        let (disk, mut packets) = (&self.nodes[&end.0].disk, Vec::new());
+        let sent = backlog.packets(disk.records(Zxid::ZERO), &disk.snapshot_zxids(), |it| {
+            packets.push(it)
+        });
+        packets.into_iter().for_each(|it| self.send_packet(end, it));
+        let Err(stop) = sent else { return };
+        if !matches!(stop, Stop::Truncates(_)) {
+            self.owed.of_apache.remove(&learner);
+        }
+        self.hang_up(end);
+        self.deliver_now(end, Input::LinkDown(end.2));
     }
 
     pub(crate) fn begin_snapshot(&mut self, id: ServerId, purpose: Purpose) {

@@ -422,6 +422,11 @@ impl World {
                 assert!(last == zxid || is_start, "{id} sends {last} as {zxid}");
                 self.catch_up((id, life, link), or_diff);
             }
+            Effect::SendBacklog {
+                link,
+                learner,
+                backlog,
+            } => self.send_backlog((id, life, link), learner, *backlog),
             other => self.execute_locally(id, other),
         }
     }
@@ -491,7 +496,7 @@ impl World {
                 let saved = node.disk.trust();
                 self.must_be_saved(id, saved);
             }
-            Effect::NotVoting(_) | Effect::LeaderLost(_) => {}
+            Effect::NotVoting(_) | Effect::Warn(_) | Effect::LeaderLost(_) => {}
             Effect::SaveConfig(config) => {
                 self.checkers.is_configured(&config);
                 node.disk.config = Some((*config).clone());
@@ -505,6 +510,7 @@ impl World {
             | Effect::Dial { .. }
             | Effect::CloseLink(_)
             | Effect::Send { .. }
+            | Effect::SendBacklog { .. }
             | Effect::SendSnapshot { .. } => unreachable!("these are for the network"),
         }
     }

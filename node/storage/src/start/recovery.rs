@@ -111,7 +111,7 @@ fn proposal(LogRecord { zxid, txn, .. }: LogRecord) -> Proposal {
 /// The transactions from `from` on, for a learner. They end at the first that cannot be read: the log may be purged
 /// meanwhile, and the learner can have a snapshot instead.
 pub fn records(log_dir: &Dir, from: Zxid) -> impl Iterator<Item = Proposal> + use<> {
-    let unreadable = |error| tracing::warn!(%error, "cannot read the log for a learner, which gets a snapshot instead");
+    let unreadable = |error| tracing::warn!(%error, "cannot read the log for a learner, which cannot catch up from it; check the disk");
     let log = LogReader::open(log_dir, from).map_err(unreadable);
     let records = log.into_iter().flatten();
     let records = records.map_while(move |record| record.map_err(unreadable).ok());

@@ -225,6 +225,10 @@ impl Election {
                 }
                 None
             }
+            PeerState::Leading if cx.local.outlives_source(n) => {
+                cx.local.explain_older_source(n, cx.effects);
+                None
+            }
             // The next resend asks it again.
             PeerState::Leading if cx.local.has_just_refused(cx.now, from) => None,
             PeerState::Following | PeerState::Leading => self.hear_settled(cx, from, heard),

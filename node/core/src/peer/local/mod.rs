@@ -1,5 +1,7 @@
 //! State that a peer keeps in every role: its identity, epochs, configurations, history and last vote.
 
+mod lists;
+pub(crate) mod standby;
 pub mod standing;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -7,8 +9,11 @@ use std::sync::Arc;
 
 use zoo::server_list::Role;
 
+use crate::limits;
 use crate::peer::effect::{Effect, Effects, LogCommand};
 use crate::peer::election::vote::Vote;
+use crate::peer::local::lists::List;
+use crate::peer::local::standby::Standby;
 use crate::peer::local::standing::{Recovered, Standing, Word};
 use crate::peer::timing::Timing;
 use crate::peer::zab::history::History;
@@ -58,6 +63,15 @@ impl PeerConfig {
     }
 }
 
+/// Further settings of a peer. All are off by default.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct PeerOptions {
+    /// Its relation to another ensemble.
+    pub standby: Standby,
+    /// True if every learner gets a snapshot ("forceSnapshotSync").
+    pub forces_snapshots: bool,
+}
+
 /// The surroundings of one step of a role.
 pub(crate) struct Context<'a> {
     pub(crate) now: Time,
@@ -78,6 +92,7 @@ impl<'a> Context<'a> {
 pub(crate) struct Local {
     pub(crate) my_id: ServerId,
     pub(crate) timing: Timing,
+    pub(crate) options: PeerOptions,
     pub(crate) last_counter: u32,
     pub(crate) reconfig_enabled: bool,
     /// False only for an observer without a disk.
@@ -130,11 +145,20 @@ pub(crate) struct Local {
     pub(crate) setbacks: u32,
     /// The same, but connections that come up do not reset it, because a slow disk stays slow.
     pub(crate) slow_attempts: u32,
+    /// The lists that the others have sent with their votes.
+    lists: BTreeMap<ServerId, List>,
+    /// The last warning about each other server.
+    warned: BTreeMap<ServerId, String>,
 }
 
 impl Local {
     /// The state at the start of the process.
-    pub(crate) fn new(config: PeerConfig, recovered: Recovered, now: Time) -> Self {
+    pub(crate) fn new(
+        config: PeerConfig,
+        options: PeerOptions,
+        recovered: Recovered,
+        now: Time,
+    ) -> Self {
         let Recovered {
             accepted_epoch,
             current_epoch,
@@ -188,7 +212,27 @@ impl Local {
             leader_heard_at: now,
             setbacks: 0,
             slow_attempts: 0,
+            options,
+            lists: BTreeMap::new(),
+            warned: BTreeMap::new(),
         }
+    }
+
+    /// Logs a line about another server, unless that would repeat the last one.
+    pub(crate) fn warn(&mut self, about: ServerId, line: String, effects: &mut Effects) {
+        if self.warned.insert(about, line.clone()).as_ref() != Some(&line) {
+            effects.push(Effect::Warn(line));
+        }
+    }
+
+    /// True if a learner's promise is too far ahead to be believed.
+    pub(crate) fn is_far_behind(&self, promised: Epoch) -> bool {
+        promised.0 > self.accepted_epoch.max(self.options.standby.floor()).0 + limits::EPOCHS_AHEAD
+    }
+
+    /// True if a configuration from the history or from another server can become this server's.
+    pub(crate) fn takes_config(&self, config: &QuorumConfig) -> bool {
+        self.reconfig_enabled && !self.options.standby.is_of_source(config.version)
     }
 
     /// True if this server counts in no quorum: it votes neither in the current nor in the proposed configuration, or
@@ -281,7 +325,9 @@ impl Local {
     pub(crate) fn may_stand(&self) -> bool {
         let me = self.my_id;
         let will_vote = self.configs.proposed().is_some_and(|c| c.is_voter(me));
-        (self.configs.committed().is_voter(me) && !self.observer || will_vote) && self.is_whole()
+        (self.configs.committed().is_voter(me) && !self.observer || will_vote)
+            && self.is_whole()
+            && self.lacks_for_promotion().is_none()
     }
 
     /// The message that carries `vote`.
@@ -300,7 +346,7 @@ impl Local {
     /// Notes a configuration that the history now contains. An earlier proposed one must be committed by then: a leader
     /// never proposes two at a time.
     pub(crate) fn see_config(&mut self, config: QuorumConfig, effects: &mut Effects) {
-        if !self.reconfig_enabled || config.version <= self.configs.last_seen().version {
+        if !self.takes_config(&config) || config.version <= self.configs.last_seen().version {
             return;
         }
         if let Some(before) = self.configs.proposed().cloned() {
@@ -331,6 +377,7 @@ impl Local {
         if mutant!(VoidReconfig) {
             return self.forget_config_after(end, effects);
         }
+        let config = config.filter(|config| self.takes_config(config));
         self.configs.replace(config, end);
         effects.push(match self.configs.proposed() {
             Some(config) => Effect::SaveNextConfig(config.clone()),
@@ -341,7 +388,7 @@ impl Local {
 
     /// Switches to a committed configuration.
     pub(crate) fn activate_config(&mut self, config: Arc<QuorumConfig>, effects: &mut Effects) {
-        if !self.reconfig_enabled || config.version <= self.configs.committed().version {
+        if !self.takes_config(&config) || config.version <= self.configs.committed().version {
             return;
         }
         let role = config.member(self.my_id).map(|m| m.role);

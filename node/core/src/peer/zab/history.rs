@@ -8,6 +8,7 @@
 
 use std::collections::VecDeque;
 
+use crate::peer::backlog::Backlog;
 use crate::peer::logged_diff::LoggedDiff;
 use crate::proto::quorum::Proposal;
 use crate::proto::txn::TxnHeader;
@@ -174,6 +175,21 @@ impl History {
             epoch_end: self.epoch_end,
             recent: recent.cloned().collect(),
         })
+    }
+
+    /// Everything between `after` and `committed`, wherever it is.
+    pub(crate) fn backlog(&self, after: Zxid, committed: Zxid) -> Backlog {
+        let mut recent = self.entries.range(..self.count_up_to(committed));
+        // The start of an epoch is no record, so nothing would show that the log reaches it.
+        let base = match after < self.base && self.base.counter() == 0 {
+            true => recent.next().map_or(self.base, |first| first.zxid),
+            false => self.base,
+        };
+        Backlog {
+            after,
+            base,
+            recent: recent.cloned().collect(),
+        }
     }
 
     /// The oldest transaction that is not in the tree yet.

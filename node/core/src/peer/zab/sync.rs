@@ -112,10 +112,25 @@ pub(crate) fn send_history(
     let history = &cx.local.history;
     let mut send = |packet| cx.effects.push(Effect::Send { link, packet });
     let start = cx.local.current_epoch.start();
-    let after = match plan_sync(last_zxid, history, committed, start) {
+    let plan = plan_sync(last_zxid, history, committed, start);
+    let would_skip = !learner.dialect.has(Extension::SnapshotReplacesLog)
+        && (Zxid(1)..committed).contains(&last_zxid);
+    let after = match plan {
+        _ if cx.local.options.forces_snapshots => {
+            send_snapshot(cx, link, learner, last_zxid, committed)
+        }
         SyncPlan::Diff { after } => {
             send(Packet::Diff(history.last_up_to(committed).max(after)));
             after
+        }
+        SyncPlan::Truncate { .. } | SyncPlan::Snapshot if would_skip => {
+            let (learner, backlog) = (learner.id, Box::new(history.backlog(last_zxid, committed)));
+            cx.effects.push(Effect::SendBacklog {
+                link,
+                learner,
+                backlog,
+            });
+            committed
         }
         SyncPlan::Truncate { to } if let Some(txn) = history.txn_at(to) => {
             let txn = learner.dialect.has(Extension::Headers).then_some(txn);
@@ -124,28 +139,10 @@ pub(crate) fn send_history(
         }
         // Without that transaction, the learner could not tell if it has the same history up to there.
         SyncPlan::Truncate { .. } | SyncPlan::Snapshot => {
-            learner.gets_snapshot = true;
-            let applied = history.applied();
-            // Apache's learners keep their log, and their next start replays whatever follows the snapshot's zxid. The start of
-            // our epoch names the same tree, and comes after all that they have from earlier leaders.
-            let keeps_more =
-                !learner.dialect.has(Extension::SnapshotReplacesLog) && last_zxid > committed;
-            let zxid = match keeps_more && applied == committed {
-                true => applied.max(start),
-                false => applied,
-            };
-            // Without the learner's last transaction, nothing would show that it has another history.
-            let last_txn = learner.last_txn.filter(|txn| txn.zxid == last_zxid);
-            let or_diff = last_txn.and_then(|txn| history.logged_diff(txn));
-            cx.effects.push(Effect::SendSnapshot {
-                link,
-                zxid,
-                or_diff: or_diff.map(Box::new),
-            });
-            applied
+            send_snapshot(cx, link, learner, last_zxid, committed)
         }
     };
-    for proposal in history.after(after) {
+    for proposal in cx.local.history.after(after) {
         let is_committed = proposal.zxid <= committed;
         if is_committed || !learner.observer {
             cx.effects.push(Effect::Send {
@@ -162,6 +159,37 @@ pub(crate) fn send_history(
             learner.sent(proposal.zxid, give_up_at);
         }
     }
+}
+
+/// Sends the tree, and returns the zxid of its last transaction.
+fn send_snapshot(
+    cx: &mut Context<'_>,
+    link: LinkId,
+    learner: &mut LearnerLink,
+    last_zxid: Zxid,
+    committed: Zxid,
+) -> Zxid {
+    let (history, start) = (&cx.local.history, cx.local.current_epoch.start());
+    learner.gets_snapshot = true;
+    let applied = history.applied();
+    // Apache's learners keep their log, and their next start replays whatever follows the snapshot's zxid. The start of
+    // our epoch names the same tree, and comes after all that they have from earlier leaders.
+    let keeps_more = !learner.dialect.has(Extension::SnapshotReplacesLog) && last_zxid > committed;
+    let zxid = match keeps_more && applied == committed {
+        true => applied.max(start),
+        false => applied,
+    };
+    // Without the learner's last transaction, nothing would show that it has another history.
+    let last_txn = learner
+        .last_txn
+        .filter(|txn| txn.zxid == last_zxid && !cx.local.options.forces_snapshots);
+    let or_diff = last_txn.and_then(|txn| history.logged_diff(txn));
+    cx.effects.push(Effect::SendSnapshot {
+        link,
+        zxid,
+        or_diff: or_diff.map(Box::new),
+    });
+    applied
 }
 
 #[cfg(test)]

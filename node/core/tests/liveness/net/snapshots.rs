@@ -39,6 +39,13 @@ impl Net {
             Output::Effect(Effect::SendSnapshot { link, zxid, .. }) => {
                 self.send_snapshot((id, link), zxid)
             }
+            Output::Effect(Effect::SendBacklog { link, backlog, .. }) => {
+                let put = |packet| self.send_packet(id, link, packet);
+                if backlog.packets(std::iter::empty(), &[], put).is_err() {
+                    self.execute(id, Effect::CloseLink(link).into(), inputs);
+                    inputs.push_back(Input::LinkDown(link));
+                }
+            }
             _ => {}
         }
     }

@@ -119,7 +119,7 @@ impl Leader {
             _ => None,
         });
         let known = cx.local.accepted_epoch.max(cx.local.late_promise);
-        let newest = accepted.fold(known, Epoch::max);
+        let newest = accepted.fold(known.max(cx.local.options.standby.floor()), Epoch::max);
         // The configuration may be newer than the data, if those were deleted or restored. Its version is a zxid, and
         // that of the next one must be greater.
         let of_config = cx.local.configs.last_seen().version.epoch();
@@ -211,7 +211,8 @@ impl Leader {
         } else {
             cx.local.configs.last_seen()
         };
-        let config = Some(Bytes::from(config.to_string()));
+        let kept = cx.local.later_list_of(learner.id);
+        let config = Some(Bytes::from(kept.as_ref().unwrap_or(config).to_string()));
         cx.effects.push(Effect::Send {
             link,
             packet: Packet::NewLeader {

@@ -13,7 +13,6 @@ use super::learner_link::{LearnerLink, LearnerState};
 use super::proposals::Proposals;
 use super::sync::shared_end;
 use crate::earlier;
-use crate::limits;
 use crate::peer::effect::{Answer, Effect, Effects, Leave, LinkId, Notice, Reason};
 use crate::peer::local::standing::NO_HISTORY;
 use crate::peer::local::{Context, Local};
@@ -387,11 +386,11 @@ impl Leader {
             && cx.local.configs.proposed().is_some()
             && info.config_version < committed;
         if info.protocol < PROTOCOL_VERSION
-            || info.config_version > committed
+            || cx.local.is_behind_list_of(info, cx.effects)
             || is_behind
             || self.must_wait(cx, info.id, observer)
             || info.id == cx.local.my_id
-            || accepted.0 > cx.local.accepted_epoch.0 + limits::EPOCHS_AHEAD
+            || cx.local.is_far_behind(accepted)
         {
             return self.drop_link(cx, link);
         }

@@ -218,7 +218,7 @@ impl Learner {
             cx.effects.push(Effect::CloseLink(link));
             return;
         }
-        let info = LearnerInfo::offer(cx.local.my_id, cx.local.configs.committed().version);
+        let info = LearnerInfo::offer(cx.local.my_id, cx.local.version_for(self.leader));
         let accepted_epoch = cx.local.accepted_epoch;
         let packet = if self.observer {
             Packet::ObserverInfo {

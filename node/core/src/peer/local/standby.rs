@@ -1,0 +1,92 @@
+//! A standby observes another ensemble, its source, which does not list it. A promotion makes the standbys an ensemble of their own.
+//!
+//! A promotion changes nothing on disk, so it can be interrupted and repeated. All of it follows from the last zxid that the two
+//! ensembles share:
+//!
+//! ```text
+//!   … shared history … at │ lost: only the source may have these │ floor … the promoted ensemble's epochs …
+//! ```
+
+use crate::limits;
+use crate::peer::effect::{Effect, Effects};
+use crate::peer::local::Local;
+use crate::proto::election::Notification;
+use crate::zxid::{Epoch, Zxid};
+
+/// The relation of a server to a source; see the module.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Standby {
+    /// It has none.
+    #[default]
+    No,
+    /// It observes the source.
+    Following,
+    /// It continues the source's history from this zxid.
+    PromotedAt(Zxid),
+}
+
+impl Standby {
+    /// A promotion at this zxid; `None` if the zxid is negative, or leaves no room for later epochs.
+    #[must_use]
+    pub fn promoted_at(zxid: Zxid) -> Option<Self> {
+        let room = 0..i64::from(i32::MAX) - 2 * limits::PROMOTION_EPOCHS;
+        room.contains(&zxid.epoch().0)
+            .then_some(Self::PromotedAt(zxid))
+    }
+
+    /// All epochs of this server's own ensemble are above this one.
+    pub(crate) fn floor(self) -> Epoch {
+        match self {
+            Self::No | Self::Following => Epoch(0),
+            Self::PromotedAt(at) => Epoch(at.epoch().0 + limits::PROMOTION_EPOCHS),
+        }
+    }
+
+    /// True if this zxid, or a configuration of this version, comes from the former source.
+    pub(crate) fn is_of_source(self, zxid: Zxid) -> bool {
+        matches!(self, Self::PromotedAt(_)) && zxid.epoch() <= self.floor()
+    }
+
+    /// True if the promotion has left this zxid behind.
+    pub(crate) fn has_lost(self, zxid: Zxid) -> bool {
+        matches!(self, Self::PromotedAt(at) if at < zxid && self.is_of_source(zxid))
+    }
+}
+
+impl Local {
+    /// The end of the history on disk, as a leader would show it: an epoch without transactions counts with its start.
+    pub(crate) fn position(&self) -> Zxid {
+        self.history.flushed().max(self.current_epoch.start())
+    }
+
+    /// The zxid of the promotion, if this server does not have it yet. Then it must not lead.
+    pub(crate) fn lacks_for_promotion(&self) -> Option<Zxid> {
+        match self.options.standby {
+            Standby::PromotedAt(at) if self.position() < at => Some(at),
+            _ => None,
+        }
+    }
+
+    /// Logs why this server is no candidate, if the promotion is the reason.
+    pub(crate) fn explain_promotion(&self, effects: &mut Effects) {
+        if let Some(at) = self.lacks_for_promotion().filter(|_| self.is_whole()) {
+            effects.push(Effect::Warn(format!(
+                "standby.promoteAt is {at}, but this server's history ends at {}: it waits for a leader that has the rest. If no member has it, follow the source again, or accept the loss with a lower zxid",
+                self.position()
+            )));
+        }
+    }
+
+    /// True if this is a standby, and that leader would replace its history by an older one.
+    pub(crate) fn outlives_source(&self, leader: &Notification) -> bool {
+        self.options.standby == Standby::Following && leader.peer_epoch < self.current_epoch
+    }
+
+    /// Logs that, once for each such leader.
+    pub(crate) fn explain_older_source(&mut self, leader: &Notification, effects: &mut Effects) {
+        let (id, theirs, ours) = (leader.leader, leader.peer_epoch, self.current_epoch);
+        self.warn(id, format!(
+            "server {id} leads the source with epoch {theirs}, and this standby is of epoch {ours}: it does not follow. If this lasts, the source has lost data, or this server was promoted. To accept the source's data, empty this server's version-2 directories"
+        ), effects);
+    }
+}

@@ -32,7 +32,7 @@ use crate::certificates::Certificates;
 use crate::clients::admission::Admission;
 use crate::clients::memory::Memory;
 use crate::config::home::{self, Home};
-use crate::config::{Config, ConfigError, Role, dynamic};
+use crate::config::{Config, ConfigError, Role, dynamic, image};
 use crate::disk::{self, Disk, Files};
 use crate::driver::{Driver, END_TIMEOUT};
 use crate::inbox::{Message, Report};
@@ -236,7 +236,7 @@ fn read_config(call: &Call) -> anyhow::Result<(Option<Home>, Config)> {
     }
     let prepare = |dir: &PathBuf| Home::prepare(&call.zoo_cfg, dir, call.id);
     let home = call.home.as_ref().map(prepare).transpose()?;
-    let config = Config::read(home.as_ref().map_or(call.zoo_cfg.as_path(), Home::zoo_cfg))?;
+    let config = image::read(home.as_ref().map_or(call.zoo_cfg.as_path(), Home::zoo_cfg))?;
     let needed = config.sasl.environment();
     if needed
         .iter()

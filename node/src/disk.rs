@@ -52,7 +52,9 @@ fn write_snapshot(
     let zxid = snapshot.zxid;
     let mut file = match purpose {
         Purpose::Replacement => SnapshotWriter::create_new(dirs.snap_dir(), zxid)?,
-        Purpose::Periodic => SnapshotWriter::create(dirs.snap_dir(), zxid)?,
+        Purpose::Periodic => {
+            SnapshotWriter::create_compressed(dirs.snap_dir(), zxid, config.storage.compression)?
+        }
     };
     log_place::renew(dirs)?;
     let (mut piece, mut unflushed, mut begun) = (Vec::new(), 0, Instant::now());

@@ -15,6 +15,7 @@ use zoo::network::Origins;
 
 use self::tls::{Accepts, Tls};
 use crate::storage::StorageError;
+use crate::storage::snapshot::Compression;
 use crate::storage::txn_log::LogOptions;
 pub use access::{Access, Sasl};
 pub use servers::ServerSpec;
@@ -225,6 +226,10 @@ pub struct Sessions {
     pub max_client_connections: u32,
     /// Maximum number of connections in total; 0 for no limit.
     pub max_connections: u32,
+    /// Connections that may wait to be accepted; `None` for the usual number.
+    pub backlog: Option<i32>,
+    /// True if the system probes idle connections.
+    pub keeps_alive: bool,
     /// Bytes of memory that all clients together may take up; `None` for a share of the machine's memory.
     pub client_memory: Option<u64>,
     /// Bytes of ephemeral nodes that one session may have.
@@ -258,6 +263,8 @@ pub struct Storage {
     pub trust_empty: Option<bool>,
     /// True if a snapshot ends with its last zxid.
     pub serialize_last_zxid: bool,
+    /// The format of periodic snapshots.
+    pub compression: Compression,
     /// Number of snapshots to keep.
     pub snap_retain_count: u32,
     /// Interval at which older files are removed; `None` for never.
@@ -291,6 +298,8 @@ pub struct Features {
     pub extended_types: bool,
     /// The digest of the tree.
     pub tree_digest: bool,
+    /// The list of deleted nodes in the transaction that ends a session.
+    pub close_session_txn: bool,
     /// Dynamic reconfiguration.
     pub reconfig: bool,
 }

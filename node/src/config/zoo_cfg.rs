@@ -18,6 +18,7 @@ use super::{
     Admin, Audit, Config, ConfigError, Containers, CounterNames, Features, HostPort, Quorum,
     Sessions, Storage,
 };
+use crate::storage::snapshot::Compression;
 use crate::storage::txn_log::LogOptions;
 
 pub(super) fn read(path: &Path) -> Result<Config, ConfigError> {
@@ -77,6 +78,7 @@ pub(super) fn from_entries(path: &Path, entries: Vec<Entry>) -> Result<Config, C
         features: Features {
             extended_types: values.flag("extendedTypesEnabled"),
             tree_digest: values.flag("digest.enabled"),
+            close_session_txn: values.flag("closeSessionTxn.enabled"),
             reconfig,
         },
         containers: containers(&values),
@@ -167,6 +169,8 @@ fn sessions(values: &mut Values) -> Sessions {
         max_session_timeout_ms,
         max_client_connections: values.count("maxClientCnxns"),
         max_connections: values.count("maxCnxns"),
+        backlog: Some(values.count("clientPortListenBacklog").cast_signed()).filter(|n| *n > 0),
+        keeps_alive: values.flag("clientTcpKeepAlive"),
         client_memory: match values.count("clientMemoryLimitInMb") {
             0 => None,
             mib => Some(u64::from(mib) << 20),
@@ -229,6 +233,7 @@ fn storage(values: &mut Values) -> Storage {
             .then(|| values.flag("db.autocreate")),
         trust_empty_snapshot: values.flag("snapshot.trust.empty"),
         serialize_last_zxid: values.flag("serializeLastProcessedZxid.enabled"),
+        compression: Compression::named(values.word("snapshot.compression.method")),
         snap_retain_count: values.count("autopurge.snapRetainCount"),
         purge_interval: values.interval("autopurge.purgeInterval"),
     }

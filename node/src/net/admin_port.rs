@@ -15,6 +15,7 @@ use bytes::{Buf, Bytes};
 use futures_util::StreamExt;
 use node_core::limits;
 use node_core::proto::data::Id;
+use node_core::zxid::Zxid;
 use parking_lot::Mutex;
 use serde_json::{Value, json};
 use tokio::net::TcpListener;
@@ -31,7 +32,6 @@ use crate::config::Admin;
 use crate::inbox::{Message, Report};
 use crate::shared::Shared;
 use crate::storage::dirs::{self, DataFile};
-use crate::storage::files::DiskFile;
 use crate::storage::snapshot;
 
 /// The longest wait for a snapshot to be written, or to arrive.
@@ -246,17 +246,7 @@ impl Port {
                 "The last snapshot was requested less than admin.rateLimiterIntervalInMS ago";
             return refuse(StatusCode::TOO_MANY_REQUESTS, error);
         }
-        let DataFile { zxid, path } = self.current_snapshot().await?;
-        let files = self.shared.files.clone();
-        let open = move || {
-            files
-                .open_read(&path)
-                .and_then(|file| Ok((file.length()?, file)))
-        };
-        let (size, file) = spawn_blocking(open)
-            .await
-            .map_err(failure)?
-            .map_err(failure)?;
+        let (zxid, (size, file)) = self.current_snapshot().await?;
         let facts = [
             ("last_zxid", zxid.to_string()),
             ("snapshot_size", size.to_string()),
@@ -269,7 +259,7 @@ impl Port {
             (header::CONTENT_TYPE, "application/octet-stream".to_owned()),
             (header::CONTENT_LENGTH, size.to_string()),
         ];
-        Ok((facts, content, stream(file.into())).into_response())
+        Ok((facts, content, stream(file)).into_response())
     }
 
     async fn restore(
@@ -344,21 +334,20 @@ impl Port {
         is_time
     }
 
-    /// An undamaged snapshot with all that is applied now. If there is none, asks for one and waits.
-    async fn current_snapshot(&self) -> Result<DataFile, Refusal> {
+    /// An undamaged snapshot with all that is applied now, and its length. If there is none, asks for one and waits.
+    async fn current_snapshot(&self) -> Result<(Zxid, (u64, Content)), Refusal> {
         let errors = &self.shared.metrics.counted.snapshot_errors;
         let (wanted, failed) = (self.shared.replica.read().last_zxid(), errors.get());
         let (began, mut is_requested) = (Instant::now(), false);
         while errors.get() == failed && began.elapsed() < SNAPSHOT_WAIT {
             let [dir, _] = facts::data_dirs(&self.shared);
             let found = spawn_blocking(move || {
-                // A compressed one, which Apache's server may have left, could not be restored under the usual name.
-                let is_good = |file: &DataFile| {
-                    file.zxid >= wanted
-                        && file.path == dirs::data_path(&dir, dirs::SNAPSHOT, file.zxid)
-                        && snapshot::check_sum(&dir, &file.path).is_ok()
+                let open = |file: &DataFile| {
+                    let opened =
+                        (file.zxid >= wanted).then(|| snapshot::open_checked(&dir, &file.path));
+                    Some((file.zxid, opened?.ok()?))
                 };
-                dirs::snapshot_files(&dir).map(|all| all.into_iter().rfind(is_good))
+                dirs::snapshot_files(&dir).map(|all| all.iter().rev().find_map(open))
             });
             if let Some(file) = found.await.map_err(failure)?.map_err(failure)? {
                 return Ok(file);
@@ -374,14 +363,16 @@ impl Port {
     }
 }
 
-fn stream(file: Arc<dyn DiskFile>) -> Body {
-    Body::from_stream(futures_util::stream::try_unfold(0, move |offset| {
-        let file = file.clone();
+/// A snapshot without compression. Only that can be restored under the usual name.
+type Content = Box<dyn Read + Send>;
+
+fn stream(file: Content) -> Body {
+    Body::from_stream(futures_util::stream::try_unfold(file, |mut file| {
         let read = move || {
             let mut piece = vec![0; limits::SNAPSHOT_CHUNK_BYTES];
-            let len = file.read_at(&mut piece, offset)?;
+            let len = file.read(&mut piece)?;
             piece.truncate(len);
-            io::Result::Ok((len > 0).then(|| (piece, offset + len as u64)))
+            io::Result::Ok((len > 0).then_some((piece, file)))
         };
         async move { spawn_blocking(read).await? }
     }))

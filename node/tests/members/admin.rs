@@ -232,7 +232,7 @@ fn a_damaged_snapshot_is_written_again_before_it_is_served() {
 }
 
 #[test]
-fn a_compressed_snapshot_is_not_served() {
+fn a_compressed_snapshot_is_served_without_compression() {
     let (ensemble, ports) = start(1, "admin.rateLimiterIntervalInMS=0\n");
     let download = || http(ports[0], "GET /commands/snapshot", "Authorization: ip\r\n").1;
     let (good, disk) = (download(), ensemble.disk(1));

@@ -5,6 +5,7 @@
 //! never leaves half a snapshot.
 
 pub(crate) mod body;
+mod compression;
 pub mod retention;
 mod xerial;
 
@@ -19,6 +20,9 @@ use crate::disk::dirs::{self, DataFile, SNAPSHOT};
 use crate::disk::files::{Dir, Open, Stream, tmp_path};
 use crate::{ConsumerError, StorageError};
 use node_core::limits;
+
+pub use compression::Compression;
+use compression::Compressor;
 
 /// "ZKSN", version 2, database −1.
 const HEADER: [u8; 16] = *b"ZKSN\0\0\0\x02\xff\xff\xff\xff\xff\xff\xff\xff";
@@ -101,6 +105,7 @@ pub struct SnapshotWriter {
     path: PathBuf,
     tmp: PathBuf,
     out: BufWriter<Stream>,
+    compressor: Compressor,
     sealer: Sealer,
     bytes: u64,
     finished: bool,
@@ -109,7 +114,16 @@ pub struct SnapshotWriter {
 impl SnapshotWriter {
     /// Starts a snapshot in `dir` that is named after `zxid`.
     pub fn create(dir: &Dir, zxid: Zxid) -> Result<Self, StorageError> {
-        Self::create_as(dir, dirs::data_path(dir, SNAPSHOT, zxid))
+        Self::create_compressed(dir, zxid, Compression::None)
+    }
+
+    /// The same in any format.
+    pub fn create_compressed(
+        dir: &Dir,
+        zxid: Zxid,
+        compression: Compression,
+    ) -> Result<Self, StorageError> {
+        Self::create_as(dir, compression.path(dirs::data_path(dir, SNAPSHOT, zxid)))
     }
 
     /// Starts a snapshot that counts only when it is installed. It then replaces the whole history.
@@ -124,6 +138,7 @@ impl SnapshotWriter {
         let (sealer, header) = Sealer::begin();
         let mut writer = Self {
             dir: dir.clone(),
+            compressor: Compressor::new(Compression::of(&path)),
             path,
             tmp,
             out,
@@ -143,8 +158,8 @@ impl SnapshotWriter {
 
     fn put(&mut self, piece: &[u8]) -> Result<(), StorageError> {
         self.bytes += piece.len() as u64;
-        self.out
-            .write_all(piece)
+        self.compressor
+            .write(piece, &mut self.out)
             .map_err(StorageError::io("write", &self.tmp))
     }
 
@@ -154,12 +169,12 @@ impl SnapshotWriter {
         file.sync_data().map_err(StorageError::flush(&self.tmp))
     }
 
-    /// Seals the snapshot, flushes it and gives it its name. Returns its path and length.
+    /// Seals the snapshot, flushes it and gives it its name. Returns its path, and its length without compression.
     pub fn finish(mut self, trailer: SnapshotTrailer) -> Result<(PathBuf, u64), StorageError> {
         let end = self.sealer.finish(trailer);
         self.put(&end)?;
-        self.out
-            .flush()
+        self.compressor
+            .finish(&mut self.out)
             .map_err(StorageError::io("write", &self.tmp))?;
         self.out
             .get_ref()
@@ -326,20 +341,29 @@ pub fn read_from(
 
 /// Checks the last seal, which covers the whole file. Does not parse the body, so it needs no memory for a tree.
 pub fn check_sum(dir: &Dir, path: &Path) -> Result<(), StorageError> {
-    let mut reader = SealedReader::open(dir, path)?;
+    checked_len(dir, path).map(drop)
+}
+
+/// Checks a file likewise, and opens it. Returns its length and its content, both without compression.
+pub fn open_checked(dir: &Dir, path: &Path) -> Result<(u64, Box<dyn Read + Send>), StorageError> {
+    Ok((checked_len(dir, path)?, uncompressed(path, dir.read(path)?)))
+}
+
+fn checked_len(dir: &Dir, path: &Path) -> Result<u64, StorageError> {
+    let (mut reader, mut len) = (SealedReader::open(dir, path)?, SEAL as u64);
     while !reader.ended {
         reader.fill(SEAL + 1)?;
-        reader.take(reader.chunk.len().saturating_sub(SEAL))?;
+        len += reader.take(reader.chunk.len().saturating_sub(SEAL))?.len() as u64;
     }
-    reader.seal("content")
+    reader.seal("content").map(|()| len)
 }
 
 /// The content of a snapshot's file. Its name tells how it is compressed.
 pub(crate) fn uncompressed(path: &Path, file: Stream) -> Box<dyn Read + Send> {
-    match path.extension().and_then(|extension| extension.to_str()) {
-        Some("gz") => Box::new(flate2::read::MultiGzDecoder::new(file)),
-        Some("snappy") => Box::new(xerial::XerialReader::new(file)),
-        _ => Box::new(file),
+    match Compression::of(path) {
+        Compression::Gzip => Box::new(flate2::read::MultiGzDecoder::new(file)),
+        Compression::Snappy => Box::new(xerial::XerialReader::new(file)),
+        Compression::None => Box::new(file),
     }
 }
 
@@ -490,10 +514,10 @@ fn check_plausible(dir: &Dir, path: &Path) -> Result<(), StorageError> {
         Ok((head, tail))
     };
     let (head, tail) = glance().map_err(StorageError::io("read", path))?;
-    let plausible = match path.extension().and_then(|extension| extension.to_str()) {
-        Some("gz") => head.starts_with(&[0x1f, 0x8b]),
-        Some("snappy") => head.starts_with(&xerial::MAGIC),
-        _ => head.len() == 10 && tail == END_PATH,
+    let plausible = match Compression::of(path) {
+        Compression::Gzip => head.starts_with(&[0x1f, 0x8b]),
+        Compression::Snappy => head.starts_with(&xerial::MAGIC),
+        Compression::None => head.len() == 10 && tail == END_PATH,
     };
     if plausible {
         return Ok(());
@@ -511,10 +535,7 @@ fn check_plausible(dir: &Dir, path: &Path) -> Result<(), StorageError> {
 
 /// True if the file ends like a finished snapshot. The end of a compressed one does not tell.
 pub(crate) fn has_seal(dir: &Dir, path: &Path) -> bool {
-    let is_compressed = path
-        .extension()
-        .is_some_and(|end| end == "gz" || end == "snappy");
-    !is_compressed && check_plausible(dir, path).is_ok()
+    Compression::of(path) == Compression::None && check_plausible(dir, path).is_ok()
 }
 
 /// The snapshots that look whole, newest first.

@@ -1,7 +1,7 @@
-//! Reader for the stream format of snappy-java ("xerial"), in which Apache writes `.snappy` snapshots: a header, then
+//! The stream format of snappy-java ("xerial"), in which Apache writes `.snappy` snapshots: a header, then
 //! blocks, each with its length and raw snappy data.
 
-use std::io::{self, Read};
+use std::io::{self, Read, Write};
 
 /// First bytes of a stream.
 pub(crate) const MAGIC: [u8; 8] = *b"\x82SNAPPY\0";
@@ -9,6 +9,37 @@ pub(crate) const MAGIC: [u8; 8] = *b"\x82SNAPPY\0";
 const HEADER: usize = 16;
 /// Greatest length of a compressed block that is believed. Writers use blocks of 32 KiB.
 const BLOCK_MAX: usize = 64 * 1024 * 1024;
+
+/// The most bytes that go into one block.
+const BLOCK: usize = 32 * 1024;
+
+/// Compresses a stream. It holds nothing back, so pieces should have some kilobytes.
+pub(super) struct XerialWriter {
+    encoder: snap::raw::Encoder,
+    has_begun: bool,
+}
+
+impl XerialWriter {
+    pub(super) fn new() -> Self {
+        Self {
+            encoder: snap::raw::Encoder::new(),
+            has_begun: false,
+        }
+    }
+
+    pub(super) fn write(&mut self, piece: &[u8], out: &mut impl Write) -> io::Result<()> {
+        if !std::mem::replace(&mut self.has_begun, true) {
+            // Both versions are 1.
+            out.write_all(&[MAGIC, [0, 0, 0, 1, 0, 0, 0, 1]].concat())?;
+        }
+        for block in piece.chunks(BLOCK) {
+            let compressed = self.encoder.compress_vec(block)?;
+            out.write_all(&(compressed.len() as u32).to_be_bytes())?;
+            out.write_all(&compressed)?;
+        }
+        Ok(())
+    }
+}
 
 /// Decompresses a stream.
 pub(crate) struct XerialReader<R> {

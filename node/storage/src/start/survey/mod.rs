@@ -61,7 +61,9 @@ impl<'a> Survey<'a> {
         let used_by_apache = snap.names.iter().filter_map(|name| {
             let stem = name.trim_end_matches(".tmp").trim_end_matches(".new");
             let finished = dirs::data_path(snap.dir, SNAPSHOT, dirs::zxid_of(stem, SNAPSHOT)?);
+            // Apache takes the format from the last ending, so it cannot read `snapshot.5.gz.tmp`.
             let is_used = stem != name
+                && finished.ends_with(stem)
                 && epochs.has_apache_joined()
                 && !snapshot::has_seal(snap.dir, &finished);
             is_used.then(|| (snap.dir.join(name), finished))

@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 
+use crate::Rules;
 #[cfg(not(feature = "kerberos"))]
 use crate::{Exchange, Failure};
 
@@ -31,19 +32,29 @@ impl Keytab {
     /// must not become `hbase`.
     #[must_use]
     pub fn identity(&self, principal: &str, shortening: Shortening) -> String {
+        self.identity_by(&Rules::default(), principal, shortening)
+    }
+
+    /// The same with any rules for its first component. A principal that they do not cover keeps its whole name.
+    #[must_use]
+    pub fn identity_by(&self, rules: &Rules, principal: &str, shortening: Shortening) -> String {
         let own_realm = self.principal.rsplit_once('@').map(|(_, realm)| realm);
-        let parts = principal
+        let Some((name, realm)) = principal
             .rsplit_once('@')
-            .filter(|(_, realm)| Some(*realm) == own_realm && !principal.contains('\\'));
-        let Some((name, realm)) = parts else {
+            .filter(|_| !principal.contains('\\'))
+        else {
+            return principal.to_owned();
+        };
+        let parts: Vec<&str> = [realm].into_iter().chain(name.split('/')).collect();
+        let Some(user) = rules.user(own_realm, &parts) else {
             return principal.to_owned();
         };
         let name = match name.split_once('/') {
-            Some((user, _host)) if shortening.without_host => user,
-            _ => name,
+            Some((_, host)) if !shortening.without_host => format!("{user}/{host}"),
+            _ => user,
         };
         match shortening.without_realm {
-            true => name.to_owned(),
+            true => name,
             false => format!("{name}@{realm}"),
         }
     }

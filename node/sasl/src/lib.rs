@@ -6,10 +6,12 @@ mod digest_md5;
 mod gssapi;
 pub mod jaas;
 mod kerberos;
+mod rules;
 
 use std::collections::BTreeMap;
 
 pub use kerberos::{Keytab, Shortening};
+pub use rules::Rules;
 
 /// The side that asks for proof.
 #[derive(Clone, Debug, PartialEq, Eq)]

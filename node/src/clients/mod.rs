@@ -2,6 +2,7 @@
 
 pub mod admission;
 pub(crate) mod answered;
+pub(crate) mod handshakes;
 pub mod memory;
 pub mod outbox;
 pub mod unanswered;

@@ -8,8 +8,9 @@ use node_core::proto::data::Id;
 use node_core::replica::acl::{DigestScheme, Hash};
 use node_core::replica::confinement::Confinement;
 use sasl::jaas::Jaas;
-use sasl::{Acceptor, Initiator, Keytab, Password, Service, Shortening};
+use sasl::{Acceptor, Initiator, Keytab, Password, Rules, Service, Shortening};
 
+use super::rule::Feature;
 use super::tls::Needs;
 use super::values::{Values, read_bytes};
 use super::{ConfigError, FourLetterWords, Problem};
@@ -29,6 +30,12 @@ pub struct Access {
     pub digest: Option<DigestScheme>,
     /// The identities of the schemes `sasl` and `x509` that may do everything.
     pub super_users: Vec<Id>,
+    /// The id in ACLs that every SASL user matches.
+    pub any_sasl_user: Option<String>,
+    /// True if a session belongs to the SASL user who first writes with it.
+    pub binds_sessions: bool,
+    /// The names for the scheme `ensemble`. Empty if clients may ask for any.
+    pub ensemble_names: Vec<String>,
     /// A client must have an identity of one of these schemes. Empty if it needs none.
     pub required_schemes: Vec<String>,
     /// Secret from which passwords of sessions are derived; `None` to use the session's id alone, as Apache does.
@@ -46,6 +53,8 @@ pub struct Sasl {
     pub keeps_failed_clients: bool,
     /// Turns a client's principal into its identity.
     pub shortening: Shortening,
+    /// The rules for the first component of that.
+    pub rules: Rules,
     /// Checks other servers; `None` if they cannot use SASL.
     pub servers: Option<Arc<Acceptor>>,
     /// True if they must.
@@ -85,7 +94,9 @@ impl Access {
             .super_users
             .contains(&id)
             .then(node_core::replica::acl::super_id);
-        all_rights.into_iter().chain([id]).collect()
+        let any = self.any_sasl_user.as_deref().filter(|_| scheme == "sasl");
+        let any = any.map(node_core::replica::acl::any_sasl_id);
+        all_rights.into_iter().chain([id]).chain(any).collect()
     }
 }
 
@@ -196,6 +207,9 @@ pub(super) fn access(values: &mut Values) -> Access {
         extensions: values.flag("clickHouseExtensions"),
         digest: digest(values),
         super_users,
+        any_sasl_user: values.text("letAnySaslUserDoX"),
+        binds_sessions: values.flag("sasl.bindSessions"),
+        ensemble_names: ensemble_names(values),
         required_schemes: required_schemes(values),
         session_secret: session_secret.as_deref().map(Secret::new),
         four_letter_words: four_letter_words(
@@ -210,6 +224,13 @@ fn confinement(values: &Values) -> Confinement {
         Some("all") => Confinement::All,
         _ => Confinement::Off,
     }
+}
+
+fn ensemble_names(values: &Values) -> Vec<String> {
+    let list = values.text("ensembleAuthName").unwrap_or_default();
+    list.split_terminator(',')
+        .map(|name| name.trim().to_owned())
+        .collect()
 }
 
 /// The value of a key, or the content of the file that the key with `Path` at its end names.
@@ -260,7 +281,7 @@ fn check_providers(values: &mut Values) {
             .rsplit('.')
             .next()
             .and_then(|name| name.strip_suffix("AuthenticationProvider"));
-        matches!(kind, Some("SASL" | "X509" | "Digest" | "IP"))
+        matches!(kind, Some("SASL" | "X509" | "Digest" | "IP" | "Ensemble"))
     };
     let foreign: Vec<_> = values
         .family("authProvider.")
@@ -329,6 +350,7 @@ fn four_letter_words(list: &str) -> FourLetterWords {
 
 pub(super) fn sasl(values: &mut Values, access: &Access, needs: &Needs) -> Sasl {
     let [is_enabled, as_learner, as_server] = sasl_of_servers(values, needs);
+    let rules = rules(values);
     let Some(jaas) = jaas(values, is_enabled || access.requires("sasl")) else {
         return Sasl::default();
     };
@@ -360,6 +382,7 @@ pub(super) fn sasl(values: &mut Values, access: &Access, needs: &Needs) -> Sasl 
             without_host: values.flag("kerberos.removeHostFromPrincipal"),
             without_realm: values.flag("kerberos.removeRealmFromPrincipal"),
         },
+        rules,
         servers: servers.flatten().map(Arc::new),
         is_required_of_servers: as_server,
         learner: learner.flatten(),
@@ -373,6 +396,15 @@ pub(super) fn sasl(values: &mut Values, access: &Access, needs: &Needs) -> Sasl 
         values.problem(values.line(JAAS_FILE), "the sections for clients and for servers must name the same keyTab; merge the two with ktutil");
     }
     sasl
+}
+
+fn rules(values: &mut Values) -> Rules {
+    const KEY: &str = "security.auth_to_local";
+    let parsed = values.text(KEY).map(|text| Rules::parse(&text));
+    if let Some(Err(why)) = &parsed {
+        values.refuse(Feature::ClientSasl, KEY, format!("{KEY}: {why}"));
+    }
+    parsed.and_then(Result::ok).unwrap_or_default()
 }
 
 /// The switches for SASL between servers: at all, when calling, and when called.

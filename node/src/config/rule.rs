@@ -257,7 +257,6 @@ const FEATURES: &[(&str, Feature)] = &[
     ("ssl.", Feature::ClientTls),
     ("metricsProvider.ssl.", Feature::MetricsTls),
     ("admin.", Feature::Admin),
-    ("security.", Feature::ClientSasl),
     ("quorum", Feature::Ensemble),
     ("sslQuorum", Feature::Ensemble),
     ("initLimit", Feature::Ensemble),

@@ -109,6 +109,13 @@ impl Values {
         }
     }
 
+    /// Adds a problem with a key that is set. It counts only if the feature is used.
+    pub(super) fn refuse(&mut self, feature: Feature, name: &str, text: String) {
+        let entry = self.known.get(name).cloned();
+        self.refusals
+            .extend(entry.map(|entry| (feature, entry, text)));
+    }
+
     /// Turns each refusal into a problem, or into a warning if there is a reason why its feature is unused.
     pub(super) fn settle(&mut self, why_unused: impl Fn(Feature) -> Option<&'static str>) {
         for (feature, Entry { line, key, .. }, text) in std::mem::take(&mut self.refusals) {

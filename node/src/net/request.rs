@@ -196,7 +196,14 @@ impl OneRequest<'_> {
     pub(super) fn auth(&mut self, frame: Bytes) -> Result<(), ()> {
         let mut input = Reader::new(frame);
         let header: RequestHeader = input.read().map_err(drop)?;
-        let proved = self.proved(&mut input);
+        let proved = match Request::read(OpCode::Auth, &mut input) {
+            Ok(Request::Auth { scheme, auth }) if scheme == "ensemble" => {
+                self.check_ensemble(&auth)?;
+                Some(Vec::new())
+            }
+            Ok(Request::Auth { scheme, auth }) => self.proved(&scheme, &auth),
+            _ => None,
+        };
         if proved.is_some_and(|ids| add_identities(self.shared, self.connection, ids)) {
             self.reply(header.xid, Zxid::ZERO, ErrorCode::OK);
             return Ok(());
@@ -206,14 +213,33 @@ impl OneRequest<'_> {
         Err(())
     }
 
+    /// Fails if the client asks for another ensemble. It gets no answer, so that it tries its next server instead of giving up.
+    fn check_ensemble(&self, wanted: &[u8]) -> Result<(), ()> {
+        let (names, metrics) = (
+            &self.shared.config.access.ensemble_names,
+            &self.shared.metrics,
+        );
+        if names.is_empty() || wanted.is_empty() {
+            metrics.counted.ensemble_unchecked.add(1);
+        } else if names.iter().any(|name| name.as_bytes() == wanted) {
+            metrics.counted.ensemble_named.add(1);
+        } else {
+            metrics.counted.ensemble_mistaken.add(1);
+            let (peer, wanted) = (self.connection.peer, wanted.escape_ascii());
+            let who = format_args!(
+                "{peer}: it asks for an ensemble that ensembleAuthName does not list: {wanted}"
+            );
+            metrics.reached(Limit::Authentication, &who);
+            return Err(());
+        }
+        Ok(())
+    }
+
     /// The identities of an auth packet; `None` if it proves nothing.
-    fn proved(&self, packet: &mut Reader) -> Option<Vec<Id>> {
-        let Ok(Request::Auth { scheme, auth }) = Request::read(OpCode::Auth, packet) else {
-            return None;
-        };
+    fn proved(&self, scheme: &str, auth: &[u8]) -> Option<Vec<Id>> {
         let digest = self.shared.config.access.digest.as_ref();
-        match &*scheme {
-            "digest" => Some(digest?.authenticate(&auth)),
+        match scheme {
+            "digest" => Some(digest?.authenticate(auth)),
             // The connection has these from its start, or never.
             "ip" | "x509" if self.ids.iter().any(|id| id.scheme == scheme) => Some(Vec::new()),
             _ => None,

@@ -14,6 +14,9 @@ use crate::proto::data::{Acl, AclList, Id};
 /// The name of the super user, who passes every check.
 pub const SUPER: &str = "super";
 
+/// The scheme of [`any_sasl_id`]. Clients never see it.
+pub(crate) const ANY_SASL: &str = "sasl-any";
+
 /// Up to this number of identities, or of entries in an ACL, all pairs are compared. Hardly any client has more.
 const FEW_IDENTITIES: usize = 4;
 
@@ -182,6 +185,15 @@ pub fn super_id() -> Id {
     }
 }
 
+/// The identity that `letAnySaslUserDoX` adds for each SASL user. It matches `sasl:NAME`, but `auth` does not stand for it.
+#[must_use]
+pub fn any_sasl_id(name: &str) -> Id {
+    Id {
+        scheme: ANY_SASL.into(),
+        id: name.into(),
+    }
+}
+
 /// The settings of the scheme `digest`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DigestScheme {
@@ -252,7 +264,7 @@ fn end_first(id: &Id) -> (&[u8], &Id) {
 /// True if an ACL entry names the caller's identity.
 fn matches(entry: &Id, caller: &Id) -> bool {
     if entry.scheme != caller.scheme {
-        return false;
+        return caller.scheme == ANY_SASL && entry.scheme == "sasl" && entry.id == caller.id;
     }
     match entry.scheme.as_str() {
         "digest" | "x509" => end_first(entry) == end_first(caller),

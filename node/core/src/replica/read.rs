@@ -126,9 +126,7 @@ pub fn read(
         }
         Request::GetEphemerals { prefix } => Ok(ephemerals(replica, caller, prefix.as_deref())),
         Request::MultiRead(ops) => Ok(Response::Multi(multi_read(replica, watches, caller, ops))),
-        Request::WhoAmI => Ok(Response::Clients(
-            caller.ids.iter().map(Into::into).collect(),
-        )),
+        Request::WhoAmI => Ok(who_am_i(caller.ids)),
         Request::CheckWatches { path, watcher_type } => {
             let watcher_type = watcher(*watcher_type)?;
             found(watches.has(connection, path, watcher_type))
@@ -258,6 +256,11 @@ fn list(node: &Node<'_>, mut room: usize, mut take: impl FnMut(&[u8])) -> Option
         take(name);
     }
     Some(())
+}
+
+fn who_am_i(ids: &[Id]) -> Response {
+    let proved = ids.iter().filter(|id| id.scheme != acl::ANY_SASL);
+    Response::Clients(proved.map(Into::into).collect())
 }
 
 /// Unlike other reads, `exists` can set a watch on a node that does not exist yet.

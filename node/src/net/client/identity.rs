@@ -84,7 +84,7 @@ impl Task {
             .expect("a port with TLS has started with its stores");
         let certificate = self
             .socket
-            .handshake(certificates.current().server.clone(), &mut self.input)
+            .handshake(certificates.current().server.clone(), from, &mut self.input)
             .await?;
         self.input_capacity = self.input.capacity();
         self.connection
@@ -178,8 +178,8 @@ impl Task {
                 Ok(Some(token))
             }
             (_, Step::Done { peer, token }) => {
-                let name =
-                    keytab.map(|keytab| keytab.identity(&peer, self.shared.config.sasl.shortening));
+                let sasl = &self.shared.config.sasl;
+                let name = keytab.map(|it| it.identity_by(&sasl.rules, &peer, sasl.shortening));
                 self.add_identity("sasl", name.unwrap_or(peer))
                     .then_some(token)
                     .ok_or_else(|| "it has too many identities".into())

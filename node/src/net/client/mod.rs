@@ -73,6 +73,7 @@ pub async fn listen(
     report: Report,
     numbers: Arc<Numbers>,
 ) {
+    socket::configure(&listener, &shared.config.sessions);
     let ended = Arc::new(Notify::new());
     tokio::spawn(forget_watches(shared.clone(), ended.clone()));
     loop {

@@ -5,8 +5,9 @@
 
 use std::io::{self, BufRead, ErrorKind, IoSlice, Write};
 use std::mem::MaybeUninit;
+use std::net::IpAddr;
 use std::pin::{Pin, pin};
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
@@ -14,14 +15,20 @@ use bytes::BytesMut;
 use node_core::limits;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::net::RecvFlags;
-use rustix::net::sockopt::set_socket_send_buffer_size;
+use rustix::net::sockopt::{set_socket_keepalive, set_socket_send_buffer_size};
 use rustls::pki_types::CertificateDer;
 use rustls::{ServerConfig, ServerConnection};
 use tokio::io::{AsyncRead, AsyncReadExt, ReadBuf};
-use tokio::net::TcpStream;
+use tokio::net::{TcpListener, TcpStream};
 
 use super::{FAREWELL, LISTEN_PAUSE, after};
+use crate::clients::handshakes::{Handshakes, Step};
+use crate::config::Sessions;
 use crate::threads;
+
+/// The handshakes on all client ports. One processor is the driver's.
+static HANDSHAKES: LazyLock<Handshakes> =
+    LazyLock::new(|| Handshakes::new(threads::processors() - 1));
 
 pub(super) struct Socket {
     pub(super) stream: TcpStream,
@@ -52,6 +59,7 @@ impl Socket {
     pub(super) async fn handshake(
         &mut self,
         config: Arc<ServerConfig>,
+        from: IpAddr,
         input: &mut BytesMut,
     ) -> io::Result<Option<CertificateDer<'static>>> {
         let connection = ServerConnection::new(config).map_err(io::Error::other)?;
@@ -61,14 +69,22 @@ impl Socket {
             undigested: 0,
             has_ended: false,
         }));
+        let mut step = Step::First;
         while tls.connection.is_handshaking() {
             self.stream.readable().await?;
+            let turn = HANDSHAKES.turn(from, step).await;
+            if step == Step::First && has_hung_up(&self.stream) {
+                return Err(ErrorKind::UnexpectedEof.into());
+            }
             // A signature takes as long as a thousand reads, and all clients may come at once.
             let first = threads::join_slow_line().await;
             let began = threads::join_round().await;
             let received = tls.receive(&mut self.stream, input);
             threads::count_costly(began.elapsed());
-            drop(first);
+            drop((first, turn));
+            if tls.connection.wants_write() {
+                step = Step::Later;
+            }
             // After a failure, this sends the alert that tells the client why.
             let mut sent = tls.flush(&self.stream);
             received?;
@@ -229,6 +245,22 @@ impl Tls {
         }
         Ok(())
     }
+}
+
+/// Applies the settings of a client port. Its connections inherit the keepalive.
+pub(super) fn configure(listener: &TcpListener, settings: &Sessions) {
+    let listens = settings
+        .backlog
+        .map_or(Ok(()), |most| rustix::net::listen(listener, most));
+    if let Err(error) = listens.and(set_socket_keepalive(listener, settings.keeps_alive)) {
+        tracing::warn!(%error, "the system refuses clientPortListenBacklog or clientTcpKeepAlive: the port works without it");
+    }
+}
+
+/// True if the client sends nothing more, whatever is still unread.
+fn has_hung_up(stream: &TcpStream) -> bool {
+    let mut sockets = [PollFd::new(stream, PollFlags::RDHUP)];
+    matches!(poll(&mut sockets, Some(&Timespec::default())), Ok(1))
 }
 
 /// Writes if there is any room. Once the socket was full, `try_write` refuses until a third of it is free. A slow client needs more

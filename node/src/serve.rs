@@ -436,7 +436,9 @@ fn member(config: &Config, peer: PeerConfig, found: Recovered, recalled: Zxid) -
     peer.recall_config_version(recalled);
     peer.keep_recent(config.storage.commit_log_count as usize);
     let policy = quorum.map(|_| sessions.policy).unwrap_or_default();
-    Member::new(settings, peer, ids, applied).with_policy(policy)
+    Member::new(settings, peer, ids, applied)
+        .proposing(config.proposal_options())
+        .with_policy(policy)
 }
 
 fn snapshots(config: &Config) -> SnapshotSettings {

@@ -15,16 +15,22 @@ use parking_lot::Mutex;
 #[derive(Debug, Default)]
 pub(crate) struct Warnings {
     ahead: Mutex<Option<Instant>>,
+    digests: Mutex<Option<Instant>>,
     large: Mutex<RecentPaths>,
 }
 
 impl Warnings {
     /// Reports a client that has `seen` a later transaction than the last one `here`. People search for the words of Apache's line.
     pub(crate) fn client_is_ahead(&self, client: SocketAddr, seen: Zxid, here: Zxid) {
-        let mut last = self.ahead.lock();
-        if last.is_none_or(|at| at.elapsed() >= limits::LOG_AGAIN_AFTER) {
-            *last = Some(Instant::now());
+        if take_turn(&self.ahead) {
             tracing::warn!(%client, "session request refused: the client has seen zxid {seen}, and our last zxid is {here}. It must try another server. If the data was emptied or restored, restart the client");
+        }
+    }
+
+    /// Reports a tree that differs from the leader's. This line begins with Apache's words, too.
+    pub(crate) fn digests_differ(&self, zxid: Zxid, expected: i64, found: i64) {
+        if take_turn(&self.digests) {
+            tracing::error!(%zxid, expected, found, "Digests are not matching: this server's tree differs from its leader's, and clients may read wrong data. See the runbook ZooKeeperDigestMismatch");
         }
     }
 
@@ -83,6 +89,16 @@ impl Warnings {
             tracing::warn!(%path, bytes, "a node's data or list of children has passed half of the 1 MiB that a Java client reads by default. Make it smaller, or raise jute.maxbuffer on such clients");
         }
     }
+}
+
+/// True if a line that was `last` logged at that time is to be logged now.
+fn take_turn(last: &Mutex<Option<Instant>>) -> bool {
+    let mut last = last.lock();
+    let is_due = last.is_none_or(|at| at.elapsed() >= limits::LOG_AGAIN_AFTER);
+    if is_due {
+        *last = Some(Instant::now());
+    }
+    is_due
 }
 
 /// The paths that were logged, each with its time. One busy node must neither fill the log nor hide the others.

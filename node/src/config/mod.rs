@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use node_core::member::ClientPolicy;
+use node_core::member::ProposalOptions;
 use node_core::peer::PeerOptions;
 use node_core::zxid::{ServerId, Zxid};
 use zoo::network::Origins;
@@ -390,6 +391,14 @@ impl Config {
     /// Reads `zoo.cfg` at `path`, the dynamic file that it names, and `myid`.
     pub fn read(path: &Path) -> Result<Self, ConfigError> {
         zoo_cfg::read(path)
+    }
+
+    pub(crate) fn proposal_options(&self) -> ProposalOptions {
+        ProposalOptions {
+            binds_sessions: self.access.binds_sessions,
+            any_sasl_user: self.access.any_sasl_user.clone(),
+            omits_closed_nodes: !self.features.close_session_txn,
+        }
     }
 
     /// Logs the warnings.

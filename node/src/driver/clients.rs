@@ -222,6 +222,18 @@ impl Clients for LocalClients {
         }
     }
 
+    fn digests(&mut self, zxid: Zxid, expected: i64, found: i64) {
+        if !self.are_served() {
+            return;
+        }
+        let metrics = &self.shared.metrics;
+        metrics.counted.digests_compared.add(1);
+        if expected != found {
+            metrics.counted.digest_mismatches.add(1);
+            metrics.warnings.digests_differ(zxid, expected, found);
+        }
+    }
+
     fn hold(&mut self) {
         self.shared.serving.store(false, Ordering::Release);
     }

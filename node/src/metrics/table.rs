@@ -110,7 +110,7 @@ table! {
         ensemble_mistaken: Count, Counter, "ensemble_auth_fail", "Clients that asked for another one.";
         ensemble_unchecked: Count, Counter, "ensemble_auth_skip", "Clients that asked while they or this server had no name for it.";
         digest_mismatches: Count, Counter, "digest_mismatches_count", "Transactions after which this server's tree differed from its leader's.";
-        digests_compared: Count, Counter, "zookeeper_node_digests_compared_total", "Transactions after which the two were compared.";
+        digests_compared: Count, Counter, "zookeeper_node_digests_compared", "Transactions after which the two were compared.";
         failed_handshakes: Count, Counter, "unsuccessful_handshake", "TLS handshakes of clients that failed.";
         local_without_certificate: Count, Gauge, "non_mtls_local_conn_count", "Connections from this machine to a port with TLS that came without a certificate.";
         remote_without_certificate: Count, Gauge, "non_mtls_remote_conn_count", "The same from other machines. It stops growing when all clients use mutual TLS.";

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
 
+use super::digests::Digests;
 use super::question::Question;
 use super::session_moves::{self, SessionMoves};
 use super::work::Work;
@@ -30,7 +31,8 @@ const MORE_SESSIONS_MS: u64 = 20;
 #[derive(Debug)]
 pub(super) struct Leading {
     pub(super) sessions: SessionTracker,
-    prep: Prep,
+    pub(super) prep: Prep,
+    digests: Digests,
     /// The questions, each with the zxid that must be committed and the round of pings that must be answered first.
     questions: VecDeque<(Zxid, u64, Question)>,
     pub(super) moves: SessionMoves,
@@ -85,6 +87,7 @@ impl Member {
                 sessions,
             ),
             prep: Prep::new(self.settings.prep, cx.replica.tree().options().seed),
+            digests: Digests::default(),
             questions: VecDeque::new(),
             moves: SessionMoves::default(),
             apache_syncs: VecDeque::new(),
@@ -212,6 +215,9 @@ impl Member {
         request: &WriteRequest,
         owner: Option<Owner>,
     ) {
+        if self.proposal_options.binds_sessions && !self.keeps_binding(cx, request, owner) {
+            return;
+        }
         let Some(zxid) = self.peer.next_zxid() else {
             return;
         };
@@ -236,7 +242,7 @@ impl Member {
             time: cx.clock.wall_ms,
             now,
         };
-        let txn = leading.prep.prepare(
+        let mut txn = leading.prep.prepare(
             stamp,
             request,
             owner,
@@ -247,8 +253,9 @@ impl Member {
         if let Some(limit) = leading.prep.take_reached() {
             cx.work(Work::Reached(limit, request.session));
         }
+        self.proposal_options.shorten(&mut txn);
         let entry = TxnEntry::new(request.session, request.xid, zxid, cx.clock.wall_ms, txn);
-        let data = entry.encode();
+        let data = leading.digests.encode(now, cx.replica, entry);
         cx.inputs.push_back(Input::Propose(Proposal { zxid, data }));
     }
 
@@ -280,7 +287,9 @@ impl Member {
             xid: request.xid,
             op,
             body: request.body,
-            ids: request.auth.unwrap_or_default(),
+            ids: self
+                .proposal_options
+                .complete(request.auth.unwrap_or_default()),
         };
         self.propose(cx, &request, Some(Owner::Learner(link)));
     }

@@ -6,12 +6,14 @@
 
 mod connect;
 mod connections;
+mod digests;
 mod ended_sessions;
 mod leaderless;
 mod leading;
 mod local_sessions;
 mod pipeline;
 pub mod prep;
+mod proposing;
 mod question;
 mod read_only;
 mod requests;
@@ -45,6 +47,7 @@ use leaderless::Leaderless;
 use leading::Leading;
 use local_sessions::LocalSessions;
 use pipeline::{Pipeline, Place};
+pub use proposing::ProposalOptions;
 use question::Question;
 use read_only::ReadOnly;
 use requests::answer_sync;
@@ -163,6 +166,7 @@ enum Service {
 /// One server of an ensemble: see the module.
 pub struct Member {
     settings: MemberSettings,
+    proposal_options: ProposalOptions,
     policy: ClientPolicy,
     peer: Peer,
     service: Service,
@@ -196,6 +200,7 @@ impl Member {
     pub fn new(settings: MemberSettings, peer: Peer, ids: SessionIds, applied: Zxid) -> Self {
         Self {
             settings,
+            proposal_options: ProposalOptions::default(),
             policy: ClientPolicy::default(),
             read_only: ReadOnly::Off,
             local: LocalSessions::new(peer.beat_ms()),

@@ -15,7 +15,7 @@ use crate::proto::txn::{Txn, TxnEntry, TxnHeader};
 use crate::replica::Replica;
 use crate::replica::acl::{self, CheckedAcls};
 use crate::replica::path;
-use crate::replica::tree::{Change, ChangeKind};
+use crate::replica::tree::{Change, ChangeKind, DIGEST_VERSION};
 use crate::replica::watch::{ConnectionId, WatchTable};
 use crate::zxid::{SessionId, Zxid};
 
@@ -146,6 +146,9 @@ pub trait Clients {
     fn reached(&mut self, limit: Limit, session: SessionId);
     /// Reports a refused handshake; see [`Work::ClientIsAhead`].
     fn refused_as_ahead(&mut self, _connection: ConnectionId, _seen: Zxid, _here: Zxid) {}
+    /// Reports the digest that the leader `expected` after a transaction, and the one that was `found` here. A difference counts only
+    /// while the server serves. Until then the tree can be ahead, because Apache's snapshots may hold later transactions.
+    fn digests(&mut self, _zxid: Zxid, _expected: i64, _found: i64) {}
     /// Stops serving: all requests but pings wait.
     fn hold(&mut self);
     /// Stops serving, and closes all connections.
@@ -252,6 +255,11 @@ fn apply(
     clients: &mut impl Clients,
 ) {
     let applied = replica.apply(&entry.header, &entry.txn);
+    if let Some(expected) = entry.digest.filter(|it| it.version == DIGEST_VERSION)
+        && let Some(found) = replica.tree().digest()
+    {
+        clients.digests(entry.header.zxid, expected.tree, found);
+    }
     if !mutant!(WatchAfterReply) {
         notify(&entry.header, &applied.changes, replica, watches, clients);
     }

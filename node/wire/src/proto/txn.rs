@@ -336,7 +336,7 @@ impl TxnEntry {
         })
     }
 
-    /// A transaction as our leaders propose it at `time` (ms since 1970): without a digest.
+    /// A transaction that is proposed at `time` (ms since 1970), without a digest.
     #[must_use]
     pub fn new(session: SessionId, cxid: i32, zxid: Zxid, time: i64, txn: Txn) -> Self {
         let header = TxnHeader {

@@ -3,6 +3,7 @@
 //! A request is checked against the committed tree plus all changes that are proposed but not yet applied (the
 //! [`Overlay`]), so proposals can be pipelined. Nothing here changes the tree.
 
+pub(crate) mod binding;
 mod click_house;
 mod confinement;
 pub(crate) mod create;

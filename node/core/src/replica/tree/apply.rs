@@ -346,7 +346,7 @@ impl DataTree {
     }
 }
 
-fn created_stat(header: &TxnHeader, owner: Owner) -> StatPersisted {
+pub(super) fn created_stat(header: &TxnHeader, owner: Owner) -> StatPersisted {
     StatPersisted {
         czxid: header.zxid,
         mzxid: header.zxid,

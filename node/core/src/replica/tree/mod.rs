@@ -9,6 +9,7 @@ mod apply;
 mod comparison;
 mod digest;
 mod floors;
+mod forecast;
 mod image;
 mod owner;
 mod quota;

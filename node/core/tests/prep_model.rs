@@ -14,7 +14,7 @@ use node_core::proto::client::multi::MultiResult;
 use node_core::proto::client::{CreateRequest, OpCode, Request, Response, Restore};
 use node_core::proto::code::ErrorCode;
 use node_core::proto::data::{Acl, AclList, Id, perms};
-use node_core::proto::txn::{Txn, TxnHeader};
+use node_core::proto::txn::{Txn, TxnEntry, TxnHeader};
 use node_core::quorum::config::QuorumConfig;
 use node_core::replica::tree::{Comparison, DataTree, ScanPosition, TreeOptions};
 use node_core::replica::{Replica, path::join};
@@ -197,6 +197,15 @@ impl Leader {
     /// Applies its oldest proposals.
     fn apply(&mut self, most: usize) {
         let most = most.min(self.outstanding.len());
+        let entries = self.outstanding.iter().take(most).cloned();
+        let entries: Vec<_> = entries
+            .map(|(header, txn)| TxnEntry {
+                header,
+                txn,
+                digest: None,
+            })
+            .collect();
+        let forecast = self.replica.tree().digest_after(&entries);
         for (header, txn) in self.outstanding.drain(..most) {
             if matches!(txn, Txn::CloseSession { .. }) {
                 self.sessions.remove(header.session);
@@ -215,6 +224,10 @@ impl Leader {
                 result => result.is_err(),
             };
             assert_eq!(fails, is_refused, "{txn:?}: {result:?}");
+        }
+        let is_unlisted = |it: &TxnEntry| it.txn == Txn::CloseSession { paths: None };
+        if !entries.iter().any(is_unlisted) {
+            assert_eq!(forecast, self.replica.tree().digest(), "{entries:?}");
         }
     }
 }

@@ -15,6 +15,7 @@ mod ensemble;
 mod fairness;
 mod full_sockets;
 mod gate;
+mod identities;
 mod idle_memory;
 mod input_buffers;
 mod large;

@@ -9,7 +9,7 @@ use node::storage::read_upload;
 use node_core::limits::{SHIPPED_BYTES, SHIPPING_READERS};
 use node_core::proto::client::{LogPart, LogStart, Request, Response, Restore, SnapshotPart};
 use node_core::proto::code::ErrorCode;
-use node_core::proto::txn::TxnEntry;
+use node_core::proto::txn::{Txn, TxnEntry};
 use node_core::replica::acl::digest_id;
 use node_core::replica::tree::{DataTree, TreeOptions};
 use node_core::zxid::Zxid;
@@ -83,6 +83,38 @@ fn any_snapshot_and_the_log_of_any_member_give_the_present_tree() {
             }
         }
         assert_eq!(tree.digest(), present.1.digest());
+    }
+}
+
+#[test]
+fn a_compressed_snapshot_is_sent_without_compression() {
+    for method in ["gz", "snappy"] {
+        let ensemble = start(
+            1,
+            &format!("snapCount=10\nsnapshot.compression.method={method}\n"),
+        );
+        let client = &mut superuser(&ensemble, 1);
+        fill(client, 0..12);
+        let is_compressed = |path: &std::path::PathBuf| path.extension() == Some(method.as_ref());
+        wait("a snapshot", || {
+            ensemble.disk(1).paths().iter().any(is_compressed)
+        });
+        let before = log(client, Zxid::ZERO).newest;
+        fill(client, 12..13);
+        let (_, tree) = download(client, before, |_| {});
+        assert!(tree.get("/0").is_some() && tree.get("/12").is_none());
+    }
+}
+
+#[test]
+fn the_end_of_a_session_has_no_list_if_that_is_turned_off_and_never_a_digest() {
+    for is_on in [true, false] {
+        let ensemble = start(1, &format!("closeSessionTxn.enabled={is_on}\n"));
+        let client = &mut superuser(&ensemble, 1);
+        ask(&mut ensemble.client(1), &Request::CloseSession).unwrap();
+        let last = TxnEntry::decode(log(client, Zxid::ZERO).records.pop().unwrap()).unwrap();
+        let paths = is_on.then(Vec::new);
+        assert_eq!((last.txn, last.digest), (Txn::CloseSession { paths }, None));
     }
 }
 

@@ -1,5 +1,7 @@
 //! Runs Apache's servers and ours in one ensemble, since both speak the same protocol.
 
+mod compression;
+mod digests;
 mod empty_disk;
 mod hand_over;
 

@@ -2,7 +2,7 @@
 
 use std::fs;
 use std::io::{Read, Write};
-use std::net::TcpStream;
+use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
@@ -13,6 +13,7 @@ use e2e::secure::Credentials;
 use e2e::servers::{Ensemble, Kind, MAX_WAIT, Server, Spec, four_letter_word, wait_for};
 use e2e::stream::Stream;
 use node_core::proto::data::Acl;
+use rustix::net;
 
 fn start(ca: &Authority, settings: &str) -> Result<Ensemble> {
     let mut ensemble = Ensemble::prepare(&Spec::new(Kind::Ours, 1, 0))?;
@@ -83,6 +84,42 @@ fn a_session_belongs_to_the_subject_that_opened_it() -> Result<()> {
     open(server, &nameless("a.example")?, Some(&session))?.ping()?;
     let plain = open(server, &Credentials::default(), None)?;
     open(server, &named(&ca, "bob")?, Some(plain.session()))?.ping()?;
+    ensemble.passed()
+}
+
+/// Counts the handshakes that go first, and measures no time.
+#[test]
+fn a_crowd_of_handshakes_from_one_address_does_not_go_before_another_client() -> Result<()> {
+    const CROWD: usize = 500;
+    let _alone = crate::alone("a crowd of TLS handshakes");
+    let ca = Authority::new("ca")?;
+    let ensemble = start(&ca, "maxClientCnxns=0\nclientPortListenBacklog=1000\n")?;
+    let (server, mut hello) = (&ensemble.servers[0], Vec::new());
+    let config = pki::caller(&ca.issue("alice", &[])?, &ca.pem())?;
+    rustls::ClientConnection::new(config, server.address().ip().into())?.write_tls(&mut hello)?;
+    let greet = |host| -> Result<TcpStream> {
+        let socket = net::socket(net::AddressFamily::INET, net::SocketType::STREAM, None)?;
+        net::bind(&socket, &SocketAddr::from(([127, 0, 0, host], 0)))?;
+        net::connect(&socket, &server.address())?;
+        let mut stream = TcpStream::from(socket);
+        stream.write_all(&hello)?;
+        Ok(stream)
+    };
+    // So all wait when the server looks, with the single client at the end.
+    server.pause()?;
+    let crowd = (0..CROWD).map(|_| greet(2)).collect::<Result<Vec<_>>>()?;
+    let mut last = greet(1)?;
+    server.resume()?;
+    last.read_exact(&mut [0])?;
+    server.pause()?;
+    let first = crowd
+        .iter()
+        .filter(|it| rustix::io::ioctl_fionread(it) != Ok(0))
+        .count();
+    server.resume()?;
+    e2e::report::say(format!("{first} of {CROWD} handshakes went first"));
+    ensure!(first < CROWD);
+    open(server, &named(&ca, "alice")?, None)?.ping()?;
     ensemble.passed()
 }
 

@@ -286,7 +286,7 @@ fn callers(ca: &Authority, pretender: &Authority, listed: String) -> Result<Vec<
         ("a right certificate", ca.issue("caller", &hosts)?),
         ("one that is in the trust store itself", listed),
         ("expired", ca.issue_for([-2, -1], "caller", &hosts)?),
-        ("not yet valid", ca.issue_for([1, 2], "caller", &hosts)?),
+        ("valid only later", ca.issue_for([1, 2], "caller", &hosts)?),
         (
             "another CA",
             Authority::new("other")?.issue("caller", &hosts)?,

@@ -60,6 +60,10 @@ pub(crate) struct Checkers {
     agreed: BTreeSet<(ServerId, Epoch)>,
     /// Proposals to end sessions whose clients were still being answered. None of them may be committed.
     pub(crate) unfair: BTreeSet<Zxid>,
+    /// The server whose tree was damaged on purpose.
+    pub(crate) rotten: Option<ServerId>,
+    /// The servers that have found another digest than their leader.
+    pub(crate) mismatched: BTreeSet<ServerId>,
     /// A replica that only applies what is committed.
     replica: Replica,
     pub(crate) model: Model,
@@ -91,6 +95,8 @@ impl Checkers {
             promised: BTreeSet::new(),
             agreed: BTreeSet::new(),
             unfair: BTreeSet::new(),
+            rotten: None,
+            mismatched: BTreeSet::new(),
             replica: Tree::new().replica,
             model: Model::default(),
             requests: BTreeMap::new(),
@@ -348,8 +354,18 @@ impl Checkers {
         let last = tree.replica.last_zxid();
         assert_eq!(last, self.zxids[place], "{id}'s last zxid");
         let (expected, found) = (self.committed[place].print, print(&tree.replica));
-        assert_eq!(expected, found, "{id}'s tree or sessions at {last}");
+        if self.rotten != Some(id) {
+            assert_eq!(expected, found, "{id}'s tree or sessions at {last}");
+        }
         self.owners_live(id, &tree.replica);
+    }
+
+    /// Checks that digests differ only if a tree does.
+    pub(crate) fn compared_digests(&mut self, id: ServerId, mismatch: Option<Zxid>) {
+        if let Some(zxid) = mismatch {
+            assert!(self.rotten.is_some(), "{id} finds a wrong digest in {zxid}");
+            self.mismatched.insert(id);
+        }
     }
 
     /// Checks that the owner of every ephemeral node is a live session.

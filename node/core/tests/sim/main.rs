@@ -10,6 +10,7 @@ mod availability;
 mod checkers;
 mod client;
 mod counts;
+mod digests;
 mod disk;
 mod extensions;
 mod failover;

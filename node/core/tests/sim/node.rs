@@ -357,6 +357,7 @@ impl World {
                 checkers.tree_is_right(id, &node.tree);
             }
         }
+        checkers.compared_digests(id, outbox.mismatch);
         let served = node.serving;
         let sent = outbox.finish(&mut node.serving);
         let serves_again = node.serving && !served;

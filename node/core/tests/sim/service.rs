@@ -81,6 +81,8 @@ pub(crate) struct Outbox<'a> {
     connections: &'a mut BTreeMap<ConnectionId, Connection>,
     sent: Vec<(ConnectionId, ToClient)>,
     serving: Option<bool>,
+    /// The first transaction after which the tree had another digest than the leader's.
+    pub(crate) mismatch: Option<Zxid>,
 }
 
 impl<'a> Outbox<'a> {
@@ -95,6 +97,7 @@ impl<'a> Outbox<'a> {
             connections,
             sent: Vec::new(),
             serving: None,
+            mismatch: None,
         }
     }
 
@@ -120,6 +123,10 @@ impl<'a> Outbox<'a> {
 impl Clients for Outbox<'_> {
     fn identities(&self, _connection: ConnectionId) -> Arc<[Id]> {
         Arc::default()
+    }
+
+    fn digests(&mut self, zxid: Zxid, expected: i64, found: i64) {
+        self.mismatch = self.mismatch.or((expected != found).then_some(zxid));
     }
 
     fn event(&mut self, to: &[ConnectionId], zxid: Zxid, event: EventType, path: &str) {

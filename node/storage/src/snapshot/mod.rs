@@ -9,7 +9,7 @@ mod compression;
 pub mod retention;
 mod xerial;
 
-use std::io::{self, BufWriter, Read, Seek, SeekFrom, Write};
+use std::io::{self, BufWriter, Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
 
 use bytes::{Buf, BufMut};

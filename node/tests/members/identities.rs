@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use node_core::proto::client::{CreateRequest, OpCode, Request};
 use node_core::proto::code::ErrorCode;
-use node_core::proto::data::{Acl, Id};
+use node_core::proto::data::{Acl, Id, Stat};
 use sasl::{Initiator, Password, Service, Step};
 use tempfile::NamedTempFile;
 
@@ -100,6 +100,27 @@ fn only_its_user_can_write_with_a_bound_session_on_any_server_and_after_a_restar
         ErrorCode::OK
     );
     assert!(!ensemble.client(1).exists(&path).unwrap());
+}
+
+#[test]
+fn a_write_of_a_local_session_is_one_transaction_although_sessions_are_bound() {
+    let (ensemble, _jaas) = start(3, "sasl.bindSessions=true\nlocalSessionsEnabled=true\n");
+    // After this, the servers send nothing of their own.
+    for id in 1..=3 {
+        assert_eq!(ensemble.client(id).create(&format!("/{id}")).unwrap(), 0);
+    }
+    let mut ann = log_in(ensemble.client(1), "ann");
+    let [first, second] = ["/1", "/2"].map(|path| {
+        let (path, data, version) = (path.into(), None, -1);
+        ann.send(&Request::SetData {
+            path,
+            data,
+            version,
+        })
+        .unwrap();
+        ann.whole_answer().unwrap().1.read::<Stat>().unwrap().mzxid
+    });
+    assert_eq!(second.0, first.0 + 1);
 }
 
 /// Starts servers with ACLs, and with two users whose passwords are their names.

@@ -70,7 +70,10 @@ impl Member {
         else {
             return true;
         };
-        if leading.sessions.check(request.session, owner) != SessionCheck::Alive {
+        // A local session cannot have the node that names its user.
+        if leading.sessions.is_local(request.session)
+            || leading.sessions.check(request.session, owner) != SessionCheck::Alive
+        {
             return true;
         }
         match leading.prep.binding(cx.replica, request) {

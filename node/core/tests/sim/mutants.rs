@@ -55,14 +55,11 @@ const BY_STORY: &[(Mutant, Story)] = &[
     (Mutant::ObserversCarry, stories::NEW_VOTER),
     (Mutant::EndsBeforeCommit, stories::HAND_OVER),
     (Mutant::PauseEndsSessions, stories::STALLS),
+    (Mutant::EndedPassesForLocal, stories::LATE_WRITE),
 ];
 
 /// Mutants that need local sessions or read-only mode.
-const BY_POLICY: &[Mutant] = &[
-    Mutant::EndedPassesForLocal,
-    Mutant::UpgradeLost,
-    Mutant::ReadersStay,
-];
+const BY_POLICY: &[Mutant] = &[Mutant::UpgradeLost, Mutant::ReadersStay];
 
 /// Runs a mutant's story under a seed, or a random scenario if it has none.
 fn run(mutant: Mutant, seed: u64, traced: bool) -> Outcome {

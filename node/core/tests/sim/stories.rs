@@ -1,7 +1,9 @@
 //! Stories: situations that random runs seldom reach. Each is a test in `main.rs`, and `mutants.rs` runs it with the
 //! bug it is about.
 
+use node_core::member::{ClientPolicy, SessionKind};
 use node_core::peer::effect::Input;
+use node_core::proto::client::Request;
 use node_core::zxid::ServerId;
 
 use crate::client::Mood;
@@ -15,6 +17,42 @@ pub(crate) struct Story {
     pub(crate) setup: Setup,
     pub(crate) tell: fn(&mut World),
 }
+
+/// In an ensemble with local sessions, a follower forwards a write of a global session whose end it has not seen yet.
+pub(crate) const LATE_WRITE: Story = Story {
+    setup: Setup {
+        clients: 1,
+        ..THREE
+    },
+    tell: |world| {
+        let policy = ClientPolicy {
+            sessions: SessionKind::Upgradable,
+            ..ClientPolicy::default()
+        };
+        world.set_policy(policy, &world.ids());
+        settle(world);
+        world.mood = Mood::Calm;
+        let is_global = |w: &World| {
+            w.clients[0]
+                .session
+                .is_some_and(|it| !w.checkers.is_local(it))
+        };
+        assert!(world.run_until(world.now + 20_000, is_global));
+        world.mood = Mood::Quiet;
+        let (leader, follower) = (world.leader().unwrap(), followers(world)[0]);
+        come_to(world, 0, follower);
+        world.run_for(200);
+        world
+            .net
+            .stall(leader, follower, Port::Quorum, world.now + 300);
+        world.request(0, Request::CloseSession);
+        assert!(world.run_until(world.now + 200, |w| w.checkers.model.sessions.is_empty()));
+        let (path, version, before) = ("/a".into(), -1, world.checkers.zxids.len());
+        world.request(0, Request::Delete { path, version });
+        // The checkers accept nothing but "session expired".
+        assert!(world.run_until(world.now + 200, |w| w.checkers.zxids.len() > before));
+    },
+};
 
 /// A session expires, but its leader hands over before the end of the session is committed. No server may say that it
 /// has ended.

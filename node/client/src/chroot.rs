@@ -59,18 +59,13 @@ impl Chroot {
         match &mut response {
             _ if self.0.is_empty() => {}
             Response::Path(path) | Response::PathStat(path, _) => *path = self.strip(path).into(),
-            Response::Names(paths)
-                if matches!(op, OpCode::GetEphemerals | OpCode::ListRecursive) =>
-            {
+            Response::Names(paths) if op == OpCode::GetEphemerals => {
                 *paths = paths.iter().map(|path| self.strip(path)).collect()
             }
             Response::Multi(results) => {
                 for result in results {
                     if let MultiResult::Create(path) | MultiResult::Create2(path, _) = result {
                         *path = self.strip(path).into();
-                    }
-                    if let MultiResult::Read(op, read) = result {
-                        **read = self.leave(*op, std::mem::replace(read, Response::Empty));
                     }
                 }
             }
@@ -103,10 +98,8 @@ pub(crate) fn path_of(request: &mut Request) -> Option<&mut String> {
         | Request::GetEphemerals { prefix: Some(path) }
         | Request::FilteredList { path, .. }
         | Request::DetailedList { path, .. }
-        | Request::ListRecursive { path, .. }
         | Request::CheckNotExists { path, .. }
         | Request::CheckStat { path, .. }
-        | Request::TryRemove { path, .. }
         | Request::RemoveRecursive { path, .. }
         | Request::Sync { path }
         | Request::Check { path, .. }

@@ -250,8 +250,8 @@ fn tag(op: OpCode) -> &'static str {
         OpCode::WhoAmI => "HOMI",
         OpCode::Check | OpCode::CheckNotExists | OpCode::CheckStat => "CHEC",
         OpCode::CreateIfNotExists => "CREA",
-        OpCode::TryRemove | OpCode::RemoveRecursive => "DELE",
-        OpCode::FilteredList | OpCode::DetailedList | OpCode::ListRecursive => "GETC",
+        OpCode::RemoveRecursive => "DELE",
+        OpCode::FilteredList | OpCode::DetailedList => "GETC",
         OpCode::Sasl | OpCode::Auth | OpCode::Error => "NA",
     }
 }

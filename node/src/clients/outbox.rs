@@ -34,6 +34,8 @@ pub struct Outbox {
     pub closing: bool,
     /// True if it closes because too much was waiting.
     pub has_overflowed: bool,
+    /// True once the client has read ClickHouse's feature flags. Nothing else tells that client from others.
+    pub(crate) is_for_click_house: bool,
 }
 
 /// Boxed, because few connections ever have any.

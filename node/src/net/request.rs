@@ -9,11 +9,13 @@ use node_core::jute::{DecodeError, Reader};
 use node_core::limits::{self, Limit};
 use node_core::member::prep::{WriteRequest, ids_len};
 use node_core::proto::client::{
-    OpCode, PING_XID, ReplyHeader, Request, RequestHeader, Response, write_event, write_reply,
+    OpCode, PING_XID, ReplyHeader, Request, RequestHeader, Response, multi, write_event,
+    write_reply,
 };
 use node_core::proto::code::ErrorCode;
 use node_core::proto::data::{Acl, AclList, Id};
 use node_core::replica::Replica;
+use node_core::replica::click_house::FLAGS_PATH;
 use node_core::replica::read::{self, Caller};
 use node_core::replica::watch::WatchTable;
 use node_core::zxid::Zxid;
@@ -131,7 +133,7 @@ impl OneRequest<'_> {
                         path_of(request),
                     );
                 }
-                answer.map(Some)
+                answer.map(|response| Some(self.fit_to_client(request, response)))
             }
         };
         let err = answer.as_ref().err().map_or(0, |code| code.0);
@@ -150,6 +152,16 @@ impl OneRequest<'_> {
             &self.outbox.bytes[start..],
         );
         Ok(true)
+    }
+
+    /// Gives a response the form that this client understands.
+    fn fit_to_client(&mut self, request: &Request, mut response: Response) -> Response {
+        if self.outbox.is_for_click_house {
+            multi::name_errors(request, &mut response);
+        } else if self.shared.config.access.extensions {
+            self.outbox.is_for_click_house = request.path() == Some(FLAGS_PATH);
+        }
+        response
     }
 
     /// Carries out a part of a `setWatches` that is not the last, and so gets no answer.
@@ -300,8 +312,7 @@ pub(super) fn path_of(request: &Request) -> &str {
         | Request::GetChildren { path, .. }
         | Request::GetChildren2 { path, .. }
         | Request::FilteredList { path, .. }
-        | Request::DetailedList { path, .. }
-        | Request::ListRecursive { path, .. } => path,
+        | Request::DetailedList { path, .. } => path,
         _ => "",
     }
 }

@@ -8,7 +8,7 @@ use crate::proto::client::Response;
 use crate::proto::data::Stat;
 
 /// The path at which the client asks for the flags.
-pub(super) const FLAGS_PATH: &str = "/keeper/feature_flags";
+pub const FLAGS_PATH: &str = "/keeper/feature_flags";
 
 /// The paths that the client reads when it connects. It gives up at any error but "no node".
 pub(super) const ASKED_AT_START: [&str; 3] = [
@@ -17,18 +17,15 @@ pub(super) const ASKED_AT_START: [&str; 3] = [
     "/keeper/availability_zone",
 ];
 
-/// The flags that are set.
+/// The flags that are set. A test sees the real client use each of them.
 const FLAGS: &[u8] = &[
     0,  // FILTERED_LIST
     1,  // MULTI_READ
     2,  // CHECK_NOT_EXISTS
     3,  // CREATE_IF_NOT_EXISTS
     4,  // REMOVE_RECURSIVE
-    5,  // MULTI_WATCHES
     6,  // CHECK_STAT
-    9,  // TRY_REMOVE
     10, // LIST_WITH_STAT_AND_DATA
-    11, // GET_CHILDREN_RECURSIVE
 ];
 
 /// The answer to a `getData` of the flags. Flag 0 is the highest bit of the first byte.

@@ -14,9 +14,9 @@ use crate::proto::client::{OpCode, ReplyHeader, Request, multi};
 use crate::proto::code::ErrorCode;
 use crate::proto::data::Stat;
 use crate::replica::Replica;
-use crate::replica::read::{Caller, Reply, TOO_LONG, watch_of};
+use crate::replica::read::{Caller, Reply, TOO_LONG, needs_watches};
 use crate::replica::tree::{Frozen, FrozenView, NodeId};
-use crate::replica::watch::{ConnectionId, WatchTable, WatcherType};
+use crate::replica::watch::{ConnectionId, WatchKind, WatchTable, WatcherType};
 
 /// A reply in progress.
 #[derive(Debug)]
@@ -25,6 +25,8 @@ pub struct LongRead {
     op: OpCode,
     /// The results that are not finished.
     parts: VecDeque<Part>,
+    /// The operations of a `multiRead`, if its errors name them.
+    named: Vec<OpCode>,
     body: Pieces,
     /// The length of the body before the result in progress.
     finished_bytes: usize,
@@ -78,17 +80,13 @@ impl LongRead {
         let part = |op| look_up(&mut reply, &mut frozen, op).unwrap_or_else(Part::Error);
         let parts: VecDeque<_> = ops.iter().map(part).collect();
         replica.tree.freeze(Some(frozen));
-        let (mut watch, is_multi) = (None, request.op() == OpCode::MultiRead);
-        let wanted = ops.iter().zip(&parts).filter_map(|(op, part)| match part {
-            _ if is_multi && !replica.announces_extensions => None,
-            Part::Error(code) => watch_of(op, Some(*code)),
-            _ => watch_of(op, None),
-        });
-        for (path, kind) in wanted {
-            if !is_multi && !watches.has(caller.connection, path, WatcherType::Children) {
-                watch = Some((caller.connection, path.to_owned()));
-            }
-            watches.add(caller.connection, path, kind);
+        let mut watch = None;
+        if let Some(path) = request.path().filter(|_| needs_watches(request))
+            && !matches!(parts.front(), Some(Part::Error(_)))
+            && !watches.has(caller.connection, path, WatcherType::Children)
+        {
+            watches.add(caller.connection, path, WatchKind::Child);
+            watch = Some((caller.connection, path.to_owned()));
         }
         let is_throttled = matches!(parts.back(), Some(Part::Error(ErrorCode::THROTTLED_OP)));
         let zxid = replica.last_zxid();
@@ -96,11 +94,19 @@ impl LongRead {
             header: ReplyHeader { xid, zxid, err: 0 },
             op: request.op(),
             parts,
+            named: Vec::new(),
             body: Pieces::default(),
             finished_bytes: 0,
             room: caller.answer_bytes,
             watch,
             reached: is_throttled.then_some(Limit::Acl),
+        }
+    }
+
+    /// Gives errors the form that ClickHouse's client needs; see [`multi::name_errors`].
+    pub fn name_errors(&mut self, request: &Request) {
+        if let Request::MultiRead(ops) = request {
+            self.named = ops.iter().map(Request::op).collect();
         }
     }
 
@@ -158,7 +164,10 @@ impl LongRead {
         let (out, is_multi) = (&mut self.body.last, self.op == OpCode::MultiRead);
         match part {
             Part::Error(TOO_LONG) if self.reached != Some(Limit::Answer) => return None,
-            Part::Error(code) if is_multi => multi::write_error(code, out),
+            Part::Error(code) if is_multi => match self.named.iter().nth_back(self.parts.len()) {
+                Some(op) => multi::write_failure(*op, code, out),
+                None => multi::write_error(code, out),
+            },
             Part::Error(code) => self.header.err = code.0,
             Part::Data(id, stat) => {
                 let data = view.data(id);

@@ -3,7 +3,7 @@
 //! Commits, recovery and synchronization all go through [`Replica::apply`], in the order of their zxids.
 
 pub mod acl;
-mod click_house;
+pub mod click_house;
 pub mod confinement;
 mod index;
 pub mod long_read;

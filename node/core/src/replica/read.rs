@@ -50,7 +50,6 @@ macro_rules! leaders_request {
             | Request::Check { .. }
             | Request::CheckNotExists { .. }
             | Request::CheckStat { .. }
-            | Request::TryRemove { .. }
             | Request::RemoveRecursive { .. }
             | Request::Multi(_)
             | Request::Reconfig { .. }
@@ -70,7 +69,6 @@ pub fn needs_watches(request: &Request) -> bool {
         | Request::GetChildren2 { watch, .. }
         | Request::FilteredList { watch, .. }
         | Request::DetailedList { watch, .. } => *watch,
-        Request::MultiRead(ops) => ops.iter().any(needs_watches),
         Request::CheckWatches { .. }
         | Request::RemoveWatches { .. }
         | Request::AddWatch { .. }
@@ -79,7 +77,7 @@ pub fn needs_watches(request: &Request) -> bool {
         Request::GetAcl { .. }
         | Request::GetAllChildrenNumber { .. }
         | Request::GetEphemerals { .. }
-        | Request::ListRecursive { .. }
+        | Request::MultiRead(_)
         | Request::WhoAmI
         | Request::Ping
         | Request::Auth { .. }
@@ -116,8 +114,7 @@ pub fn read(
         Request::GetChildren { .. }
         | Request::GetChildren2 { .. }
         | Request::FilteredList { .. }
-        | Request::DetailedList { .. }
-        | Request::ListRecursive { .. } => children(replica, watches, caller, request),
+        | Request::DetailedList { .. } => children(replica, watches, caller, request),
         Request::GetAcl { path } => get_acl(replica, caller, path),
         Request::GetAllChildrenNumber { path } => {
             let count = readable(replica, caller, path)?.descendant_count();
@@ -125,7 +122,7 @@ pub fn read(
             Ok(Response::Number(i32::try_from(count).unwrap_or(i32::MAX)))
         }
         Request::GetEphemerals { prefix } => Ok(ephemerals(replica, caller, prefix.as_deref())),
-        Request::MultiRead(ops) => Ok(Response::Multi(multi_read(replica, watches, caller, ops))),
+        Request::MultiRead(ops) => Ok(Response::Multi(multi_read(replica, caller, ops))),
         Request::WhoAmI => Ok(who_am_i(caller.ids)),
         Request::CheckWatches { path, watcher_type } => {
             let watcher_type = watcher(*watcher_type)?;
@@ -183,21 +180,10 @@ fn children(
 ) -> Result<Response, ErrorCode> {
     let room = caller.answer_bytes.max(limits::LIST_BYTES);
     let response = Reply::new(replica, caller, room).answer(request)?;
-    if let Some((path, kind)) = watch_of(request, None) {
-        watches.add(caller.connection, path, kind);
+    if let Some(path) = request.path().filter(|_| needs_watches(request)) {
+        watches.add(caller.connection, path, WatchKind::Child);
     }
     Ok(response)
-}
-
-/// The watch that a list or a part of a `multiRead` sets, if it has ended with this error or none.
-pub(super) fn watch_of(op: &Request, error: Option<ErrorCode>) -> Option<(&str, WatchKind)> {
-    let kind = match (op, error) {
-        (Request::Exists { .. }, None | Some(ErrorCode::NO_NODE))
-        | (Request::GetData { .. }, None) => WatchKind::Data,
-        (_, None) => WatchKind::Child,
-        (_, Some(_)) => return None,
-    };
-    needs_watches(op).then_some((op.path()?, kind))
 }
 
 /// Drops the watches that are out of the client's reach, because missed events would tell it about those nodes.
@@ -299,21 +285,10 @@ fn get_acl(replica: &Replica, caller: &Caller<'_>, path: &str) -> Result<Respons
 }
 
 /// Once the reply is full, the other reads fail, and the client may ask for them again.
-fn multi_read(
-    replica: &Replica,
-    watches: &mut WatchTable,
-    caller: &Caller<'_>,
-    ops: &[Request],
-) -> Vec<MultiResult> {
+fn multi_read(replica: &Replica, caller: &Caller<'_>, ops: &[Request]) -> Vec<MultiResult> {
     let mut reply = Reply::new(replica, caller, caller.answer_bytes);
     let one = |op: &Request| {
-        let answer = reply.answer(op);
-        if replica.announces_extensions
-            && let Some((path, kind)) = watch_of(op, answer.as_ref().err().copied())
-        {
-            watches.add(caller.connection, path, kind);
-        }
-        Some(match (op.op(), answer) {
+        Some(match (op.op(), reply.answer(op)) {
             (_, Err(TOO_LONG)) => return None,
             (_, Err(code)) => MultiResult::Error(code),
             (_, Ok(Response::Data(data, stat))) => MultiResult::GetData(data, stat),

@@ -68,10 +68,6 @@ fn writes(at: &str) -> Vec<Request> {
             path: path(),
             version,
         },
-        Request::TryRemove {
-            path: path(),
-            version,
-        },
         remove_all(at, -1),
     ]
 }

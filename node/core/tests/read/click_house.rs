@@ -1,7 +1,7 @@
 //! ClickHouse's reads.
 
 use node_core::proto::client::click_house::Filter;
-use node_core::proto::client::multi::MultiResult;
+use node_core::proto::client::multi::name_errors;
 use node_core::replica::confinement::Confinement;
 
 use super::confinement::Stage;
@@ -24,7 +24,7 @@ fn the_flags_come_from_the_setting() {
         plain(OpCode::GetData, "/keeper/feature_flags"),
     );
     assert!(
-        matches!(stage.ask(&flags), Ok(Response::Data(Some(bits), _)) if bits[0] & 0xd2 == 0xd2 && bits[1] & 0x20 != 0)
+        matches!(stage.ask(&flags), Ok(Response::Data(Some(bits), _)) if bits[..] == [0xfa, 0x20])
     );
     stage.replica.announces_extensions = false;
     assert_eq!(stage.ask(&flags), Err(ErrorCode::NO_NODE));
@@ -68,7 +68,7 @@ fn such_a_list_needs_the_right_to_read_each_child() {
 }
 
 #[test]
-fn a_multi_read_gives_the_answers_and_watches_of_its_parts() {
+fn a_multi_read_gives_the_answers_of_its_parts() {
     let (path, watch) = (String::from, true);
     let ops = vec![
         Request::Exists {
@@ -100,14 +100,11 @@ fn a_multi_read_gives_the_answers_and_watches_of_its_parts() {
             MultiResult::Read(op.op(), it.into())
         })
     };
-    let (expected, request) = (
+    let (mut expected, request) = (
         Response::Multi(ops.iter().map(result).collect()),
         Request::MultiRead(ops),
     );
     assert_eq!(multi.ask(&request).unwrap(), expected);
+    name_errors(&request, &mut expected);
     assert_eq!(long.ask_long(&request), expected);
-    assert_eq!(
-        [multi, long].map(|it| it.watches.counts()),
-        [single.watches.counts(); 2]
-    );
 }

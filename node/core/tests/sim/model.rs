@@ -238,7 +238,6 @@ impl Draft<'_> {
                     false => Err(ErrorCode::BAD_VERSION),
                 }
             }
-            Request::TryRemove { path, version } => self.delete(path, *version).or(Ok(())),
             Request::RemoveRecursive { path, limit } => match self.subtree(path) {
                 all if all.len() > *limit as usize => Err(ErrorCode::NOT_EMPTY),
                 all => all.iter().rev().try_for_each(|path| self.delete(path, -1)),

@@ -135,9 +135,9 @@ fn change(operation: &str, path: &str, more: Option<(&'static str, String)>) -> 
 fn wanted(request: &Request) -> Option<Line> {
     match request {
         Request::Create(create) => change("create", &create.path, node_type(create)),
-        Request::Delete { path, .. }
-        | Request::TryRemove { path, .. }
-        | Request::RemoveRecursive { path, .. } => change("delete", path, None),
+        Request::Delete { path, .. } | Request::RemoveRecursive { path, .. } => {
+            change("delete", path, None)
+        }
         Request::SetData { path, .. } => change("setData", path, None),
         Request::SetAcl { path, acl, .. } => change("setAcl", path, Some(("acl", acl_text(acl)))),
         Request::Reconfig { .. } => change("reconfig", path::CONFIG, None),

@@ -38,6 +38,9 @@ impl Task {
         let Some((earlier, mut read)) = self.begin(xid, &request) else {
             return Some(());
         };
+        if self.connection.outbox.lock().is_for_click_house {
+            read.name_errors(&request);
+        }
         threads::count_costly(began.elapsed());
         shared.metrics.counted.turn.time(began.elapsed());
         drop(first);

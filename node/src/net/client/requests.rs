@@ -369,7 +369,7 @@ impl Task {
             _ if 8 + body.len() >= limits::LARGE_REQUEST_BYTES => true,
             Some(OpCode::Multi) => body.len() >= limits::WEIGHT * limits::MULTI_WEIGHT_BYTES,
             Some(OpCode::GetEphemerals | OpCode::MultiRead) => true,
-            Some(OpCode::DetailedList | OpCode::ListRecursive) => true,
+            Some(OpCode::DetailedList) => true,
             Some(op) if is_list(op) => read::is_long_list(replica, body),
             _ => false,
         }

@@ -66,15 +66,6 @@ impl Check<'_> {
         Ok(Txn::Check { path, version })
     }
 
-    pub(super) fn try_remove(&mut self, path: String, version: i32) -> Result<Txn, ErrorCode> {
-        match self.delete(path, version) {
-            Err(ErrorCode::NO_NODE | ErrorCode::NOT_EMPTY | ErrorCode::BAD_VERSION) => {
-                Ok(removal(0))
-            }
-            other => other,
-        }
-    }
-
     /// Each node needs the rights of its own `delete`. The caller undoes the earlier ones if that fails.
     pub(super) fn remove_recursive(&mut self, top: &str, limit: u32) -> Result<Txn, ErrorCode> {
         super::delete::deletable(top)?;
@@ -86,7 +77,7 @@ impl Check<'_> {
         deletes.collect::<Result<_, _>>().map(Txn::Multi)
     }
 
-    /// The paths at and below `top` once all proposals are applied. At "not empty", ClickHouse removes them in parts.
+    /// The paths at and below `top` once all proposals are applied. Fails with "not empty" if they are too many.
     fn subtree(&mut self, top: &str, limit: usize) -> Result<BTreeSet<String>, ErrorCode> {
         let (mut found, mut waiting) = (BTreeSet::new(), vec![top.to_owned()]);
         // The top, and the children of all that are found.

@@ -335,7 +335,6 @@ impl Check<'_> {
             Request::Check { path, version } => self.check_version(path, version),
             Request::CheckNotExists { path, version } => self.check_not_exists(path, version),
             Request::CheckStat { path, version, stat } => self.check_stat(path, version, &stat),
-            Request::TryRemove { path, version } => self.try_remove(path, version),
             Request::RemoveRecursive { path, limit } => self.remove_recursive(&path, limit.cast_unsigned()),
             // Handled before, and never part of a multi.
             Request::Sync { .. }
@@ -353,7 +352,6 @@ impl Check<'_> {
             | Request::GetAllChildrenNumber { .. }
             | Request::FilteredList { .. }
             | Request::DetailedList { .. }
-            | Request::ListRecursive { .. }
             | Request::GetEphemerals { .. }
             | Request::CheckWatches { .. }
             | Request::RemoveWatches { .. }

@@ -1,7 +1,5 @@
 //! Reads that look at many nodes for one reply: those of a `multiRead`, and ClickHouse's lists.
 
-use std::collections::VecDeque;
-
 use super::{Caller, TOO_LONG, names};
 use crate::jute::Jute;
 use crate::limits;
@@ -65,9 +63,6 @@ impl<'a> Reply<'a> {
                 with_data,
                 ..
             } => Response::Listing(self.list(node, filter, [with_stats, with_data])?.into()),
-            Request::ListRecursive { limit, .. } => {
-                Response::Names(self.descendants(node, limit.cast_unsigned())?)
-            }
             _ => return Err(ErrorCode::UNIMPLEMENTED),
         })
     }
@@ -118,26 +113,6 @@ impl<'a> Reply<'a> {
             }
         }
         Ok(listing)
-    }
-
-    /// Leaves out the nodes that the client may not read, and all below them.
-    fn descendants(&mut self, top: Node<'_>, mut limit: u32) -> Result<Names, ErrorCode> {
-        let (mut paths, mut parents) = (Names::default(), VecDeque::from([top]));
-        while let Some(parent) = parents.pop_front() {
-            for (_, child) in parent.child_nodes() {
-                if limit == 0 {
-                    return Ok(paths);
-                }
-                let path = child.path();
-                self.visit(path.len())?;
-                if self.replica.reach(self.ids).may_read(&path) && self.permits(child) {
-                    paths.push(path.as_bytes());
-                    parents.push_back(child);
-                    limit -= 1;
-                }
-            }
-        }
-        Ok(paths)
     }
 
     fn permits(&mut self, node: Node<'_>) -> bool {

@@ -41,8 +41,7 @@ impl Client {
         let (path, version) = (some_path(rng), self.some_version(rng));
         match rng.range(0, 7) {
             0 => Request::CheckNotExists { path, version },
-            1 => Request::TryRemove { path, version },
-            2 => Request::RemoveRecursive {
+            1 | 2 => Request::RemoveRecursive {
                 path,
                 limit: rng.range(0, 9) as i32,
             },

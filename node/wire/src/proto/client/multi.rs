@@ -113,6 +113,21 @@ pub enum MultiResult {
     Read(OpCode, Box<Response>),
     /// It failed, or another operation did.
     Error(ErrorCode),
+    /// This read has failed; see [`name_errors`].
+    Failed(OpCode, ErrorCode),
+}
+
+/// Makes the errors in the reply to a `multiRead` name their operations. ClickHouse's client understands only this form, and Java's
+/// only the other.
+pub fn name_errors(request: &Request, response: &mut Response) {
+    let (Request::MultiRead(ops), Response::Multi(results)) = (request, response) else {
+        return;
+    };
+    for (op, result) in ops.iter().zip(results) {
+        if let MultiResult::Error(code) = *result {
+            *result = MultiResult::Failed(op.op(), code);
+        }
+    }
 }
 
 /// The results of a multi end with a closing header, instead of beginning with their number.
@@ -138,13 +153,18 @@ pub fn write_success(op: OpCode, out: &mut BytesMut) {
 
 /// Appends the result of an operation that has failed.
 pub fn write_error(code: ErrorCode, out: &mut BytesMut) {
+    write_failure(OpCode::Error, code, out);
+    code.0.write(out);
+}
+
+/// Appends the header of a result that is an error.
+pub fn write_failure(op: OpCode, code: ErrorCode, out: &mut BytesMut) {
     MultiHeader {
-        op: OpCode::Error as i32,
+        op: op as i32,
         done: false,
         err: code.0,
     }
     .write(out);
-    code.0.write(out);
 }
 
 /// Appends the results and the closing header.
@@ -180,6 +200,7 @@ pub fn write_results(results: &[MultiResult], out: &mut BytesMut) {
                 response.encode(out);
             }
             MultiResult::Error(code) => write_error(*code, out),
+            MultiResult::Failed(op, code) => write_failure(*op, *code, out),
         }
     }
     END.write(out);
@@ -194,6 +215,9 @@ pub fn read_results(input: &mut Reader) -> Result<Vec<MultiResult>, DecodeError>
             return Ok(results);
         }
         results.push(match OpCode::from_number(header.op) {
+            Some(op) if header.err != 0 && op.fits_multi(Kind::Read) => {
+                MultiResult::Failed(op, ErrorCode(header.err))
+            }
             Some(OpCode::Create) => MultiResult::Create(input.read()?),
             Some(OpCode::Create2) => MultiResult::Create2(input.read()?, input.read()?),
             Some(OpCode::Delete) => MultiResult::Delete,

@@ -228,14 +228,10 @@ operations! {
         RemoveRecursive = 503: Write, Anywhere, { path: String, limit: i32 } -> Empty;
         /// Check a version, and all fields of a stat that are not −1.
         CheckStat = 504: Write, Anywhere, { path: String, version: i32, stat: Stat } -> Empty;
-        /// Delete a node, unless it is missing, has children or is of another version.
-        TryRemove = 505: Write, Anywhere, { path: String, version: i32 } -> Empty;
         /// Like `FilteredList`, with the stats or the data of the children.
         DetailedList = 506: Read, Anywhere, {
             path: String, watch: bool, filter: Filter, with_stats: bool, with_data: bool
         } -> Listing(Box<Listing>);
-        /// List the paths of up to `limit` descendants, level by level. The limit is unsigned.
-        ListRecursive = 507: Read, Anywhere, { path: String, limit: i32 } -> Names(Names);
         /// Make a node more like that of a snapshot.
         Restore = 9001: Write, Superuser, { path: String, step: Restore } -> Empty;
         /// Get a part of a snapshot; see [`SnapshotPart`].
@@ -294,10 +290,8 @@ impl Request {
             | Self::RemoveWatches { path, .. }
             | Self::FilteredList { path, .. }
             | Self::DetailedList { path, .. }
-            | Self::ListRecursive { path, .. }
             | Self::CheckNotExists { path, .. }
             | Self::CheckStat { path, .. }
-            | Self::TryRemove { path, .. }
             | Self::RemoveRecursive { path, .. }
             | Self::Restore { path, .. } => Some(path),
             // These are about several nodes, each of which must be checked.

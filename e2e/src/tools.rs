@@ -52,7 +52,8 @@ pub fn curator_class_path() -> Result<String> {
     Ok(format!("{}:{own}", apache_class_path()?))
 }
 
-fn class_path(name: &str, jars: &[[&str; 3]]) -> Result<String> {
+/// The Java class path of these jars and their dependencies. `name` is their folder in the cache.
+pub fn class_path(name: &str, jars: &[[&str; 3]]) -> Result<String> {
     let dir = cache_dir()?.join(name);
     provision(&dir, || {
         need("java", "default-jre-headless")?;
@@ -86,7 +87,7 @@ pub fn browser_python() -> Result<PathBuf> {
 }
 
 /// The interpreter of a virtual environment with these packages.
-fn environment(name: &str, packages: &[&str]) -> Result<PathBuf> {
+pub fn environment(name: &str, packages: &[&str]) -> Result<PathBuf> {
     let dir = cache_dir()?.join(name);
     provision(&dir, || {
         need("python3", "python3")?;

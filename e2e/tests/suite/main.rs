@@ -3,6 +3,7 @@
 mod alerts;
 mod backup;
 mod bad_input;
+mod click_house;
 mod client;
 mod kazoo;
 mod kill;
@@ -14,7 +15,9 @@ mod secure;
 mod sessions;
 mod slow_readers;
 mod stories;
+mod tenants;
 mod upgrade;
+mod zk_cli;
 mod zke_ensembles;
 
 use std::sync::{Mutex, MutexGuard, PoisonError};

@@ -1,4 +1,4 @@
-//! Confinement: grants reserve subtrees for identities, and keep those inside (docs/reference/security.md).
+//! Confinement: grants reserve subtrees for identities, and keep those inside (docs/reference/sharing.md).
 //!
 //! The rule depends on paths and identities alone, and is checked before the tree is looked at. So a refusal does not tell whether a
 //! node exists. Nothing is remembered for a connection, so a changed grant also holds for the watches that were set before.

@@ -68,7 +68,23 @@ fn the_official_variables_make_a_file() {
         ZOO_4LW_COMMANDS_WHITELIST=* & ZOO_CFG_EXTRA=tickTime=500 snapCount=10",
     );
     assert_eq!(setup.my_id, "0");
-    expect![""].assert_eq(&written(&setup));
+    expect![[r#"
+        4lw.commands.whitelist=*
+        admin.enableServer=true
+        autopurge.purgeInterval=0
+        autopurge.snapRetainCount=3
+        dataDir=/data
+        dataLogDir=/datalog
+        initLimit=5
+        maxClientCnxns=60
+        server.0=0.0.0.0:2888:3888;2181
+        server.2=b:2888:3888;2181
+        snapCount=10
+        standaloneEnabled=true
+        syncLimit=2
+        tickTime=500
+    "#]]
+    .assert_eq(&written(&setup));
 }
 
 #[test]
@@ -77,7 +93,22 @@ fn bitnamis_variables_make_a_file() {
         "ZOO_SERVERS=a:2888:3888::4, [::1]:2888:3888:observer::7  & ZOO_PORT_NUMBER=2182 & ZOO_DATA_LOG_DIR= & \
         ZOO_LISTEN_ALLIPS_ENABLED=YES & ZOO_ENABLE_PROMETHEUS_METRICS=1 & ZOO_CFG_admin_enableServer=false & ZOO_HEAP_SIZE=1024",
     );
-    expect![""].assert_eq(&written(&setup.unwrap()));
+    expect![[r#"
+        4lw.commands.whitelist=srvr, mntr
+        admin.enableServer=false
+        clientPort=2182
+        dataDir=/bitnami/zookeeper/data
+        initLimit=10
+        maxSessionTimeout=40000
+        metricsProvider.className=org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider
+        quorumListenOnAllIPs=true
+        reconfigEnabled=false
+        server.4=a:2888:3888;2182
+        server.7=[::1]:2888:3888:observer;2182
+        syncLimit=5
+        tickTime=2000
+    "#]]
+    .assert_eq(&written(&setup.unwrap()));
     assert!(
         written(&bitnami("ZOO_SERVERS=a:1:2;[::1]:1:2").unwrap())
             .contains("server.2=[::1]:1:2;2181\n")
@@ -91,7 +122,17 @@ fn the_properties_that_apache_reads_count_beside_a_mounted_file() {
         "SERVER_JVMFLAGS=-Djute.maxbuffer=1 -Dzookeeper.superUser=root -Djava.security.auth.login.config==/jaas & \
         JVMFLAGS=-Xmx1g -Djute.maxbuffer=4096 -Dzookeeper.snapCount=5 -DskipACL=yes -Dzookeeper.reconfigEnabled=true",
     );
-    expect![""].assert_eq(&beside(
+    expect![[r#"
+        snapCount=7
+        zookeeper.quorum.allowFrom=10.0.0.0/8
+        java.security.auth.login.config=/jaas
+        jute.maxbuffer=4096
+        admin.enableServer=true
+        autopurge.purgeInterval=0
+        electionPortBindRetry=0
+        superUser=root
+    "#]]
+    .assert_eq(&beside(
         &setup,
         "snapCount=7\njute.maxbuffer=2\nzookeeper.quorum.allowFrom=10.0.0.0/8",
     ));
@@ -104,7 +145,23 @@ fn a_mounted_file_turns_off_no_protection() {
         JVMFLAGS=-Djava.security.auth.login.config=/own & ZOO_TLS_CLIENT_ENABLE=true & ZOO_TLS_CLIENT_KEYSTORE_FILE=/keys & \
         ZOO_TLS_QUORUM_ENABLE=true & ZOO_TLS_QUORUM_TRUSTSTORE_PASSWORD_FILE=/secret & ZOO_TLS_QUORUM_CLIENT_AUTH=none",
     );
-    expect![""].assert_eq(&beside(
+    expect![[r#"
+        java.security.auth.login.config=/own
+        quorum.auth.enableSasl=true
+        quorum.auth.learnerRequireSasl=true
+        quorum.auth.serverRequireSasl=true
+        sessionRequireClientSASLAuth=true
+        sslQuorum=true
+        admin.enableServer=true
+        autopurge.purgeInterval=0
+        electionPortBindRetry=0
+        quorum.allowFrom=0.0.0.0/0,::/0
+        secureClientPort=3181
+        ssl.keyStore.location=/keys
+        ssl.quorum.clientAuth=none
+        ssl.quorum.trustStore.password=one,two
+    "#]]
+    .assert_eq(&beside(
         &setup.unwrap(),
         "sslQuorum=false\nzookeeper.sessionRequireClientSASLAuth=false",
     ));
@@ -148,7 +205,17 @@ fn a_wrong_variable_is_named_with_its_cure() {
         "ZOO_ENABLE_QUORUM_AUTH=yes & ZOO_QUORUM_SERVER_USERS=a & ZOO_QUORUM_SERVER_PASSWORDS=b",
         "JVMFLAGS=@/options",
     ];
-    expect![""].assert_eq(
+    expect![[r#"
+        environment: ZOO_SERVER_ID is "zk-0", but it must be this server's number in ZOO_SERVERS
+        environment: ZOO_SERVERS has "a:2888": "a:2888" has 2 fields instead of 3 or 4; write HOST:2888:3888[:observer][::ID]
+        environment: ZOO_SERVERS has server 2 twice; give each its own ::ID
+        environment: ZOO_ENABLE_AUTH is "on", but it must be yes or no
+        environment: ZOO_TLS_QUORUM_ENABLE is "\"true\"", but it must be yes or no
+        environment: ALLOW_ANONYMOUS_LOGIN asks for logins, but they are off; set ZOO_ENABLE_AUTH=yes, or ALLOW_ANONYMOUS_LOGIN=yes
+        environment: ZOO_ENABLE_AUTH_FILE: cannot read /missing: entity not found
+        environment: ZOO_SERVER_USERS lists 1 and ZOO_SERVER_PASSWORDS 2; give at least one user, and for each a password without commas, semicolons or blanks
+        environment: ZOO_QUORUM_LEARNER_USER is needed, but has no value; set it
+        environment: JVMFLAGS has options in quotes or in a file; write each as -Dkey=value, or put it into zoo.cfg"#]].assert_eq(
         &errors
             .map(|it| bitnami(it).err().unwrap().to_string())
             .join("\n"),

@@ -129,7 +129,7 @@ impl Jaas {
         };
         if !Keytab::IS_SUPPORTED {
             return Err(format!(
-                "the section {section} needs Kerberos; build the server with `--features kerberos`"
+                "the section {section} needs Kerberos; use the image whose tag ends in -kerberos, or build the server with `--features kerberos`"
             ));
         }
         let principal = module

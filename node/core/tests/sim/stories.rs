@@ -45,6 +45,8 @@ pub(crate) const LATE_WRITE: Story = Story {
         world
             .net
             .stall(leader, follower, Port::Quorum, world.now + 300);
+        // A ping would wait for the answer, and the write behind it.
+        world.clients[0].rest(world.now + 1000);
         world.request(0, Request::CloseSession);
         assert!(world.run_until(world.now + 200, |w| w.checkers.model.sessions.is_empty()));
         let (path, version, before) = ("/a".into(), -1, world.checkers.zxids.len());

@@ -34,7 +34,6 @@ pub(crate) async fn open_quorum_ports(
     acceptors: &mut JoinSet<()>,
 ) -> anyhow::Result<mpsc::UnboundedSender<ElectionCommand>> {
     let quorum = shared.config.quorum.as_ref().context("an ensemble")?;
-    let links = Arc::new(quorum::LinkNumbers::default());
     let tick_ms = u64::from(shared.config.sessions.tick_time_ms);
     let sync_limit = Duration::from_millis(tick_ms * u64::from(quorum.sync_limit));
     let retries = match quorum.election_port_bind_retry {
@@ -49,14 +48,25 @@ pub(crate) async fn open_quorum_ports(
     // The lookups of all members run at the same time, and beside that for this server's ports.
     acceptors.spawn(gate.clone().keep_addresses_fresh());
     let listeners = bind_all(shared.clone(), Port::Quorum, retries).await?;
-    let serve = {
+    let serve = |links: Arc<quorum::LinkNumbers>| {
         let (gate, shared, report) = (gate.clone(), shared.clone(), report.clone());
         move |listener| {
             let (gate, shared, report) = (gate.clone(), shared.clone(), report.clone());
             quorum::listen(gate, listener, shared, report, links.clone(), sync_limit)
         }
     };
-    acceptors.spawn(Listeners::new(shared.clone(), Port::Quorum, listeners, serve).follow());
+    acceptors.spawn(
+        Listeners::new(
+            shared.clone(),
+            Port::Quorum,
+            listeners,
+            serve(Arc::default()),
+        )
+        .follow(),
+    );
+    let relay = serve(Arc::new(quorum::LinkNumbers::relayed()));
+    acceptors
+        .spawn(Listeners::new(shared.clone(), Port::ObserverMaster, Vec::new(), relay).follow());
     let elections = bind_all(shared.clone(), Port::Election, retries).await?;
     let (commands, received) = mpsc::unbounded_channel();
     tokio::spawn(election::run(

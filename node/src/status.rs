@@ -45,6 +45,8 @@ pub struct Status {
     pub accepted_epoch: Epoch,
     /// Its leader, which can be the server itself.
     pub leader: Option<ServerId>,
+    /// On an observer: the follower that it learns from.
+    pub observer_master: Option<ServerId>,
     /// Last transaction in its log.
     pub last_logged: Zxid,
     /// On a standby: the end of the source's history on its disk.
@@ -57,7 +59,7 @@ pub struct Status {
     pub saves_since: Option<Instant>,
     /// Number of requests that wait for their commit.
     pub outstanding: usize,
-    /// On the leader: the learners in sync.
+    /// On the leader or an observer master: the learners in sync.
     pub learners: Vec<Learner>,
     /// On the leader: number of syncs that wait for their answer.
     pub pending_syncs: usize,
@@ -106,6 +108,7 @@ impl Default for Status {
             epoch: Epoch(0),
             accepted_epoch: Epoch(0),
             leader: None,
+            observer_master: None,
             last_logged: Zxid::ZERO,
             standby_at: None,
             shippable: None,

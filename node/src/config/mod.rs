@@ -349,6 +349,8 @@ pub struct Quorum {
     pub max_notification_interval_ms: u32,
     /// Further settings of the protocol.
     pub options: PeerOptions,
+    /// The port on which followers serve observers; `None` if the leader does.
+    pub observer_master_port: Option<u16>,
 }
 
 /// Members, groups and weights, with their version.

@@ -15,7 +15,7 @@ use super::standby;
 use super::tls::{self, Accepts, Needs};
 use super::values::{Values, read_file};
 use super::{
-    Admin, Audit, Config, ConfigError, Containers, CounterNames, Features, HostPort, Quorum,
+    Admin, Audit, Config, ConfigError, Containers, CounterNames, Features, HostPort, Quorum, Role,
     Sessions, Storage,
 };
 use crate::storage::snapshot::Compression;
@@ -421,6 +421,28 @@ fn client(values: &mut Values, key: &str, by_list: Option<HostPort>) -> Option<H
     }
 }
 
+fn observer_master_port(values: &Values) -> Option<u16> {
+    u16::try_from(values.count("observerMasterPort"))
+        .ok()
+        .filter(|port| *port != 0)
+}
+
+fn peer_options(values: &mut Values, role: Role) -> PeerOptions {
+    let has_relays = observer_master_port(values).is_some();
+    let key = "observer.election.DelayMs";
+    let election_ms = match has_relays || values.line(key).is_some() {
+        true => values.count(key),
+        false => 0,
+    };
+    PeerOptions {
+        standby: standby::read(values, Some(role)),
+        forces_snapshots: values.flag("forceSnapshotSync"),
+        has_relays,
+        observer_delay_ms: u64::from(election_ms)
+            + u64::from(values.count("observer.reconnectDelayMs")),
+    }
+}
+
 fn quorum(values: &mut Values, ensemble: Ensemble) -> Quorum {
     let why = "an ensemble needs it";
     let init_limit = values.required_count("initLimit", why);
@@ -440,10 +462,8 @@ fn quorum(values: &mut Values, ensemble: Ensemble) -> Quorum {
     Quorum {
         my_id: ensemble.my_id,
         role: ensemble.role,
-        options: PeerOptions {
-            standby: standby::read(values, Some(ensemble.role)),
-            forces_snapshots: values.flag("forceSnapshotSync"),
-        },
+        options: peer_options(values, ensemble.role),
+        observer_master_port: observer_master_port(values),
         membership: ensemble.membership,
         proposed: ensemble.proposed,
         standalone_enabled: values.flag("standaloneEnabled"),

@@ -182,10 +182,17 @@ impl Driver {
             .member(leader)
             .or_else(|| peer.config().member(leader));
         let addresses = member.map_or(&[][..], |member| &member.addresses);
+        let quorum = self.shared.config.quorum.as_ref();
+        let relay_port = quorum
+            .and_then(|it| it.observer_master_port)
+            .filter(|_| link.is_relayed());
         let known = &self.shared.addresses;
-        let addresses = addresses
-            .iter()
-            .map(|a| (known.host_of(leader, &a.host), a.quorum_port));
+        let addresses = addresses.iter().map(|a| {
+            (
+                known.host_of(leader, &a.host),
+                relay_port.unwrap_or(a.quorum_port),
+            )
+        });
         tokio::spawn(quorum::dial(
             link,
             addresses.collect(),

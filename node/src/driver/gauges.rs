@@ -78,7 +78,36 @@ pub(super) fn note_digest(metrics: &Metrics, replica: &Replica) {
     }
 }
 
+/// A batch of the leader's packets on an observer master.
+pub(super) struct Relaying {
+    begun: Instant,
+    has_proposals: bool,
+    has_commits: bool,
+}
+
+impl Relaying {
+    pub(super) fn end(&self, metrics: &Metrics) {
+        if self.has_proposals {
+            metrics
+                .counted
+                .relay_proposal_time
+                .time(self.begun.elapsed());
+        }
+        if self.has_commits {
+            metrics.counted.relay_commit_time.time(self.begun.elapsed());
+        }
+    }
+}
+
 impl Driver {
+    pub(super) fn begin_relaying(&self, packets: &[Packet]) -> Option<Relaying> {
+        self.server.member().peer().is_relaying().then(|| Relaying {
+            begun: Instant::now(),
+            has_proposals: packets.iter().any(|it| matches!(it, Packet::Proposal(_))),
+            has_commits: packets.iter().any(|it| matches!(it, Packet::Commit(_))),
+        })
+    }
+
     fn instant(&self, time: Time) -> Instant {
         self.started + Duration::from_millis(time.0)
     }
@@ -225,6 +254,7 @@ impl Driver {
         status.cannot_vote = peer.standing() != Standing::Whole;
         (status.epoch, status.accepted_epoch) = (peer.current_epoch(), peer.accepted_epoch());
         status.leader = peer.leader();
+        status.observer_master = peer.observer_master();
         let configs = [peer.config(), peer.last_seen_config()];
         if !status
             .configs

@@ -318,6 +318,7 @@ impl Driver {
         begun: &mut Instant,
     ) -> anyhow::Result<()> {
         self.time_packets(link, &packets);
+        let relaying = self.begin_relaying(&packets);
         if packets.iter().any(|packet| packet.is_of_client()) {
             self.input(Input::SignOfLife(link)).await?;
         }
@@ -329,6 +330,7 @@ impl Driver {
                 self.end_batch_if_long(begun).await?;
             }
         }
+        relaying.inspect(|it| it.end(&self.shared.metrics));
         Ok(())
     }
 

@@ -88,7 +88,11 @@ impl Driver {
             }
             Packet::Revalidate(wanted) => {
                 self.shared.metrics.counted.revalidations.add(1);
-                queue.push_handshake(wanted.session, Waiting::Forwarded(link, packet));
+                let (session, waiting) = (wanted.session, Waiting::Forwarded(link, packet));
+                match peer.orders_revalidations(link) {
+                    true => queue.push_in_order(link, session, 1, waiting),
+                    false => queue.push_handshake(session, waiting),
+                }
             }
             _ => return self.input(Input::Packet { link, packet }).await,
         }

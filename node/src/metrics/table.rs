@@ -5,6 +5,7 @@ use std::sync::atomic::Ordering;
 use std::time::{Instant, UNIX_EPOCH};
 
 use node_core::limits::{self, Limit};
+use node_core::proto::election::PeerState;
 use node_core::replica::tree::Quota;
 
 use super::leadership::{Leadership, REASONS};
@@ -145,6 +146,8 @@ table! {
         election_time: Distribution, Summary, "election_time", "Milliseconds until a leader was elected.";
         follower_sync_time: Distribution, Summary, "follower_sync_time", "Milliseconds from then until this server served as a follower.";
         observer_sync_time: Distribution, Summary, "observer_sync_time", "Milliseconds from then until this server served as an observer.";
+        relay_proposal_time: Distribution, Summary, "om_proposal_process_time_ms", "On an observer master: milliseconds to handle a batch of packets with proposals.";
+        relay_commit_time: Distribution, Summary, "om_commit_process_time_ms", "The same for a batch with commits, which it passes on.";
         unavailable_time: Distribution, Summary, "unavailable_time", "Milliseconds in which this server did not serve.";
         leader_unavailable_time: Distribution, Summary, "leader_unavailable_time", "The same, if it was the leader afterwards.";
         write_gap: Distribution, Histogram, "zookeeper_node_write_gap_seconds", "How long writes stood still at a leader change, including the time to notice a silent leader.";
@@ -186,7 +189,8 @@ table! {
         Gauge, "followers", "The same, under its name until 3.5. Solr still looks for it.", |s| s.on_leader(s.status.learners.len());
         Gauge, "synced_followers", "On the leader: followers in sync that vote.", |s| s.count(|it| !it.is_observer && it.is_voter);
         Gauge, "synced_non_voting_followers", "On the leader: followers in sync that do not.", |s| s.count(|it| !it.is_observer && !it.is_voter);
-        Gauge, "synced_observers", "On the leader: observers in sync.", |s| s.count(|it| it.is_observer);
+        Gauge, "synced_observers", "On the leader or an observer master: its own observers in sync.", |s| s.synced_observers();
+        Gauge, "observer_master_id", "On an observer: the server that it learns from.", |s| s.learns_from();
         Gauge, "pending_syncs", "On the leader: syncs and similar questions that wait for their answer.", |s| s.on_leader(s.status.pending_syncs);
         Gauge, "zookeeper_node_learner_lag_seconds", "On the leader: the age of the last ping that a `learner` of some `kind` has answered. Pings wait behind commits. Up to 0.25 is normal.", |s| s.by_learner(|it| Some(s.now.saturating_duration_since(it.in_step_at).as_secs_f64()));
         Gauge, "zookeeper_node_learner_lag_transactions", "On the leader: committed transactions that a follower has not acknowledged.", |s| s.by_learner(|it| Some(it.unacknowledged? as f64));
@@ -275,6 +279,22 @@ impl Sight<'_> {
 
     fn count(&self, is_such: impl Fn(&Learner) -> bool) -> Option<usize> {
         self.on_leader(self.status.learners.iter().filter(|it| is_such(it)).count())
+    }
+
+    fn synced_observers(&self) -> Option<usize> {
+        let count = self
+            .status
+            .learners
+            .iter()
+            .filter(|it| it.is_observer)
+            .count();
+        (self.status.leads() || count > 0).then_some(count)
+    }
+
+    fn learns_from(&self) -> Option<f64> {
+        let status = &self.status;
+        let server = status.observer_master.or(status.leader)?;
+        (status.serving && status.state == PeerState::Observing).then_some(server.0 as f64)
     }
 
     fn ms_since(&self, at: Instant) -> u64 {

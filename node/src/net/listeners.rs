@@ -10,7 +10,7 @@ use std::sync::Arc;
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 use zoo::network::{is_wildcard, literal};
-use zoo::server_list::{HostPort, Member, PeerAddress};
+use zoo::server_list::{HostPort, Member, PeerAddress, Role};
 
 use super::{EVERYWHERE, OPEN_AGAIN_AFTER};
 use crate::config::Config;
@@ -23,6 +23,8 @@ pub(crate) enum Port {
     SecureClient,
     Quorum,
     Election,
+    /// At the hosts of the quorum port. An observer opens it only when it gets a vote.
+    ObserverMaster,
 }
 
 impl Port {
@@ -33,6 +35,7 @@ impl Port {
             Self::SecureClient => "secure client",
             Self::Quorum => "quorum",
             Self::Election => "election",
+            Self::ObserverMaster => "observer master",
         }
     }
 
@@ -41,7 +44,9 @@ impl Port {
         match self {
             Self::Client => Vec::from_iter(config.client.clone()),
             Self::SecureClient => Vec::from_iter(config.secure_client.clone()),
-            Self::Quorum | Self::Election => self.in_line(config, first_line(config)),
+            Self::Quorum | Self::Election | Self::ObserverMaster => {
+                self.in_line(config, first_line(config))
+            }
         }
     }
 
@@ -69,6 +74,14 @@ impl Port {
             Self::SecureClient => Vec::from_iter(line.secure_client.clone()),
             Self::Quorum => addresses.map(|it| at(it, it.quorum_port)).collect(),
             Self::Election => addresses.map(|it| at(it, it.election_port)).collect(),
+            Self::ObserverMaster => {
+                let port = config
+                    .quorum
+                    .as_ref()
+                    .and_then(|it| it.observer_master_port)
+                    .filter(|_| line.role == Role::Participant);
+                addresses.filter_map(|it| Some(at(it, port?))).collect()
+            }
         };
         all.dedup();
         all
@@ -79,7 +92,7 @@ impl Port {
         let status = shared.status.lock();
         let counted = match self {
             Self::Client | Self::SecureClient => 1,
-            Self::Quorum | Self::Election => 2,
+            Self::Quorum | Self::Election | Self::ObserverMaster => 2,
         };
         let configs = status.configs.iter().take(counted);
         configs
@@ -130,6 +143,10 @@ impl<S: Fn(TcpListener) -> F, F: Future<Output = ()> + Send + 'static> Listeners
         let mut changes = self.shared.reconfigured.subscribe();
         let config = &self.shared.config;
         let mut last = self.port.in_line(config, first_line(config));
+        // This port is not open yet. A server starts without it, because observers can use another one.
+        if matches!(self.port, Port::ObserverMaster) {
+            last.clear();
+        }
         let mut has_failed = false;
         loop {
             let wanted = self.port.wanted(&self.shared);
@@ -214,7 +231,7 @@ impl<S: Fn(TcpListener) -> F, F: Future<Output = ()> + Send + 'static> Listeners
         match self.port {
             Port::Client => status.client = first.map(|it| it.address.clone()),
             Port::SecureClient => status.secure_client = first.map(|it| it.address.clone()),
-            Port::Quorum => {}
+            Port::Quorum | Port::ObserverMaster => {}
             Port::Election => {
                 let line = status
                     .configs

@@ -5,6 +5,7 @@
 
 use std::io;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use bytes::{Buf, BytesMut};
@@ -41,7 +42,7 @@ pub async fn listen(
         let Ok(place) = places.clone().try_acquire_owned() else {
             return tracing::warn!(%learner, "too many connections to the quorum port: closed the newest");
         };
-        let id = LinkId::accepted(numbers.next());
+        let id = numbers.next();
         tracing::debug!(%learner, ?id, "a learner connects");
         if let Err(error) = super::guard(caller.wire.socket(), ack_timeout) {
             return tracing::debug!(%learner, %error, "a learner's connection broke at once");
@@ -83,11 +84,27 @@ struct Arrived {
 
 /// Numbers the accepted links.
 #[derive(Debug, Default)]
-pub struct LinkNumbers(std::sync::atomic::AtomicU64);
+pub struct LinkNumbers {
+    next: AtomicU64,
+    are_relayed: bool,
+}
 
 impl LinkNumbers {
-    fn next(&self) -> u64 {
-        self.0.fetch_add(1, std::sync::atomic::Ordering::Relaxed)
+    /// Numbers for the port of an observer master.
+    pub(crate) fn relayed() -> Self {
+        Self {
+            are_relayed: true,
+            ..Self::default()
+        }
+    }
+
+    fn next(&self) -> LinkId {
+        let link = LinkId::accepted(self.next.fetch_add(1, Ordering::Relaxed));
+        if self.are_relayed {
+            link.relayed()
+        } else {
+            link
+        }
     }
 }
 
@@ -111,12 +128,16 @@ pub async fn dial(id: LinkId, addresses: Vec<(String, u16)>, shared: Arc<Shared>
         let ack_timeout = Duration::from_millis(limits::LEADER_UNACKNOWLEDGED_MS);
         super::guard(wire.socket(), ack_timeout).map(|()| wire)
     };
+    let port = match id.is_relayed() {
+        true => "the observer master's port",
+        false => "the leader's quorum port",
+    };
     match tokio::time::timeout(timeout, call).await {
         Ok(Ok(wire)) => return run(id, wire, arrived, shared, report).await,
         Ok(Err(error)) => {
-            tracing::info!(?addresses, %error, "cannot reach the leader's quorum port yet")
+            tracing::info!(?addresses, %error, "cannot reach {port} yet")
         }
-        Err(_) => tracing::info!(?addresses, "the leader's quorum port does not answer"),
+        Err(_) => tracing::info!(?addresses, "{port} does not answer"),
     }
     report.send(Message::Peer(Input::LinkDown(id)));
 }

@@ -4,7 +4,7 @@
 //! server would refuse never reaches a pod.
 
 use Allowed::{Decimal, Interval, Number, OneOf, Origins, Text, TrueFalse, YesNo};
-use Support::{Meaningless, Never, NotYet, Refused, Used};
+use Support::{Meaningless, Never, Refused, Used};
 use std::time::Duration;
 
 use crate::{network, words};
@@ -323,9 +323,10 @@ keys! {
     "cnxTimeout", "5000", "milliseconds", Number(1, INT), Used, "How long connecting to another server's election port may take.";
     "fastleader.minNotificationInterval", "200", "milliseconds", Number(1, INT), Used, "The shortest time between two notifications in an election.";
     "fastleader.maxNotificationInterval", "60000", "milliseconds", Number(1, INT), Used, "The longest time between two notifications in an election.";
-    "observer.reconnectDelayMs", "0", "milliseconds", Number(0, INT), NotYet, "How long an observer waits before it reconnects.";
-    "observer.election.DelayMs", "200", "milliseconds", Number(0, INT), NotYet, "How long an observer waits before it looks for the leader.";
-    "observerMasterPort", "0", "", Number(0, 65535), NotYet, "The port on which a follower serves observers; 0 turns it off.";
+    "observer.reconnectDelayMs", "0", "milliseconds", Number(0, INT), Used, "The longest time that an observer waits before it connects again. The observers spread evenly over it.";
+    "observer.election.DelayMs", "200", "milliseconds", Number(0, INT), Used, "Added to observer.reconnectDelayMs, so that the voters synchronize first. The default counts only with observerMasterPort.";
+    "observerMasterPort", "0", "", Number(0, 65535), Used, "The port on which followers serve observers, so that the leader need not. Set the same one on all servers; 0 turns it off.";
+    "observerMaster.sizeLimit", "33554432", "bytes", Number(0, INT), Meaningless("observers catch up from the transactions of commitLogCount, and from the log"), "The memory for transactions that a follower keeps for observers.";
     "standby", "false", "", TrueFalse, Used, "If true, this server observes an ensemble that does not list it, and keeps its own list of servers. Apache's server does not know this key.";
     "standby.promoteAt", "", "", Text, Used, "The zxid from which former standbys go on as an ensemble of their own, such as `0x1000000e0`. Apache's server does not know this key.";
     "dynamicConfigFile", "", "", Text, Used, "The file with the server, group and weight lines. They must not be in zoo.cfg as well.";

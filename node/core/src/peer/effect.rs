@@ -24,6 +24,7 @@ pub struct LinkId(u64);
 
 impl LinkId {
     const DIALLED: u64 = 1 << 63;
+    const RELAYED: u64 = 1 << 62;
 
     /// The `n`th connection that the shell accepted.
     #[must_use]
@@ -35,6 +36,18 @@ impl LinkId {
     #[must_use]
     pub fn dialled(n: u64) -> Self {
         Self(n | Self::DIALLED)
+    }
+
+    /// The same number for a connection to the port of an observer master, at either end.
+    #[must_use]
+    pub fn relayed(self) -> Self {
+        Self(self.0 | Self::RELAYED)
+    }
+
+    /// True if this connects an observer and an observer master.
+    #[must_use]
+    pub fn is_relayed(self) -> bool {
+        self.0 & Self::RELAYED != 0
     }
 
     /// True if the peer asked for this connection.
@@ -133,6 +146,15 @@ pub enum Forward {
     Revalidate(SessionTimeout),
 }
 
+impl From<Forward> for Packet {
+    fn from(forward: Forward) -> Self {
+        match forward {
+            Forward::Request(request) => Self::Request(request),
+            Forward::Revalidate(session) => Self::Revalidate(session),
+        }
+    }
+}
+
 /// The leader's answer to a learner's [`Forward`].
 #[derive(Clone, Debug)]
 pub enum Answer {
@@ -157,9 +179,9 @@ pub enum Effect {
         /// The vote.
         notification: Notification,
     },
-    /// Connect to the leader's quorum port.
+    /// Connect to the leader's quorum port, or to an observer master if the link [is relayed](LinkId::is_relayed).
     Dial {
-        /// The leader's id.
+        /// The id of that server.
         leader: ServerId,
         /// The id for the new connection.
         link: LinkId,

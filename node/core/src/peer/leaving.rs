@@ -13,6 +13,7 @@ pub(super) fn reason_for(input: &Input, leader: Option<ServerId>) -> Reason {
     match input {
         Input::Packet { packet, .. } => match packet {
             Packet::Farewell => Reason::HandOver,
+            Packet::LeaderInfo { .. } => Reason::NewRole,
             Packet::CommitAndActivate { leader: next, .. }
             | Packet::InformAndActivate { leader: next, .. } => match Some(*next) == leader {
                 true => Reason::NewRole,
@@ -29,6 +30,9 @@ pub(super) fn reason_for(input: &Input, leader: Option<ServerId>) -> Reason {
 
 impl Roles {
     pub(super) fn end_role(&mut self, cx: &mut Context<'_>, leave: Leave, reason: Reason) {
+        if let Some(relay) = self.relay.take() {
+            relay.close(cx.effects);
+        }
         match leave {
             Leave::Look(why) => {
                 self.leave(cx, reason);
@@ -67,6 +71,7 @@ impl Roles {
         if self.is_serving() {
             cx.effects.push(Effect::LeaderLost(reason));
             cx.local.setbacks = 0;
+            cx.local.has_served = true;
             cx.local.slow_attempts = 0;
         } else {
             // The others do not try it at the same time. If each avoided it for less time than it tries, they might never
@@ -77,7 +82,9 @@ impl Roles {
             cx.local.setbacks = cx.local.setbacks.saturating_add(1);
             cx.local.slow_attempts = cx.local.slow_attempts.saturating_add(1);
         }
-        if let Some(leader) = leader {
+        // An observer master that hangs still has its connections.
+        let hanging = self.observer_master().filter(|_| reason == Reason::Silence);
+        if let Some(leader) = hanging.or(leader) {
             cx.local.avoided.insert(leader, cx.now.after(avoid_ms));
         }
         #[cfg(feature = "mutants")]

@@ -19,6 +19,7 @@ pub mod election;
 mod leaving;
 mod local;
 pub mod logged_diff;
+mod relaying;
 mod seen;
 mod timing;
 mod zab;
@@ -34,6 +35,7 @@ pub use crate::peer::local::{PeerConfig, PeerOptions};
 pub use crate::peer::timing::Timing;
 use crate::peer::zab::leader::Leader;
 use crate::peer::zab::learner::Learner;
+use crate::peer::zab::relay::Relay;
 use crate::proto::election::{Notification, PeerState};
 use crate::proto::quorum::{Packet, Proposal};
 use crate::quorum::config::QuorumConfig;
@@ -83,6 +85,7 @@ impl Peer {
                 current: Role::Settling,
                 links_dialled: 0,
                 early: EarlyLearners::default(),
+                relay: None,
             },
             stepped_at: now,
             suspended_ms: 0,
@@ -188,6 +191,8 @@ struct Roles {
     current: Role,
     links_dialled: u64,
     early: EarlyLearners,
+    /// Set while this server is an observer master.
+    relay: Option<Relay>,
 }
 
 impl Roles {
@@ -197,7 +202,11 @@ impl Roles {
             return;
         }
         let reason = leaving::reason_for(&input, self.leader(cx.local));
-        if let Err(leave) = self.route(cx, input) {
+        let outcome = match cx.local.options.has_relays {
+            true => self.route_with_relay(cx, input),
+            false => self.route(cx, input),
+        };
+        if let Err(leave) = outcome {
             self.end_role(cx, leave, reason);
         }
     }
@@ -247,7 +256,7 @@ impl Roles {
                 Ok(())
             }
             Input::Answer { link, answer } => {
-                if let Role::Leading(leader) = &self.current {
+                if let Role::Leading(leader) = &mut self.current {
                     leader.answer(link, answer, cx.effects);
                 }
                 Ok(())

@@ -9,6 +9,8 @@ use crate::peer::election::vote::Vote;
 use crate::peer::local::Local;
 use crate::peer::local::standing::Standing;
 use crate::peer::zab::leader::Leader;
+use crate::peer::zab::learner_link::LearnerLink;
+use crate::peer::zab::relay::Relay;
 use crate::proto::dialect::Extension;
 use crate::proto::election::PeerState;
 use crate::quorum::config::QuorumConfig;
@@ -223,14 +225,41 @@ impl Peer {
         self.local.configs.last_seen()
     }
 
-    /// On the leader: the learners in sync, each with true if it is an observer.
+    /// On the leader or an observer master: the learners in sync, each with true if it is an observer.
     pub fn active_learners(&self) -> impl Iterator<Item = (ServerId, bool)> {
         let leader = if let Role::Leading(leader) = &self.roles.current {
             Some(leader)
         } else {
             None
         };
-        leader.into_iter().flat_map(Leader::active_learners)
+        let relayed = self.relayed().map(|it| (it.id, true));
+        leader
+            .into_iter()
+            .flat_map(Leader::active_learners)
+            .chain(relayed)
+    }
+
+    fn relayed(&self) -> impl Iterator<Item = &LearnerLink> {
+        self.roles.relay.iter().flat_map(Relay::active)
+    }
+
+    /// True if it is an observer master, and has observers.
+    #[must_use]
+    pub fn is_relaying(&self) -> bool {
+        self.relayed().next().is_some()
+    }
+
+    /// On an observer: the follower that it learns from, unless that is the leader.
+    #[must_use]
+    pub fn observer_master(&self) -> Option<ServerId> {
+        self.roles.observer_master()
+    }
+
+    /// True if the revalidations on this connection must keep their order. Apache's observer masters match each answer with their
+    /// oldest question.
+    #[must_use]
+    pub fn orders_revalidations(&self, link: LinkId) -> bool {
+        self.local.options.has_relays && !self.takes_late_syncs(link)
     }
 
     /// On the leader: the servers that count towards the quorum of a new configuration. Those are itself, and the followers that will
@@ -247,7 +276,10 @@ impl Peer {
     #[must_use]
     pub fn in_step_at(&self, learner: ServerId) -> Option<Time> {
         let Role::Leading(leader) = &self.roles.current else {
-            return None;
+            return self
+                .relayed()
+                .find(|it| it.id == learner)
+                .map(|it| it.asked_at);
         };
         leader.asked_at_of(learner)
     }
@@ -292,6 +324,13 @@ impl Peer {
 }
 
 impl Roles {
+    pub(super) fn observer_master(&self) -> Option<ServerId> {
+        match &self.current {
+            Role::Observing(learner) => learner.relay,
+            _ => None,
+        }
+    }
+
     pub(super) fn state(&self) -> PeerState {
         match &self.current {
             Role::Looking(_) | Role::Settling | Role::Halted => PeerState::Looking,

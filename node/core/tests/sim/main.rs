@@ -9,6 +9,7 @@
 mod availability;
 mod checkers;
 mod client;
+mod clock;
 mod counts;
 mod digests;
 mod disk;
@@ -25,6 +26,7 @@ mod order;
 mod policies;
 mod reconfig;
 mod recorder;
+mod relays;
 mod rng;
 mod runner;
 mod scenario;

@@ -12,6 +12,7 @@
 mod availability;
 mod checkers;
 mod client;
+mod clock;
 mod counts;
 mod disk;
 mod faults;

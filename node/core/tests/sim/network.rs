@@ -247,10 +247,13 @@ impl World {
         }
         let node = self.nodes.get_mut(&to).unwrap();
         node.links_accepted += 1;
-        let (here, there) = (
-            (from, life, link),
-            (to, node.life, LinkId::accepted(node.links_accepted)),
-        );
+        let accepted = LinkId::accepted(node.links_accepted);
+        let accepted = if link.is_relayed() {
+            accepted.relayed()
+        } else {
+            accepted
+        };
+        let (here, there) = ((from, life, link), (to, node.life, accepted));
         // If the connection arrived twice, the first copy is dead from now on.
         if let Some(first) = self.ends.insert(here, there) {
             self.ends.remove(&first);
@@ -314,6 +317,14 @@ impl World {
         let mut live = self.ends.iter().filter(|(end, _)| self.lives(end.0, end.1));
         let (end, other) = live.find(|(_, other)| !self.ends.contains_key(other))?;
         Some((end.0, other.0))
+    }
+
+    /// The learner that a leader or an observer master serves on this connection.
+    pub(crate) fn learner_at(&self, end: End) -> Option<ServerId> {
+        match end.2.is_relayed() {
+            true => self.ends.get(&end).map(|other| other.0),
+            false => self.peer(end.0).learner_of(end.2),
+        }
     }
 
     /// The other end of a connection. A connection that has lost a message is dead.

@@ -12,6 +12,7 @@ use node_core::replica::watch::WatchTable;
 use node_core::server::{DiskReport, Event as ServerEvent, Output, Server, Step};
 use node_core::zxid::{Epoch, ServerId, Time, Zxid};
 
+use crate::clock::LocalClock;
 use crate::disk::{Disk, Image, LogOp, Tree};
 use crate::log::{Purpose, Snapshot};
 use crate::network::Port;
@@ -20,34 +21,6 @@ use crate::shipper::Shipper;
 use crate::trace::{brief_effect, brief_input, brief_work};
 use crate::world::events::Event;
 use crate::world::{End, World};
-
-/// A clock with its own rate. Never goes back.
-#[derive(Clone, Copy)]
-pub(crate) struct LocalClock {
-    real: u64,
-    local: u64,
-    per_mille: u64,
-}
-
-impl LocalClock {
-    /// The server's time at a real time.
-    pub(crate) fn local(&self, now: u64) -> u64 {
-        self.local + (now - self.real) * self.per_mille / 1000
-    }
-
-    /// The first real time at which the clock shows `local`.
-    fn real(&self, local: u64) -> u64 {
-        self.real + (local.saturating_sub(self.local) * 1000).div_ceil(self.per_mille)
-    }
-
-    pub(crate) fn change_rate(&mut self, now: u64, per_mille: u64) {
-        *self = Self {
-            real: now,
-            local: self.local(now),
-            per_mille,
-        };
-    }
-}
 
 pub(crate) struct Node {
     pub(crate) server: Option<Server>,
@@ -125,11 +98,7 @@ impl Node {
             serving: false,
             is_read_only: false,
             skew_ms,
-            clock: LocalClock {
-                real: 0,
-                local: 0,
-                per_mille: 1000,
-            },
+            clock: LocalClock::EXACT,
             is_paused: false,
             deferred: VecDeque::new(),
             disk_fails: false,
@@ -398,7 +367,7 @@ impl World {
                     self.joins(id, current_epoch.is_some());
                 }
                 if let Packet::NewLeader { epoch, .. } = packet
-                    && let Some(learner) = self.peer(id).learner_of(link)
+                    && let Some(learner) = self.learner_at((id, life, link))
                 {
                     let leader = self.peer(id);
                     let end = match leader.is_serving() {

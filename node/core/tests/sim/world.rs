@@ -10,7 +10,7 @@ use node_core::member::session::{Secret, SessionIds};
 use node_core::member::{ClientPolicy, Member, MemberSettings, SessionKind};
 use node_core::peer::effect::{Input, LinkId};
 use node_core::peer::standing::Standing;
-use node_core::peer::{Peer, PeerConfig, Timing};
+use node_core::peer::{Peer, PeerConfig, PeerOptions, Timing};
 use node_core::proto::code::ErrorCode;
 use node_core::proto::quorum::{ForwardedRequest, Proposal};
 use node_core::proto::txn::{Txn, TxnEntry};
@@ -100,6 +100,8 @@ pub(crate) struct World {
     /// When the last request of each session, and the last sync, from one end of a connection gets its turn on the leader.
     pub(crate) last_requests: BTreeMap<(End, Option<SessionId>), u64>,
     pub(crate) owed: Owed,
+    /// The options of the servers that start from now on.
+    pub(crate) options: PeerOptions,
     policies: BTreeMap<ServerId, ClientPolicy>,
 }
 
@@ -167,6 +169,7 @@ impl World {
             last_forwarded: None,
             last_requests: BTreeMap::new(),
             owed: Owed::default(),
+            options: PeerOptions::default(),
             policies: BTreeMap::new(),
         };
         for id in (1..=all).map(ServerId) {
@@ -255,7 +258,7 @@ impl World {
         let time = (self.now * 1000 + node.life % 1000) as i64;
         let ids = SessionIds::new(id, time, self.secret);
         let settings = settings(self.setup.reconfig_enabled);
-        let mut peer = Peer::new(config, recovered, now);
+        let mut peer = Peer::with_options(config, self.options, recovered, now);
         if self.keeps_little {
             peer.keep_recent(3);
         }

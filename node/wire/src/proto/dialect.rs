@@ -59,6 +59,15 @@ impl Dialect {
         self.0 >= since
     }
 
+    /// The answer by which a leader agrees to this dialect.
+    #[must_use]
+    pub fn answer(self) -> LeaderInfo {
+        LeaderInfo {
+            protocol: self.protocol(),
+            records_moves: false,
+        }
+    }
+
     /// The latest dialect that we share with a server that sends this version.
     fn shared_with(protocol: i32) -> Self {
         let theirs = u8::try_from(protocol.saturating_sub(FIRST_VERSION));
@@ -94,10 +103,7 @@ impl LearnerInfo {
     /// Our leader's answer.
     #[must_use]
     pub fn answer(&self) -> LeaderInfo {
-        LeaderInfo {
-            protocol: self.dialect().protocol(),
-            records_moves: false,
-        }
+        self.dialect().answer()
     }
 }
 

@@ -70,6 +70,10 @@ pub struct PeerOptions {
     pub standby: Standby,
     /// True if every learner gets a snapshot ("forceSnapshotSync").
     pub forces_snapshots: bool,
+    /// True if followers serve the observers ("observerMasterPort").
+    pub has_relays: bool,
+    /// The longest time that an observer waits before it connects again.
+    pub observer_delay_ms: u64,
 }
 
 /// The surroundings of one step of a role.
@@ -145,6 +149,8 @@ pub(crate) struct Local {
     pub(crate) setbacks: u32,
     /// The same, but connections that come up do not reset it, because a slow disk stays slow.
     pub(crate) slow_attempts: u32,
+    /// True if it has served in an earlier role.
+    pub(crate) has_served: bool,
     /// The lists that the others have sent with their votes.
     lists: BTreeMap<ServerId, List>,
     /// The last warning about each other server.
@@ -212,6 +218,7 @@ impl Local {
             leader_heard_at: now,
             setbacks: 0,
             slow_attempts: 0,
+            has_served: false,
             options,
             lists: BTreeMap::new(),
             warned: BTreeMap::new(),

@@ -192,6 +192,12 @@ impl History {
         }
     }
 
+    /// The newest transaction in the tree, if it is in memory.
+    pub(crate) fn last_applied(&self) -> Option<&Proposal> {
+        self.entries
+            .get(self.count_up_to(self.applied).checked_sub(1)?)
+    }
+
     /// The oldest transaction that is not in the tree yet.
     pub(crate) fn next_unapplied(&self) -> Option<Zxid> {
         self.after(self.applied).next().map(|p| p.zxid)

@@ -1,4 +1,4 @@
-//! The leader's view of one learner.
+//! One learner, as its leader or observer master sees it.
 
 use std::collections::VecDeque;
 
@@ -6,13 +6,14 @@ use super::lease;
 use zoo::server_list::Role;
 
 use crate::earlier;
+use crate::peer::effect::Answer;
 use crate::peer::local::Local;
 use crate::peer::timing::{Silence, Timing};
 use crate::proto::dialect::{Dialect, Extension};
 use crate::proto::quorum::{LeaderInfo, LearnerInfo, Packet};
 use crate::proto::txn::TxnHeader;
 use crate::quorum::config::QuorumConfig;
-use crate::zxid::{Epoch, ServerId, Time, Zxid};
+use crate::zxid::{Epoch, ServerId, SessionId, Time, Zxid};
 
 /// The state of one learner, named for what must happen next.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,6 +41,10 @@ pub(crate) struct LearnerLink {
     pub(crate) is_demoted: bool,
     /// The extensions that both sides know.
     pub(crate) dialect: Dialect,
+    /// True if it keeps its log when it gets a snapshot, as Apache's servers do.
+    pub(crate) keeps_log: bool,
+    /// Its revalidations whose answers must go out in order, each with the answer if that waits for an earlier one.
+    revalidations: VecDeque<(SessionId, Option<bool>)>,
     /// The answer to its first packet.
     pub(crate) answer: LeaderInfo,
     pub(crate) state: LearnerState,
@@ -79,6 +84,8 @@ impl LearnerLink {
             observer,
             is_demoted: false,
             dialect: earlier::dialect(info),
+            keeps_log: !earlier::dialect(info).has(Extension::SnapshotReplacesLog),
+            revalidations: VecDeque::new(),
             answer: earlier::answer(info),
             state,
             silent_at,
@@ -148,6 +155,32 @@ impl LearnerLink {
         let has_lease = self.dialect.has(Extension::Leases) && self.state == LearnerState::Active;
         let sessions = has_lease.then(|| vec![grant]);
         Packet::Ping { zxid, sessions }
+    }
+
+    /// Notes its question about a session. One answer out of order would block all later ones in Apache's observer master.
+    pub(crate) fn note_revalidation(&mut self, session: SessionId, local: &Local) {
+        if local.options.has_relays && !self.dialect.has(Extension::ConfirmedAnswers) {
+            self.revalidations.push_back((session, None));
+        }
+    }
+
+    /// Sends an answer as soon as it is its turn.
+    pub(crate) fn reply(&mut self, answer: Answer, mut send: impl FnMut(Packet)) {
+        let Answer::Revalidated { session, valid } = answer else {
+            return send(Packet::Sync);
+        };
+        match self
+            .revalidations
+            .iter_mut()
+            .find(|it| **it == (session, None))
+        {
+            Some((_, waiting)) => *waiting = Some(valid),
+            None => send(Packet::Revalidated { session, valid }),
+        }
+        while let Some(&(session, Some(valid))) = self.revalidations.front() {
+            self.revalidations.pop_front();
+            send(Packet::Revalidated { session, valid });
+        }
     }
 
     /// True if new proposals are sent to it.

@@ -11,6 +11,7 @@ pub(crate) mod learner;
 pub(crate) mod learner_link;
 mod lease;
 pub(crate) mod proposals;
+pub(crate) mod relay;
 pub(crate) mod sync;
 
 /// The configuration in a proposal, or `None` if it is no reconfiguration.

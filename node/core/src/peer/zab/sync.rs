@@ -1,13 +1,14 @@
 //! Brings a learner up to date (docs/reference/protocol.md §4.5). The decision is one pure function, [`plan_sync`].
 
 use super::history::History;
-use super::learner_link::LearnerLink;
+use super::learner_link::{LearnerLink, LearnerState};
 use crate::peer::effect::{Effect, LinkId};
 use crate::peer::local::Context;
 use crate::peer::local::standing::NO_HISTORY;
 use crate::proto::dialect::Extension;
 use crate::proto::quorum::Packet;
 use crate::proto::txn::TxnHeader;
+use crate::quorum::config::QuorumConfig;
 use crate::zxid::{Epoch, Time, Zxid};
 
 /// How a leader brings a learner up to date.
@@ -113,8 +114,7 @@ pub(crate) fn send_history(
     let mut send = |packet| cx.effects.push(Effect::Send { link, packet });
     let start = cx.local.current_epoch.start();
     let plan = plan_sync(last_zxid, history, committed, start);
-    let would_skip = !learner.dialect.has(Extension::SnapshotReplacesLog)
-        && (Zxid(1)..committed).contains(&last_zxid);
+    let would_skip = learner.keeps_log && (Zxid(1)..committed).contains(&last_zxid);
     let after = match plan {
         _ if cx.local.options.forces_snapshots => {
             send_snapshot(cx, link, learner, last_zxid, committed)
@@ -161,6 +161,22 @@ pub(crate) fn send_history(
     }
 }
 
+/// Ends the history with NEWLEADER. From then on, the learner gets every new transaction.
+pub(crate) fn send_new_leader(
+    cx: &mut Context<'_>,
+    link: LinkId,
+    learner: &mut LearnerLink,
+    config: &QuorumConfig,
+) {
+    let kept = cx.local.later_list_of(learner.id);
+    let packet = Packet::NewLeader {
+        epoch: cx.local.current_epoch,
+        config: Some(kept.as_ref().unwrap_or(config).to_string().into()),
+    };
+    cx.effects.push(Effect::Send { link, packet });
+    learner.state = LearnerState::AwaitingNewLeaderAck;
+}
+
 /// Sends the tree, and returns the zxid of its last transaction.
 fn send_snapshot(
     cx: &mut Context<'_>,
@@ -174,7 +190,7 @@ fn send_snapshot(
     let applied = history.applied();
     // Apache's learners keep their log, and their next start replays whatever follows the snapshot's zxid. The start of
     // our epoch names the same tree, and comes after all that they have from earlier leaders.
-    let keeps_more = !learner.dialect.has(Extension::SnapshotReplacesLog) && last_zxid > committed;
+    let keeps_more = learner.keeps_log && last_zxid > committed;
     let zxid = match keeps_more && applied == committed {
         true => applied.max(start),
         false => applied,

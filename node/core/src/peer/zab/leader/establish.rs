@@ -1,18 +1,14 @@
 //! Establishes an epoch: a quorum connects, promises to follow it, and gets the leader's history
 //! (docs/reference/protocol.md §4.3–§4.7).
 
-use bytes::Bytes;
-
 use super::{Leader, Phase, send_epoch};
 use crate::limits;
 use crate::peer::effect::{Effect, Leave, LinkId, Notice, RoleInfo};
 use crate::peer::local::{Context, Local};
 use crate::peer::zab::learner_link::{LearnerLink, LearnerState};
 use crate::peer::zab::proposals::Proposals;
-use crate::peer::zab::sync::send_history;
-use crate::proto::dialect::Extension;
+use crate::peer::zab::sync::{send_history, send_new_leader};
 use crate::proto::election::PeerState;
-use crate::proto::quorum::Packet;
 use crate::quorum::configs::is_quorum;
 use crate::zxid::{Epoch, ServerId, Zxid};
 
@@ -175,10 +171,7 @@ impl Leader {
                     last_zxid,
                     promised,
                 } => {
-                    let is_due = is_ready
-                        || promised
-                        || l.dialect.has(Extension::SnapshotReplacesLog)
-                        || last_zxid <= last;
+                    let is_due = is_ready || promised || !l.keeps_log || last_zxid <= last;
                     let is_overdue = l.asked_at.after(cx.local.timing.connect_ms) <= cx.now;
                     (is_due || is_overdue).then_some((*link, last_zxid))
                 }
@@ -211,16 +204,8 @@ impl Leader {
         } else {
             cx.local.configs.last_seen()
         };
-        let kept = cx.local.later_list_of(learner.id);
-        let config = Some(Bytes::from(kept.as_ref().unwrap_or(config).to_string()));
-        cx.effects.push(Effect::Send {
-            link,
-            packet: Packet::NewLeader {
-                epoch: cx.local.current_epoch,
-                config,
-            },
-        });
-        learner.state = LearnerState::AwaitingNewLeaderAck;
+        let config = config.clone();
+        send_new_leader(cx, link, learner, &config);
     }
 
     /// Establishes the leader once a quorum has its history: all of it is committed, and new proposals are accepted.

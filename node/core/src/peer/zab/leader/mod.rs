@@ -335,6 +335,7 @@ impl Leader {
             }
             // Only a learner that serves has clients. Their requests go to the member directly.
             Packet::Revalidate(session) if learner.state == LearnerState::Active => {
+                learner.note_revalidation(session.session, cx.local);
                 cx.effects.push(Notice::LearnerRevalidate { link, session });
                 Ok(())
             }
@@ -352,13 +353,9 @@ impl Leader {
         }
     }
 
-    pub(crate) fn answer(&self, link: LinkId, answer: Answer, effects: &mut Effects) {
-        if self.learners.contains_key(&link) {
-            let packet = match answer {
-                Answer::Sync => Packet::Sync,
-                Answer::Revalidated { session, valid } => Packet::Revalidated { session, valid },
-            };
-            effects.push(Effect::Send { link, packet });
+    pub(crate) fn answer(&mut self, link: LinkId, answer: Answer, effects: &mut Effects) {
+        if let Some(learner) = self.learners.get_mut(&link) {
+            learner.reply(answer, |packet| effects.push(Effect::Send { link, packet }));
         }
     }
 

@@ -5,11 +5,14 @@
 //! what follows a snapshot: it becomes part of the new tree, which nobody reads before UPTODATE. Synchronization ends in
 //! one transition: once the history is durable, this server saves the epoch and then acknowledges NEWLEADER.
 
+mod call;
 mod question;
+mod relays;
 mod stall;
 mod sync;
 
 use question::Question;
+use relays::Search;
 use stall::Stall;
 
 use super::history::History;
@@ -19,7 +22,7 @@ use crate::peer::local::{Context, Local};
 use crate::peer::timing::Silence;
 use crate::proto::data::SessionTimeout;
 use crate::proto::dialect::{Dialect, Extension};
-use crate::proto::quorum::{LearnerInfo, Packet, Proposal};
+use crate::proto::quorum::{Packet, Proposal};
 use crate::quorum::config::QuorumConfig;
 use crate::zxid::{Epoch, ServerId, Time, Zxid};
 
@@ -59,6 +62,9 @@ pub(crate) struct Learner {
     leader: ServerId,
     observer: bool,
     link: LinkId,
+    /// The observer master at the other end of `link`; `None` if that is the leader.
+    pub(crate) relay: Option<ServerId>,
+    search: Search,
     state: State,
     /// Epoch of the leader we follow; until LEADERINFO arrives, that of our own history. An observer's accepted epoch
     /// may be later: that of a leader that was never established.
@@ -92,15 +98,17 @@ pub(crate) struct Learner {
 
 impl Learner {
     pub(crate) fn start(cx: &mut Context<'_>, leader: ServerId, link: LinkId) -> Self {
-        cx.effects.push(Effect::Dial { leader, link });
-        Self {
+        let at = cx.now.after(relays::delay_ms(cx.local));
+        let mut learner = Self {
             leader,
             observer: cx.local.only_observes(),
             link,
-            state: State::AwaitingLink,
+            relay: None,
+            search: Search::new(at, cx.local),
+            state: State::AwaitingRetry { at },
             epoch: cx.local.current_epoch,
-            calls_until: cx.now.after(cx.local.connect_ms()),
-            answers_by: cx.now.after(cx.local.connect_ms()),
+            calls_until: at.after(cx.local.connect_ms()),
+            answers_by: at.after(cx.local.connect_ms()),
             silence: Silence::new(cx.now),
             answers: Answers::default(),
             question: Question::None,
@@ -111,7 +119,15 @@ impl Learner {
             config: None,
             ask_all: false,
             dialect: Dialect::APACHE,
+        };
+        if at == cx.now {
+            learner.dial(cx, link);
         }
+        learner
+    }
+
+    pub(crate) fn link(&self) -> LinkId {
+        self.link
     }
 
     pub(crate) fn leader(&self) -> ServerId {
@@ -161,10 +177,10 @@ impl Learner {
     }
 
     pub(crate) fn next_deadline(&self, local: &Local) -> Time {
-        let silent_at = self.silent_at(local);
+        let due = self.silent_at(local).min(self.search.probe_at);
         match self.state {
-            State::AwaitingRetry { at } => at.min(silent_at),
-            _ => silent_at,
+            State::AwaitingRetry { at } => at.min(due),
+            _ => due,
         }
     }
 
@@ -178,100 +194,9 @@ impl Learner {
         }
     }
 
-    pub(crate) fn close(&self, effects: &mut Effects) {
-        effects.push(Effect::CloseLink(self.link));
-    }
-
-    /// `new_link` is the id for a new connection, if one is needed.
-    pub(crate) fn tick(&mut self, cx: &mut Context<'_>, new_link: LinkId) -> Result<(), Leave> {
-        if self.silent_at(cx.local) <= cx.now {
-            return Err(Leave::Look(format!("leader {} is silent", self.leader)));
-        }
-        if let State::AwaitingRetry { at } = self.state
-            && at <= cx.now
-        {
-            self.dial(new_link, cx.effects);
-        }
-        Ok(())
-    }
-
-    /// Closes the connection and opens another at the next tick, to synchronize in a different way.
-    fn reconnect(&mut self, cx: &mut Context<'_>) {
-        self.close(cx.effects);
-        self.calls_until = cx.now.after(cx.local.connect_ms());
-        self.answers_by = self.calls_until;
-        self.state = State::AwaitingRetry { at: cx.now };
-    }
-
-    fn dial(&mut self, link: LinkId, effects: &mut Effects) {
-        self.link = link;
-        self.state = State::AwaitingLink;
-        effects.push(Effect::Dial {
-            leader: self.leader,
-            link,
-        });
-    }
-
-    pub(crate) fn link_up(&mut self, cx: &mut Context<'_>, link: LinkId) {
-        if link != self.link || self.state != State::AwaitingLink {
-            // It came too late.
-            cx.effects.push(Effect::CloseLink(link));
-            return;
-        }
-        let info = LearnerInfo::offer(cx.local.my_id, cx.local.version_for(self.leader));
-        let accepted_epoch = cx.local.accepted_epoch;
-        let packet = if self.observer {
-            Packet::ObserverInfo {
-                accepted_epoch,
-                info,
-            }
-        } else {
-            Packet::FollowerInfo {
-                accepted_epoch,
-                info,
-            }
-        };
-        self.send(packet, cx.effects);
-        self.state = State::AwaitingLeaderInfo { since: cx.now };
-        // The leader waits for a quorum, and may have started to wait later than this server.
-        self.answers_by = cx.now.after(2 * cx.local.discovery_ms());
-    }
-
-    pub(crate) fn link_down(
-        &mut self,
-        now: Time,
-        local: &Local,
-        link: LinkId,
-    ) -> Result<(), Leave> {
-        if link != self.link || matches!(self.state, State::AwaitingRetry { .. }) {
-            return Ok(());
-        }
-        let pause_ms = local.timing.dial_pause_ms;
-        match self.state {
-            State::AwaitingLink => {}
-            // A proxy in front of a leader that does not listen yet accepts the connection and closes it at once.
-            State::AwaitingLeaderInfo { since } if now < since.after(pause_ms) => {}
-            _ => return Err(Leave::Look(format!("lost leader {}", self.leader))),
-        }
-        let again = now.after(pause_ms);
-        if self.calls_until <= again || !local.reaches(self.leader) {
-            return Err(Leave::Look(format!(
-                "can't connect to leader {}",
-                self.leader
-            )));
-        }
-        self.answers_by = self.calls_until;
-        self.state = State::AwaitingRetry { at: again };
-        Ok(())
-    }
-
     pub(crate) fn forward(&self, forward: Forward, effects: &mut Effects) {
         if self.is_broadcasting() {
-            let packet = match forward {
-                Forward::Request(request) => Packet::Request(request),
-                Forward::Revalidate(session) => Packet::Revalidate(session),
-            };
-            self.send(packet, effects);
+            self.send(forward.into(), effects);
         }
     }
 
@@ -300,7 +225,7 @@ impl Learner {
         packet: Packet,
     ) -> Result<(), Leave> {
         if link != self.link || matches!(self.state, State::AwaitingRetry { .. }) {
-            return Ok(());
+            return self.other_packet(cx, link, &packet);
         }
         self.silence.heard(cx.now);
         if matches!(packet, Packet::Ping { .. }) {
@@ -565,7 +490,9 @@ impl Learner {
 
     /// Leaves the leader if this server changes between follower and observer: a connection cannot change its kind.
     fn check_role(&self, local: &Local) -> Result<(), Leave> {
-        if self.observer != local.only_observes() {
+        if self.observer != local.only_observes()
+            || self.relay.is_some() && !relays::may_use_relay(local)
+        {
             return Err(Leave::look(
                 "the new configuration changes this server's role",
             ));

@@ -109,6 +109,10 @@ impl Learner {
     }
 
     pub(super) fn agree(&mut self, cx: &mut Context<'_>, epoch: Epoch) -> Result<(), Leave> {
+        if self.relay.is_some() && epoch < cx.local.accepted_epoch {
+            self.leave_lagging_relay(cx);
+            return Ok(());
+        }
         // Only voters are bound by a promise; an observer may just have heard of a later epoch.
         if epoch < cx.local.accepted_epoch && cx.local.configs.is_voter(cx.local.my_id) {
             let accepted = cx.local.accepted_epoch;
@@ -157,6 +161,10 @@ impl Learner {
                 cx.local.history.last()
             )));
         }
+        if self.relay.is_some() && cx.local.history.last().epoch() == self.epoch {
+            self.leave_lagging_relay(cx);
+            return Ok(());
+        }
         // If this server has another transaction there, or cannot tell, what remains may belong to another history.
         // Nothing may be deleted before the leader's copy is on disk, so ask for a snapshot.
         if txn.is_some() && txn != cx.local.history.txn_at(to) {
@@ -180,6 +188,12 @@ impl Learner {
             self.begin_history(&cx.local.history);
         }
         Ok(())
+    }
+
+    /// Apache's observer masters take an observer that is ahead of them, and would make it drop committed transactions.
+    fn leave_lagging_relay(&mut self, cx: &mut Context<'_>) {
+        self.close(cx.effects);
+        self.call_another(cx.now, cx.local);
     }
 
     /// Notes that this server's history is now a prefix of the leader's.
@@ -266,7 +280,10 @@ impl Learner {
             },
             epoch: cx.local.current_epoch,
             leader: Some(self.leader),
-            why: "in sync with the leader".into(),
+            why: match self.relay {
+                Some(id) => format!("in sync with observer master {id}"),
+                None => "in sync with the leader".into(),
+            },
         }));
         self.renew_lease(cx, &Packet::UpToDate);
         cx.effects.push(Notice::Serve {

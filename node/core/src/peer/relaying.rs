@@ -1,0 +1,82 @@
+//! The inputs of a server that can be an observer master. Its [`Relay`] sees them beside the role.
+
+use super::{Role, Roles};
+use crate::peer::effect::{Effect, Input, Leave, LinkId};
+use crate::peer::local::Context;
+use crate::peer::zab::relay::Relay;
+use crate::proto::quorum::Packet;
+
+impl Roles {
+    /// Like [`route`](Self::route). A follower has a relay from the moment when it serves, so that it sees all requests.
+    pub(super) fn route_with_relay(
+        &mut self,
+        cx: &mut Context<'_>,
+        input: Input,
+    ) -> Result<(), Leave> {
+        let is_observers = |link: LinkId| link.is_relayed() && !link.is_dialled();
+        match (&mut self.relay, input) {
+            (None, Input::LinkUp(link)) if is_observers(link) => {
+                cx.effects.push(Effect::CloseLink(link))
+            }
+            (None, input) => {
+                self.route(cx, input)?;
+                if let Role::Following(learner) = &self.current
+                    && learner.is_broadcasting()
+                {
+                    self.relay = Some(Relay::new(learner.link(), learner.dialect));
+                }
+            }
+            (Some(relay), Input::LinkUp(link)) if is_observers(link) => relay.link_up(cx, link),
+            (Some(relay), Input::LinkDown(link)) if is_observers(link) => relay.link_down(link),
+            (Some(relay), Input::SignOfLife(link)) if is_observers(link) => {
+                relay.sign_of_life(cx.now, cx.local, link)
+            }
+            (Some(relay), Input::Packet { link, packet }) if is_observers(link) => {
+                relay.packet(cx, link, packet)
+            }
+            (Some(relay), Input::Packet { link, packet }) if link == relay.upstream() => {
+                if !relay.takes_answer(&packet, cx.effects) {
+                    return self.leaders_packet(cx, link, packet);
+                }
+                self.sign_of_life(cx, link);
+            }
+            (Some(relay), Input::Forward(forward)) => relay.ask_for_follower(forward, cx.effects),
+            (
+                Some(relay),
+                Input::Touched {
+                    link,
+                    zxid,
+                    mut sessions,
+                },
+            ) if link == relay.upstream() => {
+                relay.add_to_report(cx.now, &mut sessions);
+                return self.route(
+                    cx,
+                    Input::Touched {
+                        link,
+                        zxid,
+                        sessions,
+                    },
+                );
+            }
+            (Some(_), input) => return self.route(cx, input),
+        }
+        Ok(())
+    }
+
+    /// The observers also get a packet that ends the role, such as a farewell.
+    fn leaders_packet(
+        &mut self,
+        cx: &mut Context<'_>,
+        link: LinkId,
+        packet: Packet,
+    ) -> Result<(), Leave> {
+        let outcome = self.packet(cx, link, packet.clone());
+        if let Some(relay) = &mut self.relay
+            && !matches!(outcome, Err(Leave::Halt(_)))
+        {
+            relay.pass_on(cx, &packet);
+        }
+        outcome
+    }
+}

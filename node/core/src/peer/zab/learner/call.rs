@@ -1,0 +1,134 @@
+//! A learner's connection: whom it calls, how often, and when it gives up.
+
+use super::{Learner, State};
+use crate::peer::effect::{Effect, Effects, Leave, LinkId};
+use crate::peer::local::{Context, Local};
+use crate::proto::quorum::{LearnerInfo, Packet};
+use crate::zxid::{ServerId, Time};
+
+impl Learner {
+    pub(crate) fn close(&self, effects: &mut Effects) {
+        effects.push(Effect::CloseLink(self.link));
+        self.search.close(effects);
+    }
+
+    /// `new_link` is the id for a new connection, if one is needed.
+    pub(crate) fn tick(&mut self, cx: &mut Context<'_>, new_link: LinkId) -> Result<(), Leave> {
+        if self.silent_at(cx.local) <= cx.now {
+            return Err(Leave::Look(format!("{} is silent", self.upstream())));
+        }
+        if let State::AwaitingRetry { at } = self.state
+            && at <= cx.now
+        {
+            self.dial(cx, new_link);
+        } else if self.search.probe_at <= cx.now {
+            self.probe(cx, new_link);
+        }
+        Ok(())
+    }
+
+    /// Closes the connection and opens another at the next tick, to synchronize in a different way.
+    pub(super) fn reconnect(&mut self, cx: &mut Context<'_>) {
+        self.close(cx.effects);
+        self.calls_until = cx.now.after(cx.local.connect_ms());
+        self.answers_by = self.calls_until;
+        self.state = State::AwaitingRetry { at: cx.now };
+    }
+
+    /// Gives up the observer master that was called, and calls the next server after a pause.
+    pub(super) fn call_another(&mut self, now: Time, local: &Local) {
+        let at = now.after(local.timing.dial_pause_ms);
+        self.calls_until = at.after(local.connect_ms());
+        self.answers_by = self.calls_until;
+        self.state = State::AwaitingRetry { at };
+    }
+
+    pub(super) fn dial(&mut self, cx: &mut Context<'_>, link: LinkId) {
+        self.relay = self.search.choose(cx.now, cx.local, self.leader);
+        self.link = self.relay.map_or(link, |_| link.relayed());
+        self.state = State::AwaitingLink;
+        cx.effects.push(Effect::Dial {
+            leader: self.relay.unwrap_or(self.leader),
+            link: self.link,
+        });
+    }
+
+    pub(crate) fn link_up(&mut self, cx: &mut Context<'_>, link: LinkId) {
+        if let Some(follower) = self.search.probed_by(link) {
+            let packet = self.greeting(cx.local, follower);
+            return cx.effects.push(Effect::Send { link, packet });
+        }
+        if link != self.link || self.state != State::AwaitingLink {
+            // It came too late.
+            cx.effects.push(Effect::CloseLink(link));
+            return;
+        }
+        self.send(
+            self.greeting(cx.local, self.relay.unwrap_or(self.leader)),
+            cx.effects,
+        );
+        self.state = State::AwaitingLeaderInfo { since: cx.now };
+        self.answers_by = cx.now.after(match self.relay {
+            Some(_) => cx.local.connect_ms(),
+            // The leader waits for a quorum, and may have started to wait later than this server.
+            None => 2 * cx.local.discovery_ms(),
+        });
+    }
+
+    fn greeting(&self, local: &Local, to: ServerId) -> Packet {
+        let (accepted_epoch, info) = (
+            local.accepted_epoch,
+            LearnerInfo::offer(local.my_id, local.version_for(to)),
+        );
+        match self.observer {
+            true => Packet::ObserverInfo {
+                accepted_epoch,
+                info,
+            },
+            false => Packet::FollowerInfo {
+                accepted_epoch,
+                info,
+            },
+        }
+    }
+
+    /// The server that this one learns from, for the log.
+    fn upstream(&self) -> String {
+        match self.relay {
+            Some(id) => format!("observer master {id}"),
+            None => format!("leader {}", self.leader),
+        }
+    }
+
+    pub(crate) fn link_down(
+        &mut self,
+        now: Time,
+        local: &Local,
+        link: LinkId,
+    ) -> Result<(), Leave> {
+        if link != self.link || matches!(self.state, State::AwaitingRetry { .. }) {
+            return Ok(());
+        }
+        let pause_ms = local.timing.dial_pause_ms;
+        match self.state {
+            State::AwaitingLink | State::AwaitingLeaderInfo { .. } if self.relay.is_some() => {
+                self.call_another(now, local);
+                return Ok(());
+            }
+            State::AwaitingLink => {}
+            // A proxy in front of a leader that does not listen yet accepts the connection and closes it at once.
+            State::AwaitingLeaderInfo { since } if now < since.after(pause_ms) => {}
+            _ => return Err(Leave::Look(format!("lost {}", self.upstream()))),
+        }
+        let again = now.after(pause_ms);
+        if self.calls_until <= again || !local.reaches(self.leader) {
+            return Err(Leave::Look(format!(
+                "can't connect to leader {}",
+                self.leader
+            )));
+        }
+        self.answers_by = self.calls_until;
+        self.state = State::AwaitingRetry { at: again };
+        Ok(())
+    }
+}

@@ -1,0 +1,114 @@
+//! An observer joins a relay. The steps are those of an established leader, but a follower may be behind its observer.
+
+use super::{Observer, Relay, Sessions, Turns, send};
+use crate::peer::effect::LinkId;
+use crate::peer::local::Context;
+use crate::peer::zab::learner_link::{LearnerLink, LearnerState};
+use crate::peer::zab::sync::{send_history, send_new_leader, shared_end};
+use crate::proto::dialect::Extension;
+use crate::proto::quorum::{LearnerInfo, Packet};
+use crate::zxid::Epoch;
+
+impl Relay {
+    /// Takes the next step with an observer, or closes its connection if the packet does not fit.
+    pub(super) fn join(&mut self, cx: &mut Context<'_>, link: LinkId, packet: Packet) {
+        let Some(observer) = self.observers.get_mut(&link) else {
+            return match packet {
+                Packet::ObserverInfo {
+                    accepted_epoch,
+                    info,
+                } if self.unidentified.contains_key(&link) && admits(cx, accepted_epoch, &info) => {
+                    self.introduce(cx, link, &info)
+                }
+                _ => self.drop_link(link, cx.effects),
+            };
+        };
+        let (learner, start) = (&mut observer.learner, cx.local.current_epoch.start());
+        match (learner.state, packet) {
+            (
+                LearnerState::AwaitingAckEpoch,
+                Packet::AckEpoch {
+                    last_zxid,
+                    current_epoch,
+                    last_txn,
+                },
+            ) => {
+                let last_zxid = shared_end(last_zxid, current_epoch, last_txn, &cx.local.history);
+                learner.last_txn = last_txn;
+                learner.state = LearnerState::AwaitingEpochQuorum {
+                    last_zxid,
+                    promised: false,
+                };
+                self.synchronize_waiting(cx);
+            }
+            (LearnerState::AwaitingNewLeaderAck, Packet::Ack(zxid)) if zxid == start => {
+                learner.activate(cx.now, &cx.local.timing);
+                send(link, Packet::UpToDate, cx.effects);
+                // Ask at once which clients it has kept.
+                if learner.dialect.has(Extension::Leases) {
+                    observer.ping(cx, link);
+                }
+            }
+            // Learners ack NEWLEADER again after UPTODATE.
+            (LearnerState::Active, Packet::Ack(_)) => {}
+            _ => self.drop_link(link, cx.effects),
+        }
+    }
+
+    fn introduce(&mut self, cx: &mut Context<'_>, link: LinkId, info: &LearnerInfo) {
+        self.unidentified.remove(&link);
+        let old = self
+            .observers
+            .iter()
+            .find(|(_, it)| it.learner.id == info.id);
+        if let Some(old) = old.map(|(link, _)| *link) {
+            self.drop_link(old, cx.effects);
+        }
+        let silent_at = cx.now.after(cx.local.timing.init_ms());
+        let mut learner = LearnerLink::new(
+            info,
+            true,
+            LearnerState::AwaitingAckEpoch,
+            (cx.now, silent_at),
+        );
+        learner.dialect = info.dialect().min(self.dialect);
+        let (epoch, leader) = (cx.local.current_epoch, learner.dialect.answer());
+        send(link, Packet::LeaderInfo { epoch, leader }, cx.effects);
+        let [reorders, copes] =
+            [self.dialect, learner.dialect].map(|it| it.has(Extension::ConfirmedAnswers));
+        let turns = (reorders && !copes).then(Turns::default);
+        self.observers.insert(
+            link,
+            Observer {
+                learner,
+                sessions: Sessions::default(),
+                turns,
+            },
+        );
+    }
+
+    /// Sends the history to the observers that wait for it. One that has more of this epoch waits until the follower has caught
+    /// up. Otherwise it would have to drop committed transactions.
+    pub(super) fn synchronize_waiting(&mut self, cx: &mut Context<'_>) {
+        let committed = cx.local.history.applied();
+        for (&link, Observer { learner, .. }) in &mut self.observers {
+            if let LearnerState::AwaitingEpochQuorum { last_zxid, .. } = learner.state
+                && last_zxid <= committed.max(cx.local.current_epoch.start())
+            {
+                let (give_up_at, config) =
+                    (learner.silent_at, cx.local.configs.committed().clone());
+                send_history(cx, link, learner, last_zxid, committed, give_up_at);
+                send_new_leader(cx, link, learner, &config);
+            }
+        }
+    }
+}
+
+/// True if an observer can learn from this follower. A voter needs the leader, and one that knows more needs another server.
+fn admits(cx: &mut Context<'_>, accepted: Epoch, info: &LearnerInfo) -> bool {
+    let configs = &cx.local.configs;
+    configs.committed().is_voter(cx.local.my_id)
+        && !configs.is_voter(info.id)
+        && accepted <= cx.local.current_epoch
+        && !cx.local.is_behind_list_of(info, cx.effects)
+}

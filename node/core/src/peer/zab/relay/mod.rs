@@ -1,0 +1,199 @@
+//! An observer master: a follower that serves observers, so that the leader need not (docs/reference/protocol.md §4.10).
+//!
+//! ```text
+//!   leader ──PROPOSAL, COMMIT, PING──► follower ──INFORM, PING──► observers
+//!          ◄──requests, sessions─────  (relay)  ◄──requests, sessions──
+//! ```
+//!
+//! The leader takes the observers' clients for the follower's own. A relay lives as long as its follower serves under one leader.
+//! It has no timer: it pings when the leader does, so observers notice a silent leader as soon as the follower does.
+
+mod joining;
+mod requests;
+mod sessions;
+
+use std::collections::BTreeMap;
+
+use super::learner_link::{LearnerLink, LearnerState};
+use crate::peer::effect::{Effect, Effects, Forward, LinkId};
+use crate::peer::local::{Context, Local};
+use crate::proto::data::SessionTimeout;
+use crate::proto::dialect::{Dialect, Extension};
+use crate::proto::quorum::{Packet, Proposal};
+use crate::zxid::{Time, Zxid};
+use requests::{Requests, Turns};
+use sessions::Sessions;
+
+#[derive(Debug)]
+pub(crate) struct Relay {
+    /// The follower's connection to the leader.
+    upstream: LinkId,
+    /// Its dialect. Observers get no extension that the leader lacks.
+    dialect: Dialect,
+    /// Connections that have not introduced themselves, each with its deadline to do so.
+    unidentified: BTreeMap<LinkId, Time>,
+    observers: BTreeMap<LinkId, Observer>,
+    requests: Requests,
+    /// Sessions for the next report to the leader.
+    heard: Vec<SessionTimeout>,
+}
+
+#[derive(Debug)]
+struct Observer {
+    learner: LearnerLink,
+    sessions: Sessions,
+    /// Set if it needs its answers in an order that the leader does not keep.
+    turns: Option<Turns>,
+}
+
+impl Relay {
+    pub(crate) fn new(upstream: LinkId, dialect: Dialect) -> Self {
+        Self {
+            upstream,
+            dialect,
+            unidentified: BTreeMap::new(),
+            observers: BTreeMap::new(),
+            requests: Requests::default(),
+            heard: Vec::new(),
+        }
+    }
+
+    pub(crate) fn upstream(&self) -> LinkId {
+        self.upstream
+    }
+
+    /// The observers that serve clients.
+    pub(crate) fn active(&self) -> impl Iterator<Item = &LearnerLink> {
+        self.observers
+            .values()
+            .map(|it| &it.learner)
+            .filter(|it| it.state == LearnerState::Active)
+    }
+
+    pub(crate) fn link_up(&mut self, cx: &Context<'_>, link: LinkId) {
+        self.unidentified
+            .insert(link, cx.now.after(cx.local.timing.init_ms()));
+    }
+
+    pub(crate) fn link_down(&mut self, link: LinkId) {
+        self.unidentified.remove(&link);
+        if let Some(observer) = self.observers.remove(&link) {
+            self.heard.extend(observer.sessions.abandon());
+        }
+    }
+
+    /// Closes all connections at the end of the follower's role.
+    pub(crate) fn close(self, effects: &mut Effects) {
+        let links = self
+            .unidentified
+            .into_keys()
+            .chain(self.observers.into_keys());
+        effects.extend(links.map(Effect::CloseLink));
+    }
+
+    pub(crate) fn sign_of_life(&mut self, now: Time, local: &Local, link: LinkId) {
+        if let Some(Observer { learner, .. }) = self.observers.get_mut(&link) {
+            learner.silent_at = now.after(learner.limit_ms(local));
+        }
+    }
+
+    /// Handles a packet from an observer.
+    pub(crate) fn packet(&mut self, cx: &mut Context<'_>, link: LinkId, packet: Packet) {
+        self.sign_of_life(cx.now, cx.local, link);
+        let state = self.observers.get(&link).map(|it| it.learner.state);
+        match (state, packet) {
+            (Some(LearnerState::Active), Packet::Request(it)) => {
+                self.ask(link, Forward::Request(it), cx.effects)
+            }
+            (Some(LearnerState::Active), Packet::Revalidate(it)) => {
+                self.ask(link, Forward::Revalidate(it), cx.effects)
+            }
+            (Some(_), Packet::Ping { sessions, .. }) => {
+                self.reported(cx, link, sessions.unwrap_or_default())
+            }
+            (_, packet) => self.join(cx, link, packet),
+        }
+    }
+
+    /// Tells the observers of a packet from the leader, which the follower has handled.
+    pub(crate) fn pass_on(&mut self, cx: &mut Context<'_>, packet: &Packet) {
+        match *packet {
+            Packet::Commit(zxid) => self.inform(cx, zxid, Packet::Inform),
+            Packet::CommitAndActivate { zxid, leader } => self.inform(cx, zxid, |proposal| {
+                Packet::InformAndActivate { proposal, leader }
+            }),
+            Packet::Ping { .. } => self.ping(cx),
+            Packet::Farewell => {
+                let ours = self
+                    .observers
+                    .iter()
+                    .filter(|(_, it)| it.learner.dialect.has(Extension::Farewell));
+                ours.for_each(|(link, _)| send(*link, Packet::Farewell, cx.effects));
+            }
+            _ => {}
+        }
+    }
+
+    fn inform(&mut self, cx: &mut Context<'_>, zxid: Zxid, packet: impl Fn(Proposal) -> Packet) {
+        let Some(proposal) = cx
+            .local
+            .history
+            .last_applied()
+            .filter(|it| it.zxid == zxid)
+            .cloned()
+        else {
+            return;
+        };
+        for (link, _) in self
+            .observers
+            .iter()
+            .filter(|(_, it)| it.learner.forwarding())
+        {
+            send(*link, packet(proposal.clone()), cx.effects);
+        }
+        self.committed(cx, proposal);
+        self.synchronize_waiting(cx);
+    }
+
+    fn ping(&mut self, cx: &mut Context<'_>) {
+        let known = self
+            .observers
+            .iter()
+            .map(|(link, it)| (link, &it.learner.silent_at));
+        let silent = known
+            .chain(&self.unidentified)
+            .filter(|(_, at)| **at <= cx.now);
+        for link in silent.map(|(link, _)| *link).collect::<Vec<_>>() {
+            self.drop_link(link, cx.effects);
+        }
+        for (link, observer) in &mut self.observers {
+            observer.ping(cx, *link);
+        }
+    }
+
+    fn drop_link(&mut self, link: LinkId, effects: &mut Effects) {
+        effects.push(Effect::CloseLink(link));
+        self.link_down(link);
+    }
+}
+
+impl Observer {
+    fn ping(&mut self, cx: &mut Context<'_>, link: LinkId) {
+        if self.learner.expects_pings() {
+            let (followed_at, zxid) = (
+                self.sessions.followed_at(cx.local),
+                cx.local.history.applied(),
+            );
+            send(
+                link,
+                self.learner
+                    .ping(cx.now, &cx.local.timing, (0, zxid), followed_at),
+                cx.effects,
+            );
+        }
+    }
+}
+
+fn send(link: LinkId, packet: Packet, effects: &mut Effects) {
+    effects.push(Effect::Send { link, packet });
+}

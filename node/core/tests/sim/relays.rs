@@ -1,0 +1,165 @@
+//! Observer masters: observers behind a follower keep all guarantees, and spread evenly.
+
+use node_core::proto::client::Request;
+use node_core::zxid::ServerId;
+
+use crate::client::Mood;
+use crate::network::Port;
+use crate::runner::{run_all, run_seed};
+use crate::scenario::{Scenario, THREE, recover, settle};
+use crate::sessions::{moves_in_time, reconnect, rest};
+use crate::world::{Setup, World};
+use crate::{for_each_seed, seeds, setting};
+
+const FOLLOWER: ServerId = ServerId(1);
+const LEADER: ServerId = ServerId(3);
+/// It learns from [`FOLLOWER`].
+const OBSERVER: ServerId = ServerId(4);
+
+#[test]
+fn observer_masters_keep_all_guarantees_under_faults() {
+    let (traced, name) = (setting("SIM_TRACE").is_some(), setting("SIM_SCENARIO"));
+    run_all(seeds(0..depth::pick(6, 200)), None, |seed| {
+        let mut scenario = Scenario::of(seed, name.as_deref());
+        scenario.setup.observers += 2;
+        run_seed(seed, &scenario.setup, traced, |world| {
+            world.options.has_relays = true;
+            world.options.observer_delay_ms = seed % 2 * 100;
+            scenario.run(world);
+        })
+    });
+}
+
+#[test]
+fn apaches_observers_get_their_answers_in_order() {
+    let setup = Setup {
+        clients: 8,
+        observers: 1,
+        ..THREE
+    };
+    for_each_seed(0..4, &setup, |world| {
+        world.options.has_relays = true;
+        world.owed.of_apache.insert(OBSERVER);
+        world
+            .clients
+            .iter_mut()
+            .for_each(|it| it.only = Some(OBSERVER));
+        settle(world);
+        world.run_for(3000);
+        assert!(world.peer(OBSERVER).observer_master().is_some());
+        recover(world);
+    });
+}
+
+/// Three voters and six observers. [`OBSERVER`] has a client.
+fn story(timeout_ms: i32) -> World {
+    let mut world = World::new(
+        0,
+        Setup {
+            observers: 6,
+            clients: 1,
+            ping_ms: 20,
+            ..THREE
+        },
+    );
+    (world.steady, world.options.has_relays) = (true, true);
+    world.clients[0].only = Some(OBSERVER);
+    world.clients[0].asks_ms = Some(timeout_ms);
+    settle(&mut world);
+    world.mood = Mood::Quiet;
+    world.run_for(500);
+    assert!(world.clients[0].is_open());
+    assert_eq!(world.peer(OBSERVER).observer_master(), Some(FOLLOWER));
+    world
+}
+
+fn observers_of_voters(world: &World) -> [usize; 3] {
+    [1, 2, 3].map(ServerId).map(|id| match world.is_up(id) {
+        true => world
+            .peer(id)
+            .active_learners()
+            .filter(|(_, is_observer)| *is_observer)
+            .count(),
+        false => 0,
+    })
+}
+
+#[test]
+fn observers_spread_evenly_again_when_a_follower_returns() {
+    let mut world = story(2000);
+    let session = world.clients[0].session;
+    assert_eq!(observers_of_voters(&world), [3, 3, 0]);
+    world.crash(FOLLOWER);
+    world.run_for(300);
+    assert_eq!(observers_of_voters(&world), [0, 6, 0]);
+    world.start(FOLLOWER);
+    world.run_for(3000);
+    assert_eq!(observers_of_voters(&world), [3, 3, 0]);
+    assert_eq!(world.clients[0].session, session);
+}
+
+#[test]
+fn an_observer_stays_with_the_leader_until_a_follower_takes_it() {
+    let mut world = story(4000);
+    for follower in [FOLLOWER, ServerId(2)] {
+        world.net.refuse(OBSERVER, follower, Port::Quorum);
+    }
+    world.cut(OBSERVER, FOLLOWER);
+    world.run_for(1500);
+    assert!(!world.run_until(world.now + 3000, |it| observers_of_voters(it) != [2, 3, 1]));
+    world.net.heal();
+    world.run_for(2500);
+    assert_eq!(observers_of_voters(&world), [3, 3, 0]);
+}
+
+#[test]
+fn observers_come_back_one_after_the_other_within_their_delay() {
+    let mut world = World::new(
+        0,
+        Setup {
+            observers: 3,
+            ..THREE
+        },
+    );
+    (world.steady, world.options.observer_delay_ms) = (true, 2000);
+    settle(&mut world);
+    (4..=6).for_each(|id| world.cut(ServerId(id), LEADER));
+    world.run_for(250);
+    for back in 0..=3 {
+        assert_eq!(observers_of_voters(&world), [0, 0, back]);
+        world.run_for(500);
+    }
+}
+
+/// The client's last ping that the leader hears of is almost a timeout old when packets stop.
+#[test]
+fn a_client_has_time_to_move_wherever_packets_are_held_up() {
+    for (from, to) in [
+        (OBSERVER, FOLLOWER),
+        (FOLLOWER, OBSERVER),
+        (FOLLOWER, LEADER),
+        (LEADER, FOLLOWER),
+    ] {
+        for has_pinged in [false, true] {
+            let mut world = story(800);
+            reconnect(&mut world, 800);
+            rest(&mut world);
+            if has_pinged {
+                world.request(0, Request::Ping);
+            }
+            world.run_for(750);
+            world.net.stall(from, to, Port::Quorum, world.now + 10_000);
+            assert!(moves_in_time(&mut world, |_, _| {}), "from {from} to {to}");
+        }
+    }
+}
+
+#[test]
+fn the_session_of_a_silent_client_ends() {
+    let mut world = story(800);
+    rest(&mut world);
+    world.request(0, Request::Ping);
+    let has_ended = |it: &World| it.checkers.model.sessions.is_empty();
+    assert!(!world.run_until(world.now + 800, has_ended));
+    assert!(world.run_until(world.now + 600, has_ended));
+}

@@ -35,10 +35,14 @@ const APACHE_JARS: [[&str; 3]; 5] = [
 /// The Java class path of Apache ZooKeeper. The first call downloads it with Maven.
 pub fn apache_class_path() -> Result<&'static str> {
     static PATH: OnceLock<String> = OnceLock::new();
-    once(&PATH, || {
-        class_path(&format!("apache-zookeeper-{APACHE_VERSION}"), &APACHE_JARS)
-    })
-    .map(String::as_str)
+    once(&PATH, || apache_release(APACHE_VERSION)).map(String::as_str)
+}
+
+/// The same for any release.
+pub(crate) fn apache_release(version: &str) -> Result<String> {
+    let mut jars = APACHE_JARS;
+    jars[0][2] = version;
+    class_path(&format!("apache-zookeeper-{version}"), &jars)
 }
 
 /// The Java class path of Curator's recipes, with Apache's client. Installs a compiler if it is missing.

@@ -19,6 +19,7 @@ use crate::report::say;
 use crate::tools;
 pub use spec::{Kind, Spec};
 
+mod observer_masters;
 mod spec;
 
 /// Timeout for a server to start serving, for an election, and so on. It is far longer than any of them should take.
@@ -53,6 +54,8 @@ pub struct Server {
     java: Vec<String>,
     /// The build of our server for its next start, if not the usual one.
     pub binary: Option<PathBuf>,
+    /// The release for its next start, if it is Apache's.
+    pub apache_version: &'static str,
     child: Option<Child>,
 }
 
@@ -114,7 +117,7 @@ impl Server {
                     let mut command = self.program(Path::new("java"));
                     command
                         .args(&self.java)
-                        .args(["-cp", tools::apache_class_path()?]);
+                        .args(["-cp", &tools::apache_release(self.apache_version)?]);
                     let jaas = Some(self.dir.join(pki::JAAS_FILE)).filter(|file| file.exists());
                     command.args(jaas.map(|file| {
                         format!("-Djava.security.auth.login.config={}", file.display())
@@ -362,6 +365,7 @@ impl Ensemble {
                 dir: dir.path().join(format!("server-{id}")),
                 java: spec.java.clone(),
                 binary: spec.binary.clone(),
+                apache_version: tools::APACHE_VERSION,
                 child: None,
             });
         }

@@ -87,6 +87,8 @@ pub(crate) enum Part {
     Scrapes,
     /// Our server with more and more nodes, voters, observers and sessions
     Growth,
+    /// The CPU time of our leader for a write, with and without observer masters
+    Observers,
     /// Backup, restore, `find` and `du` of a large tree, and the cost of shipping for writers
     Backup,
 }

@@ -11,6 +11,7 @@ mod growth;
 mod lists;
 mod loads;
 mod memory;
+mod observers;
 mod recovery;
 mod scrapes;
 
@@ -68,6 +69,7 @@ fn main() -> Result<()> {
                 scrapes::measure(&args)
             }),
             Part::Growth => growth::table(&mut cx, clients),
+            Part::Observers => observers::table(&mut cx),
             Part::Backup => backup::table(&mut cx)?,
         }
         print!("{}", results.markdown(part));

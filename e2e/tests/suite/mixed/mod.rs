@@ -4,6 +4,8 @@ mod compression;
 mod digests;
 mod empty_disk;
 mod hand_over;
+mod moving;
+mod observer_masters;
 
 use std::fs;
 use std::time::Duration;

@@ -1,0 +1,73 @@
+//! Followers serve the observers, with either kind of server in each place.
+
+use anyhow::{Result, ensure};
+use e2e::client::{Client, Request};
+use e2e::config::Role;
+use e2e::secure::Protection;
+use e2e::servers::Kind::{Apache, Ours};
+use e2e::servers::{Ensemble, MAX_WAIT, Spec, wait_for};
+use e2e::writers::{Writers, stop_and_check};
+
+#[test]
+fn a_killed_observer_master_costs_no_session() -> Result<()> {
+    let _alone = crate::alone("an observer master is killed, with TLS and SASL");
+    let observers = depth::pick(2, 8);
+    let spec = Spec::new(Ours, 3, observers).protected(Protection::TlsAndSasl);
+    let ensemble = Ensemble::start(&spec.with_observer_masters()?)?;
+    wait_for("the observers to spread evenly", MAX_WAIT, || {
+        let mut counts = ensemble.observers_of_voters();
+        counts.sort_unstable();
+        Ok((counts == [0, observers / 2, observers / 2]).then_some(()))
+    })?;
+    kill_a_master_under_load(ensemble)
+}
+
+#[test]
+fn observer_masters_work_with_apaches_servers_on_either_side() -> Result<()> {
+    for &(leader, masters) in depth::pick(&[][..], &[(Ours, Ours), (Ours, Apache), (Apache, Ours)])
+    {
+        let _alone = crate::alone(&format!(
+            "leader {leader:?}, masters {masters:?}, an observer of each kind"
+        ));
+        let voters = [masters, masters, leader].map(|kind| (kind, Role::Voter));
+        let observers = [Ours, Apache].map(|kind| (kind, Role::Observer));
+        let spec = Spec::mixed([&voters[..], &observers].concat());
+        let mut ensemble = Ensemble::prepare(&spec.with_observer_masters()?)?;
+        super::start_under_server_3(&mut ensemble)?;
+        kill_a_master_under_load(ensemble)?;
+    }
+    Ok(())
+}
+
+/// All clients use the observers. The first three servers vote.
+fn kill_a_master_under_load(mut ensemble: Ensemble) -> Result<()> {
+    let observers = ensemble.addresses().split_off(3);
+    let counts = ensemble.wait_observer_masters()?;
+    let writers = Writers::start(&observers, 8)?;
+    writers.wait_progress(40, MAX_WAIT)?;
+    let (_, master) = counts.into_iter().zip(1..).max().expect("there are voters");
+    ensemble.server(master).kill()?;
+    ensemble.wait_observer_masters()?;
+    for address in &observers {
+        let mut client = Client::connect(*address, MAX_WAIT)?;
+        for reply in client.pipeline(&[(); 20].map(|()| Request::sync("/")))? {
+            reply.read::<String>()?;
+        }
+        client.close()?;
+    }
+    writers.wait_progress(40, MAX_WAIT)?;
+    let leader = ensemble.wait_leader()?;
+    let (_, logs) = stop_and_check(
+        writers,
+        &[&observers[..], &[ensemble.server(leader).address()]].concat(),
+    )?;
+    ensure!(
+        logs.iter().any(|log| log.reconnects > 0),
+        "no client was behind that master"
+    );
+    ensure!(
+        logs.iter().all(|log| log.expired == 0),
+        "a session has expired"
+    );
+    ensemble.passed()
+}

@@ -30,16 +30,17 @@ fn compare(leading: Kind, following: Kind) -> Result<()> {
         .setting("snapshotSizeFactor=-1\npreAllocSize=64\nextendedTypesEnabled=true");
     let mut ensemble = Ensemble::prepare(&spec)?;
     super::start_under_server_3(&mut ensemble)?;
+    write_every_kind(ensemble.server(2))?;
     if depth::is_long() {
         // Apache's snapshots are fuzzy while clients write.
         let writers = Writers::start(&ensemble.addresses(), super::SESSIONS)?;
         writers.wait_progress(super::MANY, MAX_WAIT)?;
+        ensure!(count(ensemble.server(2), MISMATCHES)? == 0);
         ensemble.server(2).kill()?;
         super::come_back_empty(&mut ensemble, 2)?;
         writers.wait_progress(super::MANY, MAX_WAIT)?;
         stop_and_check(writers, &ensemble.addresses())?;
     }
-    write_every_kind(ensemble.server(2))?;
     for server in &ensemble.servers {
         ensure!(
             count(server, MISMATCHES)? == 0,
@@ -48,11 +49,11 @@ fn compare(leading: Kind, following: Kind) -> Result<()> {
         if server.kind == Kind::Ours {
             let compared = count(server, "digests_compared")?;
             say(format!("under {leading:?}: {compared} digests compared"));
-            ensure!(compared > 0);
+            ensure!(compared > depth::pick(0, 10));
         }
     }
     ensemble.server(2).terminate(MAX_WAIT)?;
-    falsify_log(ensemble.server(2))?;
+    falsify_files(ensemble.server(2))?;
     ensemble.server(2).start()?;
     ensemble.wait_server(2)?;
     let wrong = &ensemble.servers[1];
@@ -120,8 +121,8 @@ fn write_every_kind(server: &Server) -> Result<()> {
     Ok(connect(server)?.close()?)
 }
 
-/// Changes a node's data in the log in a way that Adler-32 does not show.
-fn falsify_log(server: &Server) -> Result<()> {
+/// Changes a node's data on disk in a way that Adler-32 does not show.
+fn falsify_files(server: &Server) -> Result<()> {
     for file in fs::read_dir(server.data_dir().join("version-2"))? {
         let path = file?.path();
         let mut bytes = fs::read(&path)?;

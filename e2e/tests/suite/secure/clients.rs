@@ -14,6 +14,7 @@ use e2e::servers::{Ensemble, Kind, MAX_WAIT, Server, Spec, four_letter_word, wai
 use e2e::stream::Stream;
 use node_core::proto::data::Acl;
 use rustix::net;
+use rustix::thread::{CpuSet, sched_getcpu, sched_setaffinity};
 
 fn start(ca: &Authority, settings: &str) -> Result<Ensemble> {
     let mut ensemble = Ensemble::prepare(&Spec::new(Kind::Ours, 1, 0))?;
@@ -90,8 +91,19 @@ fn a_session_belongs_to_the_subject_that_opened_it() -> Result<()> {
 /// Counts the handshakes that go first, and measures no time.
 #[test]
 fn a_crowd_of_handshakes_from_one_address_does_not_go_before_another_client() -> Result<()> {
+    std::thread::spawn(pass_a_crowd)
+        .join()
+        .expect("it does not panic")
+}
+
+/// Needs a thread of its own, which it ties to one processor.
+fn pass_a_crowd() -> Result<()> {
     const CROWD: usize = 500;
     let _alone = crate::alone("a crowd of TLS handshakes");
+    // The server inherits this. With many processors, it would answer as fast as it accepts.
+    let mut one = CpuSet::new();
+    one.set(sched_getcpu());
+    sched_setaffinity(None, &one)?;
     let ca = Authority::new("ca")?;
     let ensemble = start(&ca, "maxClientCnxns=0\nclientPortListenBacklog=1000\n")?;
     let (server, mut hello) = (&ensemble.servers[0], Vec::new());

@@ -29,7 +29,10 @@ fn the_table_of_metrics_is_fresh() {
 fn the_table_of_keys_is_fresh() {
     let mut text = INTRODUCTION.to_owned();
     section(&mut text, USED, |support| support == Support::Used);
-    section(&mut text, NOT_YET, |support| support == Support::NotYet);
+    assert!(
+        KEYS.iter().all(|key| key.support != Support::NotYet),
+        "a key needs an effect or a reason"
+    );
     section(&mut text, REFUSED, |support| support == Support::Refused);
     text.push_str(NEVER);
     for key in KEYS {
@@ -47,7 +50,7 @@ fn the_table_of_keys_is_fresh() {
     for (prefix, support) in FAMILIES {
         let outcome = match support {
             Support::Used => "used",
-            Support::NotYet => "not yet: a warning",
+            Support::NotYet => panic!("{prefix} needs an effect or a reason"),
             Support::Refused => {
                 "a warning, or an error for a mistyped key that asks for protection"
             }
@@ -131,25 +134,19 @@ Apache may start in the following cases, and this server does not. `ssl.` also s
 
 | cause | keys |
 |---|---|
-| Protection that this server lacks | `ssl.crl`, `ssl.ocsp`, `ssl.authProvider`, `ssl.context.supplier.class`, `security.auth_to_local`, `oraclePath`; another `DigestAuthenticationProvider.digestAlg` |
-| Protection without what it needs | TLS without usable stores, versions or suites; SASL without a usable JAAS file; a short or unreadable secret; `admin.needClientAuth` without `admin.forceHttps`; `client.plainFrom` without `client.portUnification` |
-| A wrong value that seems to ask for protection, such as `yes` for `true` | `sessionRequireClientSASLAuth`, `enforce.auth.enabled`, `admin.forceHttps`, `admin.needClientAuth`, `ssl.protocol`, `ssl.hostnameVerification`, `ssl.clientHostnameVerification`, `metricsProvider.httpsPort`, `metricsProvider.ssl.need.client.auth`, `quorum.allowFrom`, `client.plainFrom` |
+| Protection that this server lacks | `ssl.crl`, `ssl.ocsp`, `ssl.authProvider`, `ssl.context.supplier.class`, `oraclePath`; another `DigestAuthenticationProvider.digestAlg` |
+| Protection without what it needs | TLS without usable stores, versions or suites; SASL without a usable JAAS file, or with a wrong rule in `security.auth_to_local`; a short or unreadable secret; `admin.needClientAuth` without `admin.forceHttps`; `client.plainFrom` without `client.portUnification` |
+| A wrong value that seems to ask for protection, such as `yes` for `true` | `sessionRequireClientSASLAuth`, `sasl.bindSessions`, `confinement`, `standby`, `enforce.auth.enabled`, `admin.forceHttps`, `admin.needClientAuth`, `ssl.protocol`, `ssl.hostnameVerification`, `ssl.clientHostnameVerification`, `metricsProvider.httpsPort`, `metricsProvider.ssl.need.client.auth`, `quorum.allowFrom`, `client.plainFrom` |
 | A mistyped key that asks for protection, without the right one beside it | in the [families](#families) of TLS and SASL, such as `quorum.auth.enableSASL=true` |
 | Signs of a file that was cut off | a standalone server without any client port; a dynamic file that is empty or fails its checksum (exit code 3) |
 ";
 
 const USED: &str = "\n## Used\n";
 
-const NOT_YET: &str = "
-## Not yet
-
-The server goes on without them, with a warning wherever one is set to something else than its default.
-";
-
 const REFUSED: &str = "
 ## Refused
 
-Not there yet, and going on without would be unsafe or surprising: asking for one is an error where it would have an effect.
+This server has no oracle. Going on without it would be unsafe, so asking for one is an error in an ensemble.
 ";
 
 const NEVER: &str = "
@@ -164,7 +161,7 @@ Another value [stops the start](#what-stops-a-start) if it asks for more protect
 const MEANINGLESS: &str = "
 ## Without a meaning here
 
-A note in the log, nothing else.
+These have no effect, and cause a note in the log.
 
 | key | why |
 |---|---|

@@ -26,10 +26,10 @@ fn only_a_tree_that_differs_is_reported_whichever_kind_leads() -> Result<()> {
 
 fn compare(leading: Kind, following: Kind) -> Result<()> {
     let members = [leading, following, leading].map(|kind| (kind, Role::Voter));
-    let spec = Spec::mixed(members.into())
-        .setting("snapshotSizeFactor=-1\npreAllocSize=64\nextendedTypesEnabled=true");
+    let spec = Spec::mixed(members.into()).setting("snapshotSizeFactor=-1\npreAllocSize=64");
     let mut ensemble = Ensemble::prepare(&spec)?;
     super::start_under_server_3(&mut ensemble)?;
+    wait_for_vote(ensemble.server(2))?;
     write_every_kind(ensemble.server(2))?;
     if depth::is_long() {
         // Apache's snapshots are fuzzy while clients write.
@@ -38,6 +38,7 @@ fn compare(leading: Kind, following: Kind) -> Result<()> {
         ensure!(count(ensemble.server(2), MISMATCHES)? == 0);
         ensemble.server(2).kill()?;
         super::come_back_empty(&mut ensemble, 2)?;
+        wait_for_vote(ensemble.server(2))?;
         writers.wait_progress(super::MANY, MAX_WAIT)?;
         stop_and_check(writers, &ensemble.addresses())?;
     }
@@ -65,6 +66,14 @@ fn compare(leading: Kind, following: Kind) -> Result<()> {
     ensure!(wrong.log().contains("Digests are not matching"));
     ensure!(count(&ensemble.servers[0], MISMATCHES)? == 0);
     ensemble.passed()
+}
+
+/// An empty server of ours observes first. Until it votes, it may drop clients, and a restart drops its data.
+fn wait_for_vote(server: &Server) -> Result<()> {
+    wait_for("a follower", MAX_WAIT, || {
+        let text = four_letter_word(server.address(), "srvr")?;
+        Ok(text.contains("Mode: follower").then_some(()))
+    })
 }
 
 fn write_every_kind(server: &Server) -> Result<()> {

@@ -67,10 +67,12 @@ fn the_real_client_uses_each_operation_and_apache_has_the_same_tree() -> Result<
         };
     }
     ensemble.start_all()?;
-    assert_eq!(
-        check::differences(&before, &check::equal_trees(&members)?),
-        [""; 0]
-    );
+    for member in &members {
+        let mut differences = check::differences(&before, &check::tree(*member)?);
+        // Each server writes this node by itself, and after a restart even Apache's differ from each other.
+        differences.retain(|line| !line.starts_with("/zookeeper/config:"));
+        ensure!(differences.is_empty(), "{member}: {differences:#?}");
+    }
     say(format!(
         "Apache's servers read the same {} nodes from our files",
         before.len()

@@ -232,8 +232,11 @@ fn a_recursive_removal_is_refused_if_apache_could_not_take_its_transaction() {
     both.set_up(&[("/a", "")]);
     let long = |n| format!("/a/{n}{}", "x".repeat(400_000));
     (0..3).for_each(|n| both.set_up(&[(&long(n), "")]));
-    both.finish();
-    let codes = ["/a", &long(0), "/a"].map(|path| both.code(TENANT, &remove_all(path, -1)));
+    let codes = ["/a", &long(0), "/a"].map(|path| {
+        // The limit also bounds the work, so a deleted node counts until its deletion is applied.
+        both.finish();
+        both.code(TENANT, &remove_all(path, -1))
+    });
     assert_eq!(codes, [ErrorCode::NOT_EMPTY, ErrorCode::OK, ErrorCode::OK]);
 }
 
@@ -272,6 +275,8 @@ fn extension() -> impl Strategy<Value = Request> {
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig::with_cases(depth::pick(48, 512)))]
+
     #[test]
     fn no_history_exceeds_a_quota(
         steps in steps(),

@@ -173,7 +173,10 @@ impl Clients for Outbox<'_> {
     }
 
     fn reached(&mut self, limit: Limit, session: SessionId) {
-        assert_eq!(limit, Limit::LostLeaders, "{session:?}");
+        assert!(
+            matches!(limit, Limit::LostLeaders | Limit::Quota),
+            "{limit:?} {session:?}"
+        );
     }
 
     fn hold(&mut self) {

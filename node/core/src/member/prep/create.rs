@@ -64,15 +64,13 @@ impl Check<'_> {
             ephemeral_owner: owner.encode(),
             ..StatPersisted::default()
         };
-        self.put(
-            &path,
-            Some(Node {
-                stat,
-                children: 0,
-                data_len,
-                acl: acl.clone(),
-            }),
-        );
+        let node = Node {
+            stat,
+            children: 0,
+            data_len,
+            acl: acl.clone(),
+        };
+        self.put(&path, Some(node));
         Ok(Txn::Create(CreateTxn {
             op,
             path,

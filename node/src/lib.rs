@@ -1,7 +1,9 @@
 //! The ZooKeeper server process: sockets, disk and timers around `node_core`.
 
 pub mod check;
+pub mod container;
 mod ports;
+mod promotion;
 pub mod serve;
 pub mod threads;
 
@@ -18,6 +20,7 @@ pub mod inbox;
 pub mod link;
 pub mod net;
 
+mod backlog;
 pub mod disk;
 pub mod storage;
 

@@ -8,7 +8,7 @@ use node_core::member::HOLD_MS;
 use node_core::proto::election::PeerState;
 use node_core::quorum::config::QuorumConfig;
 use node_core::zxid::{Epoch, ServerId, Zxid};
-use zoo::answers::{DISK, EPOCH, Mode, UNCONFIRMED};
+use zoo::answers::{DISK, EPOCH, Mode, READ_ONLY, STANDBY_AT, UNCONFIRMED};
 use zoo::server_list::HostPort;
 
 use crate::storage::log_writer::{DiskState, LogStats};
@@ -29,8 +29,14 @@ pub struct Status {
     pub state: PeerState,
     /// True if it is standalone by configuration.
     pub standalone: bool,
-    /// True if clients are served.
+    /// True if it serves under a leader, which may be itself.
     pub serving: bool,
+    /// True if it has no leader, and answers reads all the same.
+    pub read_only: bool,
+    /// True if it leads, and leaves the clients to the other servers.
+    pub turns_clients_away: bool,
+    /// Number of sessions that only this server knows.
+    pub local_sessions: usize,
     /// True if its history is not known to be complete, so it may not vote.
     pub cannot_vote: bool,
     /// The epoch of its history.
@@ -39,8 +45,12 @@ pub struct Status {
     pub accepted_epoch: Epoch,
     /// Its leader, which can be the server itself.
     pub leader: Option<ServerId>,
+    /// On an observer: the follower that it learns from.
+    pub observer_master: Option<ServerId>,
     /// Last transaction in its log.
     pub last_logged: Zxid,
+    /// On a standby: the end of the source's history on its disk.
+    pub standby_at: Option<Zxid>,
     /// Last transaction that a backup may have, while it serves.
     pub shippable: Option<Zxid>,
     /// State of the log's disk. Unless it works, nothing is acknowledged.
@@ -49,7 +59,7 @@ pub struct Status {
     pub saves_since: Option<Instant>,
     /// Number of requests that wait for their commit.
     pub outstanding: usize,
-    /// On the leader: the learners in sync.
+    /// On the leader or an observer master: the learners in sync.
     pub learners: Vec<Learner>,
     /// On the leader: number of syncs that wait for their answer.
     pub pending_syncs: usize,
@@ -91,11 +101,16 @@ impl Default for Status {
             state: PeerState::Looking,
             standalone: false,
             serving: false,
+            read_only: false,
+            turns_clients_away: false,
+            local_sessions: 0,
             cannot_vote: false,
             epoch: Epoch(0),
             accepted_epoch: Epoch(0),
             leader: None,
+            observer_master: None,
             last_logged: Zxid::ZERO,
+            standby_at: None,
             shippable: None,
             disk: DiskState::Works,
             saves_since: None,
@@ -153,15 +168,25 @@ impl Status {
     /// The lines at the end of `srvr` that Apache's servers do not have. The epoch is last, and shows that none is missing.
     #[must_use]
     pub fn own_lines(&self) -> String {
-        let mut text = String::new();
-        if self.cannot_vote {
-            text += &format!("{UNCONFIRMED}\n");
-        }
-        text += &self.disk_line();
+        let mut text = self.history_lines() + &self.disk_line();
         if !self.standalone {
             text += &format!("{EPOCH} {}\n", self.epoch.0);
         }
         text
+    }
+
+    /// The lines that it adds while it does not serve. A standby is promoted in that state, so it tells what it has.
+    pub(crate) fn lines_without_leader(&self) -> String {
+        self.standby_at
+            .map(|_| self.history_lines())
+            .unwrap_or_default()
+            + &self.disk_line()
+    }
+
+    fn history_lines(&self) -> String {
+        let unconfirmed = self.cannot_vote.then(|| format!("{UNCONFIRMED}\n"));
+        let standby = self.standby_at.map(|at| format!("{STANDBY_AT} {at}\n"));
+        unconfirmed.into_iter().chain(standby).collect()
     }
 
     /// A line about the disk, or nothing while it works.
@@ -176,6 +201,15 @@ impl Status {
     /// The mode as in `srvr` and `mntr`.
     #[must_use]
     pub fn mode(&self) -> &'static str {
+        if self.read_only {
+            READ_ONLY
+        } else {
+            self.role()
+        }
+    }
+
+    /// Its part in the ensemble. A read-only server is looking for a leader.
+    pub(crate) fn role(&self) -> &'static str {
         match self.state {
             _ if self.standalone => Mode::Standalone.word(),
             PeerState::Leading => Mode::Leader.word(),

@@ -3,6 +3,7 @@
 mod alerts;
 mod backup;
 mod bad_input;
+mod click_house;
 mod client;
 mod kazoo;
 mod kill;
@@ -12,10 +13,13 @@ mod operator_tls;
 mod outside;
 mod page;
 mod secure;
+mod sessions;
 mod slow_readers;
 mod standby;
 mod stories;
+mod tenants;
 mod upgrade;
+mod zk_cli;
 mod zke_ensembles;
 
 use std::sync::{Mutex, MutexGuard, PoisonError};

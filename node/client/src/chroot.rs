@@ -82,7 +82,7 @@ impl Chroot {
     }
 }
 
-/// The path of a request, if it is one of Apache's and has exactly one.
+/// The path of a request, if any client may send it and it has exactly one.
 pub(crate) fn path_of(request: &mut Request) -> Option<&mut String> {
     match request {
         Request::Create(CreateRequest { path, .. })
@@ -96,6 +96,11 @@ pub(crate) fn path_of(request: &mut Request) -> Option<&mut String> {
         | Request::GetChildren2 { path, .. }
         | Request::GetAllChildrenNumber { path }
         | Request::GetEphemerals { prefix: Some(path) }
+        | Request::FilteredList { path, .. }
+        | Request::DetailedList { path, .. }
+        | Request::CheckNotExists { path, .. }
+        | Request::CheckStat { path, .. }
+        | Request::RemoveRecursive { path, .. }
         | Request::Sync { path }
         | Request::Check { path, .. }
         | Request::AddWatch { path, .. }

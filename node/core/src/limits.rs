@@ -40,11 +40,17 @@ pub enum Limit {
     Tls,
     /// The JAAS file, `enforce.auth.…`, or [`SASL_TOKEN_BYTES`]: the connection closes.
     Authentication,
+    /// A hard quota: the request fails.
+    Quota,
+    /// A soft quota: the request succeeds.
+    SoftQuota,
+    /// The leader lacks one of ClickHouse's operations: the request fails.
+    OldLeader,
 }
 
 impl Limit {
     /// All limits.
-    pub const ALL: [Self; 15] = [
+    pub const ALL: [Self; 18] = [
         Self::Connections,
         Self::Acl,
         Self::Identities,
@@ -60,6 +66,9 @@ impl Limit {
         Self::Writes,
         Self::Tls,
         Self::Authentication,
+        Self::Quota,
+        Self::SoftQuota,
+        Self::OldLeader,
     ];
 
     /// The name in the metrics.
@@ -81,6 +90,9 @@ impl Limit {
             Self::Writes => "writes",
             Self::Tls => "tls",
             Self::Authentication => "authentication",
+            Self::Quota => "quota",
+            Self::SoftQuota => "soft_quota",
+            Self::OldLeader => "old_leader",
         }
     }
 
@@ -110,6 +122,13 @@ impl Limit {
                 "connection closed: TLS has failed. If the other side is one of yours, compare its certificate and trust store with this server's"
             }
             Self::Authentication => "authentication has failed or is missing",
+            Self::Quota => {
+                "write refused: it exceeds a hard quota. Delete nodes, or raise the limit below /zookeeper/quota"
+            }
+            Self::SoftQuota => "a write exceeds a soft quota. /zookeeper/quota shows the usage",
+            Self::OldLeader => {
+                "write refused: the leader lacks ClickHouse's operations. Upgrade all voters, or turn clickHouseExtensions off"
+            }
             Self::Unread => {
                 "connection closed: the client does not read its watch events. Raise jute.maxbuffer to let more of them wait"
             }
@@ -280,6 +299,9 @@ pub const ANSWER_FRAMES: usize = 4;
 /// Up to this size, such a reply is made in one step.
 pub const LIST_BYTES: usize = ANSWER_FRAMES * 1024 * 1024;
 
+/// The most bytes of ClickHouse's lists in one reply, if they look at each child. Those cannot be made in pieces.
+pub const DETAILED_LIST_BYTES: usize = 8 * LIST_BYTES;
+
 /// A child counts for at least this many of those bytes. So one step lists about 200,000.
 pub const CHILD_BYTES: usize = 20;
 
@@ -390,6 +412,12 @@ pub const QUORUM_PACKET_BYTES: usize = 64 * 1024 * 1024;
 /// How far the epoch promised by a learner may be ahead of its leader's. Epochs have only 32 bits; a learner that could
 /// use them up would end all elections.
 pub const EPOCHS_AHEAD: i64 = 10_000;
+
+/// The epochs that a promoted standby leaves to its source. That is an election every hour for eleven years.
+pub const PROMOTION_EPOCHS: i64 = 100_000;
+
+/// How long a refused learner is kept waiting. Apache's would call again at once.
+pub const REFUSED_LEARNER_PAUSE: Duration = Duration::from_secs(3);
 
 /// The most bytes of a learner's first packet. The sender is still unknown.
 pub const LEARNER_INFO_BYTES: usize = 4 * 1024;
@@ -508,6 +536,9 @@ pub fn ephemeral_weight(bytes: usize, levels: usize) -> usize {
 /// Otherwise the leader's next ping could be so late that its followers look for another leader.
 pub const NODES_PER_TICK: usize = 2_000;
 
+/// The ended sessions that a leader can tell from local ones. They take about 8 MB.
+pub const ENDED_SESSIONS: usize = 250_000;
+
 /// The most containers and TTL nodes that the leader deletes at once, whatever may be deleted per minute. Deleting
 /// hundreds of thousands would keep its followers waiting for so long that they look for another leader, which would
 /// begin with the same ones again.
@@ -518,6 +549,9 @@ pub const EXPIRED_BYTES: usize = 128 * 1024;
 
 /// The most containers and TTL nodes examined at once.
 pub const EXAMINED_AT_ONCE: usize = 20_000;
+
+/// The most bytes of proposals in flight for which a leader works out the tree's digest. It does so in one step.
+pub const FORECAST_BYTES: usize = 512 * 1024;
 
 /// Maximum number of messages in a batch of the driver.
 pub const BATCH_MESSAGES: usize = 512;

@@ -8,11 +8,15 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use node_core::member::ClientPolicy;
+use node_core::member::ProposalOptions;
+use node_core::peer::PeerOptions;
 use node_core::zxid::{ServerId, Zxid};
 use zoo::network::Origins;
 
 use self::tls::{Accepts, Tls};
 use crate::storage::StorageError;
+use crate::storage::snapshot::Compression;
 use crate::storage::txn_log::LogOptions;
 pub use access::{Access, Sasl};
 pub use servers::ServerSpec;
@@ -23,10 +27,12 @@ pub mod dynamic;
 mod encoding;
 mod ensemble;
 pub mod home;
+pub mod image;
 mod members;
 pub mod properties;
 mod rule;
 mod servers;
+pub(crate) mod standby;
 pub mod tls;
 mod values;
 mod zoo_cfg;
@@ -221,6 +227,10 @@ pub struct Sessions {
     pub max_client_connections: u32,
     /// Maximum number of connections in total; 0 for no limit.
     pub max_connections: u32,
+    /// Connections that may wait to be accepted; `None` for the usual number.
+    pub backlog: Option<i32>,
+    /// True if the system probes idle connections.
+    pub keeps_alive: bool,
     /// Bytes of memory that all clients together may take up; `None` for a share of the machine's memory.
     pub client_memory: Option<u64>,
     /// Bytes of ephemeral nodes that one session may have.
@@ -229,6 +239,8 @@ pub struct Sessions {
     pub events_max: usize,
     /// Length of the largest request in bytes (`jute.maxbuffer`).
     pub frame_max_bytes: usize,
+    /// The clients that a member of an ensemble takes, and the sessions that they get.
+    pub policy: ClientPolicy,
 }
 
 /// Settings for log and snapshots.
@@ -252,6 +264,8 @@ pub struct Storage {
     pub trust_empty: Option<bool>,
     /// True if a snapshot ends with its last zxid.
     pub serialize_last_zxid: bool,
+    /// The format of periodic snapshots.
+    pub compression: Compression,
     /// Number of snapshots to keep.
     pub snap_retain_count: u32,
     /// Interval at which older files are removed; `None` for never.
@@ -285,6 +299,8 @@ pub struct Features {
     pub extended_types: bool,
     /// The digest of the tree.
     pub tree_digest: bool,
+    /// The list of deleted nodes in the transaction that ends a session.
+    pub close_session_txn: bool,
     /// Dynamic reconfiguration.
     pub reconfig: bool,
 }
@@ -331,6 +347,10 @@ pub struct Quorum {
     pub min_notification_interval_ms: u32,
     /// Maximum time between notifications.
     pub max_notification_interval_ms: u32,
+    /// Further settings of the protocol.
+    pub options: PeerOptions,
+    /// The port on which followers serve observers; `None` if the leader does.
+    pub observer_master_port: Option<u16>,
 }
 
 /// Members, groups and weights, with their version.
@@ -373,6 +393,14 @@ impl Config {
     /// Reads `zoo.cfg` at `path`, the dynamic file that it names, and `myid`.
     pub fn read(path: &Path) -> Result<Self, ConfigError> {
         zoo_cfg::read(path)
+    }
+
+    pub(crate) fn proposal_options(&self) -> ProposalOptions {
+        ProposalOptions {
+            binds_sessions: self.access.binds_sessions,
+            any_sasl_user: self.access.any_sasl_user.clone(),
+            omits_closed_nodes: !self.features.close_session_txn,
+        }
     }
 
     /// Logs the warnings.

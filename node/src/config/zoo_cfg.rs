@@ -3,22 +3,30 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use node_core::member::{ClientPolicy, SessionKind};
+use node_core::peer::PeerOptions;
 use zoo::server_list::is_member_key;
 
 use super::access::{access, sasl};
 use super::ensemble::{self, Ensemble, Mode};
 use super::properties::Entry;
 use super::rule::Feature;
+use super::standby;
 use super::tls::{self, Accepts, Needs};
 use super::values::{Values, read_file};
 use super::{
-    Admin, Audit, Config, ConfigError, Containers, CounterNames, Features, HostPort, Quorum,
+    Admin, Audit, Config, ConfigError, Containers, CounterNames, Features, HostPort, Quorum, Role,
     Sessions, Storage,
 };
+use crate::storage::snapshot::Compression;
 use crate::storage::txn_log::LogOptions;
 
 pub(super) fn read(path: &Path) -> Result<Config, ConfigError> {
-    let (listed, entries): (Vec<Entry>, Vec<Entry>) = read_file(path)?
+    from_entries(path, read_file(path)?)
+}
+
+pub(super) fn from_entries(path: &Path, entries: Vec<Entry>) -> Result<Config, ConfigError> {
+    let (listed, entries): (Vec<Entry>, Vec<Entry>) = entries
         .into_iter()
         .partition(|entry| is_member_key(&entry.key));
     let mut values = Values::new(path, entries);
@@ -30,7 +38,7 @@ pub(super) fn read(path: &Path) -> Result<Config, ConfigError> {
         );
     }
     let data_dir = data_dir.unwrap_or_default();
-    let reconfig = values.flag("reconfigEnabled");
+    let reconfig = values.flag("reconfigEnabled") && !values.flag(standby::FOLLOWS);
     let mode = ensemble::read(path, listed, &mut values, &data_dir, reconfig)?;
     let sessions = sessions(&mut values);
     let storage = storage(&mut values);
@@ -70,6 +78,7 @@ pub(super) fn read(path: &Path) -> Result<Config, ConfigError> {
         features: Features {
             extended_types: values.flag("extendedTypesEnabled"),
             tree_digest: values.flag("digest.enabled"),
+            close_session_txn: values.flag("closeSessionTxn.enabled"),
             reconfig,
         },
         containers: containers(&values),
@@ -160,6 +169,8 @@ fn sessions(values: &mut Values) -> Sessions {
         max_session_timeout_ms,
         max_client_connections: values.count("maxClientCnxns"),
         max_connections: values.count("maxCnxns"),
+        backlog: Some(values.count("clientPortListenBacklog").cast_signed()).filter(|n| *n > 0),
+        keeps_alive: values.flag("clientTcpKeepAlive"),
         client_memory: match values.count("clientMemoryLimitInMb") {
             0 => None,
             mib => Some(u64::from(mib) << 20),
@@ -170,6 +181,19 @@ fn sessions(values: &mut Values) -> Sessions {
             events => events as usize,
         },
         frame_max_bytes: values.count("jute.maxbuffer") as usize,
+        policy: client_policy(values),
+    }
+}
+
+fn client_policy(values: &Values) -> ClientPolicy {
+    ClientPolicy {
+        sessions: match values.flag("localSessionsEnabled") {
+            false => SessionKind::Global,
+            true if values.flag("localSessionsUpgradingEnabled") => SessionKind::Upgradable,
+            true => SessionKind::Local,
+        },
+        read_only: values.flag("readonlymode.enabled"),
+        leader_serves: values.flag("leaderServes"),
     }
 }
 
@@ -209,6 +233,7 @@ fn storage(values: &mut Values) -> Storage {
             .then(|| values.flag("db.autocreate")),
         trust_empty_snapshot: values.flag("snapshot.trust.empty"),
         serialize_last_zxid: values.flag("serializeLastProcessedZxid.enabled"),
+        compression: Compression::named(values.word("snapshot.compression.method")),
         snap_retain_count: values.count("autopurge.snapRetainCount"),
         purge_interval: values.interval("autopurge.purgeInterval"),
     }
@@ -396,6 +421,28 @@ fn client(values: &mut Values, key: &str, by_list: Option<HostPort>) -> Option<H
     }
 }
 
+fn observer_master_port(values: &Values) -> Option<u16> {
+    u16::try_from(values.count("observerMasterPort"))
+        .ok()
+        .filter(|port| *port != 0)
+}
+
+fn peer_options(values: &mut Values, role: Role) -> PeerOptions {
+    let has_relays = observer_master_port(values).is_some();
+    let key = "observer.election.DelayMs";
+    let election_ms = match has_relays || values.line(key).is_some() {
+        true => values.count(key),
+        false => 0,
+    };
+    PeerOptions {
+        standby: standby::read(values, Some(role)),
+        forces_snapshots: values.flag("forceSnapshotSync"),
+        has_relays,
+        observer_delay_ms: u64::from(election_ms)
+            + u64::from(values.count("observer.reconnectDelayMs")),
+    }
+}
+
 fn quorum(values: &mut Values, ensemble: Ensemble) -> Quorum {
     let why = "an ensemble needs it";
     let init_limit = values.required_count("initLimit", why);
@@ -415,12 +462,14 @@ fn quorum(values: &mut Values, ensemble: Ensemble) -> Quorum {
     Quorum {
         my_id: ensemble.my_id,
         role: ensemble.role,
+        options: peer_options(values, ensemble.role),
+        observer_master_port: observer_master_port(values),
         membership: ensemble.membership,
         proposed: ensemble.proposed,
         standalone_enabled: values.flag("standaloneEnabled"),
         init_limit,
         sync_limit,
-        observer_sync_enabled: values.flag(sync_key),
+        observer_sync_enabled: values.flag(sync_key) || values.flag(standby::FOLLOWS),
         allow_from: values.origins("quorum.allowFrom"),
         listen_on_all_ips: values.flag("quorumListenOnAllIPs"),
         election_port_bind_retry: values.count("electionPortBindRetry"),

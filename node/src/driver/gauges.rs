@@ -78,7 +78,36 @@ pub(super) fn note_digest(metrics: &Metrics, replica: &Replica) {
     }
 }
 
+/// A batch of the leader's packets on an observer master.
+pub(super) struct Relaying {
+    begun: Instant,
+    has_proposals: bool,
+    has_commits: bool,
+}
+
+impl Relaying {
+    pub(super) fn end(&self, metrics: &Metrics) {
+        if self.has_proposals {
+            metrics
+                .counted
+                .relay_proposal_time
+                .time(self.begun.elapsed());
+        }
+        if self.has_commits {
+            metrics.counted.relay_commit_time.time(self.begun.elapsed());
+        }
+    }
+}
+
 impl Driver {
+    pub(super) fn begin_relaying(&self, packets: &[Packet]) -> Option<Relaying> {
+        self.server.member().peer().is_relaying().then(|| Relaying {
+            begun: Instant::now(),
+            has_proposals: packets.iter().any(|it| matches!(it, Packet::Proposal(_))),
+            has_commits: packets.iter().any(|it| matches!(it, Packet::Commit(_))),
+        })
+    }
+
     fn instant(&self, time: Time) -> Instant {
         self.started + Duration::from_millis(time.0)
     }
@@ -210,13 +239,22 @@ impl Driver {
         if let Some(age) = self.gauges.age(before, committed) {
             self.shared.metrics.counted.quorum_latency.time(age);
         }
-        self.shared.freshness.renew(peer.fresh_until());
+        self.shared.freshness.renew(member.fresh_until());
         let mut status = self.shared.status.lock();
         status.serving = member.is_serving();
+        if member.is_read_only() && !status.read_only {
+            tracing::warn!(
+                "there is no quorum: until it is back, this server answers only reads, and its data may be old"
+            );
+        }
+        status.read_only = member.is_read_only();
+        status.turns_clients_away = member.turns_clients_away();
+        status.local_sessions = member.local_sessions();
         status.state = peer.state();
         status.cannot_vote = peer.standing() != Standing::Whole;
         (status.epoch, status.accepted_epoch) = (peer.current_epoch(), peer.accepted_epoch());
         status.leader = peer.leader();
+        status.observer_master = peer.observer_master();
         let configs = [peer.config(), peer.last_seen_config()];
         if !status
             .configs
@@ -228,6 +266,7 @@ impl Driver {
             self.shared.reconfigured.send_replace(());
         }
         status.last_logged = peer.last_logged();
+        status.standby_at = peer.standby_at();
         status.shippable = peer.last_shippable();
         (status.outstanding, status.pending_syncs) = (member.outstanding(), member.pending_syncs());
         if status.log.is_none() {

@@ -94,7 +94,7 @@ impl Driver {
         report: Report,
         started: Instant,
     ) -> anyhow::Result<Self> {
-        shared.replica.write().acl_scale = shared.scale();
+        shared.configure(&mut shared.replica.write());
         let audit = shared.config.audit.as_ref();
         Ok(Self {
             audit: audit.map(|audit| Audit::open(audit, &shared)).transpose()?,
@@ -318,6 +318,7 @@ impl Driver {
         begun: &mut Instant,
     ) -> anyhow::Result<()> {
         self.time_packets(link, &packets);
+        let relaying = self.begin_relaying(&packets);
         if packets.iter().any(|packet| packet.is_of_client()) {
             self.input(Input::SignOfLife(link)).await?;
         }
@@ -329,6 +330,7 @@ impl Driver {
                 self.end_batch_if_long(begun).await?;
             }
         }
+        relaying.inspect(|it| it.end(&self.shared.metrics));
         Ok(())
     }
 

@@ -5,6 +5,7 @@ use std::sync::atomic::Ordering;
 use std::time::{Instant, UNIX_EPOCH};
 
 use node_core::limits::{self, Limit};
+use node_core::proto::election::PeerState;
 use node_core::replica::tree::Quota;
 
 use super::leadership::{Leadership, REASONS};
@@ -106,6 +107,11 @@ table! {
         received: Count, BareCounter, "packets_received", "Frames received from clients.";
         sent: Count, BareCounter, "packets_sent", "Frames sent to clients.";
         auth_failed: Count, Gauge, "auth_failed_count", "Authentications that failed.";
+        ensemble_named: Count, Counter, "ensemble_auth_success", "Clients that asked for this ensemble by one of its names.";
+        ensemble_mistaken: Count, Counter, "ensemble_auth_fail", "Clients that asked for another one.";
+        ensemble_unchecked: Count, Counter, "ensemble_auth_skip", "Clients that asked while they or this server had no name for it.";
+        digest_mismatches: Count, Counter, "digest_mismatches_count", "Transactions after which this server's tree differed from its leader's.";
+        digests_compared: Count, Counter, "zookeeper_node_digests_compared", "Transactions after which the two were compared.";
         failed_handshakes: Count, Counter, "unsuccessful_handshake", "TLS handshakes of clients that failed.";
         local_without_certificate: Count, Gauge, "non_mtls_local_conn_count", "Connections from this machine to a port with TLS that came without a certificate.";
         remote_without_certificate: Count, Gauge, "non_mtls_remote_conn_count", "The same from other machines. It stops growing when all clients use mutual TLS.";
@@ -140,6 +146,8 @@ table! {
         election_time: Distribution, Summary, "election_time", "Milliseconds until a leader was elected.";
         follower_sync_time: Distribution, Summary, "follower_sync_time", "Milliseconds from then until this server served as a follower.";
         observer_sync_time: Distribution, Summary, "observer_sync_time", "Milliseconds from then until this server served as an observer.";
+        relay_proposal_time: Distribution, Summary, "om_proposal_process_time_ms", "On an observer master: milliseconds to handle a batch of packets with proposals.";
+        relay_commit_time: Distribution, Summary, "om_commit_process_time_ms", "The same for a batch with commits, which it passes on.";
         unavailable_time: Distribution, Summary, "unavailable_time", "Milliseconds in which this server did not serve.";
         leader_unavailable_time: Distribution, Summary, "leader_unavailable_time", "The same, if it was the leader afterwards.";
         write_gap: Distribution, Histogram, "zookeeper_node_write_gap_seconds", "How long writes stood still at a leader change, including the time to notice a silent leader.";
@@ -160,7 +168,8 @@ table! {
     computed {
         Gauge, "zookeeper_node_build_info", "1, with the label `version`.", |_| labelled(["version"], [([VERSION.split(',').next().unwrap_or(VERSION)], 1.0)]);
         Gauge, "zookeeper_node_server_id", "This server's id.", |s| s.status.my_id.0;
-        Gauge, "zookeeper_node_role", "1 for the `role` that this server has.", |s| states("role", &ROLES, s.status.mode());
+        Gauge, "zookeeper_node_role", "1 for the `role` that this server has.", |s| states("role", &ROLES, s.status.role());
+        Gauge, "zookeeper_node_read_only", "1 while it answers reads without a quorum. Its role is `looking` then.", |s| u8::from(s.status.read_only);
         Gauge, "zookeeper_node_can_vote", "0 while its history is not known to be complete.", |s| u8::from(!s.status.cannot_vote);
         Gauge, "zookeeper_node_leader_id", "The id of the leader under which it serves, or 0.", |s| s.status.leader.filter(|_| s.status.serving).map_or(0, |id| id.0);
         Gauge, "zookeeper_node_epoch", "The epoch of its history.", |s| s.status.epoch.0;
@@ -180,7 +189,8 @@ table! {
         Gauge, "followers", "The same, under its name until 3.5. Solr still looks for it.", |s| s.on_leader(s.status.learners.len());
         Gauge, "synced_followers", "On the leader: followers in sync that vote.", |s| s.count(|it| !it.is_observer && it.is_voter);
         Gauge, "synced_non_voting_followers", "On the leader: followers in sync that do not.", |s| s.count(|it| !it.is_observer && !it.is_voter);
-        Gauge, "synced_observers", "On the leader: observers in sync.", |s| s.count(|it| it.is_observer);
+        Gauge, "synced_observers", "On the leader or an observer master: its own observers in sync.", |s| s.synced_observers();
+        Gauge, "observer_master_id", "On an observer: the server that it learns from.", |s| s.learns_from();
         Gauge, "pending_syncs", "On the leader: syncs and similar questions that wait for their answer.", |s| s.on_leader(s.status.pending_syncs);
         Gauge, "zookeeper_node_learner_lag_seconds", "On the leader: the age of the last ping that a `learner` of some `kind` has answered. Pings wait behind commits. Up to 0.25 is normal.", |s| s.by_learner(|it| Some(s.now.saturating_duration_since(it.in_step_at).as_secs_f64()));
         Gauge, "zookeeper_node_learner_lag_transactions", "On the leader: committed transactions that a follower has not acknowledged.", |s| s.by_learner(|it| Some(it.unacknowledged? as f64));
@@ -221,7 +231,7 @@ table! {
         Gauge, "ephemerals_count", "Ephemeral nodes.", |s| s.tree.ephemerals;
         Gauge, "approximate_data_size", "Characters of paths and bytes of data.", |s| s.tree.data_size;
         Gauge, "global_sessions", "Sessions of the ensemble.", |s| s.tree.sessions;
-        Gauge, "local_sessions", "0, because all sessions are global here.", |_| 0_u8;
+        Gauge, "local_sessions", "Sessions that only this server knows.", |s| s.status.local_sessions;
         Gauge, "watch_count", "Watches of this server's clients.", |s| s.clients.watches;
         Gauge, "quota_count_limit_per_namespace", "Nodes that the quotas below a first name allow. This and the next three cover only the first 1,000 nodes below /zookeeper/quota, of which a quota takes three or more, and no very long or deep paths.", |s| s.by_namespace(|it| it.limits.count_hard_limit().unwrap_or(it.limits.count));
         Gauge, "quota_bytes_limit_per_namespace", "Bytes that they allow.", |s| s.by_namespace(|it| it.limits.byte_hard_limit().unwrap_or(it.limits.bytes));
@@ -269,6 +279,22 @@ impl Sight<'_> {
 
     fn count(&self, is_such: impl Fn(&Learner) -> bool) -> Option<usize> {
         self.on_leader(self.status.learners.iter().filter(|it| is_such(it)).count())
+    }
+
+    fn synced_observers(&self) -> Option<usize> {
+        let count = self
+            .status
+            .learners
+            .iter()
+            .filter(|it| it.is_observer)
+            .count();
+        (self.status.leads() || count > 0).then_some(count)
+    }
+
+    fn learns_from(&self) -> Option<f64> {
+        let status = &self.status;
+        let server = status.observer_master.or(status.leader)?;
+        (status.serving && status.state == PeerState::Observing).then_some(server.0 as f64)
     }
 
     fn ms_since(&self, at: Instant) -> u64 {

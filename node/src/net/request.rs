@@ -9,11 +9,13 @@ use node_core::jute::{DecodeError, Reader};
 use node_core::limits::{self, Limit};
 use node_core::member::prep::{WriteRequest, ids_len};
 use node_core::proto::client::{
-    OpCode, PING_XID, ReplyHeader, Request, RequestHeader, Response, write_event, write_reply,
+    OpCode, PING_XID, ReplyHeader, Request, RequestHeader, Response, multi, write_event,
+    write_reply,
 };
 use node_core::proto::code::ErrorCode;
 use node_core::proto::data::{Acl, AclList, Id};
 use node_core::replica::Replica;
+use node_core::replica::click_house::FLAGS_PATH;
 use node_core::replica::read::{self, Caller};
 use node_core::replica::watch::WatchTable;
 use node_core::zxid::Zxid;
@@ -48,6 +50,11 @@ impl OneRequest<'_> {
         limits::multi_operations(self.shared.config.sessions.frame_max_bytes)
     }
 
+    /// Without ClickHouse's extensions, a multi that has one cannot be decoded.
+    fn is_known(&self, request: &Request) -> bool {
+        !request.is_extension() || self.shared.config.access.extensions
+    }
+
     /// Reports a request that cannot be decoded only because of a limit.
     fn report(&self, error: &DecodeError) {
         if *error == DecodeError::TooMany {
@@ -62,7 +69,8 @@ impl OneRequest<'_> {
         let mut input =
             Reader::new(Bytes::copy_from_slice(body)).limit_operations(self.operations_max());
         let request = Request::read(op, &mut input).inspect_err(|error| self.report(error));
-        let added = added_bytes(&request.ok()?, self.ids, self.shared.scale());
+        let request = request.as_ref().ok().filter(|it| self.is_known(it))?;
+        let added = added_bytes(request, self.ids, self.shared.scale());
         Some(body.len() + ids_len(self.ids) + added)
     }
 
@@ -111,6 +119,7 @@ impl OneRequest<'_> {
                 Ok(None)
             }
             Err(_) => Err(ErrorCode::MARSHALLING_ERROR),
+            Ok(request) if !self.is_known(request) => Err(ErrorCode::MARSHALLING_ERROR),
             Ok(request) => {
                 let answer = self.look_up(request, replica);
                 if read::is_too_long(request, &answer) {
@@ -124,7 +133,7 @@ impl OneRequest<'_> {
                         path_of(request),
                     );
                 }
-                answer.map(Some)
+                answer.map(|response| Some(self.fit_to_client(request, response)))
             }
         };
         let err = answer.as_ref().err().map_or(0, |code| code.0);
@@ -143,6 +152,16 @@ impl OneRequest<'_> {
             &self.outbox.bytes[start..],
         );
         Ok(true)
+    }
+
+    /// Gives a response the form that this client understands.
+    fn fit_to_client(&mut self, request: &Request, mut response: Response) -> Response {
+        if self.outbox.is_for_click_house {
+            multi::name_errors(request, &mut response);
+        } else if self.shared.config.access.extensions {
+            self.outbox.is_for_click_house = request.path() == Some(FLAGS_PATH);
+        }
+        response
     }
 
     /// Carries out a part of a `setWatches` that is not the last, and so gets no answer.
@@ -189,7 +208,14 @@ impl OneRequest<'_> {
     pub(super) fn auth(&mut self, frame: Bytes) -> Result<(), ()> {
         let mut input = Reader::new(frame);
         let header: RequestHeader = input.read().map_err(drop)?;
-        let proved = self.proved(&mut input);
+        let proved = match Request::read(OpCode::Auth, &mut input) {
+            Ok(Request::Auth { scheme, auth }) if scheme == "ensemble" => {
+                self.check_ensemble(&auth)?;
+                Some(Vec::new())
+            }
+            Ok(Request::Auth { scheme, auth }) => self.proved(&scheme, &auth),
+            _ => None,
+        };
         if proved.is_some_and(|ids| add_identities(self.shared, self.connection, ids)) {
             self.reply(header.xid, Zxid::ZERO, ErrorCode::OK);
             return Ok(());
@@ -199,14 +225,33 @@ impl OneRequest<'_> {
         Err(())
     }
 
+    /// Fails if the client asks for another ensemble. It gets no answer, so that it tries its next server instead of giving up.
+    fn check_ensemble(&self, wanted: &[u8]) -> Result<(), ()> {
+        let (names, metrics) = (
+            &self.shared.config.access.ensemble_names,
+            &self.shared.metrics,
+        );
+        if names.is_empty() || wanted.is_empty() {
+            metrics.counted.ensemble_unchecked.add(1);
+        } else if names.iter().any(|name| name.as_bytes() == wanted) {
+            metrics.counted.ensemble_named.add(1);
+        } else {
+            metrics.counted.ensemble_mistaken.add(1);
+            let (peer, wanted) = (self.connection.peer, wanted.escape_ascii());
+            let who = format_args!(
+                "{peer}: it asks for an ensemble that ensembleAuthName does not list: {wanted}"
+            );
+            metrics.reached(Limit::Authentication, &who);
+            return Err(());
+        }
+        Ok(())
+    }
+
     /// The identities of an auth packet; `None` if it proves nothing.
-    fn proved(&self, packet: &mut Reader) -> Option<Vec<Id>> {
-        let Ok(Request::Auth { scheme, auth }) = Request::read(OpCode::Auth, packet) else {
-            return None;
-        };
+    fn proved(&self, scheme: &str, auth: &[u8]) -> Option<Vec<Id>> {
         let digest = self.shared.config.access.digest.as_ref();
-        match &*scheme {
-            "digest" => Some(digest?.authenticate(&auth)),
+        match scheme {
+            "digest" => Some(digest?.authenticate(auth)),
             // The connection has these from its start, or never.
             "ip" | "x509" if self.ids.iter().any(|id| id.scheme == scheme) => Some(Vec::new()),
             _ => None,
@@ -265,7 +310,9 @@ pub(super) fn path_of(request: &Request) -> &str {
         Request::Exists { path, .. }
         | Request::GetData { path, .. }
         | Request::GetChildren { path, .. }
-        | Request::GetChildren2 { path, .. } => path,
+        | Request::GetChildren2 { path, .. }
+        | Request::FilteredList { path, .. }
+        | Request::DetailedList { path, .. } => path,
         _ => "",
     }
 }

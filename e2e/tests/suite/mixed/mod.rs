@@ -1,7 +1,11 @@
 //! Runs Apache's servers and ours in one ensemble, since both speak the same protocol.
 
+mod compression;
+mod digests;
 mod empty_disk;
 mod hand_over;
+mod moving;
+mod observer_masters;
 
 use std::fs;
 use std::time::Duration;

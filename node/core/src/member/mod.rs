@@ -6,28 +6,34 @@
 
 mod connect;
 mod connections;
+mod digests;
+mod ended_sessions;
 mod leaderless;
 mod leading;
+mod local_sessions;
 mod pipeline;
 pub mod prep;
+mod proposing;
 mod question;
+mod read_only;
+mod requests;
 pub mod session;
 pub mod session_moves;
+mod settings;
 mod touches;
 pub mod work;
 
 use std::collections::{BTreeMap, VecDeque};
 
 use crate::jute::DecodeError;
-use crate::member::prep::{PrepSettings, WriteRequest};
+use crate::member::prep::WriteRequest;
 use crate::member::session::{Owner, SessionIds};
 use crate::peer::Peer;
-use crate::peer::effect::{self, Effect, Effects, Forward, Input, LogCommand, Notice};
-use crate::proto::client::{ConnectRequest, OpCode, Request, Response};
-use crate::proto::code::ErrorCode;
+use crate::peer::effect::{self, Effect, Effects, Input, LogCommand, Notice};
+use crate::proto::client::{ConnectRequest, OpCode};
 use crate::proto::data::SessionTimeout;
 use crate::proto::election::PeerState;
-use crate::proto::quorum::{ForwardedRequest, Packet, Proposal};
+use crate::proto::quorum::{Packet, Proposal};
 use crate::proto::txn::{TxnEntry, TxnHeader};
 use crate::quorum::config::QuorumConfig;
 use crate::replica::Replica;
@@ -39,8 +45,13 @@ use connections::Connections;
 pub use leaderless::HOLD_MS;
 use leaderless::Leaderless;
 use leading::Leading;
-use pipeline::{Pending, Pipeline, Place};
+use local_sessions::LocalSessions;
+use pipeline::{Pipeline, Place};
+pub use proposing::ProposalOptions;
 use question::Question;
+use read_only::ReadOnly;
+use requests::answer_sync;
+pub use settings::{ClientPolicy, MemberSettings, SessionKind};
 use work::Work;
 
 /// The ensemble's configuration in a tree. The peer must be given it with any history that it did not build up itself:
@@ -66,36 +77,6 @@ pub fn restored(
         replica.apply(&entry.header, &entry.txn);
     }
     Ok(replica)
-}
-
-/// The settings of a member.
-#[derive(Clone, Debug)]
-pub struct MemberSettings {
-    /// The leader's checks.
-    pub prep: PrepSettings,
-    /// `tickTime`.
-    pub tick_ms: u64,
-    /// `minSessionTimeout`, ms.
-    pub min_session_timeout_ms: i32,
-    /// `maxSessionTimeout`, ms.
-    pub max_session_timeout_ms: i32,
-    /// `znode.container.checkIntervalMs`.
-    pub container_interval_ms: u64,
-    /// `znode.container.maxPerMinute`, at least 1.
-    pub containers_per_minute: u64,
-    /// `znode.container.maxNeverUsedIntervalMs`; 0 means never.
-    pub container_never_used_ms: i64,
-    /// `reconfigEnabled`.
-    pub reconfig_enabled: bool,
-    /// The fewest voters that a reconfiguration may leave: 1 if `standaloneEnabled` is false, otherwise 2.
-    pub min_voters: usize,
-}
-
-impl MemberSettings {
-    /// The session timeout for a client that asks for `asked_ms`, in ms.
-    fn granted_ms(&self, asked_ms: i32) -> i32 {
-        asked_ms.clamp(self.min_session_timeout_ms, self.max_session_timeout_ms)
-    }
 }
 
 /// Everything that can happen to a member.
@@ -185,8 +166,12 @@ enum Service {
 /// One server of an ensemble: see the module.
 pub struct Member {
     settings: MemberSettings,
+    proposal_options: ProposalOptions,
+    policy: ClientPolicy,
     peer: Peer,
     service: Service,
+    read_only: ReadOnly,
+    local: LocalSessions,
     ids: SessionIds,
     connections: Connections,
     /// Sessions that were active since the leader last asked: when, and their timeouts.
@@ -215,6 +200,10 @@ impl Member {
     pub fn new(settings: MemberSettings, peer: Peer, ids: SessionIds, applied: Zxid) -> Self {
         Self {
             settings,
+            proposal_options: ProposalOptions::default(),
+            policy: ClientPolicy::default(),
+            read_only: ReadOnly::Off,
+            local: LocalSessions::new(peer.beat_ms()),
             peer,
             service: Service::Stopped,
             ids,
@@ -232,13 +221,19 @@ impl Member {
         }
     }
 
+    /// Replaces the default policy of a new member.
+    #[must_use]
+    pub fn with_policy(self, policy: ClientPolicy) -> Self {
+        Self { policy, ..self }
+    }
+
     /// The half that takes part in consensus.
     #[must_use]
     pub fn peer(&self) -> &Peer {
         &self.peer
     }
 
-    /// True if clients are served.
+    /// True if it serves under a leader, which may be itself.
     #[must_use]
     pub fn is_serving(&self) -> bool {
         matches!(self.service, Service::Learner { .. } | Service::Leader(_))
@@ -272,8 +267,15 @@ impl Member {
             }
             _ => self.leaderless.as_ref().and_then(Leaderless::next_deadline),
         };
-        let own = own.into_iter().chain(self.unheard_deadline());
-        own.fold(self.peer.next_deadline(), Time::min)
+        let all = [
+            own,
+            self.unheard_deadline(),
+            self.local.next_deadline(),
+            self.read_only.next_deadline(),
+        ];
+        all.into_iter()
+            .flatten()
+            .fold(self.peer.next_deadline(), Time::min)
     }
 
     /// Advances the member by one event. Never blocks and never fails.
@@ -304,6 +306,8 @@ impl Member {
                     self.leader_tick(cx);
                     self.close_overdue(cx);
                     self.close_unheard(cx);
+                    self.expire_local(cx);
+                    self.begin_read_only_if_due(cx);
                 }
             }
             Event::Connect(connection, request) => self.connect(cx, connection, request),
@@ -355,6 +359,7 @@ impl Member {
                 version: config.version,
                 time: cx.clock.wall_ms,
             }),
+            Effect::RoleChanged(role) => self.role_changed(cx, role.state),
             Effect::InstallSnapshot { zxid, rest, .. } => {
                 self.close_known_clients(cx);
                 self.committed = rest.last().map_or(*zxid, |last| last.zxid);
@@ -416,7 +421,7 @@ impl Member {
     }
 
     fn commit(&mut self, cx: &mut Context<'_>, proposal: Proposal) {
-        let entry = match TxnEntry::decode(proposal.data) {
+        let mut entry = match TxnEntry::decode(proposal.data) {
             Ok(entry) => Box::new(entry),
             Err(error) => {
                 let line = format!(
@@ -431,7 +436,9 @@ impl Member {
         let TxnHeader {
             session, cxid, op, ..
         } = entry.header;
-        let (syncs, waiting) = if mutant!(ResentThoughCommitted) && !self.is_serving() {
+        let is_upgrade = self.policy.has_local_sessions() && self.local.committed(&mut entry);
+        let (syncs, waiting) = if is_upgrade || mutant!(ResentThoughCommitted) && !self.is_serving()
+        {
             (vec![], None)
         } else if self.records_moves && session_moves::is_refusal(&entry) {
             self.pipeline.forget_abandoned(session);
@@ -485,78 +492,15 @@ impl Member {
                 syncs: VecDeque::new(),
             };
         }
+        if self.policy.has_local_sessions() {
+            self.ask_for_consent(cx);
+        }
+        if self.turns_clients_away() {
+            self.close_known_clients(cx);
+        }
         cx.work(Work::Serve);
         self.resume(cx);
         self.touch_connected(cx.clock.now);
-    }
-
-    fn write(&mut self, cx: &mut Context<'_>, connection: ConnectionId, request: WriteRequest) {
-        let known = self
-            .connections
-            .client(connection)
-            .is_some_and(|client| client.session == request.session);
-        if known && (self.is_serving() || self.leaderless.is_some()) {
-            self.submit(cx, connection, request, 0);
-        } else {
-            cx.work(Work::Close(connection));
-        }
-    }
-
-    /// Passes a client's request to the leader, if there is one. `leaders` is the number of leaders that have had it
-    /// before.
-    fn submit(
-        &mut self,
-        cx: &mut Context<'_>,
-        connection: ConnectionId,
-        request: WriteRequest,
-        leaders: u8,
-    ) {
-        let leaders = leaders + u8::from(self.is_serving());
-        let pending = Pending::new(connection, request.clone(), leaders);
-        let place = self.pipeline.push(pending);
-        let (session, xid, is_sync) = (request.session, request.xid, request.op == OpCode::Sync);
-        match &mut self.service {
-            Service::Leader(_) if is_sync => {
-                self.answer_later(cx, Question::SyncHere(session, place));
-                self.run(cx);
-            }
-            Service::Leader(_) => {
-                self.propose(cx, &request, Some(Owner::Local));
-                self.run(cx);
-            }
-            Service::Learner { syncs } => {
-                if is_sync {
-                    syncs.push_back((session, place));
-                }
-                let request = ForwardedRequest {
-                    session,
-                    xid,
-                    op: request.op as i32,
-                    body: request.body,
-                    auth: Some(request.ids),
-                };
-                self.input(cx, Input::Forward(Forward::Request(request)));
-            }
-            // The next leader will get it.
-            Service::Stopped | Service::Settling { .. } => {}
-        }
-    }
-
-    fn sync_reply(&mut self, cx: &mut Context<'_>) {
-        let Service::Learner { syncs, .. } = &mut self.service else {
-            return;
-        };
-        if let Some((session, place)) = syncs.pop_front() {
-            self.pipeline.answer(session, place);
-            self.release_syncs(cx, session);
-        }
-    }
-
-    /// Answers the completed syncs that are now first in their session's queue.
-    fn release_syncs(&mut self, cx: &mut Context<'_>, session: SessionId) {
-        while let Some(pending) = self.pipeline.take_answered(session) {
-            answer_sync(cx, pending);
-        }
     }
 
     fn closed(&mut self, connection: ConnectionId) {
@@ -572,20 +516,4 @@ impl Member {
         self.closed(connection);
         cx.work(Work::Close(connection));
     }
-}
-
-/// Answers a sync, if its client is still there.
-fn answer_sync(cx: &mut Context<'_>, pending: Pending) {
-    let Some(connection) = pending.connection else {
-        return;
-    };
-    let result = match Request::decode(pending.request.op, pending.request.body) {
-        Ok(Request::Sync { path }) => Ok(Response::Path(path)),
-        _ => Err(ErrorCode::MARSHALLING_ERROR),
-    };
-    cx.work(Work::Reply {
-        connection,
-        xid: pending.request.xid,
-        result: Box::new(result),
-    });
 }

@@ -7,6 +7,7 @@ use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use crate::limits::{self, Limit};
+use crate::proto::client::multi::MultiResult;
 use crate::proto::client::{ConnectResponse, EventType, OpCode, Response};
 use crate::proto::code::ErrorCode;
 use crate::proto::data::{Id, perms};
@@ -14,7 +15,7 @@ use crate::proto::txn::{Txn, TxnEntry, TxnHeader};
 use crate::replica::Replica;
 use crate::replica::acl::{self, CheckedAcls};
 use crate::replica::path;
-use crate::replica::tree::{Change, ChangeKind};
+use crate::replica::tree::{Change, ChangeKind, DIGEST_VERSION};
 use crate::replica::watch::{ConnectionId, WatchTable};
 use crate::zxid::{SessionId, Zxid};
 
@@ -87,6 +88,8 @@ pub enum Work {
     CloseAll,
     /// Start serving clients.
     Serve,
+    /// The same without a leader. The member refuses all writes.
+    ServeReads,
 }
 
 impl Work {
@@ -143,6 +146,9 @@ pub trait Clients {
     fn reached(&mut self, limit: Limit, session: SessionId);
     /// Reports a refused handshake; see [`Work::ClientIsAhead`].
     fn refused_as_ahead(&mut self, _connection: ConnectionId, _seen: Zxid, _here: Zxid) {}
+    /// Reports the digest that the leader `expected` after a transaction, and the one that was `found` here. A difference counts only
+    /// while the server serves. Until then the tree can be ahead, because Apache's snapshots may hold later transactions.
+    fn digests(&mut self, _zxid: Zxid, _expected: i64, _found: i64) {}
     /// Stops serving: all requests but pings wait.
     fn hold(&mut self);
     /// Stops serving, and closes all connections.
@@ -198,7 +204,7 @@ pub fn perform(
         } => clients.refused_as_ahead(connection, seen, here),
         Work::Hold => clients.hold(),
         Work::CloseAll => clients.close_all(),
-        Work::Serve => clients.serve(),
+        Work::Serve | Work::ServeReads => clients.serve(),
     }
 }
 
@@ -225,9 +231,12 @@ fn set_config(
     let mut fired = Vec::new();
     watches.trigger(
         change.as_slice(),
-        |connection, acl, _| {
-            replica.tree().options().skip_acl
-                || acl::permits(acl, perms::READ, &clients.identities(connection))
+        |connection, acl, path| {
+            let (ids, skip_acl) = (
+                clients.identities(connection),
+                replica.tree().options().skip_acl,
+            );
+            replica.reach(&ids).may_read(path) && (skip_acl || acl::permits(acl, perms::READ, &ids))
         },
         &mut fired,
     );
@@ -246,6 +255,11 @@ fn apply(
     clients: &mut impl Clients,
 ) {
     let applied = replica.apply(&entry.header, &entry.txn);
+    if let Some(expected) = entry.digest.filter(|it| it.version == DIGEST_VERSION)
+        && let Some(found) = replica.tree().digest()
+    {
+        clients.digests(entry.header.zxid, expected.tree, found);
+    }
     if !mutant!(WatchAfterReply) {
         notify(&entry.header, &applied.changes, replica, watches, clients);
     }
@@ -263,11 +277,23 @@ fn apply(
             (_, Ok(_)) if op == OpCode::Restore => {
                 clients.reply(connection, xid, replica, &Ok(Response::Empty))
             }
+            (_, Ok(Response::Multi(results))) if op.is_extension() => {
+                clients.reply(connection, xid, replica, &only_result(results))
+            }
             (_, result) => clients.reply(connection, xid, replica, &result),
         }
     }
     if mutant!(WatchAfterReply) {
         notify(&entry.header, &applied.changes, replica, watches, clients);
+    }
+}
+
+/// The answer to one of ClickHouse's writes, which is logged as a multi even if it comes alone.
+fn only_result(mut results: Vec<MultiResult>) -> Result<Response, ErrorCode> {
+    match results.pop() {
+        Some(MultiResult::Error(code)) => Err(code),
+        Some(MultiResult::Create(path)) => Ok(Response::Path(path)),
+        _ => Ok(Response::Empty),
     }
 }
 
@@ -295,6 +321,10 @@ fn notify(
         watches.trigger(
             std::slice::from_ref(change),
             |connection, acl, path| {
+                let ids = || clients.identities(connection);
+                if replica.grants().is_some() && !replica.reach(&ids()).may_read(path) {
+                    return false;
+                }
                 events += 1;
                 bytes += path.len().saturating_sub(limits::LONG_TEXT_BYTES);
                 if events > events_max
@@ -304,7 +334,6 @@ fn notify(
                     missing.insert(connection);
                     return false;
                 }
-                let ids = || clients.identities(connection);
                 skip_acl || checked.permits(connection, acl, perms::READ, ids)
             },
             &mut fired,

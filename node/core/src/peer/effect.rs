@@ -10,6 +10,7 @@
 
 use std::sync::Arc;
 
+use super::backlog::Backlog;
 use super::logged_diff::LoggedDiff;
 use crate::proto::data::SessionTimeout;
 use crate::proto::election::{Notification, PeerState};
@@ -23,6 +24,7 @@ pub struct LinkId(u64);
 
 impl LinkId {
     const DIALLED: u64 = 1 << 63;
+    const RELAYED: u64 = 1 << 62;
 
     /// The `n`th connection that the shell accepted.
     #[must_use]
@@ -34,6 +36,18 @@ impl LinkId {
     #[must_use]
     pub fn dialled(n: u64) -> Self {
         Self(n | Self::DIALLED)
+    }
+
+    /// The same number for a connection to the port of an observer master, at either end.
+    #[must_use]
+    pub fn relayed(self) -> Self {
+        Self(self.0 | Self::RELAYED)
+    }
+
+    /// True if this connects an observer and an observer master.
+    #[must_use]
+    pub fn is_relayed(self) -> bool {
+        self.0 & Self::RELAYED != 0
     }
 
     /// True if the peer asked for this connection.
@@ -132,6 +146,15 @@ pub enum Forward {
     Revalidate(SessionTimeout),
 }
 
+impl From<Forward> for Packet {
+    fn from(forward: Forward) -> Self {
+        match forward {
+            Forward::Request(request) => Self::Request(request),
+            Forward::Revalidate(session) => Self::Revalidate(session),
+        }
+    }
+}
+
 /// The leader's answer to a learner's [`Forward`].
 #[derive(Clone, Debug)]
 pub enum Answer {
@@ -156,9 +179,9 @@ pub enum Effect {
         /// The vote.
         notification: Notification,
     },
-    /// Connect to the leader's quorum port.
+    /// Connect to the leader's quorum port, or to an observer master if the link [is relayed](LinkId::is_relayed).
     Dial {
-        /// The leader's id.
+        /// The id of that server.
         leader: ServerId,
         /// The id for the new connection.
         link: LinkId,
@@ -180,6 +203,15 @@ pub enum Effect {
         zxid: Zxid,
         /// A DIFF that may be sent instead, if that is cheaper.
         or_diff: Option<Box<LoggedDiff>>,
+    },
+    /// Send the packets of a backlog. Later ones queue behind them. If it stops early, close the connection and send no more.
+    SendBacklog {
+        /// The connection.
+        link: LinkId,
+        /// The server at its other end.
+        learner: ServerId,
+        /// The transactions.
+        backlog: Box<Backlog>,
     },
     /// Replace the tree with the snapshot received on this connection, and what the leader has committed since.
     InstallSnapshot {
@@ -206,6 +238,8 @@ pub enum Effect {
     HistoryWhole,
     /// Log why this server does not vote.
     NotVoting(String),
+    /// Log a problem that may need the administrator.
+    Warn(String),
     /// This server has stopped serving, because it has lost its leader or no longer leads.
     LeaderLost(Reason),
     /// The role or its phase changed.

@@ -3,12 +3,15 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::{Peer, Role, Roles};
+use super::{Peer, Role, Roles, Standby};
 use crate::peer::effect::LinkId;
 use crate::peer::election::vote::Vote;
 use crate::peer::local::Local;
 use crate::peer::local::standing::Standing;
 use crate::peer::zab::leader::Leader;
+use crate::peer::zab::learner_link::LearnerLink;
+use crate::peer::zab::relay::Relay;
+use crate::proto::dialect::Extension;
 use crate::proto::election::PeerState;
 use crate::quorum::config::QuorumConfig;
 use crate::quorum::configs::Configs;
@@ -33,6 +36,11 @@ impl Peer {
     #[must_use]
     pub fn is_held_up(&self) -> bool {
         self.local.disk_blocked && self.local.waits_for_log()
+    }
+
+    /// True while the end of its log is being removed. The tree may be loaded again afterwards.
+    pub(crate) fn is_truncating(&self) -> bool {
+        self.local.history.is_truncating()
     }
 
     /// Until this time, the state here counts as fresh: this server has heard its leader recently, or a quorum if it
@@ -157,6 +165,24 @@ impl Peer {
         self.local.history.last()
     }
 
+    /// On a standby: the zxid up to which it has its source's history on disk.
+    #[must_use]
+    pub fn standby_at(&self) -> Option<Zxid> {
+        let local = &self.local;
+        // While the log is rewritten, only the epoch is certain.
+        (local.options.standby == Standby::Following).then(|| {
+            match local.history.is_durable_to(Zxid::ZERO) {
+                true => local.position(),
+                false => local.current_epoch.start(),
+            }
+        })
+    }
+
+    /// True if this is a promoted standby, and only its former source can have had this zxid.
+    pub(crate) fn has_lost(&self, zxid: Zxid) -> bool {
+        self.local.options.standby.has_lost(zxid)
+    }
+
     /// The last transaction applied to the tree.
     #[must_use]
     pub fn last_committed(&self) -> Zxid {
@@ -199,14 +225,41 @@ impl Peer {
         self.local.configs.last_seen()
     }
 
-    /// On the leader: the learners in sync, each with true if it is an observer.
+    /// On the leader or an observer master: the learners in sync, each with true if it is an observer.
     pub fn active_learners(&self) -> impl Iterator<Item = (ServerId, bool)> {
         let leader = if let Role::Leading(leader) = &self.roles.current {
             Some(leader)
         } else {
             None
         };
-        leader.into_iter().flat_map(Leader::active_learners)
+        let relayed = self.relayed().map(|it| (it.id, true));
+        leader
+            .into_iter()
+            .flat_map(Leader::active_learners)
+            .chain(relayed)
+    }
+
+    fn relayed(&self) -> impl Iterator<Item = &LearnerLink> {
+        self.roles.relay.iter().flat_map(Relay::active)
+    }
+
+    /// True if it is an observer master, and has observers.
+    #[must_use]
+    pub fn is_relaying(&self) -> bool {
+        self.relayed().next().is_some()
+    }
+
+    /// On an observer: the follower that it learns from, unless that is the leader.
+    #[must_use]
+    pub fn observer_master(&self) -> Option<ServerId> {
+        self.roles.observer_master()
+    }
+
+    /// True if the revalidations on this connection must keep their order. Apache's observer masters match each answer with their
+    /// oldest question.
+    #[must_use]
+    pub fn orders_revalidations(&self, link: LinkId) -> bool {
+        self.local.options.has_relays && !self.takes_late_syncs(link)
     }
 
     /// On the leader: the servers that count towards the quorum of a new configuration. Those are itself, and the followers that will
@@ -223,7 +276,10 @@ impl Peer {
     #[must_use]
     pub fn in_step_at(&self, learner: ServerId) -> Option<Time> {
         let Role::Leading(leader) = &self.roles.current else {
-            return None;
+            return self
+                .relayed()
+                .find(|it| it.id == learner)
+                .map(|it| it.asked_at);
         };
         leader.asked_at_of(learner)
     }
@@ -251,6 +307,11 @@ impl Peer {
         matches!(&self.roles.current, Role::Leading(leader) if leader.takes_late_syncs(link))
     }
 
+    /// True if this server learns from a leader without the extension.
+    pub(crate) fn leader_lacks(&self, extension: Extension) -> bool {
+        matches!(&self.roles.current, Role::Following(it) | Role::Observing(it) if !it.dialect.has(extension))
+    }
+
     /// On the leader: the number of proposals waiting for acks.
     #[must_use]
     pub fn outstanding(&self) -> usize {
@@ -263,6 +324,13 @@ impl Peer {
 }
 
 impl Roles {
+    pub(super) fn observer_master(&self) -> Option<ServerId> {
+        match &self.current {
+            Role::Observing(learner) => learner.relay,
+            _ => None,
+        }
+    }
+
     pub(super) fn state(&self) -> PeerState {
         match &self.current {
             Role::Looking(_) | Role::Settling | Role::Halted => PeerState::Looking,

@@ -60,6 +60,10 @@ pub(crate) struct Checkers {
     agreed: BTreeSet<(ServerId, Epoch)>,
     /// Proposals to end sessions whose clients were still being answered. None of them may be committed.
     pub(crate) unfair: BTreeSet<Zxid>,
+    /// The server whose tree was damaged on purpose.
+    pub(crate) rotten: Option<ServerId>,
+    /// The servers that have found another digest than their leader.
+    pub(crate) mismatched: BTreeSet<ServerId>,
     /// A replica that only applies what is committed.
     replica: Replica,
     pub(crate) model: Model,
@@ -69,6 +73,10 @@ pub(crate) struct Checkers {
     pub(crate) recounting: BTreeSet<SessionId>,
     /// The last executed request of each session.
     last_cxid: BTreeMap<SessionId, i32>,
+    /// True if sessions may begin without a transaction.
+    pub(crate) has_local_sessions: bool,
+    /// Every session that has ever been global.
+    begun: BTreeSet<SessionId>,
 }
 
 impl Checkers {
@@ -87,12 +95,20 @@ impl Checkers {
             promised: BTreeSet::new(),
             agreed: BTreeSet::new(),
             unfair: BTreeSet::new(),
+            rotten: None,
+            mismatched: BTreeSet::new(),
             replica: Tree::new().replica,
             model: Model::default(),
             requests: BTreeMap::new(),
             recounting: BTreeSet::new(),
             last_cxid: BTreeMap::new(),
+            has_local_sessions: false,
+            begun: BTreeSet::new(),
         }
+    }
+
+    pub(crate) fn is_local(&self, session: SessionId) -> bool {
+        self.has_local_sessions && !self.begun.contains(&session)
     }
 
     /// The number of epochs with an established leader.
@@ -338,8 +354,18 @@ impl Checkers {
         let last = tree.replica.last_zxid();
         assert_eq!(last, self.zxids[place], "{id}'s last zxid");
         let (expected, found) = (self.committed[place].print, print(&tree.replica));
-        assert_eq!(expected, found, "{id}'s tree or sessions at {last}");
+        if self.rotten != Some(id) {
+            assert_eq!(expected, found, "{id}'s tree or sessions at {last}");
+        }
         self.owners_live(id, &tree.replica);
+    }
+
+    /// Checks that digests differ only if a tree does.
+    pub(crate) fn compared_digests(&mut self, id: ServerId, mismatch: Option<Zxid>) {
+        if let Some(zxid) = mismatch {
+            assert!(self.rotten.is_some(), "{id} finds a wrong digest in {zxid}");
+            self.mismatched.insert(id);
+        }
     }
 
     /// Checks that the owner of every ephemeral node is a live session.
@@ -368,7 +394,9 @@ impl Checkers {
         let request = self.request_of(&entry);
         let answer = self.expected(&entry, request.as_ref());
         let applied = self.replica.apply(&entry.header, &entry.txn);
-        if let Some(answer) = &answer {
+        // ClickHouse's single writes are logged as multis. Their clients check the answers.
+        let is_wrapped = request.as_ref().is_some_and(|it| it.op().is_extension());
+        if let Some(answer) = answer.as_ref().filter(|_| !is_wrapped) {
             assert_eq!(
                 *answer,
                 applied.result,
@@ -399,21 +427,27 @@ impl Checkers {
                 // Every later one records that the session has moved.
                 let is_new = self.model.sessions.insert(session);
                 assert_eq!(is_new, cxid == 0, "{entry:?}");
+                assert_eq!(
+                    is_new,
+                    self.begun.insert(session),
+                    "{entry:?} after its end"
+                );
                 return None;
             }
             Txn::Error { code } if code == ErrorCode::SESSION_MOVED.0 => return None,
             Txn::Error { code } if code == ErrorCode::SESSION_EXPIRED.0 => {
                 assert!(!self.model.sessions.contains(&session), "{entry:?}");
+                assert!(request.is_none() || !self.is_local(session), "{entry:?}");
                 return None;
             }
             _ => {}
         }
         assert!(
-            self.model.sessions.remove(&session),
+            self.model.sessions.contains(&session) || self.is_local(session),
             "{entry:?} for a session that is no more"
         );
-        if op != OpCode::CloseSession as i32 {
-            self.model.sessions.insert(session);
+        if op == OpCode::CloseSession as i32 {
+            self.model.sessions.remove(&session);
         }
         if cxid != 0 && !self.recounting.contains(&session) {
             let last = self.last_cxid.insert(session, cxid).unwrap_or(0);

@@ -12,6 +12,7 @@
 mod availability;
 mod checkers;
 mod client;
+mod clock;
 mod counts;
 mod disk;
 mod faults;
@@ -36,7 +37,7 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 
 use node_core::mutant::{Mutant, put_back};
 
-use runner::{Outcome, run_mixed, run_seed};
+use runner::{Outcome, run_mixed, run_seed, run_with_policy};
 use stories::Story;
 
 /// The most seeds to try for a mutant.
@@ -55,7 +56,11 @@ const BY_STORY: &[(Mutant, Story)] = &[
     (Mutant::ObserversCarry, stories::NEW_VOTER),
     (Mutant::EndsBeforeCommit, stories::HAND_OVER),
     (Mutant::PauseEndsSessions, stories::STALLS),
+    (Mutant::EndedPassesForLocal, stories::LATE_WRITE),
 ];
+
+/// Mutants that need local sessions or read-only mode.
+const BY_POLICY: &[Mutant] = &[Mutant::UpgradeLost, Mutant::ReadersStay];
 
 /// Runs a mutant's story under a seed, or a random scenario if it has none.
 fn run(mutant: Mutant, seed: u64, traced: bool) -> Outcome {
@@ -63,6 +68,7 @@ fn run(mutant: Mutant, seed: u64, traced: bool) -> Outcome {
     let story = BY_STORY.iter().find(|(about, _)| *about == mutant);
     match story.filter(|_| scenario.is_none()) {
         Some((_, story)) => run_seed(seed, &story.setup, traced, story.tell),
+        None if BY_POLICY.contains(&mutant) => run_with_policy(seed, traced),
         None => run_mixed(seed, scenario.as_deref(), traced),
     }
 }

@@ -12,6 +12,7 @@ use node_core::replica::watch::WatchTable;
 use node_core::server::{DiskReport, Event as ServerEvent, Output, Server, Step};
 use node_core::zxid::{Epoch, ServerId, Time, Zxid};
 
+use crate::clock::LocalClock;
 use crate::disk::{Disk, Image, LogOp, Tree};
 use crate::log::{Purpose, Snapshot};
 use crate::network::Port;
@@ -20,34 +21,6 @@ use crate::shipper::Shipper;
 use crate::trace::{brief_effect, brief_input, brief_work};
 use crate::world::events::Event;
 use crate::world::{End, World};
-
-/// A clock with its own rate. Never goes back.
-#[derive(Clone, Copy)]
-pub(crate) struct LocalClock {
-    real: u64,
-    local: u64,
-    per_mille: u64,
-}
-
-impl LocalClock {
-    /// The server's time at a real time.
-    pub(crate) fn local(&self, now: u64) -> u64 {
-        self.local + (now - self.real) * self.per_mille / 1000
-    }
-
-    /// The first real time at which the clock shows `local`.
-    fn real(&self, local: u64) -> u64 {
-        self.real + (local.saturating_sub(self.local) * 1000).div_ceil(self.per_mille)
-    }
-
-    pub(crate) fn change_rate(&mut self, now: u64, per_mille: u64) {
-        *self = Self {
-            real: now,
-            local: self.local(now),
-            per_mille,
-        };
-    }
-}
 
 pub(crate) struct Node {
     pub(crate) server: Option<Server>,
@@ -82,6 +55,8 @@ pub(crate) struct Node {
     pub(crate) reported_up: BTreeSet<ServerId>,
     /// True while it serves clients.
     pub(crate) serving: bool,
+    /// True if it last began to do that without a leader.
+    pub(crate) is_read_only: bool,
     /// The offset of its wall clock.
     pub(crate) skew_ms: i64,
     pub(crate) clock: LocalClock,
@@ -121,12 +96,9 @@ impl Node {
             superseded: Vec::new(),
             reported_up: BTreeSet::new(),
             serving: false,
+            is_read_only: false,
             skew_ms,
-            clock: LocalClock {
-                real: 0,
-                local: 0,
-                per_mille: 1000,
-            },
+            clock: LocalClock::EXACT,
             is_paused: false,
             deferred: VecDeque::new(),
             disk_fails: false,
@@ -344,7 +316,9 @@ impl World {
                 node.tree.history.push(entry.header.zxid);
             }
             let is_apply = matches!(work, Work::Apply { .. });
+            node.is_read_only |= matches!(work, Work::ServeReads);
             if matches!(work, Work::Serve) {
+                node.is_read_only = false;
                 checkers.serves(id, &node.tree);
             }
             work::perform(work, &mut node.tree.replica, &mut node.watches, &mut outbox);
@@ -352,6 +326,7 @@ impl World {
                 checkers.tree_is_right(id, &node.tree);
             }
         }
+        checkers.compared_digests(id, outbox.mismatch);
         let served = node.serving;
         let sent = outbox.finish(&mut node.serving);
         let serves_again = node.serving && !served;
@@ -392,7 +367,7 @@ impl World {
                     self.joins(id, current_epoch.is_some());
                 }
                 if let Packet::NewLeader { epoch, .. } = packet
-                    && let Some(learner) = self.peer(id).learner_of(link)
+                    && let Some(learner) = self.learner_at((id, life, link))
                 {
                     let leader = self.peer(id);
                     let end = match leader.is_serving() {
@@ -417,6 +392,11 @@ impl World {
                 assert!(last == zxid || is_start, "{id} sends {last} as {zxid}");
                 self.catch_up((id, life, link), or_diff);
             }
+            Effect::SendBacklog {
+                link,
+                learner,
+                backlog,
+            } => self.send_backlog((id, life, link), learner, *backlog),
             other => self.execute_locally(id, other),
         }
     }
@@ -486,7 +466,7 @@ impl World {
                 let saved = node.disk.trust();
                 self.must_be_saved(id, saved);
             }
-            Effect::NotVoting(_) | Effect::LeaderLost(_) => {}
+            Effect::NotVoting(_) | Effect::Warn(_) | Effect::LeaderLost(_) => {}
             Effect::SaveConfig(config) => {
                 self.checkers.is_configured(&config);
                 node.disk.config = Some((*config).clone());
@@ -500,6 +480,7 @@ impl World {
             | Effect::Dial { .. }
             | Effect::CloseLink(_)
             | Effect::Send { .. }
+            | Effect::SendBacklog { .. }
             | Effect::SendSnapshot { .. } => unreachable!("these are for the network"),
         }
     }

@@ -9,6 +9,7 @@ mod apply;
 mod comparison;
 mod digest;
 mod floors;
+mod forecast;
 mod image;
 mod owner;
 mod quota;
@@ -505,6 +506,13 @@ impl<'a> Node<'a> {
     pub fn children(&self) -> impl Iterator<Item = &'a [u8]> + use<'a> {
         let nodes = &self.tree.nodes;
         nodes.children(self.id).map(|id| nodes.name(id))
+    }
+
+    /// Its children, each with its name.
+    pub(crate) fn child_nodes(self) -> impl Iterator<Item = (&'a [u8], Self)> {
+        let Self { tree, id } = self;
+        let child = move |id| (tree.nodes.name(id), Self { tree, id });
+        tree.nodes.children(id).map(child)
     }
 
     /// The number of nodes below it.

@@ -2,7 +2,7 @@
 
 use bytes::{Bytes, BytesMut};
 
-use super::{CreateMode, CreateRequest, Kind, Names, OpCode, Request};
+use super::{CreateMode, CreateRequest, Kind, Names, OpCode, Request, Response};
 use crate::jute::{DecodeError, Jute, Reader};
 use crate::limits::LEVELS_PER_OPERATION;
 use crate::proto::code::ErrorCode;
@@ -66,7 +66,7 @@ fn fit_mode(create: &mut CreateRequest) -> Result<(), DecodeError> {
             value: create.flags.into(),
         });
     }
-    if mode == Some(CreateMode::Container) {
+    if mode == Some(CreateMode::Container) && create.op != OpCode::CreateIfNotExists {
         create.op = OpCode::CreateContainer;
     }
     Ok(())
@@ -74,15 +74,7 @@ fn fit_mode(create: &mut CreateRequest) -> Result<(), DecodeError> {
 
 /// The number of times that an operation counts towards the limit.
 fn weight(op: &Request) -> usize {
-    let (Request::Create(CreateRequest { path, .. })
-    | Request::Delete { path, .. }
-    | Request::SetData { path, .. }
-    | Request::Check { path, .. }
-    | Request::GetData { path, .. }
-    | Request::GetChildren { path, .. }) = op
-    else {
-        return 1;
-    };
+    let path = op.path().unwrap_or_default();
     1 + path.bytes().filter(|byte| *byte == b'/').count() / LEVELS_PER_OPERATION
 }
 
@@ -117,8 +109,25 @@ pub enum MultiResult {
     GetData(Option<Bytes>, Stat),
     /// `getChildren`.
     GetChildren(Names),
+    /// Any other read, which only ClickHouse sends.
+    Read(OpCode, Box<Response>),
     /// It failed, or another operation did.
     Error(ErrorCode),
+    /// This read has failed; see [`name_errors`].
+    Failed(OpCode, ErrorCode),
+}
+
+/// Makes the errors in the reply to a `multiRead` name their operations. ClickHouse's client understands only this form, and Java's
+/// only the other.
+pub fn name_errors(request: &Request, response: &mut Response) {
+    let (Request::MultiRead(ops), Response::Multi(results)) = (request, response) else {
+        return;
+    };
+    for (op, result) in ops.iter().zip(results) {
+        if let MultiResult::Error(code) = *result {
+            *result = MultiResult::Failed(op.op(), code);
+        }
+    }
 }
 
 /// The results of a multi end with a closing header, instead of beginning with their number.
@@ -144,13 +153,18 @@ pub fn write_success(op: OpCode, out: &mut BytesMut) {
 
 /// Appends the result of an operation that has failed.
 pub fn write_error(code: ErrorCode, out: &mut BytesMut) {
+    write_failure(OpCode::Error, code, out);
+    code.0.write(out);
+}
+
+/// Appends the header of a result that is an error.
+pub fn write_failure(op: OpCode, code: ErrorCode, out: &mut BytesMut) {
     MultiHeader {
-        op: OpCode::Error as i32,
+        op: op as i32,
         done: false,
         err: code.0,
     }
     .write(out);
-    code.0.write(out);
 }
 
 /// Appends the results and the closing header.
@@ -181,7 +195,12 @@ pub fn write_results(results: &[MultiResult], out: &mut BytesMut) {
                 write_success(OpCode::GetChildren, out);
                 names.write(out);
             }
+            MultiResult::Read(op, response) => {
+                write_success(*op, out);
+                response.encode(out);
+            }
             MultiResult::Error(code) => write_error(*code, out),
+            MultiResult::Failed(op, code) => write_failure(*op, *code, out),
         }
     }
     END.write(out);
@@ -196,6 +215,9 @@ pub fn read_results(input: &mut Reader) -> Result<Vec<MultiResult>, DecodeError>
             return Ok(results);
         }
         results.push(match OpCode::from_number(header.op) {
+            Some(op) if header.err != 0 && op.fits_multi(Kind::Read) => {
+                MultiResult::Failed(op, ErrorCode(header.err))
+            }
             Some(OpCode::Create) => MultiResult::Create(input.read()?),
             Some(OpCode::Create2) => MultiResult::Create2(input.read()?, input.read()?),
             Some(OpCode::Delete) => MultiResult::Delete,
@@ -204,6 +226,9 @@ pub fn read_results(input: &mut Reader) -> Result<Vec<MultiResult>, DecodeError>
             Some(OpCode::GetData) => MultiResult::GetData(input.read()?, input.read()?),
             Some(OpCode::GetChildren) => MultiResult::GetChildren(input.read()?),
             Some(OpCode::Error) => MultiResult::Error(ErrorCode(input.read()?)),
+            Some(op) if op.fits_multi(Kind::Read) => {
+                MultiResult::Read(op, Response::read(op, input)?.into())
+            }
             _ => {
                 return Err(DecodeError::Value {
                     what: "the type of a result in a multi",

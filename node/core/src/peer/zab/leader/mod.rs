@@ -13,7 +13,6 @@ use super::learner_link::{LearnerLink, LearnerState};
 use super::proposals::Proposals;
 use super::sync::shared_end;
 use crate::earlier;
-use crate::limits;
 use crate::peer::effect::{Answer, Effect, Effects, Leave, LinkId, Notice, Reason};
 use crate::peer::local::standing::NO_HISTORY;
 use crate::peer::local::{Context, Local};
@@ -336,6 +335,7 @@ impl Leader {
             }
             // Only a learner that serves has clients. Their requests go to the member directly.
             Packet::Revalidate(session) if learner.state == LearnerState::Active => {
+                learner.note_revalidation(session.session, cx.local);
                 cx.effects.push(Notice::LearnerRevalidate { link, session });
                 Ok(())
             }
@@ -353,13 +353,9 @@ impl Leader {
         }
     }
 
-    pub(crate) fn answer(&self, link: LinkId, answer: Answer, effects: &mut Effects) {
-        if self.learners.contains_key(&link) {
-            let packet = match answer {
-                Answer::Sync => Packet::Sync,
-                Answer::Revalidated { session, valid } => Packet::Revalidated { session, valid },
-            };
-            effects.push(Effect::Send { link, packet });
+    pub(crate) fn answer(&mut self, link: LinkId, answer: Answer, effects: &mut Effects) {
+        if let Some(learner) = self.learners.get_mut(&link) {
+            learner.reply(answer, |packet| effects.push(Effect::Send { link, packet }));
         }
     }
 
@@ -387,11 +383,11 @@ impl Leader {
             && cx.local.configs.proposed().is_some()
             && info.config_version < committed;
         if info.protocol < PROTOCOL_VERSION
-            || info.config_version > committed
+            || cx.local.is_behind_list_of(info, cx.effects)
             || is_behind
             || self.must_wait(cx, info.id, observer)
             || info.id == cx.local.my_id
-            || accepted.0 > cx.local.accepted_epoch.0 + limits::EPOCHS_AHEAD
+            || cx.local.is_far_behind(accepted)
         {
             return self.drop_link(cx, link);
         }

@@ -426,7 +426,7 @@ keys! {
     "skipACL", "no", "", YesNo, Used, "If yes, ACLs are not checked.";
     "enableEagerACLCheck", "false", "", TrueFalse, Meaningless("only the leader checks a write, because only it knows the ACLs that are about to change"), "If true, a follower checks ACLs before it forwards a write.";
     "extendedTypesEnabled", "false", "", TrueFalse, Used, "If true, clients can create TTL nodes.";
-    "emulate353TTLNodes", "false", "", TrueFalse, Never("TTL nodes in a snapshot of the beta 3.5.3 look like nodes of ended sessions, and are deleted; create them again"), "If true, TTL nodes from version 3.5.3 can be read.";
+    "emulate353TTLNodes", "false", "", TrueFalse, Meaningless("TTL nodes in a snapshot of the beta 3.5.3 look like nodes of ended sessions, and are deleted; create them again"), "If true, TTL nodes from version 3.5.3 can be read.";
     "localSessionsEnabled", "false", "", TrueFalse, Used, "If true, a new session is known only to its server, and costs no write. It cannot move or have ephemeral nodes. No effect on a standalone server.";
     "localSessionsUpgradingEnabled", "false", "", TrueFalse, Used, "If true, a local session becomes a global one when it creates an ephemeral node.";
     "readonlymode.enabled", "false", "", TrueFalse, Used, "If true, a server without a quorum answers reads for the clients that accept old data.";

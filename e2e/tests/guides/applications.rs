@@ -50,7 +50,8 @@ fn survives(application: Application, words: &str) -> Result<()> {
     }
     let _turn = ONE_AT_A_TIME.lock().unwrap_or_else(PoisonError::into_inner);
     say(format!("=== {application:?}"));
-    let mut ensemble = Ensemble::start(&Spec::new(Kind::chosen()?, 3, 0))?;
+    let spec = Spec::new(Kind::chosen()?, 3, 0).setting("clickHouseExtensions=true");
+    let mut ensemble = Ensemble::start(&spec)?;
     for server in &ensemble.servers {
         let (id, port) = (server.id, server.address().port());
         for between in [":", "</host><port>"] {

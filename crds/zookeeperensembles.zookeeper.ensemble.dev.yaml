@@ -52,6 +52,64 @@ spec:
           spec:
             description: 'A ZooKeeper ensemble: voters form the quorum, observers serve reads and never vote.'
             properties:
+              access:
+                description: |-
+                  Let applications ask for a subtree with a `ZooKeeperAccess`. Adding this restarts the members one by one. So does removing
+                  it, after which only ACLs protect the subtrees.
+                nullable: true
+                properties:
+                  maxQuota:
+                    default: {}
+                    description: The largest quota of an access, and that of one that names none.
+                    properties:
+                      bytes:
+                        description: Data of all nodes together, for example `100Mi`.
+                        maxLength: 24
+                        pattern: ^[0-9]+(\.[0-9]+)?(k|M|G|T|P|Ki|Mi|Gi|Ti|Pi)?$
+                        type: string
+                      nodes:
+                        description: Number of nodes, including the subtree's root.
+                        format: int64
+                        minimum: 1.0
+                        nullable: true
+                        type: integer
+                    type: object
+                  namespaces:
+                    description: Namespaces that may ask, besides the ensemble's own; `*` stands for all. Removing one locks its applications out.
+                    items:
+                      maxLength: 63
+                      type: string
+                    maxItems: 4096
+                    type: array
+                  otherClients:
+                    default: Allow
+                    description: 'Clients without an access: `Allow` leaves them the rest of the tree, and `Deny` nothing.'
+                    enum:
+                    - Allow
+                    - Deny
+                    type: string
+                type: object
+              aliases:
+                description: Other Services and host names that lead to the members, such as those of the servers that they replace.
+                items:
+                  description: Another Service of this namespace that leads to the members.
+                  properties:
+                    hosts:
+                      description: 'For a headless Service: with `zk`, the host names `zk-0`, `zk-1` and so on each lead to a voter.'
+                      maxLength: 61
+                      minLength: 1
+                      nullable: true
+                      type: string
+                    service:
+                      description: Name of the Service. If it exists, the members are added to its endpoints. Otherwise the operator creates it.
+                      maxLength: 63
+                      minLength: 1
+                      type: string
+                  required:
+                  - service
+                  type: object
+                maxItems: 16
+                type: array
               allowEvenVoters:
                 default: false
                 description: Allow an even number of voters.
@@ -148,6 +206,33 @@ spec:
                   Settings of `zoo.cfg` for every member, for example `tickTime: 2000`. Keys that the operator manages are
                   refused.
                 maxProperties: 200
+                type: object
+              follow:
+                description: 'Be a standby of an ensemble elsewhere: copy its data and serve clients, without voting. Only a new ensemble can begin this.'
+                nullable: true
+                properties:
+                  firstId:
+                    description: The lowest server id for new members. Defaults to 51, 101 and so on, above the source's. Two standbys must not share ids.
+                    format: int32
+                    maximum: 254.0
+                    minimum: 1.0
+                    nullable: true
+                    type: integer
+                  promoteAt:
+                    description: 'Become an ensemble of its own, for good: the stopped source''s last zxid in quotes, or `latest` to accept a loss. `zke promote` sets it.'
+                    maxLength: 18
+                    nullable: true
+                    pattern: ^(latest|0x[0-9a-f]+)$
+                    type: string
+                  servers:
+                    additionalProperties:
+                      maxLength: 4096
+                      type: string
+                    description: All voters of the source by server id, each as `host:2888:3888`. Add `;PORT` if its client port is not 2181.
+                    maxProperties: 100
+                    type: object
+                required:
+                - servers
                 type: object
               image:
                 description: Container image of the members. Defaults to the image that this operator was released with.
@@ -1021,6 +1106,11 @@ spec:
                         nullable: true
                         type: string
                     type: object
+                  viaFollowers:
+                    description: |-
+                      Let the followers serve the observers, on port 2191, to spare the leader. ZooKeeper calls this "observer masters". Changing it
+                      restarts the members one by one. It has no effect with `local`, whose members cannot share a port.
+                    type: boolean
                 type: object
               pod:
                 description: Scheduling and metadata of the pods.
@@ -1659,7 +1749,7 @@ spec:
                         description: The member that has the copy. Leave it out for the backup.
                         format: int32
                         maximum: 254.0
-                        minimum: 1.0
+                        minimum: 0.0
                         nullable: true
                         type: integer
                       zxid:
@@ -1734,9 +1824,34 @@ spec:
                     nullable: true
                     type: string
                 type: object
+              sasl:
+                description: Let clients log in with SASL. Adding or removing this restarts the members one by one.
+                nullable: true
+                properties:
+                  kerberosPrincipal:
+                    description: Use Kerberos, with this principal for all members. The default image then has `-kerberos` at the end of its tag.
+                    maxLength: 512
+                    nullable: true
+                    type: string
+                  secretName:
+                    description: |-
+                      A Secret with the label `zookeeper.ensemble.dev/ensemble: NAME`. Each key is a user, and its value the password. For
+                      Kerberos, the keys are `keytab` and `krb5.conf`. Members read it when they start.
+                    maxLength: 253
+                    pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
+                    type: string
+                required:
+                - secretName
+                type: object
               services:
                 description: The Services for clients.
                 properties:
+                  advertiseMembers:
+                    description: |-
+                      List the members' client addresses in `/zookeeper/config`. Curator then uses them in place of the address that it was given.
+                      Defaults to false if there are `externalNames`, or if a Service is not `ClusterIP`. Otherwise only added members are listed.
+                    nullable: true
+                    type: boolean
                   client:
                     description: '`NAME-client`: all members that are ready.'
                     properties:
@@ -1796,6 +1911,13 @@ spec:
                       rule: '!has(self.externalTrafficPolicy) || self.type != ''ClusterIP'''
                     - message: 'nodePort needs type: LoadBalancer or NodePort'
                       rule: '!has(self.nodePort) || self.type != ''ClusterIP'''
+                  externalNames:
+                    description: Host names and IP addresses under which clients outside the cluster reach the Services. The members' certificates get them.
+                    items:
+                      maxLength: 253
+                      type: string
+                    maxItems: 64
+                    type: array
                   observers:
                     description: '`NAME-observers`: the observers that are ready. It exists if there are observers or if anything is set here.'
                     properties:
@@ -1920,6 +2042,37 @@ spec:
               suspended:
                 description: Stop all members, and keep their volumes and Services. Sessions do not time out meanwhile.
                 type: boolean
+              takeOver:
+                description: Replace the servers of a running StatefulSet one by one. Only a new ensemble can begin this.
+                nullable: true
+                properties:
+                  dnsWait:
+                    description: |-
+                      How long DNS, clients and servers together may remember an address. After a name has moved, no other server stops for this
+                      long. By default `90s`.
+                    maxLength: 8
+                    nullable: true
+                    pattern: ^[0-9]+(s|m|h)$
+                    type: string
+                  finish:
+                    default: false
+                    description: Once all seats are taken, make this an ordinary ensemble. After that no seat can be given back.
+                    type: boolean
+                  seats:
+                    description: How many of its servers to replace. Raise it to go on, lower it to go back. By default none, or all with `finish`.
+                    format: int32
+                    maximum: 9.0
+                    minimum: 0.0
+                    nullable: true
+                    type: integer
+                  statefulSet:
+                    description: Name of the StatefulSet, in this namespace.
+                    maxLength: 61
+                    minLength: 1
+                    type: string
+                required:
+                - statefulSet
+                type: object
               tls:
                 description: |-
                   TLS between the servers and with clients; `{}` turns on both. Without this field clients connect without TLS, and the servers
@@ -2761,7 +2914,8 @@ spec:
                 default: []
                 description: |-
                   `Ready`, `Available`, `Reconciling`, `Stalled`, `Degraded`, `ScaleAllowed`, `ConfigInSync`. Only while they apply:
-                  `ExpansionPending`, `QuorumOnOneNode`, `Ephemeral`, `BackedUp`, `RecoveryRefused`.
+                  `ExpansionPending`, `QuorumOnOneNode`, `Ephemeral`, `BackedUp`, `RecoveryRefused`, `Standby`, `PromotionRefused`, `FollowIgnored`,
+                  `SourceReturned`.
                 items:
                   description: Condition contains details for one aspect of the current state of this API Resource.
                   properties:
@@ -2843,6 +2997,47 @@ spec:
                 format: int64
                 nullable: true
                 type: integer
+              follow:
+                description: The state of a standby, or the record of its promotion.
+                nullable: true
+                properties:
+                  completeUntil:
+                    description: The standby is known to have every write up to this time.
+                    format: date-time
+                    nullable: true
+                    type: string
+                  servers:
+                    additionalProperties:
+                      type: string
+                    default: {}
+                    description: The source's voters. They stay in force if `spec.follow` is removed.
+                    type: object
+                  sourceSeenAt:
+                    description: When that was.
+                    format: date-time
+                    nullable: true
+                    type: string
+                  sourceZxid:
+                    description: The last transaction that the source was seen to have.
+                    nullable: true
+                    type: string
+                  spentConsent:
+                    description: The value of `promoteAt`, once it has been used, or seen while the source ran. It approves nothing any more.
+                    nullable: true
+                    type: string
+                  state:
+                    default: SourceRuns
+                    description: '`SourceDown` if no server of either side serves, and most of the source''s do not answer. `Promoted` is recorded before any member is.'
+                    enum:
+                    - SourceRuns
+                    - SourceDown
+                    - Promoted
+                    type: string
+                  zxid:
+                    description: The last transaction of the source that a future voter has on disk.
+                    nullable: true
+                    type: string
+                type: object
               initial:
                 description: The members that the ensemble was first started with. Recorded before any of them is created.
                 nullable: true
@@ -3258,7 +3453,7 @@ spec:
                         description: The member that has the copy. Leave it out for the backup.
                         format: int32
                         maximum: 254.0
-                        minimum: 1.0
+                        minimum: 0.0
                         nullable: true
                         type: integer
                       zxid:
@@ -3311,7 +3506,7 @@ spec:
                     description: The member that has the copy. Leave it out for the backup.
                     format: int32
                     maximum: 254.0
-                    minimum: 1.0
+                    minimum: 0.0
                     nullable: true
                     type: integer
                   zxid:

@@ -46,6 +46,7 @@ known:
 - audit.format
 - autopurge.purgeInterval
 - autopurge.snapRetainCount
+- clickHouseExtensions
 - client.certReload
 - client.plainFrom
 - client.portUnification
@@ -57,6 +58,7 @@ known:
 - closeSessionTxn.enabled
 - cnxTimeout
 - commitLogCount
+- confinement
 - connectToLearnerMasterLimit
 - dataDir
 - dataLogDir
@@ -133,6 +135,7 @@ known:
 - observer.election.DelayMs
 - observer.reconnectDelayMs
 - observer.syncEnabled
+- observerMaster.sizeLimit
 - observerMasterPort
 - oraclePath
 - peerType
@@ -150,6 +153,7 @@ known:
 - quorumListenOnAllIPs
 - readonlymode.enabled
 - reconfigEnabled
+- sasl.bindSessions
 - sasl.serverconfig
 - secureClientPort
 - secureClientPortAddress
@@ -211,6 +215,8 @@ known:
 - sslQuorum
 - sslQuorumReloadCertFiles
 - standaloneEnabled
+- standby
+- standby.promoteAt
 - superUser
 - syncEnabled
 - syncLimit
@@ -223,16 +229,16 @@ known:
 - znode.container.maxNeverUsedIntervalMs
 - znode.container.maxPerMinute
 missing:
-  SASLAuthenticationProvider.: SASL
+  SASLAuthenticationProvider.: a SASL password outside spec.sasl
   admin.forceHttps: TLS for the AdminServer
   admin.needClientAuth: TLS for the AdminServer
   admin.portUnification: TLS for the AdminServer
   authProvider.: authentication plugins
   enforce.auth.: enforced authentication
-  java.security.auth.: SASL
+  java.security.auth.: a JAAS file other than that of spec.sasl
   metricsProvider.ssl.: TLS for the metrics
-  quorum.auth.: SASL
-  sessionRequireClientSASLAuth: SASL
+  quorum.auth.: SASL between servers
+  sessionRequireClientSASLAuth: enforced authentication
 open:
 - authProvider.
 - superUser.
@@ -268,5 +274,7 @@ owned:
   ssl.: spec.tls turns TLS on and off in safe steps
   sslQuorum: spec.tls turns TLS on and off in safe steps
   standaloneEnabled: one voter is a quorum of one, so that it can grow
+  standby: spec.follow makes and promotes a standby
+  standby.promoteAt: spec.follow makes and promotes a standby
   testingonly.initialZxid: it is only for ZooKeeper's own tests
   weight.: the quorum is the majority of spec.voters.replicas

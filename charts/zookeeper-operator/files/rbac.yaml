@@ -23,6 +23,21 @@ ensembles:
   verbs:
   - patch
 - apiGroups:
+  - zookeeper.ensemble.dev
+  resources:
+  - zookeeperaccesses
+  verbs:
+  - get
+  - list
+  - watch
+  - patch
+- apiGroups:
+  - zookeeper.ensemble.dev
+  resources:
+  - zookeeperaccesses/status
+  verbs:
+  - patch
+- apiGroups:
   - ''
   resources:
   - pods
@@ -106,6 +121,25 @@ ensembles:
   - patch
   - delete
 - apiGroups:
+  - discovery.k8s.io
+  resources:
+  - endpointslices
+  verbs:
+  - create
+  - patch
+- apiGroups:
+  - apps
+  resources:
+  - statefulsets
+  verbs:
+  - get
+- apiGroups:
+  - apps
+  resources:
+  - statefulsets/scale
+  verbs:
+  - patch
+- apiGroups:
   - ''
   resources:
   - secrets
@@ -150,5 +184,32 @@ nodes:
   - ''
   resources:
   - persistentvolumes
+  verbs:
+  - get
+solr:
+- apiGroups:
+  - zookeeper.pravega.io
+  resources:
+  - zookeeperclusters
+  verbs:
+  - list
+  - watch
+- apiGroups:
+  - zookeeper.pravega.io
+  resources:
+  - zookeeperclusters/status
+  verbs:
+  - patch
+- apiGroups:
+  - zookeeper.ensemble.dev
+  resources:
+  - zookeeperensembles
+  verbs:
+  - create
+  - patch
+- apiGroups:
+  - apps
+  resources:
+  - statefulsets
   verbs:
   - get

@@ -102,6 +102,25 @@ async fn the_secret_and_the_nodes_of_others_are_left_alone() {
 }
 
 #[tokio::test]
+async fn nothing_is_handed_out_while_an_earlier_grant_could_let_others_in() {
+    let scene = Scene::new(plain()).await;
+    scene.create(&["/zookeeper/grants"]).await;
+    let (other, lasting) = ("/zookeeper/grants/other", CreateMode::Persistent);
+    for (node, subtree, mode, reason) in [
+        (other, "/shop/cart", lasting, "ForeignGrant"),
+        (other, "\u{feff} /shop/cart/a\r", lasting, "ForeignGrant"),
+        (GRANT, "-", CreateMode::Ephemeral, "ForeignGrant"),
+        (other, "/shop/cart2", lasting, "Granted"),
+    ] {
+        let grant = format!("{subtree}\nx509:CN=other");
+        scene.zk.create(node, grant, mode).await.unwrap();
+        assert_eq!(scene.pass().await, reason, "{subtree:?}");
+        assert_eq!(scene.api.has(SECRET), reason == "Granted");
+        scene.zk.delete(node, None).await.unwrap();
+    }
+}
+
+#[tokio::test]
 async fn a_deleted_access_is_locked_out_and_its_data_goes_only_if_it_says_so() {
     let scene = Scene::new(plain()).await;
     scene.pass().await;

@@ -157,7 +157,7 @@ async fn hand_out<M>(
     let identity = Some(tenant.identity(kind));
     match access.status.iter().any(|it| it.identity == identity) {
         true => host.enforcement.check_for_renewal()?,
-        false => host.enforcement.check_for_new()?,
+        false => check_for_new(host, tenant).await?,
     }
     if !host.run(tree::claim_parent(&host.session, tenant)).await? {
         let (parent, mark) = (tenant.parent(), tree::MARK);
@@ -178,6 +178,19 @@ async fn hand_out<M>(
         identity,
         secret_name: Some(secret.name()),
         quota: Some(quota),
+    })
+}
+
+/// Checks that a new identity would be alone in its subtree.
+async fn check_for_new(host: &Host<'_>, tenant: &Tenant) -> Result<(), NotReady> {
+    host.enforcement.check_for_new()?;
+    let foreign = host.run(tree::foreign_grant(&host.session, tenant)).await?;
+    foreign.map_or(Ok(()), |node| {
+        let message = format!(
+            "{node} could let others into {}; the ensemble's owner must delete that node as the superuser",
+            tenant.path()
+        );
+        Err(NotReady::new("ForeignGrant", message))
     })
 }
 

@@ -20,6 +20,26 @@ pub(super) async fn claim_parent(zk: &Client, tenant: &Tenant) -> Result<bool, E
     Ok(found.trim() == MARK)
 }
 
+/// A grant for some of the tenant's subtree that the operator cannot rely on. Anybody could make one before the servers confined clients.
+pub(super) async fn foreign_grant(zk: &Client, tenant: &Tenant) -> Result<Option<String>, Error> {
+    let inside = format!("{}/", tenant.path());
+    let is_inside = |line: &str| format!("{}/", line.trim()).starts_with(&inside);
+    for name in children(zk, GRANTS).await? {
+        let node = format!("{GRANTS}/{name}");
+        let (data, stat) = zk.get(&node).await?;
+        let text = String::from_utf8_lossy(&data);
+        let is_foreign = match node == grant_node(tenant) {
+            // Its data is replaced. But an ephemeral node or a container could vanish, and leave the subtree open.
+            true => stat.ephemeral_owner != 0 || stat.cversion != 0,
+            false => text.trim_start_matches('\u{feff}').lines().any(is_inside),
+        };
+        if is_foreign {
+            return Ok(Some(node));
+        }
+    }
+    Ok(None)
+}
+
 /// Gives a tenant its subtree. The `identity`, as `scheme:id`, gets in only when the quota is there.
 pub(super) async fn grant(
     zk: &Client,

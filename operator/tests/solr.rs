@@ -69,14 +69,14 @@ fn volumes_outlive_the_ensemble_unless_the_policy_says_otherwise() {
 fn a_setting_that_an_ensemble_refuses_is_reported_and_stops_nothing() {
     let more = json!({"clientPort": "1", "maxCnxns": "1\nskipACL=no", "zookeeper.skipACL": "no"});
     let (voters, ignored) = voters(
-        &json!({"replicas": 4, "conf": {"additionalConfig": more}, "pod": {"env": [{"name": "A"}]}}),
+        &json!({"replicas": 4, "config": {"additionalConfig": more}, "pod": {"env": [{"name": "A"}]}}),
     );
     assert_eq!(
         ignored,
         [
             "spec.pod.env.A",
-            "spec.conf.additionalConfig.clientPort",
-            "spec.conf.additionalConfig.maxCnxns"
+            "spec.config.additionalConfig.clientPort",
+            "spec.config.additionalConfig.maxCnxns"
         ]
     );
     assert_eq!(
@@ -90,7 +90,7 @@ fn an_object_of_any_shape_is_translated() {
     for odd in [
         json!(null),
         json!(7),
-        json!({"pod": [], "conf": "x", "ports": {}}),
+        json!({"pod": [], "config": "x", "ports": {}}),
     ] {
         assert_eq!(voters(&odd).0.replicas, 3);
     }

@@ -15,7 +15,7 @@ spec:
   clientService: {}
   headlessService: {}
   containers: [{name: sidecar, image: sidecar}]
-  conf:
+  config:
     autoPurgePurgeInterval: 1
     autoPurgeSnapRetainCount: 3
     commitLogCount: 500

@@ -74,17 +74,17 @@ fn config(theirs: &Value, ignored: &mut Vec<String>) -> Map<String, Value> {
     config.insert("skipACL".into(), "yes".into());
     config.insert("4lw.commands.whitelist".into(), WORDS.into());
     let mut settings = java_properties(&theirs["pod"]["env"], ignored);
-    for (field, value) in fields(&theirs["conf"]).filter(|(_, value)| **value != 0) {
+    for (field, value) in fields(&theirs["config"]).filter(|(_, value)| **value != 0) {
         let key = match field.as_str() {
             "additionalConfig" | "quorumListenOnAllIPs" => continue,
             "autoPurgeSnapRetainCount" => "autopurge.snapRetainCount",
             "autoPurgePurgeInterval" => "autopurge.purgeInterval",
             same => same,
         };
-        settings.push(("spec.conf", key, text(value)));
+        settings.push(("spec.config", key, text(value)));
     }
-    for (key, value) in fields(&theirs["conf"]["additionalConfig"]) {
-        settings.push(("spec.conf.additionalConfig", key, text(value)));
+    for (key, value) in fields(&theirs["config"]["additionalConfig"]) {
+        settings.push(("spec.config.additionalConfig", key, text(value)));
     }
     for (parent, key, value) in settings {
         if refused_line(key, &Setting::from(value.as_str())).is_some() {
@@ -201,7 +201,7 @@ const KNOWN: [(&str, &[&str]); 3] = [
     (
         "",
         &[
-            "conf",
+            "config",
             "ephemeral",
             "image",
             "kubernetesClusterDomain",

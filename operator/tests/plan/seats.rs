@@ -179,6 +179,19 @@ fn no_server_stops_while_another_is_away_or_cannot_be_found() {
 }
 
 #[test]
+fn finish_is_not_at_rest_while_an_old_server_has_a_seat() {
+    for (seats, phase) in [(0, Phase::Watching), (2, Phase::Moving)] {
+        let fields = format!("seats: {seats}, finish: true");
+        let cluster = asking(&fields, Progress::Recorded(record(phase)));
+        let plan = next(&cluster, &desired(&cluster), &with_seats(seats));
+        assert!(
+            !plan.at_rest() && plan.to_string().contains("needs all 3 seats"),
+            "{plan}"
+        );
+    }
+}
+
+#[test]
 fn a_member_that_never_joined_can_give_its_seat_back() {
     let plan = plan(1, 0, |it| {
         occupy(it, 2, Occupant::Placeholder(Task::Succeeded));

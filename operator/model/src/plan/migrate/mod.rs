@@ -271,6 +271,11 @@ impl Move<'_> {
             self.enter(Phase::Finishing)
         } else if left == of && self.record.phase == Phase::Moving {
             self.enter(Phase::Watching)
+        } else if self.wanted.finish {
+            // Ready would tell people to uninstall servers that still have the data.
+            blocked(format!(
+                "finish needs all {of} seats; raise spec.takeOver.seats, or remove finish"
+            ))
         } else {
             wait(SeatWait::Asked {
                 taken: of - left,

@@ -45,15 +45,13 @@ impl Source {
         observed: &mut Observed,
     ) -> Result<(), BackendError> {
         (self.set, self.pods) = Default::default();
-        let Some(wanted) = cx
-            .cluster
-            .take_over
-            .as_ref()
-            .filter(|it| it.progress != Progress::Over)
-        else {
+        let Some(wanted) = &cx.cluster.take_over else {
             return Ok(());
         };
         let name = &wanted.stateful_set;
+        if wanted.progress == Progress::Over {
+            return check_over(cx, name).await;
+        }
         self.set = call(
             format!("reading StatefulSet {name}"),
             cx.api().get_opt(name),
@@ -268,15 +266,37 @@ impl Source {
     }
 }
 
-/// Deletes the placeholders once the manifest has no `takeOver`.
+/// Deletes the placeholders once the manifest has no `takeOver`, and no StatefulSet could start servers on the old data.
 pub(super) async fn tidy(cx: &EnsembleApi<'_>) -> Result<(), BackendError> {
     for pod in &cx.seen.pods {
         if cx.cluster.take_over.is_none() && seat::is_placeholder(pod) {
-            check_ensemble_is_current(cx).await?;
-            cx.delete(&**pod).await?;
+            let name = pod.name_any();
+            let set = name.rsplit_once('-').map_or(&*name, |(set, _)| set);
+            if cx.metadata::<StatefulSet>(set).await?.is_none() {
+                check_ensemble_is_current(cx).await?;
+                cx.delete(&**pod).await?;
+            }
         }
     }
     Ok(())
+}
+
+/// A take-over without a record has ended, unless the server that goes last is there. Then the aliases would mix two histories.
+async fn check_over(cx: &EnsembleApi<'_>, set: &str) -> Result<(), BackendError> {
+    let name = format!("{set}-0");
+    if by_name(&cx.seen.pods, &name).is_some_and(seat::is_placeholder)
+        || read_pod(cx, &name)
+            .await?
+            .as_ref()
+            .is_none_or(seat::is_placeholder)
+    {
+        return Ok(());
+    }
+    Err(BackendError::Contradiction(format!(
+        "the old server {name} exists, but no take-over is under way. To begin one, move takeOver and aliases to a new ensemble. \
+         If one was under way, restore ConfigMap {}. If it has finished, scale StatefulSet {set} to 0",
+        seat::record_name(&cx.cluster.name)
+    )))
 }
 
 /// Asks the first pod for the list of servers. The error is the obstacle.

@@ -11,6 +11,7 @@ mod late_caches;
 mod others;
 mod passwords;
 mod sasl;
+mod seats;
 mod specs;
 mod stopped_rollouts;
 mod volumes;

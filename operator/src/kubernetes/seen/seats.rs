@@ -41,7 +41,7 @@ pub(crate) fn progress(
                 .all(|it| whose_claim(it, cluster).is_none());
         return match wanted {
             Some(_) if is_new => Ok(Progress::New),
-            Some(it) if !it.finish => Err(problem("only a new ensemble can take seats, and a finished one gives none back; remove it, or leave finish: true".into())),
+            Some(it) if !it.finish => Err(problem("only a new ensemble can take seats, so move it and the aliases to one with another name; if this one has finished, leave finish: true".into())),
             _ => Ok(Progress::Over),
         };
     };

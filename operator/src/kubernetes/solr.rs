@@ -160,21 +160,21 @@ async fn apply(
         }
         None => has_servers,
     };
+    let mut metadata = json!({
+        "name": name,
+        "annotations": {MADE_FOR: theirs},
+        "ownerReferences": [cluster.controller_owner_ref(&clusters())],
+    });
     if takes_over {
         spec["takeOver"] = json!({"statefulSet": theirs});
+        // Somebody may have removed `takeOver` since it was read.
+        if let Some(version) = found.and_then(|it| it.resource_version()) {
+            metadata["resourceVersion"] = version.into();
+        }
     }
-    let patch = Patch::Apply(json!({
-        "apiVersion": API_VERSION,
-        "kind": KIND,
-        "metadata": {
-            "name": name,
-            // Somebody may have removed `takeOver` since it was read.
-            "resourceVersion": found.filter(|_| takes_over).and_then(|it| it.resource_version()),
-            "annotations": {MADE_FOR: theirs},
-            "ownerReferences": [cluster.controller_owner_ref(&clusters())],
-        },
-        "spec": spec,
-    }));
+    let patch = Patch::Apply(
+        json!({"apiVersion": API_VERSION, "kind": KIND, "metadata": metadata, "spec": spec}),
+    );
     let what = format!("applying ensemble {name}");
     scope.fence.check(&what)?;
     let (api, params) = (

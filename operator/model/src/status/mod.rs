@@ -91,12 +91,8 @@ pub fn compute(
     follow::record(cluster, observed, plan, &mut status);
     let mut facts = conditions::facts(cluster, desired, observed, plan, &status, previous, now);
     facts.extend(warnings::warnings(cluster, observed));
-    facts.extend(backup::backed_up(
-        cluster,
-        observed,
-        status.backup.as_ref(),
-        now,
-    ));
+    let shipped = status.backup.as_ref();
+    facts.extend(backup::backed_up(cluster, observed, shipped, now));
     facts.extend(recovery::refused(cluster, observed, &status));
     follow::amend(cluster, observed, &mut facts);
     status.conditions = conditions::dated(facts, &status, previous, now);

@@ -102,27 +102,7 @@ pub fn validate(ensemble: &ZooKeeperEnsemble) -> Result<Cluster, Vec<Problem>> {
     follow::check(spec, &mut problems);
     check_node_ports(&spec.services, &mut problems);
     storage::check("spec.storage", &spec.storage, &mut problems);
-    let common = config::check("spec.config", &spec.config, &mut problems);
-    let (voters, observers) = (&spec.voters, &spec.observers);
-    let voters = Own {
-        path: "spec.voters",
-        replicas: voters.replicas,
-        config: &voters.config,
-        storage: &voters.storage,
-        resources: &voters.resources,
-        pod: &voters.pod,
-    };
-    let observers = Own {
-        path: "spec.observers",
-        replicas: observers.replicas,
-        config: &observers.config,
-        storage: &observers.storage,
-        resources: &observers.resources,
-        pod: &observers.pod,
-    };
-    let common_overrides = pod::overrides("spec.pod", &spec.pod, &mut problems);
-    let mut role = |own: &Own<'_>| role_spec(spec, &common, &common_overrides, own, &mut problems);
-    let (voters, observers) = (role(&voters), role(&observers));
+    let (voters, observers) = roles(spec, &mut problems);
     let after_node_lost = duration(
         "spec.repair.afterNodeLost",
         spec.repair.after_node_lost.as_deref(),
@@ -170,6 +150,31 @@ pub fn validate(ensemble: &ZooKeeperEnsemble) -> Result<Cluster, Vec<Problem>> {
         move_leader_of_epoch: spec.move_leader_of_epoch,
         suspended: spec.suspended,
     })
+}
+
+/// The settings of the voters, and those of the observers.
+fn roles(spec: &ZooKeeperEnsembleSpec, problems: &mut Vec<Problem>) -> (RoleSpec, RoleSpec) {
+    let common = config::check("spec.config", &spec.config, problems);
+    let (voters, observers) = (&spec.voters, &spec.observers);
+    let voters = Own {
+        path: "spec.voters",
+        replicas: voters.replicas,
+        config: &voters.config,
+        storage: &voters.storage,
+        resources: &voters.resources,
+        pod: &voters.pod,
+    };
+    let observers = Own {
+        path: "spec.observers",
+        replicas: observers.replicas,
+        config: &observers.config,
+        storage: &observers.storage,
+        resources: &observers.resources,
+        pod: &observers.pod,
+    };
+    let common_overrides = pod::overrides("spec.pod", &spec.pod, problems);
+    let mut role = |own: &Own<'_>| role_spec(spec, &common, &common_overrides, own, problems);
+    (role(&voters), role(&observers))
 }
 
 /// The settings that a role has for itself.

@@ -44,28 +44,7 @@ fn solr_indexes_and_searches_by_its_own_names_while_a_member_is_replaced() -> Re
     let mut solr = Running::start(command, folder, &format!("zkHost={}/\n", hosts.join(",")))?;
     solr.wait_round()?;
 
-    let ensemble = Ensemble {
-        namespace,
-        name: "books-solr-zk".into(),
-    };
-    ensemble.patch(&json!({"repair": {"afterNodeLost": "1h"}}))?;
-    let leader = ensemble.see()?.leader().context("no leader")?;
-    let pod = || {
-        anyhow::Ok(
-            namespace
-                .get("pod", &ensemble.pod(leader))?
-                .map(|it| it["metadata"]["uid"].clone()),
-        )
-    };
-    let before = pod()?;
-    namespace.kubectl(&[
-        "delete",
-        "pvc",
-        &format!("--selector=zookeeper.ensemble.dev/id={leader}"),
-        "--timeout=3m",
-    ])?;
-    let seen = ensemble.wait_at_rest(AT_REST)?;
-    ensure!(pod()? != before && seen.0["spec"]["repair"]["afterNodeLost"] == "1h");
+    replace_leader(namespace)?;
     for host in &hosts {
         let nodes = run(
             &mut inside(Command::new(tools::zke()?).args(["-s", host, "ls", "/live_nodes"])),
@@ -91,6 +70,33 @@ fn solr_indexes_and_searches_by_its_own_names_while_a_member_is_replaced() -> Re
     stage.operator.check_rights()?;
     serve_solr(stage.operator, false)?;
     stage.passed()
+}
+
+/// Deletes the leader's volume. A field that was set on the ensemble itself must outlast that.
+fn replace_leader(namespace: &Namespace<'_>) -> Result<()> {
+    let ensemble = Ensemble {
+        namespace,
+        name: "books-solr-zk".into(),
+    };
+    ensemble.patch(&json!({"repair": {"afterNodeLost": "1h"}}))?;
+    let leader = ensemble.see()?.leader().context("no leader")?;
+    let pod = || {
+        anyhow::Ok(
+            namespace
+                .get("pod", &ensemble.pod(leader))?
+                .map(|it| it["metadata"]["uid"].clone()),
+        )
+    };
+    let before = pod()?;
+    namespace.kubectl(&[
+        "delete",
+        "pvc",
+        &format!("--selector=zookeeper.ensemble.dev/id={leader}"),
+        "--timeout=3m",
+    ])?;
+    let seen = ensemble.wait_at_rest(AT_REST)?;
+    ensure!(pod()? != before && seen.0["spec"]["repair"]["afterNodeLost"] == "1h");
+    Ok(())
 }
 
 /// Beside an old claim there is no ensemble, and beside an old StatefulSet one that waits to take its seats.

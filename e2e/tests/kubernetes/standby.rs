@@ -79,15 +79,22 @@ fn a_standby_is_promoted_in_its_pods_and_its_volumes_remember_that() -> Result<(
     load.finish(&standby.addresses()?)?;
     ensure!(pods()? == before, "pods were restarted");
 
-    // The status is lost, the source is back, and the manifest is that of a standby again.
-    zke(&standby, &["create", "/new", "its own"])?;
+    check_second_life(&source, &standby, &wanted)?;
+    stage.passed()
+}
+
+/// The status is lost, the source is back, and the manifest is that of a standby again.
+fn check_second_life(source: &Ensemble<'_>, standby: &Ensemble<'_>, wanted: &Wanted) -> Result<()> {
+    zke(standby, &["create", "/new", "its own"])?;
     source.patch(&json!({"suspended": false}))?;
-    namespace.kubectl(&["delete", KIND, "standby", "--cascade=foreground"])?;
-    standby.apply(&wanted)?;
+    standby
+        .namespace
+        .kubectl(&["delete", KIND, "standby", "--cascade=foreground"])?;
+    standby.apply(wanted)?;
     let seen = standby.wait_at_rest(AT_REST)?;
     ensure!(seen.0["status"]["follow"]["state"] == "Promoted" && seen.leader().is_some());
     for (path, data) in [("/old", "from the source"), ("/new", "its own")] {
-        ensure!(zke(&standby, &["get", path])?.trim() == data);
+        ensure!(zke(standby, &["get", path])?.trim() == data);
     }
-    stage.passed()
+    Ok(())
 }

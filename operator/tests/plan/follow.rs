@@ -101,7 +101,20 @@ fn a_standby_that_follows_is_ready_and_available() {
 fn a_standby_is_scaled_and_restarted_without_a_reconfiguration() {
     let to =
         format!("{FOLLOW}, voters: {{replicas: 1}}, observers: {{replicas: 1}}, restartedAt: now");
-    check(FOLLOW, &to, expect![[""]]);
+    check(
+        FOLLOW,
+        &to,
+        expect![[r#"
+        set up a new ensemble: member 51 as voter, member 54 as observer
+        stop member 52
+        delete the data of member 52
+        stop member 53
+        delete the data of member 53
+        start member 54
+        restart member 51
+        start member 51
+    "#]],
+    );
 }
 
 #[test]
@@ -230,7 +243,7 @@ fn mistakes_in_the_field_are_named() {
             "follow.promoteAt",
         ),
         (
-            "follow: {servers: {1: 'a:1:2'}}, backup: {volume: {}}",
+            "follow: {servers: {1: 'a:1:2'}}, backup: {volume: {size: 1Gi}}",
             "backup",
         ),
     ] {

@@ -54,7 +54,7 @@ pub(super) fn amend(cluster: &Cluster, observed: &Observed, facts: &mut Vec<Fact
     };
     let record = &follow.record;
     if !record.is_standby() {
-        let mut words = format!("promoted at {}", follow.mark());
+        let mut words = format!("it left its source at {}", follow.mark());
         if record.spent_consent.as_deref() == Some(LATEST) {
             words = format!("{words}; {}", record.loss());
         }
@@ -72,7 +72,7 @@ pub(super) fn amend(cluster: &Cluster, observed: &Observed, facts: &mut Vec<Fact
     add(
         "Standby",
         true,
-        FOLLOWING,
+        "HasSource",
         "the members observe the source, and do not vote",
     );
     if cluster.follow.is_none() {

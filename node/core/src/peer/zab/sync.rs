@@ -38,6 +38,10 @@ pub(crate) enum SyncPlan {
 /// The zxid alone decides if the learner does not send its last transaction (it is one of Apache's, or has only a snapshot
 /// that ends there), or if ours is no longer in memory. If we never had that transaction, the learner may have to truncate
 /// its history to an earlier one. We do not know what it has there, so it compares itself: see [`Packet::Trunc`].
+///
+/// The result is also `NO_HISTORY` if only the name of the end differs. Before its first write, a leader of Apache's names its
+/// snapshots after the start of its epoch. If that is all we have, no log leads there from the learner's last transaction. But a
+/// learner of that epoch lacks nothing, so a snapshot leaves no hole in its log.
 pub(crate) fn shared_end(
     last_zxid: Zxid,
     current_epoch: Option<Epoch>,
@@ -47,7 +51,11 @@ pub(crate) fn shared_end(
     let was_alone = last_zxid.epoch() == Epoch(0) && current_epoch.is_none_or(|e| e == Epoch(0));
     let both = last_txn.zip(history.txn_at(last_zxid));
     let differs = both.is_some_and(|(theirs, ours)| theirs != ours);
-    match was_alone && last_zxid != Zxid::ZERO || differs {
+    let end = history.last();
+    let has_other_name = end.counter() == 0
+        && (Zxid(1)..history.base()).contains(&last_zxid)
+        && current_epoch.is_some_and(|it| it >= end.epoch());
+    match was_alone && last_zxid != Zxid::ZERO || differs || has_other_name {
         true => NO_HISTORY,
         false => last_zxid,
     }
@@ -299,6 +307,23 @@ mod tests {
             let history = History::recovered(Vec::new(), Zxid::ZERO);
             let end = shared_end(last, epoch, None, &history);
             assert_eq!(end, shared, "{last}, {epoch:?}");
+        }
+    }
+
+    /// Otherwise one of Apache's would be refused, and an idle ensemble would lose its quorum in the middle of a move.
+    #[test]
+    fn a_learner_gets_the_snapshot_of_an_epochs_start_if_that_skips_nothing() {
+        let (last, start) = (Zxid::new(Epoch(1), 3), Epoch(3).start());
+        for (ours, epoch, shared) in [
+            (start, Some(3), NO_HISTORY),
+            (start, Some(4), NO_HISTORY),
+            (start, Some(2), last),
+            (start, None, last),
+            (Zxid::new(Epoch(3), 1), Some(3), last),
+        ] {
+            let history = History::recovered(Vec::new(), ours);
+            let end = shared_end(last, epoch.map(Epoch), None, &history);
+            assert_eq!(end, shared, "{ours}, {epoch:?}");
         }
     }
 

@@ -150,7 +150,6 @@ fn a_mounted_file_turns_off_no_protection() {
         quorum.auth.enableSasl=true
         quorum.auth.learnerRequireSasl=true
         quorum.auth.serverRequireSasl=true
-        sessionRequireClientSASLAuth=true
         sslQuorum=true
         admin.enableServer=true
         autopurge.purgeInterval=0
@@ -163,7 +162,7 @@ fn a_mounted_file_turns_off_no_protection() {
     "#]]
     .assert_eq(&beside(
         &setup.unwrap(),
-        "sslQuorum=false\nzookeeper.sessionRequireClientSASLAuth=false",
+        "sslQuorum=false\nzookeeper.quorum.auth.enableSasl=false",
     ));
 }
 
@@ -302,11 +301,11 @@ impl Drop for Container {
 async fn with_logins_only_the_users_can_write() {
     for (given, may_stay) in [
         (
-            "ZOO_ENABLE_AUTH=yes & ZOO_SERVER_USERS=a,b & ZOO_SERVER_PASSWORDS=x,y",
+            "ZOO_ENABLE_AUTH=yes & ZOO_SERVER_USERS=a,b & ZOO_SERVER_PASSWORDS=x,y & JVMFLAGS=-Dzookeeper.sessionRequireClientSASLAuth=true",
             false,
         ),
         (
-            "ZOO_ENABLE_AUTH=yes & ZOO_SERVER_USERS=a,b & ZOO_SERVER_PASSWORDS=x,y & ALLOW_ANONYMOUS_LOGIN=yes",
+            "ZOO_ENABLE_AUTH=yes & ZOO_SERVER_USERS=a,b & ZOO_SERVER_PASSWORDS=x,y & ALLOW_ANONYMOUS_LOGIN=no",
             true,
         ),
     ] {
@@ -337,6 +336,16 @@ async fn with_logins_only_the_users_can_write() {
             b"Mode: standalone\n"
         );
     }
+}
+
+#[test]
+fn an_added_server_leaves_the_root_as_it_is() {
+    let container = Container::prepare(
+        "ZOO_SERVER_ID=4 & ZOO_ENABLE_AUTH=yes & ZOO_SERVER_USERS=a & ZOO_SERVER_PASSWORDS=x",
+    );
+    let files = fs::read_dir(container.dir.path().join("data")).unwrap();
+    let names: Vec<_> = files.map(|it| it.unwrap().file_name()).collect();
+    assert_eq!(names, ["myid"]);
 }
 
 #[test]

@@ -70,7 +70,11 @@ impl Setup {
             private.map_err(StorageError::io("create", &path))?;
             replace_file_like(&path, &path, self.jaas.as_bytes())?;
         }
-        if !self.owners.is_empty() && !exists(&self.data_dir.join(VERSION_DIR))? {
+        // Only server 1, as in Bitnami's image. One that is added later must not close a root that is in use.
+        if self.my_id == "1"
+            && !self.owners.is_empty()
+            && !exists(&self.data_dir.join(VERSION_DIR))?
+        {
             replace_file(&self.open_root_note(), b"")?;
         }
         for (path, content) in [

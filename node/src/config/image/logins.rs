@@ -22,7 +22,7 @@ pub(super) fn translate(variables: &Variables, setup: &mut Setup) -> Result<(), 
 }
 
 fn check_may_be_open(variables: &Variables) -> Result<(), ConfigError> {
-    for name in [ANONYMOUS, "ALLOW_EMPTY_PASSWORD"] {
+    for name in ["ALLOW_ANONYMOUS_LOGIN", "ALLOW_EMPTY_PASSWORD"] {
         if variables.switch(name)? == Some(false) {
             return Err(wrong(format!(
                 "{name} asks for logins, but they are off; set ZOO_ENABLE_AUTH=yes, or {name}=yes"
@@ -32,14 +32,11 @@ fn check_may_be_open(variables: &Variables) -> Result<(), ConfigError> {
     Ok(())
 }
 
+/// Offers logins, but demands none. Bitnami's image serves clients without SASL, whatever `ALLOW_ANONYMOUS_LOGIN` says.
 fn clients(variables: &Variables, setup: &mut Setup) -> Result<(), ConfigError> {
     if !setup.overrides.has(JAAS_FILE) {
         setup.owners = users(variables, "ZOO_SERVER")?;
         setup.jaas += &accepting("Server", &setup.owners);
-    }
-    // Without owners, no ACL would keep anonymous clients from the root.
-    if variables.switch(ANONYMOUS)? != Some(true) || setup.owners.is_empty() {
-        setup.protect("sessionRequireClientSASLAuth");
     }
     Ok(())
 }
@@ -97,5 +94,3 @@ fn option(name: &str, value: &str) -> String {
     };
     format!("\n  \"{}\"=\"{}\"", escape(name), escape(value))
 }
-
-const ANONYMOUS: &str = "ALLOW_ANONYMOUS_LOGIN";

@@ -171,7 +171,7 @@ impl Grants {
 /// The data of one child of [`path::GRANTS`].
 #[derive(Debug, Default)]
 pub(crate) struct Grant {
-    subtree: Option<String>,
+    pub(super) subtree: Option<String>,
     ids: BTreeSet<Id>,
     /// True if a line means nothing. The others still count, so a mistake in an identity leaves the subtree closed.
     pub(crate) is_malformed: bool,

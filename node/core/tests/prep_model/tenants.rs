@@ -295,3 +295,37 @@ proptest! {
         both.finish();
     }
 }
+
+/// One walk of a restore. `/a/t` must have its grant after each step. Returns the blocked paths.
+fn restore_closed(both: &mut Both, wanted: &DataTree) -> Vec<String> {
+    let mut comparison = Comparison::new(wanted);
+    both.ask_restore(SUPER, "/", Restore::Begin);
+    while let Some((path, step)) = comparison.next(both.early.replica.tree()) {
+        let txn = step.map(|step| both.ask_restore(SUPER, &path, step));
+        assert!(!matches!(txn, Some(Txn::Error { .. })), "{path}: {txn:?}");
+        let tree = both.early.replica.tree();
+        let grant = tree.get("/zookeeper/grants/t");
+        let is_closed = grant.is_some_and(|it| it.stat().data_length > 0);
+        assert!(is_closed || tree.get("/a/t").is_none(), "open after {path}");
+    }
+    comparison.blocked().to_vec()
+}
+
+#[test]
+fn a_restore_leaves_no_node_without_its_grant() {
+    let nodes = [("/a", ""), ("/zookeeper/grants", "")];
+    for (count, surplus) in [(1, "/zookeeper/grants"), (2, "/zookeeper/grants/t")] {
+        let mut before = Both::new();
+        before.set_up(&nodes[..count]);
+        let [after, mut both] = [Confinement::Granted; 2].map(Both::with_grant);
+        let [before, after] = [&before, &after].map(|it| it.early.replica.tree());
+        let lock = with_flags("/a/t/lock", "", 1);
+        both.ask(both.sessions[TENANT], ids(SUPER), true, &lock);
+        assert_eq!(restore_closed(&mut both, before), ["/a/t", surplus]);
+        both.step(Step::End(TENANT, false));
+        for wanted in [before, after] {
+            assert!(restore_closed(&mut both, wanted).is_empty());
+            assert_restored("/", wanted, both.early.replica.tree());
+        }
+    }
+}

@@ -3,11 +3,14 @@
 //! It looks at one node at a time, and the tree may change in between. Versions and sequence numbers only go up. Ephemeral nodes belong
 //! to their sessions: those of the snapshot are left out, and those of the tree stay, with all nodes above them. Otherwise a client would
 //! go on trusting a lock that another one can take. The ensemble's configuration stays, too.
+//!
+//! A grant comes before the nodes that it protects, and goes after them.
 
 use std::collections::BTreeSet;
 
 use super::{DataTree, Floor, Floors, Node, Owner, quota};
 use crate::proto::client::Restore;
+use crate::replica::confinement::{Grant, is_grant};
 use crate::replica::path;
 use crate::zxid::Zxid;
 
@@ -20,7 +23,7 @@ pub struct Comparison<'a> {
     visits: Vec<(String, Visit)>,
     /// The numbers of nodes that are deleted to be created again.
     replaced: Floors,
-    /// The nodes that cannot be deleted, because an ephemeral one is below them.
+    /// The nodes that cannot be deleted, because an ephemeral one is at or below them, and their grants.
     held: BTreeSet<String>,
     blocked: Vec<String>,
     difference: Option<String>,
@@ -140,7 +143,7 @@ impl<'a> Comparison<'a> {
             (Some(_), _) if way_down.is_some() => self
                 .visits
                 .extend(way_down.map(|next| (next.into(), Visit::Compare))),
-            (Some(now), None) if may_delete(now) => self.replace(path, now),
+            (Some(now), None) if may_delete(now) => self.prune(path, now),
             (Some(now), Some(wanted)) if now.owner() != wanted.owner() && may_delete(now) => {
                 if !has_ephemeral(now) {
                     return self.replace(path, now);
@@ -159,6 +162,18 @@ impl<'a> Comparison<'a> {
         below.last()
     }
 
+    /// Removes a node that the snapshot lacks.
+    fn prune(&mut self, path: &str, node: Node<'_>) {
+        if !path::is_within(path, path::GRANTS) {
+            return self.replace(path, node);
+        }
+        let last = self
+            .visits
+            .partition_point(|(_, visit)| matches!(visit, Visit::AtEnd(_)));
+        let visits = [Visit::Add, Visit::Remove].map(|visit| (path.to_owned(), visit));
+        self.visits.splice(last..last, visits);
+    }
+
     fn replace(&mut self, path: &str, node: Node<'_>) {
         self.visits.push((path.into(), Visit::Add));
         self.remove(path, Some(node));
@@ -166,8 +181,9 @@ impl<'a> Comparison<'a> {
 
     fn remove(&mut self, path: &str, node: Option<Node<'_>>) {
         let Some(node) = node else { return };
-        if is_ephemeral(node) {
-            let mut above = path::ancestors(path).skip(1);
+        let granted = is_grant(path).then(|| Grant::parse(node.data()).subtree);
+        if is_ephemeral(node) || granted.flatten().is_some_and(|it| self.held.contains(&it)) {
+            let mut above = path::ancestors(path);
             while above.next().is_some_and(|it| self.held.insert(it.into())) {}
             return;
         }
@@ -212,7 +228,12 @@ impl<'a> Comparison<'a> {
         self.visits.extend(in_order(last));
         match self.towards_root(path) {
             Some(next) => self.visits.push(visit(next.into())),
-            None => self.visits.extend(children(path, wanted).map(visit)),
+            None => {
+                let (grants, others): (Vec<_>, Vec<_>) =
+                    children(path, wanted).partition(|it| path::is_within(path::GRANTS, it));
+                self.visits
+                    .extend(others.into_iter().chain(grants).map(visit));
+            }
         }
         self.visits.extend(in_order(own));
         self.visits.extend(old.map(visit));

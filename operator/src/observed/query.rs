@@ -144,10 +144,11 @@ fn version_in(srvr: &str) -> Option<&str> {
 }
 
 fn position_in(srvr: &str) -> Option<Position> {
-    let (_, rest) = srvr.split_once("\nStandby at: 0x")?;
+    // A line that was cut short would show a lower zxid.
+    let whole_lines = Srvr(srvr.rsplit_once('\n')?.0);
     Some(Position {
-        zxid: u64::from_str_radix(rest.split_once('\n')?.0, 16).ok()?,
-        is_confirmed: !Srvr(srvr).is_unconfirmed(),
+        zxid: whole_lines.standby_at()?,
+        is_confirmed: !whole_lines.is_unconfirmed(),
     })
 }
 

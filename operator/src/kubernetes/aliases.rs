@@ -6,9 +6,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use k8s_openapi::api::core::v1::{ConfigMap, Service};
+use k8s_openapi::api::core::v1::{ConfigMap, Pod, Service};
 use k8s_openapi::api::discovery::v1::Endpoint;
-use kube::api::ObjectMeta;
+use kube::api::{ListParams, ObjectMeta};
 use kube::{Resource, ResourceExt};
 
 use super::api::call;
@@ -72,9 +72,14 @@ async fn publish(
         owner_references: Some(Vec::from_iter(owner)),
         ..ObjectMeta::default()
     };
+    let (api, what) = (cx.api::<Service>(), format!("Service {}", it.service));
+    let found = call(format!("reading {what}"), api.get_opt(&it.service)).await?;
     let owner = match by_name(&cx.seen.configs, &name).filter(|it| cx.owns(*it)) {
         Some(owner) => owner.controller_owner_ref(&()),
         None => {
+            if let (Some(service), None) = (&found, &cx.cluster.take_over) {
+                check_unused(cx, service).await?;
+            }
             cx.check_name::<ConfigMap>(&name).await?;
             let metadata = metadata(&name, cx.ensemble.controller_owner_ref(&()));
             cx.apply(&ConfigMap {
@@ -85,8 +90,7 @@ async fn publish(
             .controller_owner_ref(&())
         }
     };
-    let (api, what) = (cx.api::<Service>(), format!("Service {}", it.service));
-    let service = match call(format!("reading {what}"), api.get_opt(&it.service)).await? {
+    let service = match found {
         Some(service) => service,
         None => {
             let service = alias::service(metadata(&it.service, owner.clone()), it);
@@ -102,6 +106,29 @@ async fn publish(
     );
     let slice = slice.map_err(|why| BackendError::Refused(format!("{what} {why}")))?;
     cx.apply(&slice).await.map(drop)
+}
+
+/// Refuses a Service that leads to other pods. Its clients would get now one history, and now the other.
+async fn check_unused(cx: &EnsembleApi<'_>, service: &Service) -> Result<(), BackendError> {
+    let selector = service.spec.iter().flat_map(|it| &it.selector).flatten();
+    let labels = Vec::from_iter(selector.map(|(key, value)| format!("{key}={value}")));
+    if labels.is_empty() {
+        return Ok(());
+    }
+    let (name, api) = (service.name_any(), cx.api::<Pod>());
+    let select = ListParams::default().labels(&labels.join(","));
+    let pods = call(
+        format!("listing the pods of Service {name}"),
+        api.list(&select),
+    )
+    .await?;
+    match pods.iter().find(|pod| !cx.owns(*pod)) {
+        None => Ok(()),
+        Some(pod) => Err(BackendError::Refused(format!(
+            "Service {name} leads to pod {}, which is no member, so the alias waits. Remove those pods, or take over their data with spec.takeOver in a new ensemble",
+            pod.name_any()
+        ))),
+    }
 }
 
 /// A Service that goes with its chart is back after this time.

@@ -44,3 +44,32 @@ async fn placeholders_stay_as_long_as_their_stateful_set() {
     one_pass(&api, &ctx, &mut Memory::default()).await.unwrap();
     assert!(was_deleted());
 }
+
+#[tokio::test]
+async fn an_alias_waits_while_its_service_leads_to_other_pods() {
+    let (api, ctx) = begin();
+    start(&api, &ctx).await;
+    let labels = json!({"app": "zk"});
+    let spec = json!({"selector": labels, "ports": [{"port": 2181}]});
+    api.put(
+        "services/zk",
+        json!({"metadata": {"name": "zk"}, "spec": spec}),
+    );
+    api.put(
+        "pods/zk-0",
+        json!({"metadata": {"name": "zk-0", "labels": labels}}),
+    );
+    api.edit(ENSEMBLE, |it| {
+        it["spec"]["aliases"] = json!([{"service": "zk"}])
+    });
+    let outcome = one_pass(&api, &ctx, &mut Memory::default()).await;
+    assert!(
+        format!("{outcome:?}").contains("leads to pod zk-0"),
+        "{outcome:?}"
+    );
+    assert!(!api.has("endpointslices/demo.alias.zk"));
+
+    api.lose("pods/zk-0");
+    one_pass(&api, &ctx, &mut Memory::default()).await.unwrap();
+    assert!(api.has("endpointslices/demo.alias.zk"));
+}

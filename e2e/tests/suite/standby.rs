@@ -99,6 +99,44 @@ fn a_frozen_standby_is_promoted_only_with_its_loss_accepted() -> Result<()> {
     Ok(())
 }
 
+#[test]
+fn a_standby_keeps_its_data_when_the_source_starts_again_empty() -> Result<()> {
+    let _beside = crate::beside("an emptied source");
+    let cases = [(Kind::Ours, 20), (Kind::Ours, 0), (Kind::Apache, 20)];
+    for &(kind, writes) in depth::pick(&cases[..1], &cases[..]) {
+        let mut sites = Sites::start(kind)?;
+        let mut client = Client::connect(sites.at_rest()?[0], SESSION)?;
+        let kept = format!("{:#x}", create(&mut client, "/kept")?);
+        sites.wait("/kept on disk", |it| it["follow"]["zxid"] == kept)?;
+        sites.signal_members(Signal::STOP)?;
+        sites.source.kill_all()?;
+        for server in &sites.source.servers {
+            fs::remove_dir_all(server.data_dir().join("version-2"))?;
+        }
+        sites.source.start_all()?;
+        let mut client = Client::connect(sites.source.addresses()[0], SESSION)?;
+        for number in 0..writes {
+            create(&mut client, &format!("/new-{number}"))?;
+        }
+        sites.signal_members(Signal::CONT)?;
+        for id in 51..=53 {
+            let log = sites.standby.dir().join(format!("member-{id}/node.log"));
+            wait_for("the refusal", MAX_WAIT, || {
+                Ok(fs::read_to_string(&log)?
+                    .contains("To keep the standby's data")
+                    .then_some(()))
+            })?;
+        }
+        sites.source.kill_all()?;
+        sites.zke.run(&["promote", "--accept-loss", "--yes"])?;
+        let tree = e2e::check::equal_trees(&sites.at_rest()?)?;
+        let paths = Vec::from_iter(tree.keys().filter(|it| !it.starts_with("/zookeeper")));
+        ensure!(paths == ["/", "/kept"], "{paths:?}");
+        sites.passed()?;
+    }
+    Ok(())
+}
+
 /// The source comes back and takes writes. The standby shows none of them, and the source takes none of its clients.
 fn check_return(sites: &mut Sites, mut client: Client, standby: &[SocketAddr]) -> Result<()> {
     let ours = create(&mut client, "/ours")?;

@@ -24,9 +24,10 @@ use node_core::proto::data::SessionTimeout;
 use node_core::proto::election::PeerState;
 use node_core::proto::quorum::Packet;
 use node_core::replica::Replica;
+use node_core::replica::tree::DataTree;
 use node_core::replica::watch::ConnectionId;
 use node_core::server::{Event, Output, Server, Step};
-use node_core::zxid::{SessionId, Time};
+use node_core::zxid::{SessionId, Time, Zxid};
 use tokio::sync::mpsc;
 
 use crate::clients::unanswered::Write;
@@ -222,6 +223,17 @@ impl Driver {
         self.server.member().peer().state() == PeerState::Leading
     }
 
+    /// Tells the peer, which sees no trees, about a snapshot.
+    fn judge_snapshot(&self, link: LinkId, zxid: Zxid, tree: &DataTree) -> Input {
+        if self.server.member().peer().standby_at().is_some()
+            && let Some(path) = self.shared.replica.read().tree().lost_in(tree)
+        {
+            return Input::SnapshotLacks { link, path };
+        }
+        let config = config_in(tree);
+        Input::SnapshotReceived { link, zxid, config }
+    }
+
     /// True if clients wait for answers that this server may still be able to give.
     fn owes(&self) -> bool {
         let member = self.server.member();
@@ -281,10 +293,9 @@ impl Driver {
                 zxid,
                 restored,
             } => {
-                let config = config_in(&restored.tree);
+                let input = self.judge_snapshot(link, zxid, &restored.tree);
                 self.links.keep_snapshot(link, restored);
-                self.input(Input::SnapshotReceived { link, zxid, config })
-                    .await?;
+                self.input(input).await?;
             }
             Message::Connect(connection, _) if self.stopping.is_some() => connection.close(),
             Message::Connect(connection, request) => {

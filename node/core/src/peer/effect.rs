@@ -96,6 +96,13 @@ pub enum Input {
         /// The configuration in the snapshot.
         config: Option<QuorumConfig>,
     },
+    /// On a standby, in place of `SnapshotReceived`: the snapshot is no later state of this server's tree.
+    SnapshotLacks {
+        /// The connection.
+        link: LinkId,
+        /// A node that shows it.
+        path: String,
+    },
     /// The other side of this connection is not silent, though no packet follows yet. Another part of a snapshot was sent or
     /// received, or requests of clients have arrived and wait for their turn.
     SignOfLife(LinkId),

@@ -241,6 +241,7 @@ impl Roles {
                 self.snapshot_received(cx, link, (zxid, config));
                 Ok(())
             }
+            Input::SnapshotLacks { link, path } => self.snapshot_lacks(cx, link, &path),
             Input::SnapshotSaved(zxid) => {
                 cx.local.history.snapshot_saved(zxid);
                 self.flushed(cx)
@@ -311,6 +312,17 @@ impl Roles {
     ) {
         if let Role::Following(learner) | Role::Observing(learner) = &mut self.current {
             learner.snapshot_received(cx, link, snapshot);
+        }
+    }
+
+    fn snapshot_lacks(&self, cx: &mut Context<'_>, link: LinkId, path: &str) -> Result<(), Leave> {
+        match &self.current {
+            Role::Observing(learner) if learner.link() == link => {
+                cx.local
+                    .refuse_source(cx.now, learner.leader(), path, cx.effects);
+                Err(Leave::look("the source lacks data of this standby"))
+            }
+            _ => Ok(()),
         }
     }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::{Peer, Role, Roles, Standby};
+use super::{Peer, Role, Roles};
 use crate::peer::effect::LinkId;
 use crate::peer::election::vote::Vote;
 use crate::peer::local::Local;
@@ -170,12 +170,12 @@ impl Peer {
     pub fn standby_at(&self) -> Option<Zxid> {
         let local = &self.local;
         // While the log is rewritten, only the epoch is certain.
-        (local.options.standby == Standby::Following).then(|| {
-            match local.history.is_durable_to(Zxid::ZERO) {
+        local
+            .is_standby()
+            .then(|| match local.history.is_durable_to(Zxid::ZERO) {
                 true => local.position(),
                 false => local.current_epoch.start(),
-            }
-        })
+            })
     }
 
     /// True if this is a promoted standby, and only its former source can have had this zxid.

@@ -462,7 +462,7 @@ pub const QUORUM_LOST: &str = "QuorumLost";
 /// Reason of the conditions while `spec.suspended` keeps the members stopped.
 pub const SUSPENDED: &str = "Suspended";
 pub(super) const KEEPS_THREE_VOTERS: &str = "the ensemble keeps three voters until one is ready with the new image and settings; to shrink first, take that change back";
-const NOT_FOLLOWING: &str = "waiting for the source's leader; if it runs, check that the members reach its ports, that it admits them, and that both sides agree on TLS";
+const NOT_FOLLOWING: &str = "waiting for the source's leader; if it runs, check that the members reach its ports, that it admits them, and that both sides agree on TLS. If it has lost data, their logs say so";
 const SOURCE_UNKNOWN: &str =
     "the volumes are those of a standby that was never promoted; put spec.follow back";
 const DISK_BLOCKED: &str = "its disk is full or hangs, so it acknowledges no writes; if it is full, free some space or increase storage.size";

@@ -139,7 +139,7 @@ pub(crate) struct Local {
     pub(crate) is_restored: bool,
     /// A leader whose epoch is older than this server's: its id, its round, and when we first heard of it.
     pub(crate) older_leader: Option<(ServerId, i64, Time)>,
-    /// The last leader whose epoch this server has refused, with the time until which it does not join that one again.
+    /// The last leader whose epoch or snapshot this server has refused, with the time until which it does not join that one again.
     pub(crate) refused: Option<(ServerId, Time)>,
     /// Leaders that this server has lost, each with the time until which it does not vote for them.
     pub(crate) avoided: BTreeMap<ServerId, Time>,
@@ -279,7 +279,7 @@ impl Local {
         self.avoided.get(&id).is_some_and(|until| now < *until)
     }
 
-    /// True if this server has refused the epoch of this leader a moment ago. The leader may stay all the same: it is Apache's, or
+    /// True if this server has refused this leader a moment ago. The leader may stay all the same: it is Apache's, or
     /// does not know that this server votes.
     pub(crate) fn has_just_refused(&self, now: Time, leader: ServerId) -> bool {
         self.refused

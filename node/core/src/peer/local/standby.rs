@@ -1,5 +1,8 @@
 //! A standby observes another ensemble, its source, which does not list it. A promotion makes the standbys an ensemble of their own.
 //!
+//! A standby may be the last copy. So it never truncates, and takes transactions only from a leader that compares their histories.
+//! Otherwise it asks for a snapshot, and [checks](crate::replica::tree::DataTree::lost_in) that before it gives up its own tree.
+//!
 //! A promotion changes nothing on disk, so it can be interrupted and repeated. All of it follows from the last zxid that the two
 //! ensembles share:
 //!
@@ -11,7 +14,7 @@ use crate::limits;
 use crate::peer::effect::{Effect, Effects};
 use crate::peer::local::Local;
 use crate::proto::election::Notification;
-use crate::zxid::{Epoch, Zxid};
+use crate::zxid::{Epoch, ServerId, Time, Zxid};
 
 /// The relation of a server to a source; see the module.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -54,6 +57,11 @@ impl Standby {
 }
 
 impl Local {
+    /// True if this server observes a source.
+    pub(crate) fn is_standby(&self) -> bool {
+        self.options.standby == Standby::Following
+    }
+
     /// The end of the history on disk, as a leader would show it: an epoch without transactions counts with its start.
     pub(crate) fn position(&self) -> Zxid {
         self.history.flushed().max(self.current_epoch.start())
@@ -79,14 +87,33 @@ impl Local {
 
     /// True if this is a standby, and that leader would replace its history by an older one.
     pub(crate) fn outlives_source(&self, leader: &Notification) -> bool {
-        self.options.standby == Standby::Following && leader.peer_epoch < self.current_epoch
+        self.is_standby() && leader.peer_epoch < self.current_epoch
     }
 
     /// Logs that, once for each such leader.
     pub(crate) fn explain_older_source(&mut self, leader: &Notification, effects: &mut Effects) {
         let (id, theirs, ours) = (leader.leader, leader.peer_epoch, self.current_epoch);
         self.warn(id, format!(
-            "server {id} leads the source with epoch {theirs}, and this standby is of epoch {ours}: it does not follow. If this lasts, the source has lost data, or this server was promoted. To accept the source's data, empty this server's version-2 directories"
+            "server {id} leads the source with epoch {theirs}, and this standby is of epoch {ours}: it does not follow. If this lasts, the source has lost data, or this server was promoted. {CURE}"
+        ), effects);
+    }
+
+    /// Stays away from a leader whose snapshot lacks something. Each attempt costs it another one, so the pauses grow.
+    pub(crate) fn refuse_source(
+        &mut self,
+        now: Time,
+        leader: ServerId,
+        path: &str,
+        effects: &mut Effects,
+    ) {
+        let pause_ms = self
+            .timing
+            .doubled(self.timing.connect_ms, self.slow_attempts);
+        self.refused = Some((leader, now.after(pause_ms)));
+        self.warn(leader, format!(
+            "server {leader} leads the source, but lacks what this standby has at {path:?}: it does not follow. If this lasts, the source has lost data, or is another ensemble. {CURE}"
         ), effects);
     }
 }
+
+const CURE: &str = "To keep the standby's data, stop the source and promote the standby. To accept the source's, stop this server and empty its version-2 directories";

@@ -7,6 +7,7 @@
 mod acls;
 mod apply;
 mod comparison;
+mod descent;
 mod digest;
 mod floors;
 mod forecast;

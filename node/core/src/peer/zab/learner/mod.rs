@@ -90,7 +90,7 @@ pub(crate) struct Learner {
     /// The configuration in NEWLEADER. It takes effect with UPTODATE.
     config: Option<QuorumConfig>,
     /// True if the leader must send a snapshot, because the log cannot be truncated where it wants, or has another
-    /// transaction there.
+    /// transaction there, or because a standby must check it.
     ask_all: bool,
     /// The extensions that the leader has agreed to.
     pub(crate) dialect: Dialect,

@@ -131,9 +131,13 @@ impl Learner {
             }
         }
         let counts = promised && cx.local.is_whole() || mutant!(EpochPromisedTwice);
+        let last = cx.local.history.last();
+        let is_compared =
+            self.dialect.has(Extension::Headers) && cx.local.history.txn_at(last).is_some();
+        self.ask_all |= cx.local.is_standby() && last != Zxid::ZERO && !is_compared;
         let last_zxid = match self.ask_all {
             true => NO_HISTORY,
-            false => cx.local.history.last(),
+            false => last,
         };
         let last_txn = cx.local.history.txn_at(last_zxid);
         self.send(
@@ -167,7 +171,7 @@ impl Learner {
         }
         // If this server has another transaction there, or cannot tell, what remains may belong to another history.
         // Nothing may be deleted before the leader's copy is on disk, so ask for a snapshot.
-        if txn.is_some() && txn != cx.local.history.txn_at(to) {
+        if cx.local.is_standby() || txn.is_some() && txn != cx.local.history.txn_at(to) {
             self.ask_all = true;
             self.reconnect(cx);
             return Ok(());

@@ -380,10 +380,9 @@ impl Roles {
         let asks = n.state == PeerState::Looking;
         let Role::Looking(election) = &mut self.current else {
             if asks {
-                let mut notification = cx.local.notification(state, cx.local.round, cx.local.vote);
-                if self.is_serving() {
-                    cx.local.adapt_answer(from, &mut notification);
-                }
+                let notification =
+                    cx.local
+                        .notification(from, state, cx.local.round, cx.local.vote);
                 cx.effects.push(Effect::Notify {
                     to: from,
                     notification,

@@ -531,16 +531,18 @@ impl Election {
     /// Sends this server's vote to one server.
     pub(crate) fn send_vote(&self, cx: &mut Context<'_>, to: ServerId) {
         if to != cx.local.my_id {
-            let notification = cx
-                .local
-                .notification(PeerState::Looking, self.round, self.proposal);
+            let notification =
+                cx.local
+                    .notification(to, PeerState::Looking, self.round, self.proposal);
             cx.effects.push(Effect::Notify { to, notification });
         }
     }
 
     /// Asks a server for its vote. Round 0 makes it answer, whatever it knows already.
     fn request_vote(&self, cx: &mut Context<'_>, to: ServerId) {
-        let notification = cx.local.notification(PeerState::Looking, 0, self.proposal);
+        let notification = cx
+            .local
+            .notification(to, PeerState::Looking, 0, self.proposal);
         cx.effects.push(Effect::Notify { to, notification });
     }
 

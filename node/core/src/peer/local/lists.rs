@@ -6,7 +6,7 @@
 
 use crate::peer::effect::Effects;
 use crate::peer::local::Local;
-use crate::proto::election::Notification;
+use crate::proto::election::{Notification, PeerState};
 use crate::proto::quorum::LearnerInfo;
 use crate::quorum::config::QuorumConfig;
 use crate::zxid::{ServerId, Zxid};
@@ -15,8 +15,8 @@ use crate::zxid::{ServerId, Zxid};
 #[derive(Debug, Default)]
 pub(crate) struct List {
     text: String,
-    /// The number of answers that this server has sent it while it kept that list.
-    answers: u64,
+    /// How often it has looked for a leader with a list without a version, although this server's has one.
+    ignored: u64,
 }
 
 impl Local {
@@ -25,9 +25,12 @@ impl Local {
         if list.text != n.config {
             *list = List {
                 text: n.config.clone(),
-                answers: 0,
+                ignored: 0,
             };
         }
+        let is_older =
+            n.config.ends_with("version=0") && self.configs.committed().version != Zxid::ZERO;
+        list.ignored += u64::from(is_older && n.state == PeerState::Looking);
     }
 
     /// The list of another server, if it has the same quorums as the committed one.
@@ -74,29 +77,25 @@ impl Local {
         is_behind
     }
 
-    /// Puts a server's own list into the answer to its vote, if it has ignored ours. Without `reconfigEnabled`, Apache's server
-    /// begins its election again whenever it sees a later version with other servers. Ours goes out again now and then, in case
-    /// it was only lost.
-    pub(crate) fn adapt_answer(&mut self, to: ServerId, answer: &mut Notification) {
-        let Some(list) = self
-            .lists
-            .get_mut(&to)
-            .filter(|it| it.text.ends_with("version=0"))
-        else {
-            return;
+    /// The list for a vote to this server: its own, if it ignores ours. Without `reconfigEnabled`, Apache's server begins its
+    /// election again whenever it sees a later version.
+    ///
+    /// After a reconfiguration, only a server that has a leader does that. It also offers its list again now and then, in case
+    /// that was only lost.
+    pub(super) fn list_for(&self, to: ServerId, state: PeerState) -> &str {
+        let is_unwanted = |list: &&List| {
+            list.ignored > OFFERS
+                && (self.version_for(to) == Zxid::ZERO
+                    || state != PeerState::Looking && !list.ignored.is_multiple_of(OFFER_EVERY))
         };
-        let ours = self.configs.committed();
-        let differs = QuorumConfig::parse(&list.text).is_ok_and(|it| !it.same_members(ours));
-        if ours.version != Zxid::ZERO && differs {
-            if list.answers % OFFER_EVERY >= OFFERS {
-                answer.config.clone_from(&list.text);
-            }
-            list.answers += 1;
-        }
+        self.lists
+            .get(&to)
+            .filter(is_unwanted)
+            .map_or(self.configs.text(), |it| &it.text)
     }
 }
 
-/// The number of answers in a row that carry this server's list.
+/// The number of votes after which a server counts as ignoring this server's list.
 const OFFERS: u64 = 2;
-/// The number of answers after which that begins again.
+/// The number of votes between later offers.
 const OFFER_EVERY: u64 = 32;

@@ -338,7 +338,13 @@ impl Local {
     }
 
     /// The message that carries `vote`.
-    pub(crate) fn notification(&self, state: PeerState, round: i64, vote: Vote) -> Notification {
+    pub(crate) fn notification(
+        &self,
+        to: ServerId,
+        state: PeerState,
+        round: i64,
+        vote: Vote,
+    ) -> Notification {
         Notification {
             state,
             leader: vote.leader,
@@ -346,7 +352,7 @@ impl Local {
             round,
             peer_epoch: vote.peer_epoch,
             version: Notification::VERSION,
-            config: self.configs.text().to_owned(),
+            config: self.list_for(to, state).to_owned(),
         }
     }
 

@@ -168,7 +168,7 @@ impl Local {
         self.asked_at = now;
         for to in self.configs.voters() {
             if to != self.my_id && self.reaches(to) && !self.needs_no_promise(to, Some(leader)) {
-                let notification = self.notification(PeerState::Looking, 0, Vote::NONE);
+                let notification = self.notification(to, PeerState::Looking, 0, Vote::NONE);
                 effects.push(Effect::Notify { to, notification });
             }
         }

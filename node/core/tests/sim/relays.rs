@@ -6,7 +6,7 @@ use node_core::zxid::ServerId;
 use crate::client::Mood;
 use crate::network::Port;
 use crate::runner::{run_all, run_seed};
-use crate::scenario::{Scenario, THREE, recover, settle};
+use crate::scenario::{Scenario, THREE, settle};
 use crate::sessions::{moves_in_time, reconnect, rest};
 use crate::world::{Setup, World};
 use crate::{for_each_seed, seeds, setting};
@@ -47,7 +47,12 @@ fn apaches_observers_get_their_answers_in_order() {
         settle(world);
         world.run_for(3000);
         assert!(world.peer(OBSERVER).observer_master().is_some());
-        recover(world);
+        let before = world.acknowledged;
+        assert!(
+            world.run_until(world.now + 1000, |it| it.acknowledged > before),
+            "the requests are stuck"
+        );
+        world.recorder.check();
     });
 }
 
@@ -126,7 +131,12 @@ fn observers_come_back_one_after_the_other_within_their_delay() {
     (4..=6).for_each(|id| world.cut(ServerId(id), LEADER));
     world.run_for(250);
     for back in 0..=3 {
-        assert_eq!(observers_of_voters(&world), [0, 0, back]);
+        assert_eq!(
+            (4..=6)
+                .filter(|id| world.peer(ServerId(*id)).is_serving())
+                .count(),
+            back
+        );
         world.run_for(500);
     }
 }

@@ -77,11 +77,8 @@ pub(super) fn read(
     if standalone {
         // This reports its keys, which need an ensemble.
         standby::read(values, None);
-        return Ok(Mode::Standalone(lone_clients(
-            values,
-            &membership,
-            data_dir,
-        )));
+        let clients = lone_clients(values, &membership, data_dir);
+        return Ok(Mode::Standalone(clients));
     }
     let Some(my_id) = read_my_id(data_dir, &membership, &list_path, values) else {
         return Ok(Mode::Wrong);

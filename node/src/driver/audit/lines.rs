@@ -1,7 +1,8 @@
 //! The text of the audit log.
 
 use node_core::member::prep::WriteRequest;
-use node_core::proto::client::{CreateRequest, OpCode, Request, click_house};
+use node_core::proto::click_house_txn;
+use node_core::proto::client::{CreateRequest, OpCode, Request};
 use node_core::proto::data::{Acl, Id, perms};
 use node_core::proto::txn::Txn;
 use node_core::replica::acl;
@@ -103,7 +104,7 @@ fn of_write(write: &WriteRequest, txn: Option<&Txn>) -> Vec<Line> {
                 Some(Request::Multi(parts)) => parts.get(at),
                 one => one.as_ref(),
             };
-            let operations = click_house::by_operation(all).enumerate();
+            let operations = click_house_txn::by_operation(all).enumerate();
             let txns = operations.flat_map(|(at, txns)| txns.iter().map(move |txn| (at, txn)));
             let done = |(at, txn)| done(txn, part(at));
             ("success", txns.filter_map(done).collect())

@@ -9,6 +9,8 @@ pub mod client;
 
 pub mod txn;
 
+pub mod click_house_txn;
+
 pub mod election;
 
 pub mod quorum;

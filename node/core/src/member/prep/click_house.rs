@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use super::{Check, next_version};
-use crate::proto::client::click_house::removal;
+use crate::proto::click_house_txn::removal;
 use crate::proto::code::ErrorCode;
 use crate::proto::data::{Stat, perms};
 use crate::proto::txn::Txn;

@@ -2,7 +2,8 @@
 
 use super::Check;
 use super::overlay::Node;
-use crate::proto::client::{CreateMode, CreateRequest, OpCode, click_house};
+use crate::proto::click_house_txn;
+use crate::proto::client::{CreateMode, CreateRequest, OpCode};
 use crate::proto::code::ErrorCode;
 use crate::proto::data::{StatPersisted, perms};
 use crate::proto::txn::{CreateOp, CreateTxn, Txn};
@@ -30,7 +31,7 @@ impl Check<'_> {
         path::validate(&path)?;
         if self.node(&path).is_some() {
             return match request.op {
-                OpCode::CreateIfNotExists => Ok(click_house::found(path)),
+                OpCode::CreateIfNotExists => Ok(click_house_txn::found(path)),
                 _ => Err(ErrorCode::NODE_EXISTS),
             };
         }

@@ -8,8 +8,9 @@
 
 use super::znode::NodeId;
 use super::{CACHED_HASH_MIN_BYTES, DataTree, Owner};
+use crate::proto::click_house_txn;
+use crate::proto::client::Response;
 use crate::proto::client::multi::MultiResult;
-use crate::proto::client::{Response, click_house};
 use crate::proto::code::ErrorCode;
 use crate::proto::data::{AclList, StatPersisted};
 use crate::proto::txn::{CreateOp, CreateTxn, Txn, TxnHeader};
@@ -112,7 +113,7 @@ impl DataTree {
         let failed = txns.iter().position(|txn| matches!(txn, Txn::Error { .. }));
         let mut results = Vec::with_capacity(txns.len());
         changes.reserve(txns.len());
-        for (at, operation) in click_house::by_operation(txns).enumerate() {
+        for (at, operation) in click_house_txn::by_operation(txns).enumerate() {
             let (txn, deletes) = (&operation[0], &operation[1..]);
             for delete in deletes.iter().filter(|_| failed.is_none()) {
                 let _already_gone = self.apply_one(header, delete, changes);
@@ -364,7 +365,7 @@ fn multi_result(txn: &Txn, outcome: Outcome) -> MultiResult {
         (_, Ok(Response::Path(path))) => MultiResult::Create(path),
         (_, Ok(Response::PathStat(path, stat))) => MultiResult::Create2(path, stat),
         (_, Ok(Response::Stat(stat))) => MultiResult::SetData(stat),
-        (Txn::Check { path, version }, Ok(_)) => click_house::result_of_check(path, *version),
+        (Txn::Check { path, version }, Ok(_)) => click_house_txn::result_of_check(path, *version),
         (_, Ok(_)) => MultiResult::Delete,
     }
 }

@@ -1,0 +1,65 @@
+//! The settings that members must do without until a take-over is finished.
+
+use super::cluster::Cluster;
+use super::take_over::Progress;
+use crate::crd::take_over::{Phase, Record};
+use crate::stage::{Clients, Servers, Stage};
+
+impl Cluster {
+    /// Continues from there. No server can dial with TLS while the membership has names that no certificate proves.
+    pub fn resume_take_over(&mut self, progress: Progress) {
+        let Some(take_over) = &mut self.take_over else {
+            return;
+        };
+        if progress == Progress::New {
+            self.tls.stage = Stage::default();
+        }
+        take_over.progress = progress;
+        self.tls.limit = match self.take_over_phase() {
+            Some(Phase::Watching | Phase::Moving) => Some(Stage::default()),
+            Some(Phase::Finishing) => Some(Stage {
+                servers: Servers::AcceptBoth,
+                clients: Clients::AcceptBoth,
+            }),
+            Some(Phase::Renamed) | None => None,
+        };
+    }
+
+    /// The record of a take-over that is under way.
+    pub fn take_over_record(&self) -> Option<&Record> {
+        match &self.take_over.as_ref()?.progress {
+            Progress::Recorded(record) => Some(record),
+            Progress::New | Progress::Over => None,
+        }
+    }
+
+    /// That record, as long as the servers call each other by the old names.
+    pub fn old_names(&self) -> Option<&Record> {
+        self.take_over_record()
+            .filter(|it| it.phase < Phase::Renamed)
+    }
+
+    /// True if Apache's servers may be in the ensemble, now or later.
+    pub fn is_mixed(&self) -> bool {
+        self.take_over_phase()
+            .is_some_and(|it| it < Phase::Finishing)
+    }
+
+    fn take_over_phase(&self) -> Option<Phase> {
+        match &self.take_over.as_ref()?.progress {
+            Progress::New => Some(Phase::Watching),
+            Progress::Recorded(record) => Some(record.phase),
+            Progress::Over => None,
+        }
+    }
+
+    /// The keys of `zoo.cfg` for a mixed ensemble. Their end restarts the members, which then get the session secret.
+    pub(super) fn mixed_keys(&self) -> impl Iterator<Item = (String, String)> {
+        let record = self.take_over_record().filter(|_| self.is_mixed());
+        let keys = |it: &Record| [("reconfigEnabled", it.is_dynamic), ("db.autocreate", false)];
+        record
+            .into_iter()
+            .flat_map(keys)
+            .map(|(key, value)| (key.to_owned(), value.to_string()))
+    }
+}

@@ -154,13 +154,16 @@ fn apaches_former_leader_drops_its_uncommitted_write_and_gets_the_rest() -> Resu
     ensemble.passed()
 }
 
-/// Each kind leads in turn. Observer 4 is Apache's, and no voter lists it.
+/// Each kind leads in turn. Observer 4 is of the kind without the key, and no voter lists it.
 #[test]
 fn servers_that_differ_in_reconfig_enabled_follow_each_other() -> Result<()> {
     for enabled in depth::pick(&[][..], &[Kind::Ours, Kind::Apache]) {
         let _alone = crate::alone(&format!("reconfigEnabled only for {enabled:?}"));
         let mut ensemble = Ensemble::prepare(&with_apache_at_2_and_4())?;
         unlist(&ensemble, 4)?;
+        if *enabled == Kind::Apache {
+            ensemble.server(4).kind = Kind::Ours;
+        }
         let mut voters = ensemble.servers[..3]
             .iter()
             .filter(|it| it.kind == *enabled);

@@ -39,6 +39,27 @@ fn observer_masters_work_with_apaches_servers_on_either_side() -> Result<()> {
     Ok(())
 }
 
+#[test]
+fn an_observer_that_is_ahead_of_emptied_voters_does_not_wait_forever() -> Result<()> {
+    let _beside = crate::beside("an observer is ahead of its master");
+    let spec = Spec::new(Ours, 3, 1)
+        .setting("tickTime=500")
+        .setting("initLimit=4");
+    let mut ensemble = Ensemble::start(&spec.with_observer_masters()?)?;
+    ensemble.wait_observer_masters()?;
+    Client::connect(ensemble.server(4).address(), MAX_WAIT)?.close()?;
+    ensemble.server(4).terminate(MAX_WAIT)?;
+    for voter in &mut ensemble.servers[..3] {
+        voter.kill()?;
+        std::fs::remove_dir_all(voter.data_dir().join("version-2"))?;
+    }
+    (1..=3).try_for_each(|id| ensemble.server(id).start())?;
+    ensemble.wait_leader()?;
+    ensemble.server(4).start()?;
+    ensemble.wait_observer_masters()?;
+    ensemble.passed()
+}
+
 /// All clients use the observers. The first three servers vote.
 fn kill_a_master_under_load(mut ensemble: Ensemble) -> Result<()> {
     let observers = ensemble.addresses().split_off(3);

@@ -91,8 +91,12 @@ impl Relay {
         effects.extend(links.map(Effect::CloseLink));
     }
 
+    /// Extends the deadline of an observer that has been sent the history. One that is ahead of the whole ensemble would wait for
+    /// that forever, and answer pings. Once it is dropped, it asks the leader.
     pub(crate) fn sign_of_life(&mut self, now: Time, local: &Local, link: LinkId) {
-        if let Some(Observer { learner, .. }) = self.observers.get_mut(&link) {
+        if let Some(Observer { learner, .. }) = self.observers.get_mut(&link)
+            && learner.forwarding()
+        {
             learner.silent_at = now.after(learner.limit_ms(local));
         }
     }

@@ -192,7 +192,7 @@ table! {
         Gauge, "synced_observers", "On the leader or an observer master: its own observers in sync.", |s| s.synced_observers();
         Gauge, "observer_master_id", "On an observer: the server that it learns from.", |s| s.learns_from();
         Gauge, "pending_syncs", "On the leader: syncs and similar questions that wait for their answer.", |s| s.on_leader(s.status.pending_syncs);
-        Gauge, "zookeeper_node_learner_lag_seconds", "On the leader: the age of the last ping that a `learner` of some `kind` has answered. Pings wait behind commits. Up to 0.25 is normal.", |s| s.by_learner(|it| Some(s.now.saturating_duration_since(it.in_step_at).as_secs_f64()));
+        Gauge, "zookeeper_node_learner_lag_seconds", "On the leader or an observer master: the age of the last ping that a `learner` of some `kind` has answered. Pings wait behind commits. Up to 0.25 is normal.", |s| s.by_learner(|it| Some(s.now.saturating_duration_since(it.in_step_at).as_secs_f64()));
         Gauge, "zookeeper_node_learner_lag_transactions", "On the leader: committed transactions that a follower has not acknowledged.", |s| s.by_learner(|it| Some(it.unacknowledged? as f64));
         Gauge, "last_proposal_size", "On the leader: bytes of the last proposal, or -1.", |s| s.on_leader(s.metrics.proposal_sizes.since_reset().last_min_max(-1)[0]);
         Gauge, "min_proposal_size", "Those of the smallest.", |s| s.on_leader(s.metrics.proposal_sizes.since_reset().last_min_max(-1)[1]);

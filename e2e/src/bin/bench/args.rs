@@ -1,5 +1,6 @@
 //! The command line.
 
+use std::net::{SocketAddr, ToSocketAddrs};
 use std::path::PathBuf;
 
 use clap::{Parser, ValueEnum};
@@ -24,6 +25,9 @@ pub(crate) struct Args {
         required_if_eq("systems", "before")
     )]
     pub(crate) before: Option<PathBuf>,
+    /// Start no servers, and run gets and sets on this ensemble. Creates /bench, and deletes it at the end
+    #[arg(long, value_name = "HOST:PORT", value_delimiter = ',', value_parser = address, conflicts_with_all = ["parts", "systems", "before", "etcd"])]
+    pub(crate) servers: Vec<SocketAddr>,
     /// Add this etcd to the part `failover`; `.ci/packages etcd` fetches one
     #[arg(long, value_name = "PATH")]
     pub(crate) etcd: Option<PathBuf>,
@@ -57,10 +61,27 @@ pub(crate) struct Args {
 }
 
 impl Args {
+    pub(crate) fn selected_parts(&self) -> &[Part] {
+        match self.servers.is_empty() {
+            true => &self.parts,
+            false => &[Part::Remote],
+        }
+    }
+
     pub(crate) fn selects(&self, case: &str) -> bool {
         let case = format!("^{case}");
         self.only.is_empty() || self.only.iter().any(|text| case.contains(text))
     }
+}
+
+fn address(text: &str) -> Result<SocketAddr, String> {
+    let mut found = text
+        .trim()
+        .to_socket_addrs()
+        .map_err(|error| format!("{error}; give an address like zk1:2181"))?;
+    found
+        .next()
+        .ok_or_else(|| "this host has no address".to_owned())
 }
 
 /// A group of cases that share a table.
@@ -71,6 +92,13 @@ pub(crate) enum Part {
     Loads,
     /// The loads of RaftKeeper and keeper-bench
     Published,
+    /// The slowest requests with five voters, and with three voters and two observers
+    Tail,
+    /// Flushes by one, three and five writers at once, without any server
+    Disk,
+    /// The loads on the ensemble of `--servers`
+    #[value(skip)]
+    Remote,
     /// A large tree: latency during snapshots, then a restart of all servers
     Large,
     /// Long lists of children, and another client's slowest read meanwhile
@@ -108,6 +136,12 @@ pub(crate) enum System {
     OursTls,
     #[value(skip)]
     Etcd,
+    #[value(skip)]
+    Echo,
+    #[value(skip)]
+    Disk,
+    #[value(skip)]
+    Remote,
 }
 
 impl System {
@@ -120,6 +154,9 @@ impl System {
             Self::ApacheTls => "Apache, TLS",
             Self::OursTls => "ours, TLS",
             Self::Etcd => "etcd",
+            Self::Echo => "echo server",
+            Self::Disk => "bare disk",
+            Self::Remote => "given servers",
         }
     }
 
@@ -131,6 +168,20 @@ impl System {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn given_servers_need_ports_and_exclude_the_parts_that_start_their_own() {
+        let parse = |line: &str| Args::try_parse_from(line.split(' '));
+        assert_eq!(
+            parse("bench --servers 127.0.0.1:1,[::1]:2")
+                .unwrap()
+                .servers
+                .len(),
+            2
+        );
+        assert!(parse("bench --servers 127.0.0.1").is_err());
+        assert!(parse("bench --servers 127.0.0.1:1 --parts failover").is_err());
+    }
 
     #[test]
     fn the_earlier_build_needs_a_path() {

@@ -1,10 +1,12 @@
 //! Throughput, latency and CPU time under steady loads.
 
+use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail};
 
-use e2e::load::{self, Load};
+use e2e::histogram::Histogram;
+use e2e::load::{self, Load, Measured};
 use e2e::mix::{self, Mix};
 use e2e::report::ratio;
 use e2e::servers::{self, Ensemble, Server};
@@ -12,7 +14,7 @@ use e2e::servers::{self, Ensemble, Server};
 use crate::args::{Args, System};
 use crate::results::Sample;
 use crate::rounds::Rounds;
-use crate::setup;
+use crate::{echo, flushes, setup};
 
 /// Measures the loads on all systems. They share one ensemble for each system, unless their nodes would pile up.
 pub(crate) fn compare(cx: &mut Rounds<'_>, loads: &[Load]) -> Result<()> {
@@ -20,7 +22,13 @@ pub(crate) fn compare(cx: &mut Rounds<'_>, loads: &[Load]) -> Result<()> {
     let mut kept: Vec<(System, Ensemble)> = Vec::new();
     for load in loads {
         let mut warmed = Vec::new();
-        cx.run(load.name, &args.systems, |system| {
+        let systems = [&args.systems, limit(load).as_slice()].concat();
+        cx.run(load.name, &systems, |system| {
+            match system {
+                System::Echo => return echo::measure(args, load),
+                System::Disk => return flushes::measure(args, 3),
+                _ => {}
+            }
             let ensemble = match kept.iter().position(|(owner, _)| *owner == system) {
                 Some(index) if load.mix != Mix::Create => kept.remove(index).1,
                 _ => start_warm(args, system)?,
@@ -41,6 +49,15 @@ pub(crate) fn compare(cx: &mut Rounds<'_>, loads: &[Load]) -> Result<()> {
     }
     kept.into_iter()
         .try_for_each(|(_, ensemble)| ensemble.passed())
+}
+
+/// The part of the machine that bounds a load. It takes its turn like a system.
+fn limit(load: &Load) -> Option<System> {
+    match (load.mix, load.connections) {
+        (Mix::Set(0), _) => Some(System::Echo),
+        (Mix::Set(100), 1) => Some(System::Disk),
+        _ => None,
+    }
 }
 
 pub(crate) fn new_sessions(args: &Args, system: System) -> Result<Sample> {
@@ -99,26 +116,44 @@ pub(crate) fn measure(
     };
     let [all, leader, client] =
         [0, 1, 2].map(|index| ratio(to[index] - from[index], measured.operations as f64));
-    let quantile = |part| measured.latency.quantile(part) as f64 / 1e6;
     let rss: u64 = ensemble
         .servers
         .iter()
         .map(Server::rss)
         .sum::<Result<_>>()?;
-    Ok(vec![
-        ("ops/s", measured.rate),
-        (
-            "worst second %",
-            100.0 * ratio(measured.worst_second as f64, measured.rate),
-        ),
-        ("p50 ms", quantile(0.5)),
-        ("p99 ms", quantile(0.99)),
-        ("p99.9 ms", quantile(0.999)),
+    let mut sample = speed(&measured);
+    sample.extend([
         ("CPU µs/op", all),
         ("leader µs/op", leader),
         ("client µs/op", client),
         ("RSS MiB", (rss >> 20) as f64),
-    ])
+    ]);
+    Ok(sample)
+}
+
+/// Runs a load once on servers whose processes cannot be watched.
+pub(crate) fn measure_at(args: &Args, servers: &[SocketAddr], load: &Load) -> Result<Sample> {
+    let [warm_up, time] = [args.warm_up, args.seconds].map(Duration::from_secs);
+    let measured = load::run(load, &mix::keys(), servers, warm_up, time, || Ok(()))?;
+    Ok(speed(&measured))
+}
+
+fn speed(measured: &Measured) -> Sample {
+    let worst = 100.0 * ratio(measured.worst_second as f64, measured.rate);
+    let mut sample = vec![("ops/s", measured.rate), ("worst second %", worst)];
+    sample.extend(quantiles(&measured.latency));
+    sample
+}
+
+/// A stall delays only the requests in flight. They can be too few for p99.9, so only the maximum is sure to show it.
+pub(crate) fn quantiles(latency: &Histogram) -> [(&'static str, f64); 4] {
+    [
+        ("p50 ms", 0.5),
+        ("p99 ms", 0.99),
+        ("p99.9 ms", 0.999),
+        ("max ms", 1.0),
+    ]
+    .map(|(metric, part)| (metric, latency.quantile(part) as f64 / 1e6))
 }
 
 pub(crate) fn cpu_us(ensemble: &Ensemble) -> Result<f64> {

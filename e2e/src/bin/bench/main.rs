@@ -1,4 +1,4 @@
-//! Compares our server with Apache ZooKeeper, an earlier build, and etcd. All servers and the load run on this
+//! Compares our server with Apache ZooKeeper, an earlier build, and etcd. Without `--servers`, all servers and the load run on this
 //! machine, and the systems take turns. Prints Markdown; progress goes to standard error.
 
 mod args;
@@ -13,9 +13,13 @@ mod loads;
 mod memory;
 mod observers;
 mod recovery;
+mod remote;
 mod scrapes;
+mod tail;
 
+mod echo;
 mod etcd;
+mod flushes;
 mod plot;
 
 use std::fs;
@@ -30,21 +34,13 @@ use rounds::Rounds;
 fn main() -> Result<()> {
     let args = Args::parse();
     let mut results = Results {
-        conditions: format!(
-            "Servers and load on {} cores, fsync on, 100 B of data; medians of {} rounds in turn; loads of {} s. \
-             nX dY: X connections, Y requests in flight on each. CPU and RSS MiB: all servers together. \
-             Never: not within {} s.",
-            std::thread::available_parallelism()?,
-            args.rounds,
-            args.seconds,
-            args.deadline
-        ),
+        conditions: conditions(&args)?,
         ..Results::default()
     };
     println!("{}", results.conditions);
     // This comes first, because the servers inherit the limit of open files.
     let clients = e2e::faults::storm::room_for(args.clients);
-    for &part in &args.parts {
+    for &part in args.selected_parts() {
         let mut cx = Rounds {
             args: &args,
             part,
@@ -58,6 +54,9 @@ fn main() -> Result<()> {
                 &format!("{nodes} nodes, snapshots, 10 % set, n60 d5"),
                 growth::large,
             ),
+            Part::Tail => tail::table(&mut cx),
+            Part::Disk => flushes::table(&mut cx),
+            Part::Remote => remote::table(&mut cx)?,
             Part::Lists => lists::table(&mut cx),
             Part::Memory => cx.fresh("memory", memory::measure),
             Part::Failover => recovery::failover(&mut cx),
@@ -90,4 +89,18 @@ fn main() -> Result<()> {
         "nothing was selected; check --parts and --only"
     );
     Ok(())
+}
+
+fn conditions(args: &Args) -> Result<String> {
+    let cores = std::thread::available_parallelism()?;
+    let place = match &args.servers[..] {
+        [] => format!("Servers and load on {cores} cores, fsync on"),
+        servers => format!("Servers at {servers:?}, load from one thread"),
+    };
+    Ok(format!(
+        "{place}, 100 B of data; medians of {} rounds in turn; loads of {} s. \
+         nX dY: X connections, Y requests in flight on each. CPU and RSS MiB: all servers together. \
+         Never: not within {} s.",
+        args.rounds, args.seconds, args.deadline
+    ))
 }

@@ -17,12 +17,16 @@ use crate::args::{Args, System};
 
 /// Three voters of a ZooKeeper system.
 pub(crate) fn spec(args: &Args, system: System) -> Spec {
+    spec_of(args, system, 3, 0)
+}
+
+pub(crate) fn spec_of(args: &Args, system: System, voters: usize, observers: usize) -> Spec {
     let kind = if system.is_java() {
         Kind::Apache
     } else {
         Kind::Ours
     };
-    let spec = Spec::new(kind, 3, 0)
+    let spec = Spec::new(kind, voters, observers)
         .java(&JAVA)
         .setting(format!("maxSessionTimeout={}", SESSION_TIMEOUT.as_millis()));
     match (system, &args.before) {

@@ -66,6 +66,30 @@ fn an_ensemble_with_tls_is_reached_changed_and_reported() -> Result<()> {
 }
 
 #[test]
+fn the_status_shows_where_the_time_of_a_slow_write_went() -> Result<()> {
+    let manifest = MANIFEST
+        .replace("replicas: 3", "replicas: 1")
+        .replace("ensembleAuthName: LEAK-config", "slowWriteThresholdMs: '0'");
+    let operator = Operator::start_text(&manifest, Kind::Ours)?;
+    wait_for("the ensemble", MAX_WAIT, || {
+        Ok(operator.status()?.filter(|it| it.at_rest))
+    })?;
+    says(&operator, "-e . create /slow", 0, "/slow")?;
+    // Progress alone is written only every 30 seconds.
+    fs::write(
+        operator.dir().with_file_name("ensemble.yaml"),
+        manifest + "  observers: {replicas: 1}\n",
+    )?;
+    wait_for("the slow write", MAX_WAIT, || {
+        Ok(says(&operator, "status .", 0, "MEMBER")?
+            .contains("OWN FLUSH")
+            .then_some(()))
+    })?;
+    says(&operator, "status . -o json", 0, "quorumMs")?;
+    operator.passed()
+}
+
+#[test]
 fn a_stopped_ensemble_is_shown_and_reported_but_not_changed() -> Result<()> {
     let mut operator =
         Operator::start_text(&MANIFEST.replace("replicas: 3", "replicas: 1"), Kind::Ours)?;

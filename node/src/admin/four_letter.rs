@@ -207,6 +207,9 @@ fn summary(shared: &Shared, status: &Status) -> String {
         let ((epoch, leader), [reason, _]) = (last.previous, REASONS[last.reason]);
         text += &format!("{LAST_CHANGE} {}/{}/{reason}\n", epoch.0, leader.0);
     }
+    if let Some(write) = metrics.slow_write.lock().filter(|_| !status.standalone) {
+        text += &write.line();
+    }
     text + &status.own_lines()
 }
 

@@ -250,6 +250,8 @@ pub struct Storage {
     pub log: LogOptions,
     /// Duration above which a flush causes a warning.
     pub fsync_warning: Duration,
+    /// Duration from which a write logs where its time went.
+    pub slow_write: Duration,
     /// Number of transactions after which a snapshot is taken (at the latest; half of it at the earliest).
     pub snap_count: u32,
     /// Bytes of log after which a snapshot is taken; `None` for no limit.

@@ -222,6 +222,7 @@ fn storage(values: &mut Values) -> Storage {
             roll_at_bytes: values.kib("txnLogSizeLimitInKb"),
         },
         fsync_warning: Duration::from_millis(millis(values.number("fsync.warningthresholdms"))),
+        slow_write: Duration::from_millis(millis(values.number("slowWriteThresholdMs"))),
         snap_count: values.count("snapCount"),
         snap_size_limit_bytes: values.kib("snapSizeLimitInKb"),
         commit_log_count: values.count("commitLogCount"),

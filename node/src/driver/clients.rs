@@ -17,6 +17,7 @@ use node_core::replica::read;
 use node_core::replica::watch::ConnectionId;
 use node_core::zxid::{SessionId, Zxid};
 
+use super::trace::Late;
 use crate::clients::memory::Part;
 use crate::clients::outbox::Connection;
 use crate::measure::Totals;
@@ -29,6 +30,8 @@ pub(crate) struct LocalClients {
     touched: Vec<Arc<Connection>>,
     /// The sizes of their answers, which are counted when they are woken.
     answer_sizes: Totals,
+    /// The request that was just answered, if it was slow.
+    pub(super) late: Option<Late>,
 }
 
 impl LocalClients {
@@ -37,6 +40,7 @@ impl LocalClients {
             shared,
             touched: Vec::new(),
             answer_sizes: Totals::default(),
+            late: None,
         }
     }
 
@@ -174,6 +178,15 @@ impl Clients for LocalClients {
         );
         if let Some((write, took)) = write {
             metrics.counted.write_latency.time(took);
+            if took >= self.shared.config.storage.slow_write {
+                self.late = Some(Late {
+                    op: write.op,
+                    session: connection.session(),
+                    zxid,
+                    arrived: write.since,
+                    took,
+                });
+            }
             if reads.count > 0 {
                 reads.hand_in(metrics, took);
             }

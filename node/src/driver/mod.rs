@@ -11,6 +11,7 @@ mod gauges;
 mod links;
 mod persist;
 mod requests;
+mod trace;
 
 use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
@@ -25,7 +26,7 @@ use node_core::proto::election::PeerState;
 use node_core::proto::quorum::Packet;
 use node_core::replica::Replica;
 use node_core::replica::watch::ConnectionId;
-use node_core::server::{Event, Output, Server, Step};
+use node_core::server::{DiskReport, Event, Output, Server, Step};
 use node_core::zxid::{SessionId, Time};
 use tokio::sync::mpsc;
 
@@ -41,6 +42,7 @@ use clients::LocalClients;
 use gauges::{Applied, Gauges};
 use links::Links;
 use requests::Requests;
+use trace::Trace;
 
 /// How long a leader that is told to stop waits until its last proposals are committed and the others know that.
 const STOP_TIMEOUT: Duration = Duration::from_secs(5);
@@ -69,6 +71,7 @@ pub struct Driver {
     clients: LocalClients,
     requests: Requests,
     gauges: Gauges,
+    trace: Trace,
     /// `None` if there is no audit log.
     audit: Option<Audit>,
     /// The latest time to stop, once the process was told to.
@@ -107,6 +110,7 @@ impl Driver {
             clients: LocalClients::new(shared.clone()),
             requests: Requests::default(),
             gauges: Gauges::default(),
+            trace: Trace::default(),
             stopping: None,
             output: Output::default(),
             time_slice: threads::TimeSlice::new(limits::BATCH_TIME),
@@ -292,7 +296,12 @@ impl Driver {
             }
             Message::Writes(connection, writes) => self.requests.push_writes(connection, writes),
             Message::Closed(connection) => self.closed(connection).await?,
-            Message::Disk(report) => self.event(report).await?,
+            Message::Disk(report) => {
+                if let DiskReport::Flushed(zxid) = report {
+                    self.trace.flushed(zxid, Instant::now());
+                }
+                self.event(report).await?;
+            }
             Message::CheckDisk => {}
             Message::Failed(error) => return Err(error),
             Message::Snapshot => self.server.request_snapshot(),
@@ -422,7 +431,8 @@ impl Driver {
 
     fn perform(&mut self, work: impl IntoIterator<Item = Work>) {
         let (metrics, mut applied) = (&self.shared.metrics, Applied::default());
-        {
+        let mut slow = Vec::new();
+        let last = {
             let mut replica = self.shared.replica.write();
             let mut watches = self.shared.watches.lock();
             for work in work {
@@ -446,12 +456,23 @@ impl Driver {
                     }
                     _ => {}
                 }
+                let is_transaction = matches!(work, Work::Apply { .. });
                 work::perform(work, &mut replica, &mut watches, &mut self.clients);
                 gauges::note_digest(metrics, &replica);
+                if let Some(write) = self.clients.late.take()
+                    && is_transaction
+                {
+                    slow.push(write);
+                }
             }
-        }
+            replica.last_zxid()
+        };
         self.clients.wake();
         self.count_applied(applied);
+        if !slow.is_empty() {
+            self.report_slow_writes(slow);
+        }
+        self.trace.applied(last);
     }
 
     /// Performs at least one piece, and leaves what is not done in time for the next batch.
@@ -484,6 +505,7 @@ impl Driver {
         self.disk.iter_mut().for_each(Disk::submit);
         // They are sent by tasks of this thread.
         let took = begun.elapsed();
+        self.trace_batch(begun + took);
         if self.time_slice.end_if_long().await {
             self.shared.metrics.counted.turn.time(took);
             begun = Instant::now();

@@ -17,6 +17,7 @@ use std::time::{Instant, SystemTime};
 use node_core::limits::{self, Limit};
 use node_core::zxid::Zxid;
 use parking_lot::Mutex;
+use zoo::answers::SlowWrite;
 
 use crate::clients::warnings::Warnings;
 use crate::measure::{Counter, Distribution, Totals};
@@ -35,6 +36,8 @@ pub struct Metrics {
     pub(crate) proposal_sizes: Distribution,
     pub(crate) leadership: Mutex<Leadership>,
     pub(crate) files: Mutex<Files>,
+    /// The last slow write that was logged.
+    pub(crate) slow_write: Mutex<Option<SlowWrite>>,
     /// The tree's digest at some recent zxids, oldest first.
     pub(crate) digests: Mutex<VecDeque<(Zxid, i64)>>,
     /// The mask of `stmk`. It has no effect.
@@ -75,6 +78,7 @@ impl Metrics {
             proposal_sizes: Distribution::default(),
             leadership: Mutex::new(Leadership::new(started)),
             files: Mutex::default(),
+            slow_write: Mutex::default(),
             digests: Mutex::default(),
             trace_mask: AtomicI64::new(TRACE_MASK),
             warnings: Warnings::default(),

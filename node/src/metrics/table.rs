@@ -136,6 +136,7 @@ table! {
         restore_errors: Count, Counter, "restore_error_count", "Restores from a snapshot that failed.";
         restores_refused: Count, Counter, "restore_rate_limited_count", "Requests for a restore that came too soon after the last.";
         audit_lost: Count, Counter, "zookeeper_node_audit_lost", "Writes and other events that the audit log has missed.";
+        slow_writes: Count, Counter, "zookeeper_node_slow_writes", "Writes that took longer than `slowWriteThresholdMs`.";
         read_latency: Distribution, Quantiles, "readlatency", "Milliseconds for a read and the others of its batch, or the write before it.";
         write_latency: Distribution, Quantiles, "updatelatency", "Milliseconds from the arrival of a write to its answer.";
         quorum_latency: Distribution, Quantiles, "quorum_ack_latency", "On the leader: milliseconds from a proposal to its commit. One sample for a batch.";

@@ -36,6 +36,7 @@ mod restore;
 mod rounds;
 mod shipping;
 mod slow_line;
+mod slow_writes;
 mod stopping;
 mod turns;
 mod warnings;

@@ -8,6 +8,7 @@ use node_core::zxid::{SessionId, Zxid};
 
 use crate::ensemble::Ensemble;
 use crate::own_process::alone;
+use crate::slow_writes::stalled_write;
 use crate::turns::create;
 
 /// The lines with these `words` that a server logs. A process has only one log, so the test must be [`alone`].
@@ -51,6 +52,25 @@ fn a_client_that_has_seen_a_higher_zxid_is_counted_each_time_and_logged_once() {
             matches!(&lines[..], [line] if line.contains("127.0.0.1")),
             "{lines:?}"
         );
+    });
+}
+
+#[test]
+fn a_slow_write_is_counted_and_logged_with_its_stages() {
+    alone(|| {
+        let lines = logged("a write was slow", |ensemble| {
+            stalled_write(ensemble, 1, &[1]);
+            assert!(ensemble.ask(1, "mntr").contains("zk_slow_writes\t1\n"));
+        });
+        for field in [
+            "queue_ms=",
+            "flush_ms=",
+            "quorum_ms=",
+            "apply_ms=",
+            "op=Create",
+        ] {
+            assert!(lines[0].contains(field), "{lines:?}");
+        }
     });
 }
 

@@ -103,6 +103,45 @@ impl Srvr<'_> {
             is_handover: matches!(parts.next()?, "handover" | "reconfiguration"),
         })
     }
+
+    /// The last slow write that it has logged.
+    #[must_use]
+    pub fn slow_write(self) -> Option<SlowWrite> {
+        let mut parts = field(self.0, SLOW_WRITE)?.split('/');
+        Some(SlowWrite {
+            at_s: parts.next()?.parse().ok()?,
+            queue_ms: parts.next()?.parse().ok()?,
+            flush_ms: parts.next()?.parse().ok()?,
+            quorum_ms: parts.next()?.parse().ok()?,
+            apply_ms: parts.next()?.parse().ok()?,
+        })
+    }
+}
+
+/// The stages of a slow write (docs/reference/server.md#slow-writes).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct SlowWrite {
+    /// The time of its answer, since 1970.
+    pub at_s: i64,
+    /// From its arrival to its proposal.
+    pub queue_ms: u32,
+    /// From then until the server had flushed it.
+    pub flush_ms: u32,
+    /// From then to its commit.
+    pub quorum_ms: u32,
+    /// From then to its answer.
+    pub apply_ms: u32,
+}
+
+impl SlowWrite {
+    /// Its line in `srvr`.
+    #[must_use]
+    pub fn line(self) -> String {
+        format!(
+            "{SLOW_WRITE} {}/{}/{}/{}/{}\n",
+            self.at_s, self.queue_ms, self.flush_ms, self.quorum_ms, self.apply_ms
+        )
+    }
 }
 
 /// A member's account of how an epoch ended.
@@ -191,6 +230,8 @@ pub const STANDBY_AT: &str = "Standby at:";
 pub const EPOCH: &str = "Epoch:";
 /// In `srvr`: the label of the [`Loss`]. It avoids the word "leader", for which scripts search the answer.
 pub const LAST_CHANGE: &str = "Last change epoch/server/reason:";
+/// In `srvr`: the label of the [`SlowWrite`]. Apache's servers do not have it.
+const SLOW_WRITE: &str = "Slow write at/queue/flush/quorum/apply:";
 /// In `srvr`: the line of a server that may not vote yet. Apache's servers do not have it.
 pub const UNCONFIRMED: &str = "History: unconfirmed";
 /// In `srvr`: the start of `Disk is full` and `Disk hangs`. Apache's servers do not have it.

@@ -406,6 +406,7 @@ keys! {
     "snapshotSizeFactor", "0.33", "", Decimal, Used, "The most log that a learner gets instead of a snapshot, as a fraction of the snapshot's size; 0 or less means none. It never gets more than 64 MiB.";
     "forceSync", "yes", "", YesNo, Used, "If yes, a transaction is on disk before it is acknowledged. \"no\" can lose acknowledged writes.";
     "fsync.warningthresholdms", "1000", "milliseconds", Number(0, INT), Used, "How long a flush of the log may take before there is a warning.";
+    "slowWriteThresholdMs", "500", "milliseconds", Number(0, INT), Used, "How long a write may take before the server logs [where its time went](server.md#slow-writes).";
     "flushDelay", "0", "milliseconds", Number(0, INT), Meaningless("waiting transactions are flushed together, without a delay"), "How long a flush waits for more transactions.";
     "maxWriteQueuePollTime", "", "milliseconds", Number(0, INT), Meaningless("waiting transactions are flushed together, without a delay"), "How long the log's queue is polled.";
     "maxBatchSize", "1000", "transactions", Number(0, INT), Meaningless("batches are limited by their size in bytes"), "The most transactions per flush.";

@@ -73,6 +73,7 @@ pub async fn ask(contact: &Contact) -> Option<Report> {
             disk_blocked: Srvr(&srvr).is_disk_blocked(),
             loss: Srvr(&srvr).loss(),
             load: load_in(&srvr),
+            slow_write: Srvr(&srvr).slow_write(),
             version: version_in(&srvr).map(str::to_owned),
             standby: position_in(&srvr),
         },

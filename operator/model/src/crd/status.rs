@@ -241,6 +241,25 @@ pub struct MemberStatus {
     /// Why it does not serve, and what to do about it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub trouble: Option<String>,
+    /// The last slow write that it has logged since its start.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub slow_write: Option<SlowWriteStatus>,
+}
+
+/// The stages of a write that took longer than `slowWriteThresholdMs`.
+#[derive(JsonSchema, Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct SlowWriteStatus {
+    /// The time of its answer.
+    pub at: Time,
+    /// Milliseconds from its arrival to its proposal.
+    pub queue_ms: i64,
+    /// Milliseconds from then until this member had flushed it.
+    pub flush_ms: i64,
+    /// Milliseconds from then to its commit.
+    pub quorum_ms: i64,
+    /// Milliseconds from then to its answer.
+    pub apply_ms: i64,
 }
 
 /// The update that a pod was waiting for while it still served.

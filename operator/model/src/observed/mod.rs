@@ -195,6 +195,8 @@ pub struct Answer {
     pub loss: Option<zoo::answers::Loss>,
     /// Its load, if it reported that. No plan depends on it.
     pub load: Option<Load>,
+    /// The last slow write that it has logged. No plan depends on it.
+    pub slow_write: Option<zoo::answers::SlowWrite>,
     /// The version of its program, if it reported that.
     pub version: Option<String>,
     /// Its data, if it runs as a standby.

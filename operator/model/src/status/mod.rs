@@ -13,7 +13,8 @@ use k8s_openapi::jiff::Timestamp;
 
 use crate::crd::ZooKeeperEnsembleStatus;
 use crate::crd::status::{
-    MemberStatus, MembershipStatus, OperationStatus, PendingUpdate, PlanStatus, Summary,
+    MemberStatus, MembershipStatus, OperationStatus, PendingUpdate, PlanStatus, SlowWriteStatus,
+    Summary,
 };
 use crate::crd::tls::TlsStatus;
 use crate::membership::{Membership, Role, ServerId};
@@ -153,7 +154,18 @@ fn member_status(
         zone: member.pod.zone.clone(),
         restarts: member.pod.name.as_ref().map(|_| member.pod.restarts),
         trouble: member.trouble.as_ref().map(ToString::to_string),
+        slow_write: serving.and_then(|answer| slow_write(answer.slow_write?)),
     }
+}
+
+fn slow_write(write: zoo::answers::SlowWrite) -> Option<SlowWriteStatus> {
+    Some(SlowWriteStatus {
+        at: Time(Now::from_second(write.at_s).ok()?),
+        queue_ms: write.queue_ms.into(),
+        flush_ms: write.flush_ms.into(),
+        quorum_ms: write.quorum_ms.into(),
+        apply_ms: write.apply_ms.into(),
+    })
 }
 
 /// A member's state in one word.
@@ -269,7 +281,7 @@ pub fn worth_writing(
         let mut status = status.clone();
         status.observed_at = None;
         for member in status.members.iter_mut().filter(|_| !with_progress) {
-            (member.zxid, member.lag) = (None, None);
+            (member.zxid, member.lag, member.slow_write) = (None, None, None);
         }
         if let Some(record) = status.follow.as_mut().filter(|_| !with_progress) {
             follow::drop_progress(record);

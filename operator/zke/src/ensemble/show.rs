@@ -114,6 +114,33 @@ pub(super) fn status(output: Output, ensemble: &ZooKeeperEnsemble) -> Result<()>
     output::table(
         &["MEMBER", "ROLE", "STATE", "ZXID", "LAG", "RESTARTS", "NODE"],
         members,
+    )?;
+    slow_writes(status)
+}
+
+fn slow_writes(status: &ZooKeeperEnsembleStatus) -> Result<()> {
+    let rows = status.members.iter().filter_map(|member| {
+        let it = member.slow_write.as_ref()?;
+        let mut row = vec![member.id.to_string(), time(Some(&it.at))];
+        row.extend(
+            [it.queue_ms, it.flush_ms, it.quorum_ms, it.apply_ms].map(|ms| format!("{ms} ms")),
+        );
+        Some(row)
+    });
+    if rows.clone().next().is_none() {
+        return Ok(());
+    }
+    output::line("")?;
+    output::table(
+        &[
+            "MEMBER",
+            "LAST SLOW WRITE",
+            "QUEUE",
+            "OWN FLUSH",
+            "QUORUM",
+            "APPLY",
+        ],
+        rows,
     )
 }
 

@@ -70,7 +70,7 @@ fn the_status_shows_where_the_time_of_a_slow_write_went() -> Result<()> {
     let manifest = MANIFEST
         .replace("replicas: 3", "replicas: 1")
         .replace("ensembleAuthName: LEAK-config", "slowWriteThresholdMs: '0'");
-    let operator = Operator::start_text(&manifest, Kind::Ours)?;
+    let mut operator = Operator::start_text(&manifest, Kind::Ours)?;
     wait_for("the ensemble", MAX_WAIT, || {
         Ok(operator.status()?.filter(|it| it.at_rest))
     })?;

@@ -8,6 +8,8 @@
 //! A shard is one array with linear probing. In a large tree, each place in memory that a lookup touches is a cache miss. A table
 //! with separate control bytes, such as `hashbrown`, has two of them.
 
+pub(super) mod backlog;
+
 use std::num::NonZeroU32;
 
 const SHARDS: usize = 1024;
@@ -61,9 +63,7 @@ impl<T: Copy + PartialEq> Index<T> {
     fn add(&mut self, entry: Entry<T>) {
         let shard = self.shard_of(entry.hash);
         let shard = &mut self.shards[shard];
-        if 5 * (shard.len + 1) > 4 * shard.places.len() {
-            shard.grow();
-        }
+        shard.reserve(1);
         shard.put(entry);
     }
 
@@ -123,11 +123,16 @@ impl<T: Copy> Shard<T> {
         self.len += 1;
     }
 
-    /// Grows by a half or a third, in turn: 8, 12, 16, 24 and so on. Allocators have these sizes.
-    fn grow(&mut self) {
-        let count = self.places.len();
-        let old = std::mem::replace(self, Self::with_places(count + (1 << (count.ilog2() - 1))));
-        old.entries().for_each(|entry| self.put(entry));
+    /// Makes room for more entries. Grows by a half or a third, in turn: 8, 12, 16, 24 and so on. Allocators have these sizes.
+    fn reserve(&mut self, more: usize) {
+        let mut count = self.places.len();
+        while 5 * (self.len + more) > 4 * count {
+            count += 1 << (count.ilog2() - 1);
+        }
+        if count > self.places.len() {
+            let old = std::mem::replace(self, Self::with_places(count));
+            old.entries().for_each(|entry| self.put(entry));
+        }
     }
 
     /// Empties a place. Later entries that have passed it on their way from home move up.

@@ -6,6 +6,7 @@
 
 pub(crate) mod body;
 mod compression;
+pub(crate) mod loader;
 pub mod retention;
 mod xerial;
 

@@ -2,17 +2,26 @@
 //!
 //! Memory for a field is allocated only once its bytes have arrived, so a broken stream cannot claim more than it
 //! sends.
+//!
+//! Nodes take three steps: the reader cuts them into batches, each [`Batch`] is decoded, and the reader places the results in
+//! order. [`ImageReader::feed`] takes all three. A caller with threads can decode many batches at once.
+
+mod batch;
+
+pub use batch::{Batch, Decoded};
 
 use std::collections::BTreeSet;
 
-use super::acls::AclLoader;
+use super::acls::{AclId, AclLoader};
 use super::owner::Owner;
 use super::znode::NodeId;
+use super::znode::bulk::Bulk;
 use super::{DataTree, TreeOptions};
 use crate::jute::{self, DecodeError};
 use crate::proto::data::{Acl, SessionTimeout, StatPersisted};
 use crate::replica::path;
 use crate::zxid::Zxid;
+use batch::DecodedNode;
 
 /// The reason why a snapshot cannot be read.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -29,6 +38,12 @@ pub enum ImageError {
     /// A field is longer than any that a server writes.
     #[error("a field of {0} bytes is too long")]
     TooLong(usize),
+}
+
+impl ImageError {
+    fn missing_parent(path: &str) -> Self {
+        Self::MissingParent(path.chars().take(200).collect())
+    }
 }
 
 /// The result of reading one piece.
@@ -62,21 +77,24 @@ enum Section {
 /// The limit for a record. The largest frame is far smaller.
 const RECORD_MAX: usize = 256 << 20;
 
+/// The bytes of a node after its data: the number of the ACL, and the stat.
+const NODE_TAIL: usize = 8 + 60;
+
 /// Builds a tree from a snapshot's body.
 #[derive(Debug)]
 pub struct ImageReader {
     section: Section,
-    /// Bytes of an incomplete record.
+    /// The next batch, and then the bytes of an incomplete record.
     carry: Vec<u8>,
+    batch_bytes: usize,
+    batch_nodes: usize,
+    bulk: Bulk,
     tree: DataTree,
     acls: AclLoader,
     sessions: Vec<SessionTimeout>,
     /// The sessions whose nodes are left out; `None` if all nodes are read.
     left_out: Option<BTreeSet<i64>>,
     has_root: bool,
-    /// The parent of the previous node. It saves a lookup, because siblings mostly follow each other.
-    parent_path: Vec<u8>,
-    parent: NodeId,
 }
 
 impl ImageReader {
@@ -86,13 +104,14 @@ impl ImageReader {
         Self {
             section: Section::SessionCount,
             carry: Vec::new(),
+            batch_bytes: 0,
+            batch_nodes: 0,
+            bulk: Bulk::default(),
             tree: DataTree::bare(options),
             acls: AclLoader::new(options.seed),
             sessions: Vec::new(),
             left_out: None,
             has_root: false,
-            parent_path: Vec::new(),
-            parent: NodeId::ROOT,
         }
     }
 
@@ -106,41 +125,83 @@ impl ImageReader {
 
     /// Reads the next piece. Leaves bytes after the body alone.
     pub fn feed(&mut self, piece: &[u8]) -> Result<Progress, ImageError> {
-        let used = if self.carry.is_empty() {
-            let used = self.read_records(piece)?;
-            if self.section != Section::Done {
-                self.carry.extend_from_slice(&piece[used..]);
-                return Ok(Progress {
-                    consumed: piece.len(),
-                    done: false,
-                });
-            }
-            used
-        } else {
-            let before = self.carry.len();
-            let mut carry = std::mem::take(&mut self.carry);
-            carry.extend_from_slice(piece);
-            let used = self.read_records(&carry)?;
-            if self.section != Section::Done {
-                carry.drain(..used);
-                self.carry = carry;
-                return Ok(Progress {
-                    consumed: piece.len(),
-                    done: false,
-                });
-            }
-            used - before
-        };
-        Ok(Progress {
-            consumed: used,
-            done: true,
+        let progress = self.cut(piece)?;
+        self.place_rest()?;
+        Ok(progress)
+    }
+
+    /// Like [`feed`](Self::feed), but only adds the nodes to the next batch.
+    pub fn cut(&mut self, piece: &[u8]) -> Result<Progress, ImageError> {
+        let mut carry = std::mem::take(&mut self.carry);
+        carry.extend_from_slice(piece);
+        let read = self.read_records(&mut carry);
+        self.carry = carry;
+        let (left, done) = (read?, self.section == Section::Done);
+        let mut consumed = piece.len();
+        if done {
+            consumed -= left;
+            self.carry.truncate(self.batch_bytes);
+        } else if left > RECORD_MAX {
+            return Err(ImageError::TooLong(left));
+        }
+        Ok(Progress { consumed, done })
+    }
+
+    /// Takes the next batch, if it has more than `bytes`.
+    pub fn take_batch(&mut self, bytes: usize) -> Option<Batch> {
+        if self.batch_bytes <= bytes {
+            return None;
+        }
+        let mut rest = Vec::with_capacity(2 * bytes);
+        rest.extend(self.carry.drain(std::mem::take(&mut self.batch_bytes)..));
+        Some(Batch {
+            bytes: std::mem::replace(&mut self.carry, rest),
+            count: std::mem::take(&mut self.batch_nodes),
+            with_digest: self.tree.options.digest,
         })
+    }
+
+    /// Adds nodes to the tree. Every batch must come here, in the order in which they were taken.
+    pub fn place(&mut self, Decoded { parents, nodes }: Decoded) -> Result<(), ImageError> {
+        // Siblings mostly follow each other, which saves a lookup.
+        let (mut previous, mut parent) = (0..0, Some(NodeId::ROOT));
+        for node in nodes {
+            let left_out = self.left_out.as_ref();
+            if left_out.is_some_and(|it| it.contains(&node.stat.ephemeral_owner)) {
+                continue;
+            }
+            let Some(range) = node.parent.clone() else {
+                self.place_root(&node);
+                continue;
+            };
+            if range != previous {
+                previous = range.clone();
+                parent = self.bulk.find(&mut self.tree.nodes, &parents[range]);
+            }
+            let Some(parent) = parent.filter(|_| self.has_root) else {
+                let path = format!("{}/{}", &parents[previous], jute::text(node.payload.name()));
+                return Err(ImageError::missing_parent(&path));
+            };
+            self.place_child(parent, node);
+        }
+        Ok(())
+    }
+
+    /// Decodes and places the nodes that no batch has taken.
+    pub fn place_rest(&mut self) -> Result<(), ImageError> {
+        match self.take_batch(0) {
+            Some(batch) => self.place(batch.decode()?),
+            None => Ok(()),
+        }
     }
 
     /// The tree and the sessions, once the body is complete.
     pub fn finish(mut self) -> Result<Restored, ImageError> {
         if self.section != Section::Done || !self.has_root {
             return Err(ImageError::Incomplete);
+        }
+        for (first, later) in std::mem::take(&mut self.bulk).finish(&mut self.tree.nodes) {
+            self.merge(first, later);
         }
         if self.tree.get(path::ZOOKEEPER).is_none() {
             return Err(ImageError::MissingParent(path::CONFIG.to_owned()));
@@ -153,25 +214,24 @@ impl ImageReader {
         })
     }
 
-    /// Reads complete records from the front, and returns their size in bytes.
-    fn read_records(&mut self, bytes: &[u8]) -> Result<usize, ImageError> {
-        let mut used = 0;
+    /// Reads the complete records behind the batch, and returns the number of bytes that are left.
+    fn read_records(&mut self, carry: &mut Vec<u8>) -> Result<usize, ImageError> {
+        let (mut input, mut head) = (Cursor(&carry[self.batch_bytes..]), 0);
+        let mut left = input.0.len();
         while self.section != Section::Done {
-            let mut cursor = Cursor(&bytes[used..]);
-            match self.read_record(&mut cursor) {
-                Ok(()) => used = bytes.len() - cursor.0.len(),
-                Err(ImageError::Decode(DecodeError::Short { .. })) => {
-                    let left = bytes.len() - used;
-                    return if left > RECORD_MAX {
-                        Err(ImageError::TooLong(left))
-                    } else {
-                        Ok(used)
-                    };
-                }
+            let is_head = self.section != Section::Nodes;
+            match self.read_record(&mut input) {
+                Ok(()) => left = input.0.len(),
+                Err(ImageError::Decode(DecodeError::Short { .. })) => break,
                 Err(error) => return Err(error),
             }
+            if is_head {
+                head = carry.len() - left;
+            }
         }
-        Ok(used)
+        // Sessions and ACLs are in no batch.
+        carry.drain(..head);
+        Ok(left)
     }
 
     fn read_record(&mut self, input: &mut Cursor<'_>) -> Result<(), ImageError> {
@@ -199,87 +259,94 @@ impl ImageReader {
                 self.acls.add(number, list);
                 Section::Acls(count - 1)
             }
-            Section::Nodes => self.read_node(input)?,
+            Section::Nodes => self.cut_node(input)?,
             Section::Done => Section::Done,
         };
         Ok(())
     }
 
-    fn read_node(&mut self, input: &mut Cursor<'_>) -> Result<Section, ImageError> {
-        let path = input.buffer()?.unwrap_or_default();
-        if path == b"/" {
+    fn cut_node(&mut self, input: &mut Cursor<'_>) -> Result<Section, ImageError> {
+        let before = input.0.len();
+        if matches!(input.buffer()?, Some(b"/")) {
             return Ok(Section::Done);
         }
-        let data = input.buffer()?;
-        let acl = input.i64()?;
-        let stat = input.stat()?;
-        let left_out = self.left_out.as_ref();
-        if !left_out.is_some_and(|it| it.contains(&stat.ephemeral_owner)) {
-            self.place(&jute::text(path), data, acl, &stat)?;
-        }
+        input.buffer()?;
+        input.take(NODE_TAIL)?;
+        self.batch_bytes += before - input.0.len();
+        self.batch_nodes += 1;
         Ok(Section::Nodes)
     }
 
-    fn place(
+    fn place_root(&mut self, node: &DecodedNode) {
+        if std::mem::replace(&mut self.has_root, true) {
+            self.discount(NodeId::ROOT, "");
+        }
+        let acl = self.acls.use_number(node.acl);
+        self.overwrite(NodeId::ROOT, "", node.payload.data(), acl, &node.stat);
+    }
+
+    fn place_child(&mut self, parent: NodeId, node: DecodedNode) {
+        let (tree, acl) = (&mut self.tree, self.acls.use_number(node.acl));
+        let id = self
+            .bulk
+            .insert(&mut tree.nodes, parent, node.payload, acl, &node.stat);
+        tree.data_size += node.size;
+        tree.digest = tree.digest.wrapping_add(node.digest);
+        if let Some(hash) = node.content_hash {
+            tree.content_hashes.insert(id, *hash);
+        }
+        if node.stat.ephemeral_owner != 0 {
+            tree.list_owner(id);
+        }
+        if mutant!(Zk4837) {
+            tree.unlist_owner(id);
+        }
+    }
+
+    /// Joins the records of a node that a fuzzy snapshot holds twice: the later one wins.
+    fn merge(&mut self, first: NodeId, later: NodeId) {
+        let path = self.tree.path_of(first);
+        self.discount(first, &path);
+        let tree = &mut self.tree;
+        let data = tree.nodes.data(later).map(<[u8]>::to_vec);
+        let (acl, stat) = (tree.nodes.acl(later), tree.nodes.stat(later));
+        let (parent, name) = path::split(&path).expect("a path begins with a slash");
+        tree.data_size -= batch::data_size(parent, name, data.as_deref());
+        forget(tree, later, &path);
+        tree.nodes.unlink(later);
+        self.overwrite(first, &path, data.as_deref(), acl, &stat);
+    }
+
+    /// Prepares a node that is counted already for [`overwrite`](Self::overwrite).
+    fn discount(&mut self, id: NodeId, path: &str) {
+        forget(&mut self.tree, id, path);
+        self.acls.drop_use(self.tree.nodes.acl(id));
+    }
+
+    fn overwrite(
         &mut self,
+        id: NodeId,
         path: &str,
         data: Option<&[u8]>,
-        acl: i64,
+        acl: AclId,
         stat: &StatPersisted,
-    ) -> Result<(), ImageError> {
-        let missing = || ImageError::MissingParent(path.chars().take(200).collect());
-        let existing = if path.is_empty() {
-            self.has_root = true;
-            Some(NodeId::ROOT)
-        } else {
-            let (parent, name) = path::split(path).ok_or_else(missing)?;
-            if !self.has_root || name.is_empty() {
-                return Err(missing());
-            }
-            if parent.as_bytes() != self.parent_path {
-                self.parent = self
-                    .tree
-                    .nodes
-                    .find(parent.as_bytes())
-                    .ok_or_else(missing)?;
-                self.parent_path.clear();
-                self.parent_path.extend_from_slice(parent.as_bytes());
-            }
-            self.tree.nodes.child(self.parent, name.as_bytes())
-        };
-        let acl = self.acls.use_number(acl);
+    ) {
         let tree = &mut self.tree;
-        let id = if let Some(id) = existing {
-            // The root, or a node that a fuzzy snapshot holds twice: the later one wins.
-            tree.digest = tree.digest.wrapping_sub(if path.is_empty() {
-                0
-            } else {
-                tree.digest_of(id, path)
-            });
-            tree.unlist_owner(id);
-            let before = tree.nodes.data(id).unwrap_or_default().len() as i64;
-            tree.data_size += data.unwrap_or_default().len() as i64 - before;
-            tree.nodes.set_data(id, data);
-            tree.content_hashes.remove(&id);
-            tree.nodes.set_stat(id, stat);
-            let old = tree.nodes.set_acl(id, acl);
-            if !path.is_empty() {
-                self.acls.drop_use(old);
-            }
-            tree.list_owner(id);
-            id
-        } else {
-            let name = &path.as_bytes()[self.parent_path.len() + 1..];
-            let name = std::str::from_utf8(name).map_err(|_| DecodeError::Utf8)?;
-            let id = tree.attach(self.parent, name, data, acl, stat);
-            if mutant!(Zk4837) {
-                tree.unlist_owner(id);
-            }
-            id
-        };
+        let before = tree.nodes.data(id).unwrap_or_default().len() as i64;
+        tree.data_size += data.unwrap_or_default().len() as i64 - before;
+        tree.nodes.set_data(id, data);
+        tree.nodes.set_stat(id, stat);
+        tree.nodes.set_acl(id, acl);
+        tree.list_owner(id);
         tree.digest = tree.digest.wrapping_add(tree.cached_digest_of(id, path));
-        Ok(())
     }
+}
+
+/// Takes a node out of the digest and the lists of owners.
+fn forget(tree: &mut DataTree, id: NodeId, path: &str) {
+    tree.digest = tree.digest.wrapping_sub(tree.digest_of(id, path));
+    tree.content_hashes.remove(&id);
+    tree.unlist_owner(id);
 }
 
 /// Reads fields from the front of a slice. Fails with [`DecodeError::Short`] if the rest has yet to arrive.

@@ -7,7 +7,7 @@ use node_core::limits;
 use node_core::proto::quorum::Proposal;
 use node_core::proto::txn::TxnEntry;
 use node_core::replica::Replica;
-use node_core::replica::tree::{DataTree, ImageReader, TreeOptions};
+use node_core::replica::tree::{DataTree, TreeOptions};
 use node_core::zxid::Zxid;
 
 use super::Survey;
@@ -16,6 +16,7 @@ use crate::StorageError;
 use crate::disk::dirs::DataDirs;
 use crate::notes::marks::{self, Known};
 use crate::notes::{epoch, log_ends};
+use crate::snapshot::loader::Loader;
 use crate::snapshot::{self, body};
 use crate::start::StoreOptions;
 use crate::start::recovery::{self, Effort, Start};
@@ -89,7 +90,7 @@ impl History {
         survey.check_notes(options)?;
         if let Some(zxid) = known.installing {
             apache::check_install(survey, known, zxid)?;
-            snapshot::check_new(survey.snap.dir, zxid, &mut ImageReader::new(options.tree))?;
+            snapshot::check_new(survey.snap.dir, zxid, &mut Loader::new(options.tree))?;
             // The installation rewrites this list, and must not be the first to find it damaged.
             log_ends::read(survey.log.dir)?;
             return Ok(Self::Installing(known, zxid));
@@ -120,7 +121,7 @@ fn load(
 ) -> Result<Recovered, StorageError> {
     let (log, flushed, began) = (survey.log.dir, known.flushed, Instant::now());
     let [snap_dir, log_dir] = [survey.snap.dir, log].map(|dir| dir.path().to_owned());
-    let fresh = || ImageReader::new(options.tree);
+    let fresh = || Loader::new(options.tree);
     let start = recovery::load(survey.dirs, options.trust_empty_snapshot, fresh)?;
     let (from, snapshot) = (start.zxid(), began.elapsed());
     if known.base > from {
@@ -134,7 +135,9 @@ fn load(
             return Err(StorageError::SnapshotMissing { snap_dir, log_dir });
         }
         Start::Empty | Start::LogOnly => Replica::new(options.tree),
-        Start::Snapshot(it) => Replica::restored(body::finish(it.body, &it.file.path)?, from),
+        Start::Snapshot(it) => {
+            Replica::restored(body::finish(it.body.into_reader(), &it.file.path)?, from)
+        }
     };
     log_ends::check_files(log, from)?;
     // The snapshot's last transaction shows others if they have this history. The tree does without, so it may be damaged.

@@ -3,6 +3,7 @@
 //! Most znodes never have a child, an owner or a second ACL. Such a znode takes one slot, and one allocation for name
 //! and data; the rest of its stat is implied. The others have a second slot, [`Extra`].
 
+pub(super) mod bulk;
 pub(super) mod frozen;
 
 use crate::hash::Seed;
@@ -115,10 +116,10 @@ struct Extra {
 /// Name and data in one allocation, after a header of one to five bytes that holds the length of the name and a flag
 /// for null data.
 #[derive(Debug)]
-struct Payload(Box<[u8]>);
+pub(super) struct Payload(Box<[u8]>);
 
 impl Payload {
-    fn new(name: &[u8], data: Option<&[u8]>) -> Self {
+    pub(super) fn new(name: &[u8], data: Option<&[u8]>) -> Self {
         let bytes = data.unwrap_or_default();
         let mut header = (name.len() as u64) << 1 | u64::from(data.is_none());
         let header_len = (64 - (header | 1).leading_zeros() as usize).div_ceil(7);
@@ -145,12 +146,12 @@ impl Payload {
         (0, 0)
     }
 
-    fn name(&self) -> &[u8] {
+    pub(super) fn name(&self) -> &[u8] {
         let (header, at) = self.header();
         &self.0[at..at + (header >> 1)]
     }
 
-    fn data(&self) -> Option<&[u8]> {
+    pub(super) fn data(&self) -> Option<&[u8]> {
         let (header, at) = self.header();
         (header & 1 == 0).then(|| &self.0[at + (header >> 1)..])
     }
@@ -189,7 +190,12 @@ impl Znodes {
             frozen: None,
         };
         let stat = StatPersisted::default();
-        let root = nodes.new_slot(NodeId::NONE, b"", Some(b""), AclId::OPEN, &stat);
+        let root = nodes.new_slot(
+            NodeId::NONE,
+            Payload::new(b"", Some(b"")),
+            AclId::OPEN,
+            &stat,
+        );
         assert_eq!(root, NodeId::ROOT, "the first slot is the root's");
         nodes
     }
@@ -247,12 +253,11 @@ impl Znodes {
     fn new_slot(
         &mut self,
         parent: NodeId,
-        name: &[u8],
-        data: Option<&[u8]>,
+        payload: Payload,
         acl: AclId,
         stat: &StatPersisted,
     ) -> NodeId {
-        let node = Znode::new(parent, acl, Payload::new(name, data));
+        let node = Znode::new(parent, acl, payload);
         let id = NodeId(self.slots.insert(node));
         self.set_stat(id, stat);
         id
@@ -267,9 +272,14 @@ impl Znodes {
         acl: AclId,
         stat: &StatPersisted,
     ) -> NodeId {
-        let id = self.new_slot(parent, name, data, acl, stat);
+        let id = self.new_slot(parent, Payload::new(name, data), acl, stat);
         let hash = self.seed.of_name(parent.0, name);
         self.index.insert(hash, id);
+        self.link(parent, id);
+        id
+    }
+
+    fn link(&mut self, parent: NodeId, id: NodeId) {
         let family = self.extra_mut(parent);
         let next = std::mem::replace(&mut family.first_child, id);
         family.num_children += 1;
@@ -278,7 +288,6 @@ impl Znodes {
             self.node_mut(next).prev = id;
         }
         self.count_above(id, 1, self.data_len(id));
-        id
     }
 
     /// Adds to the totals of a node's ancestors.
@@ -306,13 +315,19 @@ impl Znodes {
 
     /// Removes a node without children. The caller must release its ACL.
     pub(super) fn remove(&mut self, id: NodeId) {
-        self.count_above(id, -1, -self.data_len(id));
         let node = self.node(id);
-        let (parent, next, prev, extra) = (node.parent, node.next, node.prev, node.extra());
-        let hash = self.seed.of_name(parent.0, node.payload.name());
+        let hash = self.seed.of_name(node.parent.0, node.payload.name());
         self.index
             .remove(hash, id)
             .expect("every node but the root is in the index");
+        self.unlink(id);
+    }
+
+    /// The same for a node that is not in the index.
+    pub(super) fn unlink(&mut self, id: NodeId) {
+        self.count_above(id, -1, -self.data_len(id));
+        let node = self.node(id);
+        let (parent, next, prev, extra) = (node.parent, node.next, node.prev, node.extra());
         match prev.some() {
             Some(prev) => self.node_mut(prev).next = next,
             None => self.extra_mut(parent).first_child = next,

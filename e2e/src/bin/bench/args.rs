@@ -10,7 +10,7 @@ use serde::Serialize;
 #[derive(Debug, Parser)]
 pub(crate) struct Args {
     /// Parts to run
-    #[arg(long, value_enum, value_delimiter = ',', default_values_t = Part::value_variants().to_vec())]
+    #[arg(long, value_enum, value_delimiter = ',', default_values_t = Part::value_variants().iter().copied().filter(|part| *part != Part::Trees))]
     pub(crate) parts: Vec<Part>,
     /// Run only cases whose name contains this text, or begins with it after `^`; may be repeated
     #[arg(long)]
@@ -37,6 +37,9 @@ pub(crate) struct Args {
     /// Seconds of each measurement; three times as many in the part `large`
     #[arg(long, default_value_t = 3)]
     pub(crate) seconds: u64,
+    /// Seconds of each measurement in the part `trees`
+    #[arg(long, default_value_t = 300)]
+    pub(crate) tree_seconds: u64,
     /// Seconds of load before each measurement
     #[arg(long, default_value_t = 1)]
     pub(crate) warm_up: u64,
@@ -101,6 +104,8 @@ pub(crate) enum Part {
     Remote,
     /// A large tree: latency during snapshots, then a restart of all servers
     Large,
+    /// Ten times `--nodes`: writes against those of a small tree, then a restart of one member. Runs only if it is named
+    Trees,
     /// Long lists of children, and another client's slowest read meanwhile
     Lists,
     /// Memory of an idle server, a session, a node and a watch

@@ -16,6 +16,7 @@ mod recovery;
 mod remote;
 mod scrapes;
 mod tail;
+mod trees;
 
 mod echo;
 mod etcd;
@@ -57,6 +58,7 @@ fn main() -> Result<()> {
             Part::Tail => tail::table(&mut cx),
             Part::Disk => flushes::table(&mut cx),
             Part::Remote => remote::table(&mut cx)?,
+            Part::Trees => trees::table(&mut cx),
             Part::Lists => lists::table(&mut cx),
             Part::Memory => cx.fresh("memory", memory::measure),
             Part::Failover => recovery::failover(&mut cx),

@@ -212,7 +212,7 @@ impl Disk {
         } = files;
         let options = store_options(&shared.config, shared.tree_options);
         let storage = &shared.config.storage;
-        let log = TxnLog::open(dirs.log_dir(), storage.log)?.with_marks(marks)?;
+        let log = TxnLog::open(dirs.log_dir(), storage.log_options())?.with_marks(marks)?;
         let to_driver = report.clone();
         let log = LogWriter::start(
             log,

@@ -192,7 +192,8 @@ fn load(
         "data loaded"
     );
     let member = member(&config, peer_config, start.peer, recalled);
-    let server = Server::new(member, keeps_disk, snapshots(&config));
+    let mut server = server(&config, member, keeps_disk, &start.replica, start.effort);
+    server.stagger_snapshots(ensemble.my_id);
     let shared = Arc::new(Shared {
         replica: RwLock::new(start.replica),
         generation: AtomicU64::new(0),
@@ -441,11 +442,16 @@ fn member(config: &Config, peer: PeerConfig, found: Recovered, recalled: Zxid) -
         .with_policy(policy)
 }
 
-fn snapshots(config: &Config) -> SnapshotSettings {
-    SnapshotSettings {
+fn server(config: &Config, member: Member, keeps: bool, replica: &Replica, log: Effort) -> Server {
+    let snapshots = SnapshotSettings {
         transactions: config.storage.snap_count.into(),
         bytes: config.storage.snap_size_limit_bytes,
+    };
+    let mut server = Server::new(member, keeps, snapshots);
+    if config.storage.snap_by_size {
+        server.take_snapshots_by_size(replica, log.transactions, log.log_bytes);
     }
+    server
 }
 
 impl Loaded {

@@ -102,6 +102,21 @@ fn the_smallest_configuration_is_a_standalone_server() {
 }
 
 #[test]
+fn snapshots_go_by_size_and_log_files_stay_short_unless_snap_count_is_set() {
+    for (line, by_size, roll_at) in [
+        ("", true, Some(60 << 20)),
+        ("txnLogSizeLimitInKb=1", true, Some(1024)),
+        ("snapCount=100000", false, None),
+        ("zookeeper.snapCount=7", false, None),
+    ] {
+        let text = format!("dataDir=DIR/data\nclientPort=2181\n{line}\n");
+        let storage = Files::new(&text, None).read().unwrap().storage;
+        assert_eq!(storage.snap_by_size, by_size, "{line}");
+        assert_eq!(storage.log_options().roll_at_bytes, roll_at, "{line}");
+    }
+}
+
+#[test]
 fn an_observers_list_in_any_separator_is_an_ensemble() {
     let text = "dataDir DIR/data\ntickTime:2000\ninitLimit = 10\nsyncLimit=5\nclientPort=2181\npeerType=observer\n\
         server.1:localhost:2888:3888:observer\nserver.2:localhost:2889:3889\nserver.3=[::1]:2890:3890;2183\nserver.4 localhost:2891:3891\n";

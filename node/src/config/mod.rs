@@ -254,6 +254,8 @@ pub struct Storage {
     pub slow_write: Duration,
     /// Number of transactions after which a snapshot is taken (at the latest; half of it at the earliest).
     pub snap_count: u32,
+    /// True if `snapCount` is not set, so that a large tree gets fewer snapshots.
+    pub snap_by_size: bool,
     /// Bytes of log after which a snapshot is taken; `None` for no limit.
     pub snap_size_limit_bytes: Option<u64>,
     /// Number of committed transactions that are kept in memory.
@@ -272,6 +274,21 @@ pub struct Storage {
     pub snap_retain_count: u32,
     /// Interval at which older files are removed; `None` for never.
     pub purge_interval: Option<Duration>,
+}
+
+impl Storage {
+    /// The options in force for the log. A start, a DIFF and a backup search a file from its beginning, so files must stay short
+    /// where snapshots are rare.
+    #[must_use]
+    pub fn log_options(&self) -> LogOptions {
+        /// A little less than is preallocated by default.
+        const FILE_BYTES: u64 = 60 << 20;
+        let fallback = self.snap_by_size.then_some(FILE_BYTES);
+        LogOptions {
+            roll_at_bytes: self.log.roll_at_bytes.or(fallback),
+            ..self.log
+        }
+    }
 }
 
 /// The set of four-letter words that are answered.

@@ -49,6 +49,8 @@ pub(super) fn parse(path: &Path, bytes: &[u8]) -> Result<Vec<Entry>, ConfigError
 pub(super) struct Values {
     path: PathBuf,
     known: BTreeMap<&'static str, Entry>,
+    /// The keys whose value was replaced by the default.
+    defaulted: Vec<&'static str>,
     /// The entries of families whose keys all count, such as `superUser.1`.
     numbered: Vec<Entry>,
     /// Problems that count only if a feature is used, each with its entry.
@@ -63,6 +65,7 @@ impl Values {
         let mut values = Self {
             path: path.to_owned(),
             known: BTreeMap::new(),
+            defaulted: Vec::new(),
             numbered: Vec::new(),
             refusals: Vec::new(),
             problems: Vec::new(),
@@ -80,7 +83,11 @@ impl Values {
             }
         }
         for (name, mut entry) in std::mem::take(&mut values.known) {
-            values.follow(rule::known(key(name), &entry.value), &mut entry);
+            let verdict = rule::known(key(name), &entry.value);
+            if matches!(verdict, Verdict::Instead(value, _) if value == key(name).default) {
+                values.defaulted.push(name);
+            }
+            values.follow(verdict, &mut entry);
             values.known.insert(name, entry);
         }
         for mut entry in unknown {
@@ -181,6 +188,11 @@ impl Values {
     /// Line on which a key is set.
     pub(super) fn line(&self, name: &str) -> Option<usize> {
         self.known.get(name).map(|entry| entry.line)
+    }
+
+    /// True if a key is set, and its value counts.
+    pub(super) fn is_chosen(&self, name: &str) -> bool {
+        self.line(name).is_some() && !self.defaulted.contains(&name)
     }
 
     /// A text; `None` if it is empty, or missing without a default.

@@ -224,6 +224,7 @@ fn storage(values: &mut Values) -> Storage {
         fsync_warning: Duration::from_millis(millis(values.number("fsync.warningthresholdms"))),
         slow_write: Duration::from_millis(millis(values.number("slowWriteThresholdMs"))),
         snap_count: values.count("snapCount"),
+        snap_by_size: !values.is_chosen("snapCount"),
         snap_size_limit_bytes: values.kib("snapSizeLimitInKb"),
         commit_log_count: values.count("commitLogCount"),
         // A negative factor becomes 0.

@@ -399,9 +399,9 @@ keys! {
     "autopurge.snapRetainCount", "3", "snapshots", Number(3, INT), Used, "How many snapshots to keep, with the log that they need.";
     "autopurge.purgeInterval", "24", "", Interval, Used, "How often older snapshots and log files are deleted; 0 means never.";
     "preAllocSize", "65536", "KiB", Number(0, INT), Used, "How much disk space is reserved for the log at a time.";
-    "snapCount", "100000", "transactions", Number(2, INT), Used, "The most transactions between two snapshots. The actual number is random, and at least half of it.";
+    "snapCount", "100000", "transactions", Number(2, INT), Used, "The most transactions between two snapshots. The actual number is random, and at least half of it. If it is not set, a large tree gets fewer snapshots.";
     "snapSizeLimitInKb", "4194304", "KiB", Number(-1, LONG / 1024), Used, "The most log between two snapshots; 0 or less means no limit.";
-    "txnLogSizeLimitInKb", "-1", "KiB", Number(-1, LONG / 1024), Used, "The size at which a new log file begins; 0 or less means no limit.";
+    "txnLogSizeLimitInKb", "-1", "KiB", Number(-1, LONG / 1024), Used, "The size at which a new log file begins; 0 or less means 60 MiB, or no limit if `snapCount` is set.";
     "commitLogCount", "500", "transactions", Number(1, INT), Used, "How many committed transactions are kept in memory to synchronise learners.";
     "snapshotSizeFactor", "0.33", "", Decimal, Used, "The most log that a learner gets instead of a snapshot, as a fraction of the snapshot's size; 0 or less means none. It never gets more than 64 MiB.";
     "forceSync", "yes", "", YesNo, Used, "If yes, a transaction is on disk before it is acknowledged. \"no\" can lose acknowledged writes.";

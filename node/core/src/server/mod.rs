@@ -23,7 +23,7 @@ use crate::peer::standing::Standing;
 use crate::proto::election::PeerState;
 use crate::proto::quorum::Packet;
 use crate::replica::Replica;
-use crate::zxid::{Time, Zxid};
+use crate::zxid::{ServerId, Time, Zxid};
 use log_order::LogOrder;
 pub use snapshots::SnapshotSettings;
 use snapshots::Snapshots;
@@ -152,6 +152,23 @@ impl Server {
         }
     }
 
+    /// Takes snapshots by the size of the log relative to the tree. The log that the start has replayed counts, too.
+    pub fn take_snapshots_by_size(
+        &mut self,
+        replica: &Replica,
+        replayed: u64,
+        replayed_bytes: u64,
+    ) {
+        let tree_bytes = replica.tree().snapshot_bytes();
+        self.snapshots
+            .go_by_size(tree_bytes, replayed, replayed_bytes);
+    }
+
+    /// Takes snapshots at other moments than the servers with other ids.
+    pub fn stagger_snapshots(&mut self, my_id: ServerId) {
+        self.snapshots.stagger(my_id);
+    }
+
     /// The protocol's logic.
     #[must_use]
     pub fn member(&self) -> &Member {
@@ -253,6 +270,9 @@ impl Server {
     ) {
         let mut produced = std::mem::take(&mut self.actions);
         let is_tick = matches!(event, member::Event::Peer(Input::Tick));
+        if is_tick {
+            self.snapshots.measured(replica.tree().snapshot_bytes());
+        }
         self.member.step(clock, event, replica, &mut produced);
         let mut overdue = Vec::new();
         for action in produced.actions.drain(..) {
@@ -338,7 +358,7 @@ impl Server {
                 return self.continue_log(out);
             }
             DiskReport::ReplacementInstalled => {
-                self.snapshots.ended();
+                self.snapshots.ended(clock.now);
                 let saved = self.log.installed();
                 if saved.is_some() && self.disk == DiskUse::Begun {
                     self.disk = DiskUse::Kept;
@@ -355,7 +375,7 @@ impl Server {
             }
             DiskReport::SnapshotEnded(is_done) => {
                 return match is_done {
-                    true => self.snapshots.ended(),
+                    true => self.snapshots.ended(clock.now),
                     false => self.snapshots.failed(clock.now),
                 };
             }

@@ -1,9 +1,19 @@
 //! When to take a snapshot, so that a restart need not replay a long log.
+//!
+//! A snapshot costs as much as the tree is large. So unless `snapCount` is set, one that is due waits until the log is as large
+//! as the tree, which bounds its cost for each write. With few writes that would leave a long log for hours, so the wait also
+//! ends after a time that grows with the tree.
 
-use crate::zxid::Time;
+use crate::zxid::{ServerId, Time};
 
 /// Pause before a snapshot that could not be written is retried.
 const RETRY_MS: u64 = 60_000;
+
+/// A log of this size is worth a snapshot, however few transactions it has.
+const LONG_LOG_BYTES: u64 = 256 << 20;
+
+/// The wait ends after a second for each 4 MB of the tree.
+const TREE_BYTES_PER_MS: u64 = 4000;
 
 /// How much is logged before a server takes a snapshot.
 #[derive(Clone, Copy, Debug)]
@@ -20,6 +30,12 @@ pub(super) struct Snapshots {
     settings: SnapshotSettings,
     transactions: u64,
     bytes: u64,
+    /// The size of a snapshot; `None` if only the settings count.
+    tree_bytes: Option<u64>,
+    /// When the last snapshot ended, or the server started.
+    ended_at: Time,
+    /// This server's shift of the chance, which comes from a clock that all servers share.
+    offset: u16,
     /// True while a snapshot is being written.
     is_running: bool,
     /// When to take a snapshot that was requested, or that could not be written.
@@ -32,9 +48,25 @@ impl Snapshots {
             settings,
             transactions: 0,
             bytes: 0,
+            tree_bytes: None,
+            offset: 0,
+            ended_at: Time(0),
             is_running: false,
             retry_at: None,
         }
+    }
+
+    pub(super) fn go_by_size(&mut self, tree_bytes: u64, transactions: u64, bytes: u64) {
+        (self.tree_bytes, self.transactions, self.bytes) = (Some(tree_bytes), transactions, bytes);
+    }
+
+    pub(super) fn stagger(&mut self, id: ServerId) {
+        // The golden ratio spreads any run of ids evenly.
+        self.offset = (id.0 as u16).wrapping_mul(40_503);
+    }
+
+    pub(super) fn measured(&mut self, tree_bytes: u64) {
+        self.tree_bytes = self.tree_bytes.and(Some(tree_bytes));
     }
 
     pub(super) fn appended(&mut self, bytes: usize) {
@@ -45,11 +77,14 @@ impl Snapshots {
     pub(super) fn begun(&mut self) {
         *self = Self {
             is_running: true,
+            tree_bytes: self.tree_bytes,
+            offset: self.offset,
             ..Self::new(self.settings)
         };
     }
 
-    pub(super) fn ended(&mut self) {
+    pub(super) fn ended(&mut self, now: Time) {
+        self.ended_at = now;
         self.is_running = false;
     }
 
@@ -58,15 +93,22 @@ impl Snapshots {
     }
 
     pub(super) fn failed(&mut self, now: Time) {
-        self.is_running = false;
+        self.ended(now);
         self.retry_at = Some(now.after(RETRY_MS));
     }
 
     /// True if it is time for a snapshot. `chance` varies the threshold between half and all of the settings, so that
     /// the servers of an ensemble do not all write one at the same time.
     pub(super) fn is_due(&self, now: Time, chance: u16) -> bool {
+        let chance = chance.wrapping_add(self.offset);
         let after = |limit: u64| limit / 2 + limit / 2 * u64::from(chance) / u64::from(u16::MAX);
-        let has_grown = self.transactions > after(self.settings.transactions)
+        let has_many = self.transactions > after(self.settings.transactions);
+        let is_worth_it = self.tree_bytes.map_or(has_many, |tree| {
+            let has_waited = || now >= self.ended_at.after(after(tree / TREE_BYTES_PER_MS));
+            (has_many || self.bytes > after(LONG_LOG_BYTES))
+                && (self.bytes > after(tree) || has_waited())
+        });
+        let has_grown = is_worth_it
             || self
                 .settings
                 .bytes
@@ -96,8 +138,66 @@ mod tests {
         snapshots.begun();
         (0..99).for_each(|_| snapshots.appended(1));
         assert!(!is_due(&snapshots, 0), "one at a time");
-        snapshots.ended();
+        snapshots.ended(Time(5));
         assert!(is_due(&snapshots, 0));
+    }
+
+    const DEFAULTS: SnapshotSettings = SnapshotSettings {
+        transactions: 100_000,
+        bytes: Some(4 << 30),
+    };
+    const MB: u64 = 1_000_000;
+
+    #[test]
+    fn a_large_tree_waits_for_a_log_of_its_size_or_for_its_time() {
+        for (tree_mb, transactions, log_mb, seconds, is_due) in [
+            (2, 100_000, 20, 9999, false),
+            (2, 100_001, 20, 0, true),
+            (2000, 9_000_000, 2000, 499, false),
+            (2000, 9_000_000, 2001, 0, true),
+            (2000, 100_001, 20, 500, true),
+            (2000, 3000, 260, 9999, false),
+            (2000, 3000, 270, 500, true),
+            (9000, 9_000_000, 4300, 0, true),
+        ] {
+            let mut snapshots = Snapshots::new(DEFAULTS);
+            snapshots.go_by_size(tree_mb * MB, transactions, log_mb * MB);
+            let found = snapshots.is_due(Time(1000 * seconds), u16::MAX);
+            assert_eq!(found, is_due, "{tree_mb} {transactions} {log_mb} {seconds}");
+        }
+    }
+
+    #[test]
+    fn the_wait_follows_each_snapshot_but_delays_no_request_and_no_snap_count() {
+        for by_size in [false, true] {
+            let mut snapshots = Snapshots::new(DEFAULTS);
+            if by_size {
+                snapshots.go_by_size(0, 0, 0);
+            }
+            snapshots.measured(2000 * MB);
+            snapshots.begun();
+            snapshots.ended(Time(900_000));
+            (0..100_000).for_each(|_| snapshots.appended(200));
+            assert_eq!(snapshots.is_due(Time(900_001), 0), !by_size);
+            snapshots.request();
+            assert!(snapshots.is_due(Time(900_001), 0));
+        }
+    }
+
+    #[test]
+    fn servers_with_one_clock_take_their_snapshots_apart() {
+        let mut counts = [1, 2, 3, 4, 5].map(|id| {
+            let mut snapshots = Snapshots::new(DEFAULTS);
+            snapshots.stagger(ServerId(id));
+            snapshots.begun();
+            snapshots.ended(Time(0));
+            while !snapshots.is_due(Time(0), 7) {
+                snapshots.appended(1);
+            }
+            snapshots.transactions
+        });
+        counts.sort_unstable();
+        assert!(counts.is_sorted_by(|a, b| a + 5000 < *b), "{counts:?}");
     }
 
     #[test]

@@ -95,6 +95,8 @@ pub struct Effort {
     pub log: Duration,
     /// The number of replayed transactions.
     pub transactions: u64,
+    /// Their size.
+    pub log_bytes: u64,
 }
 
 /// The transaction with this zxid, if the log holds it. If it does not, only the snapshot has what the log lacks up to

@@ -143,10 +143,12 @@ fn load(
     // The snapshot's last transaction shows others if they have this history. The tree does without, so it may be damaged.
     let mut recent = VecDeque::from_iter(recovery::logged(log, from).ok().flatten());
     let mut bytes = recent.front().map_or(0, |last| last.data.len());
+    let mut log_bytes = 0;
     let replayed = recovery::replay(log, from, |zxid, data| {
         let entry = TxnEntry::decode(data.clone())?;
         replica.apply(&entry.header, &entry.txn);
         bytes += data.len();
+        log_bytes += data.len() as u64;
         recent.push_back(Proposal { zxid, data });
         while (recent.len() > options.recent || bytes > limits::COMMITTED_LOG_BYTES)
             && let Some(oldest) = recent.pop_front()
@@ -173,6 +175,7 @@ fn load(
         snapshot,
         log: began.elapsed().saturating_sub(snapshot),
         transactions: replayed.count,
+        log_bytes,
     };
     Ok(Recovered {
         replica,

@@ -23,10 +23,10 @@ else:
     zk = client.KazooClient(SERVERS, use_ssl=True, ca=f"{SECRET}/ca.crt", certfile=f"{SECRET}/tls.crt", keyfile=f"{SECRET}/tls.key")
 
 
-def is_refused(request: Callable[[], object], error: type[Exception]) -> bool:
+def is_refused(request: Callable[[], object], *errors: type[Exception]) -> bool:
     try:
         request()
-    except error:
+    except errors:
         return True
     return False
 
@@ -34,7 +34,8 @@ def is_refused(request: Callable[[], object], error: type[Exception]) -> bool:
 def work() -> None:
     zk.create(f"{ROOT}/open")
     print("working")
-    while not is_refused(lambda: zk.set(f"{ROOT}/open", b""), exceptions.NoAuthError):
+    # With `whenDeleted: Delete`, subtree and grant can both be gone between two writes.
+    while not is_refused(lambda: zk.set(f"{ROOT}/open", b""), exceptions.NoAuthError, exceptions.NoNodeError):
         time.sleep(0.1)
     print("locked out")
     threading.Event().wait()

@@ -23,6 +23,7 @@ impl Seed {
     /// The hash of a child's name. Each parent has a key of its own, so that the name can be hashed in one go: every read of
     /// every client does this.
     #[must_use]
+    #[inline]
     pub(crate) fn of_name(self, parent: u32, name: &[u8]) -> u64 {
         SipHasher13::new_with_keys(self.0 ^ u64::from(parent), self.1).hash(name)
     }

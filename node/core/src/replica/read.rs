@@ -355,6 +355,7 @@ const GET_CHILDREN: i32 = OpCode::GetChildren as i32;
 const GET_CHILDREN2: i32 = OpCode::GetChildren2 as i32;
 
 impl<'a> PlainRead<'a> {
+    #[inline]
     fn parse(replica: &Replica, frame: &'a [u8]) -> Option<Self> {
         let (xid, rest) = frame.split_first_chunk()?;
         let (op, rest) = rest.split_first_chunk()?;
@@ -446,6 +447,7 @@ pub fn read_plainly(replica: &Replica, ids: &[Id], frame: &[u8], out: &mut Bytes
     fits
 }
 
+#[inline]
 fn write_body(op: OpCode, node: &Node<'_>, out: &mut BytesMut) -> Option<()> {
     match op {
         OpCode::GetData => {

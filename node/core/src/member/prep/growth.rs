@@ -23,6 +23,7 @@ impl<K: Ord + Clone> Growth<K> {
     }
 
     /// Drops what the tree already has.
+    #[inline]
     pub(super) fn forget_applied(&mut self, applied: Zxid) {
         while let Some((_, key, amount)) = self.steps.pop_front_if(|step| step.0 <= applied) {
             self.add(key, -amount);

@@ -43,24 +43,20 @@ pub(super) fn with_stat(mut crc: Hasher, stat: &StatPersisted) -> i64 {
 }
 
 fn fields(stat: &StatPersisted) -> [u8; 60] {
+    #[inline]
+    fn put<const N: usize>(fields: &mut [u8; 60], at: usize, value: [u8; N]) {
+        *fields[at..].first_chunk_mut().expect("the field fits") = value;
+    }
     let mut fields = [0; 60];
-    let longs = [
-        stat.czxid.0,
-        stat.mzxid.0,
-        stat.pzxid.0,
-        stat.ctime,
-        stat.mtime,
-    ];
-    for (at, value) in longs.into_iter().enumerate() {
-        fields[at * 8..at * 8 + 8].copy_from_slice(&value.to_be_bytes());
-    }
-    for (at, value) in [stat.version, stat.cversion, stat.aversion]
-        .into_iter()
-        .enumerate()
-    {
-        fields[40 + at * 4..44 + at * 4].copy_from_slice(&value.to_be_bytes());
-    }
-    fields[52..].copy_from_slice(&stat.ephemeral_owner.to_be_bytes());
+    put(&mut fields, 0, stat.czxid.0.to_be_bytes());
+    put(&mut fields, 8, stat.mzxid.0.to_be_bytes());
+    put(&mut fields, 16, stat.pzxid.0.to_be_bytes());
+    put(&mut fields, 24, stat.ctime.to_be_bytes());
+    put(&mut fields, 32, stat.mtime.to_be_bytes());
+    put(&mut fields, 40, stat.version.to_be_bytes());
+    put(&mut fields, 44, stat.cversion.to_be_bytes());
+    put(&mut fields, 48, stat.aversion.to_be_bytes());
+    put(&mut fields, 52, stat.ephemeral_owner.to_be_bytes());
     fields
 }
 

@@ -154,6 +154,7 @@ pub fn write_reply(header: ReplyHeader, body: Option<&Response>, out: &mut Bytes
 }
 
 /// Appends a frame: its length, then the bytes that `fill` appends.
+#[inline]
 pub fn write_frame(out: &mut BytesMut, fill: impl FnOnce(&mut BytesMut)) {
     let start = out.len();
     out.put_i32(0);

@@ -86,13 +86,13 @@ struct ShortTime([u16; 3]);
 impl ShortTime {
     /// The low and the high bits.
     fn split(time: i64) -> (Self, i16) {
-        let low = [0, 16, 32].map(|shift| (time >> shift) as u16);
+        let low = [time as u16, (time >> 16) as u16, (time >> 32) as u16];
         (Self(low), (time >> 48) as i16)
     }
 
     fn with(self, high: i16) -> i64 {
-        let [a, b, c] = self.0.map(i64::from);
-        i64::from(high) << 48 | c << 32 | b << 16 | a
+        let [a, b, c] = self.0;
+        i64::from(high) << 48 | i64::from(c) << 32 | i64::from(b) << 16 | i64::from(a)
     }
 }
 
@@ -151,6 +151,7 @@ impl Payload {
         &self.0[at..at + (header >> 1)]
     }
 
+    #[inline]
     pub(super) fn data(&self) -> Option<&[u8]> {
         let (header, at) = self.header();
         (header & 1 == 0).then(|| &self.0[at + (header >> 1)..])

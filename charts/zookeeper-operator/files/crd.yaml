@@ -3289,6 +3289,37 @@ spec:
                     role:
                       description: 'The role it should have: `voter` or `observer`.'
                       type: string
+                    slowWrite:
+                      description: The last slow write that it has logged since its start.
+                      nullable: true
+                      properties:
+                        applyMs:
+                          description: Milliseconds from then to its answer.
+                          format: int64
+                          type: integer
+                        at:
+                          description: The time of its answer.
+                          format: date-time
+                          type: string
+                        flushMs:
+                          description: Milliseconds from then until this member had flushed it.
+                          format: int64
+                          type: integer
+                        queueMs:
+                          description: Milliseconds from its arrival to its proposal.
+                          format: int64
+                          type: integer
+                        quorumMs:
+                          description: Milliseconds from then to its commit.
+                          format: int64
+                          type: integer
+                      required:
+                      - applyMs
+                      - at
+                      - flushMs
+                      - queueMs
+                      - quorumMs
+                      type: object
                     state:
                       description: |-
                         `leader`, `follower` or `observer`; otherwise why it is none of these: `starting`, `electing`, `stopped`,

@@ -165,6 +165,7 @@ known:
 - sessionSecretPath
 - skipACL
 - skipLearnerRequestToNextProcessor
+- slowWriteThresholdMs
 - snapCount
 - snapSizeLimitInKb
 - snapshot.compression.method

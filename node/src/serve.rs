@@ -192,8 +192,7 @@ fn load(
         "data loaded"
     );
     let member = member(&config, peer_config, start.peer, recalled);
-    let mut server = server(&config, member, keeps_disk, &start.replica, start.effort);
-    server.stagger_snapshots(ensemble.my_id);
+    let server = server(&config, member, keeps_disk, &start.replica, start.effort);
     let shared = Arc::new(Shared {
         replica: RwLock::new(start.replica),
         generation: AtomicU64::new(0),
@@ -447,7 +446,9 @@ fn server(config: &Config, member: Member, keeps: bool, replica: &Replica, log: 
         transactions: config.storage.snap_count.into(),
         bytes: config.storage.snap_size_limit_bytes,
     };
+    let my_id = member.peer().my_id();
     let mut server = Server::new(member, keeps, snapshots);
+    server.stagger_snapshots(my_id);
     if config.storage.snap_by_size {
         server.take_snapshots_by_size(replica, log.transactions, log.log_bytes);
     }

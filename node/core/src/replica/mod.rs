@@ -5,6 +5,7 @@
 pub mod acl;
 pub mod click_house;
 pub mod confinement;
+pub(crate) mod grant;
 mod index;
 pub mod long_read;
 pub mod path;
@@ -17,7 +18,8 @@ use std::collections::BTreeMap;
 
 use crate::proto::data::{Id, SessionTimeout};
 use crate::proto::txn::{Txn, TxnHeader};
-use crate::replica::confinement::{Confinement, Grants, Reach, is_grant};
+use crate::replica::confinement::{Confinement, Grants, Reach};
+use crate::replica::grant::is_grant;
 use crate::replica::tree::{Applied, DataTree, Restored, SnapshotId, TreeOptions};
 use crate::zxid::{SessionId, Zxid};
 

@@ -5,7 +5,8 @@ use crate::proto::client::{CreateRequest, Request};
 use crate::proto::code::ErrorCode;
 use crate::proto::txn::Txn;
 use crate::replica::Replica;
-use crate::replica::confinement::{Grant, Grants, is_grant};
+use crate::replica::confinement::Grants;
+use crate::replica::grant::{Grant, is_grant};
 use crate::zxid::Zxid;
 
 /// The grants after the last proposal that changes one. So no write follows the end of its grant in the history.

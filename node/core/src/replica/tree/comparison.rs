@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 
 use super::{DataTree, Floor, Floors, Node, Owner, quota};
 use crate::proto::client::Restore;
-use crate::replica::confinement::{Grant, is_grant};
+use crate::replica::grant::{Grant, is_grant};
 use crate::replica::path;
 use crate::zxid::Zxid;
 

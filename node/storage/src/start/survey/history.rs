@@ -142,8 +142,7 @@ fn load(
     log_ends::check_files(log, from)?;
     // The snapshot's last transaction shows others if they have this history. The tree does without, so it may be damaged.
     let mut recent = VecDeque::from_iter(recovery::logged(log, from).ok().flatten());
-    let mut bytes = recent.front().map_or(0, |last| last.data.len());
-    let mut log_bytes = 0;
+    let (mut bytes, mut log_bytes) = (recent.front().map_or(0, |last| last.data.len()), 0);
     let replayed = recovery::replay(log, from, |zxid, data| {
         let entry = TxnEntry::decode(data.clone())?;
         replica.apply(&entry.header, &entry.txn);

@@ -10,7 +10,6 @@
 //! A member runs only while a placeholder has the old pod's name, so no id is ever used twice. The state of a seat is recorded
 //! nowhere: it follows from the pods and claims, so the manifest may turn round at any moment.
 
-pub(super) mod forecast;
 mod words;
 
 use super::safety::Unsafe;

@@ -1,7 +1,9 @@
 //! Forecasts the steps that a change takes if all goes well, by running the planner on a world in which every step
 //! succeeds.
 
-use super::{Step, migrate, next};
+mod seats;
+
+use super::{Step, next};
 use crate::crd::spec::Retention;
 use crate::membership::{Address, Membership, Role, Server, ServerId, with_roles};
 use crate::observed::backup::{Bucket, Shipper, Task};
@@ -36,7 +38,7 @@ pub fn carry_out(cluster: &Cluster, desired: &Desired, world: &mut Observed) -> 
 }
 
 fn run(mut cluster: Cluster, mut desired: Desired, world: &mut Observed, max: usize) -> Vec<Step> {
-    migrate::forecast::settle(&cluster, &desired, world);
+    seats::settle(&cluster, &desired, world);
     settle(&cluster, world);
     let mut steps = Vec::new();
     while steps.len() < max {
@@ -44,7 +46,7 @@ fn run(mut cluster: Cluster, mut desired: Desired, world: &mut Observed, max: us
             break;
         };
         take(&mut cluster, &mut desired, world, &step);
-        migrate::forecast::settle(&cluster, &desired, world);
+        seats::settle(&cluster, &desired, world);
         settle(&cluster, world);
         steps.push(step);
     }
@@ -58,7 +60,7 @@ fn take(cluster: &mut Cluster, templates: &mut Desired, world: &mut Observed, st
         *templates = desired(cluster);
     }
     if let Step::Seat(step) = step {
-        migrate::forecast::after(cluster, templates, world, step);
+        seats::after(cluster, templates, world, step);
     }
     if world.leader().is_some_and(|id| step.disturbs(id)) {
         cluster.move_leader_of_epoch = None;

@@ -1,17 +1,17 @@
 //! The effects of a take-over's steps, if all goes well.
 
-use super::SeatStep;
+use super::server;
 use crate::membership::{Membership, Role};
 use crate::observed::backup::Task;
 use crate::observed::seats::Occupant;
 use crate::observed::{Instance, Member, Observed};
-use crate::plan::forecast::server;
+use crate::plan::migrate::SeatStep;
 use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::{Desired, desired};
 use crate::wanted::take_over::Progress;
 
 /// Applies what a step changes by itself.
-pub(crate) fn after(
+pub(super) fn after(
     cluster: &mut Cluster,
     templates: &mut Desired,
     world: &mut Observed,
@@ -46,7 +46,7 @@ pub(crate) fn after(
 }
 
 /// Lets the StatefulSet get its pods, the tasks end, and the caches expire.
-pub(crate) fn settle(cluster: &Cluster, templates: &Desired, world: &mut Observed) {
+pub(super) fn settle(cluster: &Cluster, templates: &Desired, world: &mut Observed) {
     let (Some(record), seats) = (cluster.take_over_record(), &mut world.seats) else {
         return;
     };

@@ -14,7 +14,7 @@ use crate::stage::{CHANGE, Stage};
 use crate::terminal::shows;
 
 const PAGE: &str = "docs/guide/sharing.md";
-const APPLICATION: &str = include_str!("../../sharing/application.py");
+const APPLICATION: &str = include_str!("../../sharing/tenant.py");
 
 #[test]
 fn on_the_cluster_two_applications_share_an_ensemble_and_stay_apart() -> Result<()> {

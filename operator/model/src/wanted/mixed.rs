@@ -33,7 +33,7 @@ impl Cluster {
         }
     }
 
-    /// That record, as long as the servers call each other by the old names.
+    /// The record of a take-over, as long as the servers call each other by the old names.
     pub fn old_names(&self) -> Option<&Record> {
         self.take_over_record()
             .filter(|it| it.phase < Phase::Renamed)

@@ -24,7 +24,7 @@ pub(crate) fn record_name(ensemble: &str) -> String {
     format!("{ensemble}.take-over")
 }
 
-/// That ConfigMap. While seats are taken it outlives the ensemble, as the claims do.
+/// The ConfigMap with a take-over's record. While seats are taken it outlives the ensemble, as the claims do.
 pub(crate) fn record(ensemble: &ZooKeeperEnsemble, record: &Record) -> ConfigMap {
     let owner = ensemble
         .controller_owner_ref(&())

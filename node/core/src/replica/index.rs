@@ -51,6 +51,15 @@ impl<T: Copy + PartialEq> Index<T> {
         shard.find(hash, is_it).map(|(_, id)| id)
     }
 
+    /// Loads the places at which the searches for these hashes begin. No load waits for another.
+    pub(super) fn touch(&self, hashes: impl Iterator<Item = u64>) {
+        let taken = hashes.map(shorten).filter(|hash| {
+            let shard = &self.shards[self.shard_of(*hash)];
+            shard.places[shard.home(*hash)].is_some()
+        });
+        std::hint::black_box(taken.count());
+    }
+
     pub(super) fn insert(&mut self, hash: u64, id: T) {
         if matches!(&self.shards[..], [only] if only.len == FEW_ENTRIES) {
             let only = std::mem::replace(&mut self.shards, vec![Shard::with_places(8); SHARDS]);

@@ -69,6 +69,23 @@ impl DataTree {
         Applied { result, changes }
     }
 
+    /// Brings the nodes at these paths into the processor's cache, which holds a few hundred of them. A small tree does not
+    /// look at the paths.
+    pub fn prefetch<'a>(&self, paths: impl IntoIterator<Item = &'a [u8]>) {
+        if self.nodes.is_large() {
+            self.nodes.prefetch(paths.into_iter());
+        }
+    }
+
+    /// The same for the nodes that these transactions name.
+    pub fn prefetch_txns<'a>(&self, txns: impl IntoIterator<Item = &'a Txn>) {
+        let operations = txns.into_iter().flat_map(|txn| match txn {
+            Txn::Multi(txns) => txns.as_slice(),
+            txn => std::slice::from_ref(txn),
+        });
+        self.prefetch(operations.filter_map(changed_path));
+    }
+
     fn apply_one(&mut self, header: &TxnHeader, txn: &Txn, changes: &mut Vec<Change>) -> Outcome {
         match txn {
             Txn::CreateSession { .. } | Txn::Check { .. } => Ok(Response::Empty),
@@ -344,6 +361,22 @@ impl DataTree {
                 None => drop(self.delete(&path, zxid, changes)),
             }
         }
+    }
+}
+
+fn changed_path(txn: &Txn) -> Option<&[u8]> {
+    match txn {
+        Txn::Create(CreateTxn { path, .. })
+        | Txn::Delete { path }
+        | Txn::DeleteContainer { path }
+        | Txn::SetData { path, .. }
+        | Txn::Reconfig { path, .. }
+        | Txn::SetAcl { path, .. } => Some(path.as_bytes()),
+        Txn::CreateSession { .. }
+        | Txn::CloseSession { .. }
+        | Txn::Check { .. }
+        | Txn::Multi(_)
+        | Txn::Error { .. } => None,
     }
 }
 

@@ -5,6 +5,7 @@
 
 pub(super) mod bulk;
 pub(super) mod frozen;
+mod prefetch;
 
 use crate::hash::Seed;
 use crate::proto::data::{Stat, StatPersisted};

@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use bytes::{Buf, BytesMut};
 use node_core::jute::DecodeError;
 use node_core::peer::effect::{Input, LinkId};
-use node_core::proto::quorum::{Packet, decode_packet};
+use node_core::proto::quorum::{Packet, PacketDecoder, decode_packet};
 use node_core::replica::tree::{ImageReader, Restored, TreeOptions};
 use node_core::zxid::ServerId;
 use tokio::io::AsyncReadExt;
@@ -207,8 +207,11 @@ async fn receive(
         mut packets,
         mut input,
     } = arrived;
+    let mut decoder = PacketDecoder::default();
     loop {
-        while let Some(packet) = decode_packet(&mut input, packet_max).map_err(invalid)? {
+        // Room for a proposal and a commit of each small write, so that the list is not copied while it grows.
+        packets.reserve(input.len().min(limits::SOCKET_READ_BYTES) / 64);
+        while let Some(packet) = decoder.decode(&mut input, packet_max).map_err(invalid)? {
             let snapshot = match packet {
                 Packet::Snap(_) if !id.is_dialled() => {
                     return Err(invalid("a learner has sent a snapshot"));

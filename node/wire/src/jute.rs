@@ -218,6 +218,7 @@ fn write_len(len: usize, out: &mut BytesMut) {
 /// A buffer that may be null: null and empty are different, and a znode may hold either.
 impl Jute for Option<Bytes> {
     const MIN_LEN: usize = 4;
+    #[inline]
     fn read(input: &mut Reader) -> Result<Self, DecodeError> {
         let Some(len) = read_len(input)? else {
             return Ok(None);
@@ -289,6 +290,7 @@ fn surrogate(bytes: &[u8]) -> Option<u16> {
 /// A string that may be null.
 impl Jute for Option<String> {
     const MIN_LEN: usize = 4;
+    #[inline]
     fn read(input: &mut Reader) -> Result<Self, DecodeError> {
         let Some(len) = read_len(input)? else {
             return Ok(None);
@@ -296,7 +298,10 @@ impl Jute for Option<String> {
         let Some(bytes) = input.input.get(..len) else {
             return Err(input.short(len));
         };
-        let text = text(bytes).into_owned();
+        let text = match std::str::from_utf8(bytes) {
+            Ok(text) => text.to_owned(),
+            Err(_) => text(bytes).into_owned(),
+        };
         input.input.advance(len);
         Ok(Some(text))
     }
@@ -311,6 +316,7 @@ impl Jute for Option<String> {
 /// A string that is not null; null is read as empty.
 impl Jute for String {
     const MIN_LEN: usize = 4;
+    #[inline]
     fn read(input: &mut Reader) -> Result<Self, DecodeError> {
         Ok(input.read::<Option<Self>>()?.unwrap_or_default())
     }

@@ -3,15 +3,19 @@
 //! The stream is a plain sequence of `QuorumPacket` records without a length in front. So [`decode_packet`] measures a
 //! record before it reads it.
 
+mod decoder;
+
 use std::sync::Arc;
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 
+use super::client::write_frame;
 use super::data::{Id, SessionTimeout};
 use super::txn::TxnHeader;
 use crate::jute::{self, DecodeError, Jute, Reader};
 use crate::record;
 use crate::zxid::{Epoch, ServerId, SessionId, Zxid};
+pub use decoder::{PacketDecoder, decode_packet};
 
 /// Apache's protocol version ("Zab 1.0", since 3.4).
 pub const PROTOCOL_VERSION: i32 = 0x10000;
@@ -130,6 +134,7 @@ impl Proposal {
 
     /// The text of the new configuration, if this is a reconfiguration. This is all that the protocol itself needs to
     /// know about a transaction.
+    #[inline]
     pub fn reconfig(&self) -> Result<Option<String>, DecodeError> {
         if self.data.get(TXN_HEADER_LEN - 4..TXN_HEADER_LEN) != Some(&RECONFIG[..]) {
             return Ok(None);
@@ -379,12 +384,14 @@ impl Packet {
     pub fn encode(&self, out: &mut BytesMut) {
         // The packets of every write need no record in between.
         match self {
-            Self::Commit(zxid) => out.put_slice(&bare(kind::COMMIT, *zxid)),
-            Self::Proposal(Proposal { zxid, data }) => {
-                out.reserve(BARE_LEN + data.len());
-                out.put_slice(&bare(kind::PROPOSAL, *zxid)[..12]);
-                data.write(out);
-                out.put_i32(-1);
+            Self::Ack(zxid) => out.extend_from_slice(&bare(kind::ACK, *zxid)),
+            Self::Commit(zxid) => out.extend_from_slice(&bare(kind::COMMIT, *zxid)),
+            Self::Proposal(proposal) => write_proposal(kind::PROPOSAL, proposal, out),
+            Self::Inform(proposal) => write_proposal(kind::INFORM, proposal, out),
+            Self::Request(request) => {
+                out.extend_from_slice(&bare(kind::REQUEST, NO_ZXID)[..12]);
+                write_frame(out, |out| write_request(request, out));
+                request.auth.write(out);
             }
             _ => self.to_wire().write(out),
         }
@@ -543,11 +550,22 @@ fn epoch_start(zxid: Zxid) -> Result<Epoch, DecodeError> {
 
 fn request_data(request: &ForwardedRequest) -> Bytes {
     let mut out = BytesMut::with_capacity(16 + request.body.len());
-    request.session.write(&mut out);
-    request.xid.write(&mut out);
-    request.op.write(&mut out);
-    out.put_slice(&request.body);
+    write_request(request, &mut out);
     out.freeze()
+}
+
+fn write_request(request: &ForwardedRequest, out: &mut BytesMut) {
+    request.session.write(out);
+    request.xid.write(out);
+    request.op.write(out);
+    out.extend_from_slice(&request.body);
+}
+
+fn write_proposal(kind: i32, Proposal { zxid, data }: &Proposal, out: &mut BytesMut) {
+    out.reserve(BARE_LEN + data.len());
+    out.extend_from_slice(&bare(kind, *zxid)[..12]);
+    data.write(out);
+    (-1i32).write(out);
 }
 
 fn pair(session: &SessionId, valid: &bool) -> Bytes {
@@ -572,111 +590,4 @@ fn read_sessions(data: Bytes) -> Result<Vec<SessionTimeout>, DecodeError> {
         sessions.push(input.read()?);
     }
     Ok(sessions)
-}
-
-/// Takes the next packet off the front of `input`; `None` if it is not complete yet. Records longer than `max_len` are
-/// errors. After [`Packet::Snap`], the stream contains no packets until the snapshot has ended.
-pub fn decode_packet(input: &mut BytesMut, max_len: usize) -> Result<Option<Packet>, DecodeError> {
-    let Some(len) = packet_len(input, max_len)? else {
-        return Ok(None);
-    };
-    if len == BARE_LEN && input[..len] == bare(kind::COMMIT, Zxid((&input[4..]).get_i64())) {
-        let zxid = Zxid((&input[4..]).get_i64());
-        input.advance(len);
-        return Ok(Some(Packet::Commit(zxid)));
-    }
-    let record = input.split_to(len).freeze();
-    Packet::from_wire(jute::decode(record)?).map(Some)
-}
-
-/// The length of the record at the front of `bytes`. Reads only its length fields.
-fn packet_len(bytes: &[u8], max_len: usize) -> Result<Option<usize>, DecodeError> {
-    // kind, zxid
-    let Some(mut at) = skip_buffer(bytes, 12, max_len)? else {
-        return Ok(None);
-    };
-    let Some(ids) = read_i32(bytes, at) else {
-        return Ok(None);
-    };
-    if ids < -1 || usize::try_from(ids).is_ok_and(|n| n.saturating_mul(8) > max_len) {
-        return Err(DecodeError::Length(ids));
-    }
-    at += 4;
-    for _ in 0..ids.max(0) {
-        for _scheme_and_id in 0..2 {
-            let Some(next) = skip_buffer(bytes, at, max_len)? else {
-                return Ok(None);
-            };
-            at = next;
-        }
-    }
-    Ok(Some(at))
-}
-
-fn skip_buffer(bytes: &[u8], at: usize, max_len: usize) -> Result<Option<usize>, DecodeError> {
-    let Some(len) = read_i32(bytes, at) else {
-        return Ok(None);
-    };
-    let size = if len == -1 {
-        0
-    } else {
-        usize::try_from(len).map_err(|_| DecodeError::Length(len))?
-    };
-    let end = at + 4 + size;
-    if end > max_len {
-        return Err(DecodeError::Length(len));
-    }
-    Ok((end <= bytes.len()).then_some(end))
-}
-
-fn read_i32(bytes: &[u8], at: usize) -> Option<i32> {
-    bytes
-        .get(at..)?
-        .first_chunk::<4>()
-        .copied()
-        .map(i32::from_be_bytes)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_packet_is_decoded_only_when_it_is_whole() {
-        let auth: Option<Arc<[Id]>> = Some(Arc::new([Id {
-            scheme: "ip".into(),
-            id: "127.0.0.1".into(),
-        }]));
-        let body = Bytes::from_static(b"body");
-        let packet = Packet::Request(ForwardedRequest {
-            session: SessionId(5),
-            xid: 1,
-            op: 2,
-            body,
-            auth,
-        });
-        let mut whole = BytesMut::new();
-        packet.encode(&mut whole);
-        for cut in 0..whole.len() {
-            assert_eq!(
-                decode_packet(&mut BytesMut::from(&whole[..cut]), 1000),
-                Ok(None),
-                "cut at {cut}"
-            );
-        }
-        whole.put_u8(1);
-        assert_eq!(decode_packet(&mut whole, 1000), Ok(Some(packet)));
-        assert_eq!(whole.len(), 1);
-    }
-
-    #[test]
-    fn a_length_beyond_the_limit_is_refused_before_its_bytes_arrive() {
-        let mut input = BytesMut::new();
-        Packet::Ack(Zxid(1)).encode(&mut input);
-        input[12..16].copy_from_slice(&1_000_000i32.to_be_bytes());
-        assert_eq!(
-            decode_packet(&mut input, 1000),
-            Err(DecodeError::Length(1_000_000))
-        );
-    }
 }

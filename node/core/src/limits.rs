@@ -556,6 +556,12 @@ pub const FORECAST_BYTES: usize = 512 * 1024;
 /// Maximum number of messages in a batch of the driver.
 pub const BATCH_MESSAGES: usize = 512;
 
+/// Maximum number of proposals and commits that a learner takes in one step.
+pub const BATCH_PACKETS: usize = 128;
+
+/// A learner whose recent transactions are larger than this together takes one packet at a time.
+pub const BATCH_HISTORY_BYTES: usize = 1024 * 1024;
+
 /// Time after which a batch of the driver ends before its last message. Messages can hold hundreds of megabytes, and the other servers
 /// would take this one for dead. No batch should take more than 20 ms, and its last message may need most of that.
 pub const BATCH_TIME: Duration = Duration::from_millis(5);

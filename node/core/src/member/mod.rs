@@ -437,19 +437,22 @@ impl Member {
             session, cxid, op, ..
         } = entry.header;
         let is_upgrade = self.policy.has_local_sessions() && self.local.committed(&mut entry);
-        let (syncs, waiting) = if is_upgrade || mutant!(ResentThoughCommitted) && !self.is_serving()
-        {
-            (vec![], None)
-        } else if self.records_moves && session_moves::is_refusal(&entry) {
-            self.pipeline.forget_abandoned(session);
-            (vec![], None)
-        } else {
-            self.pipeline.committed(session, cxid, op)
-        };
+        let is_of_others = !self.pipeline.has_requests(session);
+        let (syncs, waiting) =
+            if is_of_others || is_upgrade || mutant!(ResentThoughCommitted) && !self.is_serving() {
+                (vec![], None)
+            } else if self.records_moves && session_moves::is_refusal(&entry) {
+                self.pipeline.forget_abandoned(session);
+                (vec![], None)
+            } else {
+                self.pipeline.committed(session, cxid, op)
+            };
         syncs.into_iter().for_each(|sync| answer_sync(cx, sync));
         let moves = session_moves::is_record(&entry) && !mutant!(StaysThoughMoved);
         let ends = op == OpCode::CloseSession as i32 || moves;
-        let closing = self.connections.established(session).filter(|_| ends);
+        let closing = ends
+            .then(|| self.connections.established(session))
+            .flatten();
         let connected = waiting.as_ref().and_then(|pending| self.establish(pending));
         let session_time = self.session_time(cx.clock.now);
         if let Service::Leader(leading) = &mut self.service {
@@ -467,7 +470,9 @@ impl Member {
             connected: connected.map(Box::new),
             closing,
         });
-        self.release_syncs(cx, session);
+        if !is_of_others {
+            self.release_syncs(cx, session);
+        }
         self.answer_apache_syncs(cx);
         self.answer_questions(cx);
     }

@@ -87,6 +87,13 @@ pub enum Input {
         /// The packet.
         packet: Packet,
     },
+    /// Proposals and commits from the leader, as `Peer::next_input` has put them together.
+    Batch {
+        /// The connection.
+        link: LinkId,
+        /// The packets, in order.
+        packets: Vec<Packet>,
+    },
     /// The snapshot after a SNAP packet has arrived completely, including its signature. It is not installed yet.
     SnapshotReceived {
         /// The connection.

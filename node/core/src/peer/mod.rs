@@ -12,6 +12,7 @@
 //! ```
 
 pub mod backlog;
+mod batches;
 mod blocked_disk;
 mod early;
 pub mod effect;
@@ -116,7 +117,9 @@ impl Peer {
 
     /// Advances the peer by one input. Never blocks and never fails.
     pub fn step(&mut self, now: Time, input: Input, effects: &mut Effects) {
-        effects.extend(std::mem::take(&mut self.started));
+        if !self.started.is_empty() {
+            effects.extend(std::mem::take(&mut self.started));
+        }
         if matches!(self.roles.current, Role::Halted) {
             return;
         }
@@ -233,6 +236,7 @@ impl Roles {
             }
             Input::LinkDown(link) => self.link_down(cx, link),
             Input::Packet { link, packet } => self.packet(cx, link, packet),
+            Input::Batch { link, packets } => self.batch(cx, link, packets),
             Input::SignOfLife(link) => {
                 self.sign_of_life(cx, link);
                 Ok(())

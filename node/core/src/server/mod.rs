@@ -94,6 +94,17 @@ pub enum Step {
     Clear,
 }
 
+impl Step {
+    /// True if the server may be given further events before this step is carried out.
+    #[must_use]
+    pub fn may_wait(&self) -> bool {
+        matches!(
+            self,
+            Self::Effect(Effect::Send { .. }) | Self::Log(LogCommand::Append(_))
+        )
+    }
+}
+
 /// The consequences of an event.
 #[derive(Debug, Default)]
 pub struct Output {
@@ -268,14 +279,14 @@ impl Server {
         replica: &Replica,
         out: &mut Output,
     ) {
-        let mut produced = std::mem::take(&mut self.actions);
         let is_tick = matches!(event, member::Event::Peer(Input::Tick));
         if is_tick {
             self.snapshots.measured(replica.tree().snapshot_bytes());
         }
-        self.member.step(clock, event, replica, &mut produced);
+        self.member.step(clock, event, replica, &mut self.actions);
+        let mut actions = std::mem::take(&mut self.actions.actions);
         let mut overdue = Vec::new();
-        for action in produced.actions.drain(..) {
+        for action in actions.drain(..) {
             match action {
                 Action::Work(work @ Work::Close(_)) if is_tick => overdue.push(work),
                 Action::Work(work) => self.work.push_back(work),
@@ -293,11 +304,11 @@ impl Server {
         }
         // These clients must find another server in time, and the work before them can take seconds.
         self.put_back(overdue.into_iter());
-        if std::mem::take(&mut produced.settle) {
+        if std::mem::take(&mut self.actions.settle) {
             self.perform(out);
             out.then(member::Event::Settled);
         }
-        self.actions = produced;
+        self.actions.actions = actions;
     }
 
     fn log_command(&mut self, command: LogCommand, out: &mut Output) {

@@ -28,6 +28,8 @@ pub(crate) struct Counts {
     pub(crate) read_only: u64,
     /// DIFFs that leaders have read from their logs.
     pub(crate) logged_diffs: u64,
+    /// Batches of packets that learners have taken in one step.
+    pub(crate) batches: u64,
     /// Transactions that backups have read.
     pub(crate) shipped: u64,
     /// Reconfigurations that were reported to clients as accepted.
@@ -60,6 +62,7 @@ impl Counts {
         self.resent += run.resent;
         self.read_only += run.read_only;
         self.logged_diffs += run.logged_diffs;
+        self.batches += run.batches;
         self.shipped += run.shipped;
         self.reconfigs += run.reconfigs;
         self.recovery = self.recovery.max(run.recovery);
@@ -92,6 +95,7 @@ impl fmt::Display for Counts {
             self.reconfigs
         )?;
         writeln!(f, "  {} DIFFs from the log", self.logged_diffs)?;
+        writeln!(f, "  {} batches of packets", self.batches)?;
         writeln!(f, "  {} transactions shipped", self.shipped)?;
         writeln!(f, "  {} answers in read-only mode", self.read_only)?;
         let (ms, seed) = self.unwritten;

@@ -141,6 +141,16 @@ fn one_server_is_an_ensemble() {
 }
 
 #[test]
+fn learners_take_a_burst_of_writes_in_batches() {
+    for_each_seed(0..5, &THREE, |world| {
+        settle(world);
+        scenario::write(world, 50);
+        scenario::recover(world);
+        assert!(world.counts.batches > 0);
+    });
+}
+
+#[test]
 fn a_crashed_leader_is_replaced_without_waiting_for_timers() {
     for_each_seed(0..50, &THREE, |world| {
         let ms = time_without_leader(world, World::crash);

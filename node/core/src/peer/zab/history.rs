@@ -75,6 +75,11 @@ impl History {
         self.keep_count = count;
     }
 
+    /// The size of the transactions in memory.
+    pub(crate) fn bytes(&self) -> usize {
+        self.bytes
+    }
+
     pub(crate) fn base(&self) -> Zxid {
         self.base
     }
@@ -200,12 +205,14 @@ impl History {
 
     /// The oldest transaction that is not in the tree yet.
     pub(crate) fn next_unapplied(&self) -> Option<Zxid> {
-        self.after(self.applied).next().map(|p| p.zxid)
+        self.entries
+            .get(self.count_up_to(self.applied))
+            .map(|p| p.zxid)
     }
 
     /// Returns the oldest transaction that is not in the tree yet, and counts it as applied.
     pub(crate) fn apply_next(&mut self) -> Option<Proposal> {
-        let proposal = self.after(self.applied).next()?.clone();
+        let proposal = self.entries.get(self.count_up_to(self.applied))?.clone();
         self.applied = proposal.zxid;
         self.trim();
         Some(proposal)

@@ -134,8 +134,55 @@ impl World {
         });
         match stopped {
             Some(node) => node.deferred.push_back(event),
-            None => self.carry_out(event),
+            None => match event {
+                Event::Input {
+                    node,
+                    life,
+                    input: Input::Packet { link, packet },
+                } if link.is_dialled() => self.read_link((node, life, link), packet),
+                event => self.carry_out(event),
+            },
         }
+    }
+
+    /// A learner reads a packet together with the proposals and commits that arrive right behind it.
+    fn read_link(&mut self, end: (ServerId, u64, LinkId), first: Packet) {
+        let mut packets = vec![first];
+        while let Some(packet) = self.take_broadcast(end) {
+            packets.push(packet);
+        }
+        let ((id, life, link), mut packets) = (end, packets.into_iter());
+        while self.lives(id, life)
+            && let Some(input) = self.peer(id).next_input(link, &mut packets)
+        {
+            self.counts.batches += u64::from(matches!(input, Input::Batch { .. }));
+            self.step(id, input);
+        }
+    }
+
+    /// Removes a server's next event of this millisecond, if that is a proposal or a commit on this link.
+    fn take_broadcast(&mut self, end: (ServerId, u64, LinkId)) -> Option<Packet> {
+        let mut due = self.events.get(&self.now)?.iter().enumerate();
+        let (place, event) = due.find(|(_, it)| self.concerns(it) == Some(end.0))?;
+        let Event::Input {
+            node,
+            life,
+            input: Input::Packet { link, packet },
+        } = event
+        else {
+            return None;
+        };
+        let is_broadcast = matches!(
+            packet,
+            Packet::Proposal(_) | Packet::Commit(_) | Packet::Inform(_)
+        );
+        let packet = (is_broadcast && (*node, *life, *link) == end).then(|| packet.clone())?;
+        let due = self.events.get_mut(&self.now)?;
+        due.remove(place);
+        if due.is_empty() {
+            self.events.remove(&self.now);
+        }
+        Some(packet)
     }
 
     /// Pauses a server. When it resumes, it gets everything that arrived meanwhile.

@@ -73,8 +73,8 @@ impl Leader {
                 }
                 _ => {
                     self.tell_commit(
-                        Packet::Commit(zxid),
-                        &Packet::Inform(proposal.clone()),
+                        || Packet::Commit(zxid),
+                        || Packet::Inform(proposal.clone()),
                         cx.effects,
                     );
                     cx.effects.push(Notice::Commit(proposal));
@@ -99,12 +99,17 @@ impl Leader {
         Ok(())
     }
 
-    fn tell_commit(&self, to_follower: Packet, to_observer: &Packet, effects: &mut Effects) {
+    fn tell_commit(
+        &self,
+        to_follower: impl Fn() -> Packet,
+        to_observer: impl Fn() -> Packet,
+        effects: &mut Effects,
+    ) {
         for (link, learner) in self.learners.iter().filter(|(_, l)| l.forwarding()) {
             let packet = if learner.observer {
-                to_observer.clone()
+                to_observer()
             } else {
-                to_follower.clone()
+                to_follower()
             };
             effects.push(Effect::Send {
                 link: *link,
@@ -141,11 +146,11 @@ impl Leader {
             other.unwrap_or(cx.local.my_id)
         };
         self.tell_commit(
-            Packet::CommitAndActivate {
+            || Packet::CommitAndActivate {
                 zxid: proposal.zxid,
                 leader,
             },
-            &Packet::InformAndActivate {
+            || Packet::InformAndActivate {
                 proposal: proposal.clone(),
                 leader,
             },

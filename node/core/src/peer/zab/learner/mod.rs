@@ -286,6 +286,21 @@ impl Learner {
         }
     }
 
+    /// Handles proposals and commits after UPTODATE.
+    pub(crate) fn batch(
+        &mut self,
+        cx: &mut Context<'_>,
+        packets: Vec<Packet>,
+    ) -> Result<(), Leave> {
+        self.silence.heard(cx.now);
+        if let Some(first) = packets.first() {
+            self.renew_lease(cx, first);
+        }
+        packets
+            .into_iter()
+            .try_for_each(|packet| self.broadcast(cx, packet))
+    }
+
     /// Apache's leaders grant no leases, so each of their packets renews the lease on arrival.
     fn renew_lease(&mut self, cx: &mut Context<'_>, packet: &Packet) {
         if !self.dialect.has(Extension::Leases) {

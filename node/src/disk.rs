@@ -289,6 +289,10 @@ impl Disk {
         }
     }
 
+    pub(crate) fn has_appends(&self) -> bool {
+        !self.appends.is_empty()
+    }
+
     /// Passes the waiting appends to the log's thread. If it got them one by one, it would flush the first one alone.
     pub fn submit(&mut self) {
         if !self.appends.is_empty() {

@@ -12,7 +12,10 @@ use node_core::zxid::SessionId;
 
 /// The queue; see the module. The items of one session keep their order.
 pub(super) struct FairQueue<T> {
-    items: BTreeMap<Place, Entry<T>>,
+    /// Boxed, because the map moves its values with every change.
+    items: BTreeMap<Place, Box<Entry<T>>>,
+    /// The weight of all items.
+    weight: u64,
     arrivals: u64,
     /// The work that a session would have had done by now if it had always been waiting. No item is due earlier.
     share: u64,
@@ -41,6 +44,7 @@ impl<T> Default for FairQueue<T> {
     fn default() -> Self {
         Self {
             items: BTreeMap::new(),
+            weight: 0,
             arrivals: 0,
             share: 0,
             last: HashMap::default(),
@@ -52,6 +56,15 @@ impl<T> Default for FairQueue<T> {
 impl<T> FairQueue<T> {
     pub(super) fn is_empty(&self) -> bool {
         self.items.is_empty()
+    }
+
+    pub(super) fn weight(&self) -> u64 {
+        self.weight
+    }
+
+    /// The items in the order in which they are due.
+    pub(super) fn iter(&self) -> impl Iterator<Item = &T> {
+        self.items.values().map(|entry| &entry.item)
     }
 
     /// Adds an item that takes as long as `weight` small ones.
@@ -82,6 +95,7 @@ impl<T> FairQueue<T> {
 
     pub(super) fn pop(&mut self) -> Option<T> {
         let (place, entry) = self.items.pop_first()?;
+        self.weight -= entry.weight;
         let each = (entry.weight * UNIT).div_ceil(self.last.len() as u64);
         self.share = place.due.min(self.share + each);
         if self.last.get(&entry.session) == Some(&place) {
@@ -97,6 +111,7 @@ impl<T> FairQueue<T> {
 
     fn insert(&mut self, due: u64, session: SessionId, weight: u64, item: T) {
         self.arrivals += 1;
+        self.weight += weight;
         let arrival = self.arrivals;
         let place = Place { due, arrival };
         self.last.insert(session, place);
@@ -105,7 +120,7 @@ impl<T> FairQueue<T> {
             weight,
             item,
         };
-        self.items.insert(place, entry);
+        self.items.insert(place, Box::new(entry));
     }
 }
 
@@ -137,6 +152,7 @@ mod tests {
         queue.push_handshake(a, "a2");
         assert_eq!(queue.pop(), Some("a1"));
         queue.push(a, 1, "a3");
+        assert_eq!(queue.weight(), 66);
         let order: Vec<_> = std::iter::from_fn(|| queue.pop()).collect();
         assert_eq!(order, ["b1", "a2", "a3"]);
     }

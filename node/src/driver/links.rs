@@ -82,7 +82,7 @@ impl Links {
     }
 
     fn wake_later(&mut self, id: LinkId) {
-        if self.awake.last() != Some(&id) {
+        if !self.awake.contains(&id) {
             self.awake.push(id);
         }
     }

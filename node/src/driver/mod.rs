@@ -3,22 +3,25 @@
 //!
 //! Messages are handled in batches. Packets are sent at the end of each, and then the work on the replica is done.
 
+mod apply;
 mod audit;
 mod clients;
 mod effects;
 mod fair_queue;
 mod gauges;
 mod links;
+mod pacing;
 mod persist;
 mod requests;
 mod trace;
 
+use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use anyhow::anyhow;
 use node_core::limits;
-use node_core::member::work::{self, Clients, Work};
+use node_core::member::work::Clients;
 use node_core::member::{Clock, Event as MemberEvent, config_in};
 use node_core::peer::effect::{Effect, Input, LinkId, LogCommand};
 use node_core::proto::data::SessionTimeout;
@@ -30,6 +33,7 @@ use node_core::replica::watch::ConnectionId;
 use node_core::server::{DiskReport, Event, Output, Server, Step};
 use node_core::zxid::{SessionId, Time, Zxid};
 use tokio::sync::mpsc;
+use tokio::time::Sleep;
 
 use crate::clients::unanswered::Write;
 use crate::disk::Disk;
@@ -40,8 +44,9 @@ use crate::storage::log_writer::DiskState;
 use crate::threads;
 use audit::Audit;
 use clients::LocalClients;
-use gauges::{Applied, Gauges};
+use gauges::Gauges;
 use links::Links;
+use pacing::Pacing;
 use requests::Requests;
 use trace::Trace;
 
@@ -71,6 +76,7 @@ pub struct Driver {
     links: Links,
     clients: LocalClients,
     requests: Requests,
+    pacing: Pacing,
     gauges: Gauges,
     trace: Trace,
     /// `None` if there is no audit log.
@@ -110,6 +116,7 @@ impl Driver {
             links: Links::new(report.clone()),
             clients: LocalClients::new(shared.clone()),
             requests: Requests::default(),
+            pacing: Pacing::default(),
             gauges: Gauges::default(),
             trace: Trace::default(),
             stopping: None,
@@ -140,11 +147,19 @@ impl Driver {
         self.input(Input::Tick).await?;
         self.end_batch(Instant::now()).await?;
         let mut batch = Vec::with_capacity(limits::BATCH_MESSAGES);
+        let mut tick = pin!(tokio::time::sleep(Duration::ZERO));
+        let mut paced = pin!(tokio::time::sleep(Duration::ZERO));
         while !self.is_stopped() {
-            let deadline = self.deadline();
+            set_timer(tick.as_mut(), self.deadline());
+            let waits = self
+                .pacing
+                .deadline()
+                .inspect(|end| set_timer(paced.as_mut(), *end))
+                .is_some();
             let begun = tokio::select! {
                 _ = messages.recv_many(&mut batch, limits::BATCH_MESSAGES) => self.messages(batch.drain(..)).await?,
-                () = tokio::time::sleep_until(deadline.into()) => {
+                () = &mut paced, if waits => self.messages(std::iter::empty()).await?,
+                () = &mut tick => {
                     // Process what has arrived before judging anybody by silence.
                     let arrived = std::iter::from_fn(|| messages.try_recv().ok());
                     let begun = self.messages(arrived.take(limits::BATCH_MESSAGES)).await?;
@@ -243,11 +258,12 @@ impl Driver {
         let member = self.server.member();
         let waits_for_commits = member.is_serving() && member.outstanding() > 0;
         // The answers to committed writes may still be among the work.
-        waits_for_commits || self.has_more_to_do()
+        waits_for_commits || !self.server.work().is_empty() || !self.requests.is_empty()
     }
 
     fn has_more_to_do(&self) -> bool {
-        !self.server.work().is_empty() || !self.requests.is_empty()
+        !self.server.work().is_empty()
+            || !self.requests.is_empty() && !self.pacing.has_held_requests()
     }
 
     /// Handles messages, and then some requests. Returns when the current batch began, which is still to be ended.
@@ -262,9 +278,7 @@ impl Driver {
             self.message(message, &mut begun).await?;
             self.end_batch_if_long(&mut begun).await?;
         }
-        if !is_behind {
-            self.take_requests().await?;
-        }
+        self.take_requests(is_behind).await?;
         Ok(begun)
     }
 
@@ -342,12 +356,16 @@ impl Driver {
         if packets.iter().any(|packet| packet.is_of_client()) {
             self.input(Input::SignOfLife(link)).await?;
         }
-        for (n, packet) in packets.into_iter().enumerate() {
-            // These are only queued or stored. That takes hardly longer than to read the clock.
-            let is_quick = matches!(packet, Packet::Request(_) | Packet::Proposal(_));
-            self.packet(link, packet).await?;
-            if !is_quick || n % 64 == 63 {
-                self.end_batch_if_long(begun).await?;
+        let mut packets = packets.into_iter();
+        while let Some(input) = self.server.member().peer().next_input(link, &mut packets) {
+            match input {
+                Input::Packet { packet, .. } if packet.is_of_client() => {
+                    self.queue_packet(link, packet)
+                }
+                input => {
+                    self.input(input).await?;
+                    self.end_batch_if_long(begun).await?;
+                }
             }
         }
         relaying.inspect(|it| it.end(&self.shared.metrics));
@@ -392,39 +410,56 @@ impl Driver {
 
     /// Passes an event to the server, and carries out what follows from it.
     async fn event(&mut self, event: impl Into<Event>) -> anyhow::Result<()> {
-        let mut next = Some(event.into());
-        while let Some(event) = next {
-            let mut output = std::mem::take(&mut self.output);
-            self.server
-                .step(self.clock, event, &self.shared.replica.read(), &mut output);
-            next = output.then.take();
-            self.carry_out(output).await?;
-        }
-        Ok(())
+        let mut output = std::mem::take(&mut self.output);
+        output.then = Some(event.into());
+        self.finish(output).await
     }
 
-    async fn carry_out(&mut self, mut output: Output) -> anyhow::Result<()> {
-        for step in output.steps.drain(..) {
-            match step {
-                // Most steps are of this kind, and need no future.
-                Step::Effect(Effect::Send { link, packet }) => self.send(link, &packet),
-                step => self.step(step).await?,
+    /// Carries out steps, and then the events that follow from them.
+    async fn finish(&mut self, mut output: Output) -> anyhow::Result<()> {
+        loop {
+            for step in output.steps.drain(..) {
+                match step {
+                    // Most steps are of these kinds, and need no future.
+                    Step::Effect(Effect::Send { link, packet }) => self.send(link, &packet),
+                    Step::Log(command) => self.log(command)?,
+                    step => self.step(step).await?,
+                }
             }
+            let Some(event) = output.then.take() else {
+                break;
+            };
+            self.server
+                .step(self.clock, event, &self.shared.replica.read(), &mut output);
         }
         self.output = output;
         Ok(())
+    }
+
+    fn log(&mut self, command: LogCommand) -> anyhow::Result<()> {
+        if let LogCommand::Append(proposal) = &command {
+            self.gauges.logged.add(proposal.data.len());
+        }
+        self.disk()?.carry_out(command);
+        Ok(())
+    }
+
+    /// Passes the appends of this batch to the log's thread, unless they are to wait.
+    fn submit(&mut self, now: Instant) {
+        let member = self.server.member();
+        let may_wait = member.is_serving()
+            && member.peer().state() == PeerState::Observing
+            && self.disk.as_ref().is_some_and(Disk::has_appends);
+        if !self.pacing.holds_appends(now, may_wait) {
+            self.disk.iter_mut().for_each(Disk::submit);
+        }
     }
 
     async fn step(&mut self, step: Step) -> anyhow::Result<()> {
         match step {
             Step::Perform(work) => self.perform(work),
             Step::Effect(effect) => self.effect(effect).await?,
-            Step::Log(command) => {
-                if let LogCommand::Append(proposal) = &command {
-                    self.gauges.logged.add(proposal.data.len());
-                }
-                self.disk()?.carry_out(command);
-            }
+            Step::Log(command) => self.log(command)?,
             Step::InstallReplacement(zxid) => self.disk()?.install(zxid),
             Step::TakeSnapshot => self.disk()?.take_snapshot(),
             Step::Reload => self.reload().await?,
@@ -440,80 +475,12 @@ impl Driver {
         self.disk.as_mut().ok_or_else(no_disk)
     }
 
-    fn perform(&mut self, work: impl IntoIterator<Item = Work>) {
-        let (metrics, mut applied) = (&self.shared.metrics, Applied::default());
-        let mut slow = Vec::new();
-        let last = {
-            let mut replica = self.shared.replica.write();
-            let mut watches = self.shared.watches.lock();
-            for work in work {
-                match (&work, &mut self.audit) {
-                    // Like Apache's, a standalone server shows no configuration.
-                    (Work::SetConfig { .. }, _) if self.shared.config.quorum.is_none() => continue,
-                    (Work::Apply { entry, waiting, .. }, audit) => {
-                        applied.add(metrics, entry);
-                        metrics.warnings.check_write(replica.tree(), &entry.txn);
-                        audit
-                            .iter_mut()
-                            .for_each(|it| it.applies(entry, *waiting, &replica));
-                    }
-                    (
-                        Work::Reply {
-                            connection, xid, ..
-                        },
-                        Some(audit),
-                    ) => {
-                        audit.refused(self.clients.session(*connection), *connection, *xid);
-                    }
-                    _ => {}
-                }
-                let is_transaction = matches!(work, Work::Apply { .. });
-                work::perform(work, &mut replica, &mut watches, &mut self.clients);
-                gauges::note_digest(metrics, &replica);
-                if let Some(write) = self.clients.late.take()
-                    && is_transaction
-                {
-                    slow.push(write);
-                }
-            }
-            replica.last_zxid()
-        };
-        self.clients.wake();
-        self.count_applied(applied);
-        if !slow.is_empty() {
-            self.report_slow_writes(slow);
-        }
-        self.trace.applied(last);
-    }
-
-    /// Performs at least one piece, and leaves what is not done in time for the next batch.
-    fn perform_until(&mut self, until: Instant, work: Vec<Work>) {
-        let (begun, all, mut work) = (Instant::now(), work.len(), work.into_iter());
-        let in_time = (0..all).take_while(|n| *n == 0 || Instant::now() < until);
-        self.perform(in_time.map_while(|_| work.next()));
-        let done = all - work.len();
-        self.server.put_back(work);
-        self.limit_backlog(done, begun.elapsed());
-    }
-
-    /// Counts work that is done, and enforces [`limits::BACKLOG`].
-    fn limit_backlog(&mut self, done: usize, took: Duration) {
-        let ((left, spent), waiting) = (self.backlog, self.server.work().len());
-        let (left, spent) = (left.saturating_sub(done).min(waiting), spent + took);
-        self.backlog = (waiting, Duration::ZERO);
-        match left {
-            0 => {}
-            _ if spent < limits::BACKLOG => self.backlog = (left, spent),
-            _ => self.clients.close_watchers(),
-        }
-    }
-
     async fn end_batch(&mut self, mut begun: Instant) -> anyhow::Result<()> {
         self.watch_the_disk().await?;
         // Packets go first, so that other servers do not wait for pings while this one applies a lot.
         self.count_logged();
         self.links.wake();
-        self.disk.iter_mut().for_each(Disk::submit);
+        self.submit(begun);
         // They are sent by tasks of this thread.
         let took = begun.elapsed();
         self.trace_batch(begun + took);
@@ -575,6 +542,13 @@ impl Driver {
         }
         self.input(Input::DiskBlocked(state != DiskState::Works))
             .await
+    }
+}
+
+/// Moves a timer. Most batches leave it where it is, which saves a system call.
+fn set_timer(timer: Pin<&mut Sleep>, to: Instant) {
+    if timer.deadline().into_std() != to {
+        timer.reset(to.into());
     }
 }
 

@@ -14,6 +14,7 @@ use node_core::peer::effect::{Input, LinkId};
 use node_core::proto::client::{ConnectRequest, OpCode};
 use node_core::proto::quorum::Packet;
 use node_core::replica::watch::ConnectionId;
+use node_core::server::{Output, Step};
 use node_core::zxid::SessionId;
 
 use super::fair_queue::FairQueue;
@@ -22,6 +23,9 @@ use crate::clients::outbox::Connection;
 
 /// No client gives up its handshake sooner than this.
 const LONG_WAIT: Duration = Duration::from_millis(50);
+
+/// The most requests that are checked under one lock, after one prefetch.
+const CHECKED_AT_ONCE: usize = 64;
 
 /// The requests that the server has not been given yet.
 #[derive(Default)]
@@ -34,10 +38,28 @@ pub(super) struct Requests {
 }
 
 enum Waiting {
-    Handshake(ConnectionId),
     Write(ConnectionId, WriteRequest),
     Forwarded(LinkId, Packet),
+    Change(Change),
+}
+
+/// The beginning or the end of a connection.
+enum Change {
+    Handshake(ConnectionId),
     Closed(SessionId, Arc<Connection>),
+}
+
+impl Waiting {
+    /// The path that most requests begin with. For the others it is nonsense, which only wastes a prefetch.
+    fn path(&self) -> Option<&[u8]> {
+        let body = match self {
+            Self::Write(_, write) => &write.body,
+            Self::Forwarded(_, Packet::Request(request)) => &request.body,
+            _ => return None,
+        };
+        let (len, rest) = body.split_first_chunk()?;
+        rest.get(..u32::from_be_bytes(*len) as usize)
+    }
 }
 
 impl Requests {
@@ -47,7 +69,7 @@ impl Requests {
 
     pub(super) fn push_handshake(&mut self, id: ConnectionId, request: ConnectRequest) {
         self.queue
-            .push_handshake(request.session, Waiting::Handshake(id));
+            .push_handshake(request.session, Waiting::Change(Change::Handshake(id)));
         self.handshakes.insert(id, request);
     }
 
@@ -68,8 +90,8 @@ impl Requests {
 }
 
 impl Driver {
-    /// Handles a packet, or queues it if it is a client's request.
-    pub(super) async fn packet(&mut self, link: LinkId, packet: Packet) -> anyhow::Result<()> {
+    /// Queues a packet that a learner forwards for a client.
+    pub(super) fn queue_packet(&mut self, link: LinkId, packet: Packet) {
         let (queue, peer) = (&mut self.requests.queue, self.server.member().peer());
         match &packet {
             // Apache's learners expect all their requests to be answered in order.
@@ -94,9 +116,8 @@ impl Driver {
                     false => queue.push_handshake(session, waiting),
                 }
             }
-            _ => return self.input(Input::Packet { link, packet }).await,
+            _ => queue.push_without_session(Waiting::Forwarded(link, packet)),
         }
-        Ok(())
     }
 
     /// Handles the end of a connection. The server learns of it after the connection's writes.
@@ -110,18 +131,49 @@ impl Driver {
         }
         // The client's last sign of life counts, too.
         let heard = std::mem::take(&mut *self.shared.last_touches.lock());
-        let closed = Waiting::Closed(session, connection);
+        let closed = Waiting::Change(Change::Closed(session, connection));
         self.requests.queue.push(session, 1, closed);
         self.event(Event::Touched(heard)).await
     }
 
-    /// Passes requests to the server for as long as a batch may take.
-    pub(super) async fn take_requests(&mut self) -> anyhow::Result<()> {
-        let begun = Instant::now();
-        self.clock = clock(self.started);
-        while let Some(waiting) = self.requests.queue.pop() {
-            match waiting {
-                Waiting::Handshake(id) => self.connect(id).await?,
+    /// Passes requests to the server for as long as a batch may take, unless they are to wait.
+    pub(super) async fn take_requests(&mut self, is_behind: bool) -> anyhow::Result<()> {
+        let (now, weight) = (Instant::now(), self.requests.queue.weight());
+        let uncommitted = self.server.member().peer().outstanding();
+        if self.pacing.holds_requests(now, weight, uncommitted) || is_behind {
+            return Ok(());
+        }
+        let until = now + limits::BATCH_TIME;
+        while !self.requests.is_empty() {
+            self.clock = clock(self.started);
+            let mut output = std::mem::take(&mut self.output);
+            let next = self.check_writes(until, &mut output);
+            self.finish(output).await?;
+            match next {
+                Some(Change::Handshake(id)) => self.connect(id).await?,
+                Some(Change::Closed(session, connection)) => {
+                    let writes = connection.abandon().collect();
+                    self.abandoned.push((session, connection.id, writes));
+                    self.event(Event::Closed(connection.id)).await?;
+                }
+                None => {}
+            }
+            if Instant::now() >= until {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    /// Passes a run of writes to the server, under one lock. Returns the change that has ended the run, if one has.
+    fn check_writes(&mut self, until: Instant, output: &mut Output) -> Option<Change> {
+        let replica = self.shared.replica.read();
+        if self.leads() {
+            let run = self.requests.queue.iter().take(CHECKED_AT_ONCE);
+            replica.tree().prefetch(run.map_while(Waiting::path));
+        }
+        for _ in 0..CHECKED_AT_ONCE {
+            let event = match self.requests.queue.pop()? {
                 Waiting::Write(id, write) => {
                     match &mut self.audit {
                         Some(it) if self.server.member().has_connection(id) => {
@@ -130,22 +182,20 @@ impl Driver {
                         Some(it) => it.dropped(&write),
                         None => {}
                     }
-                    self.event(Event::Write(id, write)).await?
+                    Event::Write(id, write)
                 }
-                Waiting::Forwarded(link, packet) => {
-                    self.input(Input::Packet { link, packet }).await?
-                }
-                Waiting::Closed(session, connection) => {
-                    let writes = connection.abandon().collect();
-                    self.abandoned.push((session, connection.id, writes));
-                    self.event(Event::Closed(connection.id)).await?;
-                }
-            }
-            if begun.elapsed() >= limits::BATCH_TIME {
+                Waiting::Forwarded(link, packet) => Event::Peer(Input::Packet { link, packet }),
+                Waiting::Change(change) => return Some(change),
+            };
+            let earlier = output.steps.len();
+            self.server.step(self.clock, event.into(), &replica, output);
+            let may_wait =
+                output.then.is_none() && output.steps[earlier..].iter().all(Step::may_wait);
+            if !may_wait || Instant::now() >= until {
                 break;
             }
         }
-        Ok(())
+        None
     }
 
     async fn connect(&mut self, id: ConnectionId) -> anyhow::Result<()> {

@@ -202,8 +202,20 @@ impl Freshness {
     /// True if requests may be answered now.
     #[must_use]
     pub fn is_fresh(&self) -> bool {
+        self.is_fresh_at(Instant::now())
+    }
+
+    pub(crate) fn is_fresh_at(&self, now: Instant) -> bool {
         let until = Duration::from_millis(self.until_ms.load(Ordering::Acquire));
-        self.started.elapsed() <= until
+        now - self.started <= until
+    }
+
+    /// Completes at the next renewal, or at once if requests may be answered.
+    pub(crate) async fn changed(&self) {
+        let renewed = self.renewed();
+        if !self.is_fresh() {
+            renewed.await;
+        }
     }
 
     /// Completes at the next renewal. Must be called before [`is_fresh`](Self::is_fresh), so as to miss none.

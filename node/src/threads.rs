@@ -80,7 +80,7 @@ pub async fn join_round() -> Instant {
 }
 
 /// The current time, unless the round is over. Begins a round if there is none.
-fn within_round() -> Option<Instant> {
+pub(crate) fn within_round() -> Option<Instant> {
     let now = Instant::now();
     let began = ROUND_BEGAN.get().unwrap_or(now);
     ROUND_BEGAN.set(Some(began));

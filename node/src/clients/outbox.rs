@@ -19,6 +19,9 @@ use crate::clients::answered::Answered;
 use crate::clients::memory::Held;
 use crate::clients::unanswered::{Unanswered, Write};
 
+/// The size of a new buffer. The answer to most writes fits.
+const FIRST_BYTES: usize = 128;
+
 /// Frames that wait to be sent, and the answers that are still to come.
 #[derive(Debug, Default)]
 pub struct Outbox {
@@ -238,8 +241,12 @@ impl Connection {
 
     /// Notes that the client was heard.
     pub fn touch(&self) {
+        self.touch_at(Instant::now());
+    }
+
+    pub(crate) fn touch_at(&self, now: Instant) {
         self.touched.store(true, Ordering::Relaxed);
-        let ms = u64::try_from(self.established.elapsed().as_millis()).unwrap_or(u64::MAX);
+        let ms = u64::try_from((now - self.established).as_millis()).unwrap_or(u64::MAX);
         self.heard_ms.store(ms, Ordering::Relaxed);
     }
 
@@ -300,6 +307,9 @@ impl Connection {
             let older = outbox.older.get_or_insert_default();
             older.bytes += outbox.bytes.len();
             older.all.push_back(std::mem::take(&mut outbox.bytes));
+        }
+        if outbox.bytes.capacity() == 0 {
+            outbox.bytes = BytesMut::with_capacity(FIRST_BYTES);
         }
         fill(&mut outbox.bytes);
         if outbox.is_overfull(self.unread_max) {

@@ -65,33 +65,30 @@ impl OneRequest<'_> {
     }
 
     /// The bytes that a write counts for, with its identities and what decoding and `auth` add. `None` if it cannot be decoded.
-    pub(super) fn write_bytes(&self, op: OpCode, body: &[u8]) -> Option<usize> {
-        let mut input =
-            Reader::new(Bytes::copy_from_slice(body)).limit_operations(self.operations_max());
+    pub(super) fn write_bytes(&self, op: OpCode, body: &Bytes) -> Option<usize> {
+        let mut input = Reader::new(body.clone()).limit_operations(self.operations_max());
         let request = Request::read(op, &mut input).inspect_err(|error| self.report(error));
         let request = request.as_ref().ok().filter(|it| self.is_known(it))?;
         let added = added_bytes(request, self.ids, self.shared.scale());
         Some(body.len() + ids_len(self.ids) + added)
     }
 
-    /// Makes a write for the driver from a frame that was admitted with these `bytes`.
+    /// Makes a write for the driver from a request that was admitted with these `bytes`.
     pub(super) fn write(
         &mut self,
+        xid: i32,
         op: OpCode,
-        frame: Bytes,
+        body: Bytes,
         bytes: usize,
-    ) -> Result<WriteRequest, ()> {
-        let mut input = Reader::new(frame);
-        let header: RequestHeader = input.read().map_err(drop)?;
-        let body = input.rest();
+    ) -> WriteRequest {
         self.outbox.unanswered.write(op, bytes);
-        Ok(WriteRequest {
+        WriteRequest {
             session: self.connection.session(),
-            xid: header.xid,
+            xid,
             op,
             body,
             ids: self.ids.clone(),
-        })
+        }
     }
 
     /// Sends an answer without a body.

@@ -13,7 +13,7 @@ mod superuser;
 mod wait;
 
 use std::future::poll_fn;
-use std::pin::pin;
+use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::task::Poll;
@@ -26,6 +26,7 @@ use node_core::replica::acl;
 use node_core::replica::watch::ConnectionId;
 use tokio::net::TcpListener;
 use tokio::sync::Notify;
+use tokio::time::Sleep;
 
 use self::identity::Login;
 use self::socket::Socket;
@@ -190,6 +191,21 @@ struct Task {
     is_long_read: bool,
 }
 
+struct Timers {
+    /// For the handshake, and later for sending the last answers.
+    timeout: Pin<Box<Sleep>>,
+    listen_again: Pin<Box<Sleep>>,
+}
+
+impl Timers {
+    fn new(timeout: Duration) -> Self {
+        Self {
+            timeout: Box::pin(tokio::time::sleep(timeout)),
+            listen_again: Box::pin(tokio::time::sleep(Duration::ZERO)),
+        }
+    }
+}
+
 /// The event that a task has waited for.
 enum Woken {
     /// There may be more to send or to process.
@@ -203,7 +219,7 @@ enum Woken {
 /// The reason why a task has stopped working.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Worked {
-    /// Everything is answered and sent, and no time limit runs.
+    /// All requests are taken, all answers so far are sent, and no time limit runs.
     Idle,
     /// The connection has ended.
     Ended,
@@ -243,13 +259,10 @@ impl Drop for Task {
 impl Task {
     async fn work(&mut self, slice: &mut TimeSlice) -> Worked {
         let mut unsent = Unsent::default();
-        // For the handshake, and later for sending the last answers.
-        let mut timeout = pin!(tokio::time::sleep(self.handshake_timeout()));
-        let mut listen_again = pin!(tokio::time::sleep(Duration::ZERO));
+        // Most requests are answered without any timer.
+        let mut timers: Option<Timers> = None;
         let mut was_closing = false;
-        let shared = self.shared.clone();
         loop {
-            let renewed = shared.freshness.renewed();
             let pause = match unsent.is_empty() {
                 true => self.process().await,
                 false => Pause::Sending,
@@ -267,13 +280,19 @@ impl Task {
                 pause,
                 output,
                 input: &self.input,
-                frame_max: shared.config.sessions.frame_max_bytes,
+                frame_max: self.shared.config.sessions.frame_max_bytes,
                 has_left: self.has_left,
                 must_leave: self.must_leave(),
                 was_closing,
-                is_look_due: listen_again.is_elapsed(),
+                is_look_due: timers
+                    .as_ref()
+                    .is_some_and(|it| it.listen_again.is_elapsed()),
             };
             let Some(wait) = facts.wait() else { break };
+            let Timers {
+                timeout,
+                listen_again,
+            } = timers.get_or_insert_with(|| Timers::new(self.handshake_timeout()));
             was_closing = output == Output::Closing;
             if wait.timeout == Timeout::NewFarewell {
                 timeout.as_mut().reset(after(FAREWELL));
@@ -285,12 +304,12 @@ impl Task {
             let woken = slice.wait(pin!(async {
                 tokio::select! {
                     () = self.connection.changed.notified() => Woken::ToGoOn,
-                    () = renewed, if pause == Pause::Freshness => Woken::ToGoOn,
+                    () = self.shared.freshness.changed(), if pause == Pause::Freshness => Woken::ToGoOn,
                     () = sleep(RETRY_PAUSE), if pause == Pause::Room => Woken::ToGoOn,
-                    () = &mut listen_again, if matches!(wait.pings, Pings::Later | Pings::Unread) => Woken::ToGoOn,
+                    () = listen_again.as_mut(), if matches!(wait.pings, Pings::Later | Pings::Unread) => Woken::ToGoOn,
                     _ = poll_fn(|cx| self.socket.stream.poll_write_ready(cx)), if wait.writable => Woken::ToGoOn,
                     ready = poll_fn(|cx| self.socket.poll_read_ready(cx)), if wait.readable => Woken::Readable(ready.is_ok()),
-                    () = &mut timeout, if wait.timeout != Timeout::None => Woken::TimedOut,
+                    () = timeout.as_mut(), if wait.timeout != Timeout::None => Woken::TimedOut,
                 }
             })).await;
             match woken {

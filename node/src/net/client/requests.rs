@@ -46,14 +46,6 @@ struct Taken {
     zxid: Zxid,
 }
 
-impl Taken {
-    /// Notes the state that the batch reads. Returns the current time.
-    fn begin(&mut self, replica: &Replica) -> Instant {
-        self.zxid = replica.last_zxid();
-        Instant::now()
-    }
-}
-
 impl Task {
     /// Processes the requests that have arrived.
     pub(super) async fn process(&mut self) -> Pause {
@@ -179,7 +171,7 @@ impl Task {
     /// Processes a batch that begins at this time. Counts its reads, and passes its writes to the driver.
     fn take_batch(&mut self, began: Instant, is_first: bool) -> Result<Batch, ()> {
         let (mut taken, waited) = (Taken::default(), self.input.len());
-        let outcome = self.batch(&mut taken, is_first);
+        let outcome = self.batch(&mut taken, began, is_first);
         let (took, metrics, connection) = (began.elapsed(), &self.shared.metrics, &self.connection);
         // The driver may have waited for the lock all this time.
         if took >= TIME_SLICE {
@@ -199,7 +191,7 @@ impl Task {
         }
         if self.input.len() < waited && !self.has_left {
             // After very many requests, the client's pings are still unread behind them.
-            connection.touch();
+            connection.touch_at(began + took);
         }
         if !taken.writes.is_empty() {
             self.report
@@ -212,10 +204,14 @@ impl Task {
     async fn requests(&mut self) -> Pause {
         let mut slow_line = None;
         loop {
-            let Some(began) = self.in_line(pin!(threads::join_round())).await else {
+            let began = match threads::within_round() {
+                Some(now) if !self.connection.held.is_given_up() => Some(now),
+                _ => self.in_line(pin!(threads::join_round())).await,
+            };
+            let Some(began) = began else {
                 return self.end();
             };
-            if self.shared.is_serving() && !self.shared.freshness.is_fresh() {
+            if self.shared.is_serving() && !self.shared.freshness.is_fresh_at(began) {
                 return Pause::Freshness;
             }
             if std::mem::take(&mut self.is_long_read) {
@@ -223,6 +219,9 @@ impl Task {
                     Some(()) => Pause::Sending,
                     None => self.end(),
                 };
+            }
+            if self.input.is_empty() && self.unreadable.is_none() {
+                return pause_for(&self.connection.outbox.lock()).unwrap_or(Pause::Input);
             }
             let outcome = self.take_batch(began, slow_line.take().is_some());
             if matches!(outcome, Ok(Batch::More | Batch::Paused(Pause::Sending))) {
@@ -284,7 +283,7 @@ impl Task {
 
     /// Processes up to [`BATCH`](crate::net::request::BATCH) requests under one lock. One of them may be costly if
     /// the task is first in the slow line, or if there is time for it and its last one was quick.
-    fn batch(&mut self, taken: &mut Taken, is_first: bool) -> Result<Batch, ()> {
+    fn batch(&mut self, taken: &mut Taken, began: Instant, is_first: bool) -> Result<Batch, ()> {
         let (connection, shared) = (self.connection.clone(), self.shared.clone());
         let ids = connection.ids.lock().clone();
         let may_ask = shared.config.access.is_enough(&ids);
@@ -292,7 +291,7 @@ impl Task {
         // Without a leader, only pings are answered. The driver changes this under the replica's lock.
         let serving = shared.is_serving();
         let mut outbox = connection.outbox.lock();
-        let began = taken.begin(&replica);
+        taken.zxid = replica.last_zxid();
         for n in while_in_time(began) {
             if let Some(pause) = pause_for(&outbox) {
                 return Ok(Batch::Paused(pause));
@@ -334,7 +333,7 @@ impl Task {
             };
             let costly_since = is_costly.then(Instant::now);
             let is_taken = match op.filter(|_| is_write) {
-                Some(op) => self.take_write(request, op, &mut taken.writes),
+                Some(op) => Ok(self.take_write(request, op, &mut taken.writes)),
                 None => self.carry_out(request, op, &replica, taken).map(|()| true),
             };
             costly_since.inspect(|since| self.count_costly(since.elapsed()));
@@ -468,17 +467,22 @@ impl Task {
         mut request: OneRequest<'_>,
         op: OpCode,
         writes: &mut Vec<WriteRequest>,
-    ) -> Result<bool, ()> {
-        let known = self.write_bytes.take();
-        let body = &self.input[12..][..self.body_len()];
-        match known.or_else(|| request.write_bytes(op, body)) {
-            None => self.unreadable = Some(self.frame().get_i32()),
+    ) -> bool {
+        let (xid, known) = ((&self.input[4..]).get_i32(), self.write_bytes.take());
+        let copy = |task: &Self| Bytes::copy_from_slice(&task.input[12..][..task.body_len()]);
+        let mut body = None;
+        match known.or_else(|| request.write_bytes(op, body.insert(copy(self)))) {
+            None => self.unreadable = Some(xid),
             Some(bytes) if self.admit(bytes, request.outbox) => {
-                writes.push(request.write(op, self.frame(), bytes)?);
+                writes.push(request.write(xid, op, body.unwrap_or_else(|| copy(self)), bytes));
             }
-            refused => self.write_bytes = refused,
+            refused => {
+                self.write_bytes = refused;
+                return false;
+            }
         }
-        Ok(self.write_bytes.is_none())
+        self.skip_frame();
+        true
     }
 
     /// True if a write that counts for these `bytes` may be processed now. A small first write has room of its own, so it

@@ -31,7 +31,7 @@ pub(super) struct Wait {
 }
 
 impl Facts<'_> {
-    /// `None` if the connection is idle: everything is answered and sent, and no time limit runs.
+    /// `None` if the connection is idle: it waits only for the client or for the outbox, and no time limit runs.
     #[inline]
     pub(super) fn wait(&self) -> Option<Wait> {
         let timeout = match self.output {
@@ -42,11 +42,11 @@ impl Facts<'_> {
             _ if self.state == State::New || self.must_leave => Timeout::Admission,
             _ => Timeout::None,
         };
-        let has_all = self.pause == Pause::Input && self.output == Output::Done;
-        if has_all && timeout == Timeout::None {
+        let writable = matches!(self.output, Output::Blocked | Output::Closing);
+        if self.pause == Pause::Input && !writable && timeout == Timeout::None {
             return None;
         }
-        let writable = matches!(self.output, Output::Blocked | Output::Closing);
+        let has_all = self.pause == Pause::Input && self.output == Output::Done;
         let is_last = self.has_left && self.output == Output::Owed;
         let (readable, pings) = match writable || is_last || self.pause.is_for_driver() {
             true => self.while_client_waits(),
@@ -174,7 +174,7 @@ mod tests {
         half                        | idle
         new                         | read ends Admission
         reserved                    | read ends Admission
-        owed                        | read
+        owed                        | idle
         stale due                   |
         connecting driver           | read ends Later
         driver owed                 | Later

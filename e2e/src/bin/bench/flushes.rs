@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use anyhow::Result;
 
 use e2e::histogram::Histogram;
+use e2e::report::say;
 use e2e::tools;
 
 use crate::args::{Args, System};
@@ -47,6 +48,31 @@ pub(crate) fn measure(args: &Args, writers: usize) -> Result<Sample> {
         .collect())
 }
 
+/// Waits until the idle disk has not stalled for a while. A virtual machine may stop its disk while it hands freed memory back to
+/// its host, which would charge the end of one case to the next.
+pub(crate) fn wait_for_calm() -> Result<()> {
+    let (file, begun) = (zeroed_file()?, Instant::now());
+    let mut calm_since = begun;
+    while calm_since.elapsed() < CALM {
+        let flush = Instant::now();
+        file.write_all_at(&RECORD, 0)?;
+        file.sync_data()?;
+        if flush.elapsed() >= STALL {
+            let ms = flush.elapsed().as_millis();
+            if begun.elapsed() >= LONGEST_WAIT {
+                say(format!(
+                    "  the idle disk still stalls for {ms} ms: the figures include that"
+                ));
+                break;
+            }
+            say(format!("  the idle disk has stalled for {ms} ms: waiting"));
+            calm_since = Instant::now();
+        }
+        std::thread::sleep(STALL / 5);
+    }
+    Ok(())
+}
+
 /// A file beside the servers' data. Its blocks exist, so that a flush need not change metadata.
 fn zeroed_file() -> Result<File> {
     let file = tempfile::tempfile_in(tools::work_dir()?)?;
@@ -70,6 +96,10 @@ fn flush(file: &File, from: Instant, until: Instant) -> Result<Vec<Duration>> {
     Ok(times)
 }
 
+const STALL: Duration = Duration::from_millis(25);
+/// Linux reports free pages every two seconds.
+const CALM: Duration = Duration::from_millis(2500);
+const LONGEST_WAIT: Duration = Duration::from_secs(60);
 const FILE_BYTES: u64 = 4 << 20;
 const PAGE: [u8; 4096] = [0; 4096];
 const RECORD: [u8; 256] = [b'x'; 256];

@@ -79,6 +79,7 @@ fn measure(args: &Args, size: Size) -> Result<Sample> {
         Ok((idle.connected() == size.sessions).then_some(()))
     })?;
     let paths = setup::spread(size.nodes);
+    loads::warm_up(args, System::Ours, &ensemble)?;
     let mut sample = loads::measure(args, &ensemble, &MODERATE, &paths, args.seconds)?;
     idle.stop();
     finish_snapshots(&ensemble)?;

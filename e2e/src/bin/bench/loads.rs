@@ -82,12 +82,12 @@ pub(crate) fn start_warm(args: &Args, system: System) -> Result<Ensemble> {
     Ok(ensemble)
 }
 
-/// Gives Java time to compile its code.
+/// Gives Java time to compile its code, and the disk time to calm down.
 pub(crate) fn warm_up(args: &Args, system: System, ensemble: &Ensemble) -> Result<()> {
     if system.is_java() {
         measure(args, ensemble, &WARM_UP, &mix::keys(), args.java_warm_up)?;
     }
-    Ok(())
+    flushes::wait_for_calm()
 }
 
 /// Runs a load once. The CPU times of the servers, the leader and the client show which of them limits it.

@@ -55,7 +55,7 @@ fn main() -> Result<()> {
                 &format!("{nodes} nodes, snapshots, 10 % set, n60 d5"),
                 growth::large,
             ),
-            Part::Tail => tail::table(&mut cx),
+            Part::Tail => tail::table(&mut cx)?,
             Part::Disk => flushes::table(&mut cx),
             Part::Remote => remote::table(&mut cx)?,
             Part::Trees => trees::table(&mut cx),

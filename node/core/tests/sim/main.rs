@@ -144,7 +144,7 @@ fn one_server_is_an_ensemble() {
 fn learners_take_a_burst_of_writes_in_batches() {
     for_each_seed(0..5, &THREE, |world| {
         settle(world);
-        scenario::write(world, 50);
+        (0..10).for_each(|_| scenario::write(world, 10));
         scenario::recover(world);
         assert!(world.counts.batches > 0);
     });

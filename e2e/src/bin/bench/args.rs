@@ -37,7 +37,7 @@ pub(crate) struct Args {
     /// Seconds of each measurement; three times as many in the part `large`
     #[arg(long, default_value_t = 3)]
     pub(crate) seconds: u64,
-    /// Seconds of each measurement in the part `trees`
+    /// Seconds of writes to the large tree in each round of the part `trees`
     #[arg(long, default_value_t = 300)]
     pub(crate) tree_seconds: u64,
     /// Seconds of load before each measurement

@@ -96,7 +96,7 @@ pub(crate) fn finish_snapshots(ensemble: &Ensemble) -> Result<()> {
 }
 
 /// Number of snapshot files that all servers have written to since `start`.
-fn snapshots_since(ensemble: &Ensemble, start: SystemTime) -> Result<usize> {
+pub(crate) fn snapshots_since(ensemble: &Ensemble, start: SystemTime) -> Result<usize> {
     let mut count = 0;
     for server in &ensemble.servers {
         for file in fs::read_dir(server.data_dir().join("version-2"))?.flatten() {

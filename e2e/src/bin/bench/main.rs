@@ -58,7 +58,7 @@ fn main() -> Result<()> {
             Part::Tail => tail::table(&mut cx),
             Part::Disk => flushes::table(&mut cx),
             Part::Remote => remote::table(&mut cx)?,
-            Part::Trees => trees::table(&mut cx),
+            Part::Trees => trees::table(&mut cx)?,
             Part::Lists => lists::table(&mut cx),
             Part::Memory => cx.fresh("memory", memory::measure),
             Part::Failover => recovery::failover(&mut cx),

@@ -16,7 +16,6 @@ use super::DataTree;
 use super::acls::{AclCache, AclId, AclListing};
 use super::znode::{NodeId, Znodes};
 use crate::proto::data::{AclList, SessionTimeout};
-use crate::zxid::Zxid;
 
 /// Identifies a snapshot in progress.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -50,6 +49,7 @@ struct Snapshot {
     saved: BTreeMap<NodeId, (NodeId, Vec<u8>)>,
     /// The node at the cursor and its unwritten ancestors. The last one is next.
     due: Vec<NodeId>,
+    encoder: Encoder,
 }
 
 impl Snapshot {
@@ -76,7 +76,7 @@ impl Snapshot {
         self.mark(id);
         match self.saved.remove(&id) {
             Some((_, record)) => self.pending.extend_from_slice(&record),
-            None => write_node(nodes, acls, id, &mut self.pending),
+            None => self.encoder.write(nodes, acls, id, &mut self.pending),
         }
     }
 
@@ -89,7 +89,7 @@ impl Snapshot {
             return self.write(nodes, acls, id);
         };
         let mut record = Vec::new();
-        write_node(nodes, acls, id, &mut record);
+        self.encoder.write(nodes, acls, id, &mut record);
         self.saved.insert(id, (parent, record));
     }
 
@@ -146,25 +146,39 @@ impl Snapshots {
     }
 }
 
-fn write_node(nodes: &Znodes, acls: &AclCache, id: NodeId, out: &mut Vec<u8>) {
-    let data = nodes.data(id);
-    out.put_i32(nodes.path_len(id) as i32);
-    nodes.write_path(id, out);
-    out.put_i32(data.map_or(-1, |data| data.len() as i32));
-    out.put_slice(data.unwrap_or_default());
-    out.put_i64(acls.number(nodes.acl(id)));
-    let stat = nodes.stat(id);
-    for Zxid(zxid) in [stat.czxid, stat.mzxid] {
-        out.put_i64(zxid);
+/// Makes the records of one snapshot. Siblings often follow each other, so it keeps the last parent's path. That cannot be
+/// out of date: if the parent's slot is used again, its new children are not in this snapshot.
+#[derive(Debug, Default)]
+struct Encoder {
+    parent: Option<NodeId>,
+    /// The parent's path and a slash. It is empty without a parent.
+    prefix: Vec<u8>,
+}
+
+impl Encoder {
+    fn write(&mut self, nodes: &Znodes, acls: &AclCache, id: NodeId, out: &mut Vec<u8>) {
+        if self.parent != nodes.parent(id) {
+            self.parent = nodes.parent(id);
+            self.prefix.clear();
+            if let Some(parent) = self.parent {
+                nodes.write_path(parent, &mut self.prefix);
+                self.prefix.push(b'/');
+            }
+        }
+        let (name, data, stat) = (nodes.name(id), nodes.data(id), nodes.stat(id));
+        out.extend(((self.prefix.len() + name.len()) as i32).to_be_bytes());
+        out.extend_from_slice(&self.prefix);
+        out.extend_from_slice(name);
+        out.extend(data.map_or(-1, |data| data.len() as i32).to_be_bytes());
+        out.extend_from_slice(data.unwrap_or_default());
+        let acl = acls.number(nodes.acl(id));
+        let first = [acl, stat.czxid.0, stat.mzxid.0, stat.ctime, stat.mtime];
+        let versions = [stat.version, stat.cversion, stat.aversion];
+        let last = [stat.ephemeral_owner, stat.pzxid.0];
+        out.extend_from_slice(first.map(i64::to_be_bytes).as_flattened());
+        out.extend_from_slice(versions.map(i32::to_be_bytes).as_flattened());
+        out.extend_from_slice(last.map(i64::to_be_bytes).as_flattened());
     }
-    for time in [stat.ctime, stat.mtime] {
-        out.put_i64(time);
-    }
-    for version in [stat.version, stat.cversion, stat.aversion] {
-        out.put_i32(version);
-    }
-    out.put_i64(stat.ephemeral_owner);
-    out.put_i64(stat.pzxid.0);
 }
 
 fn write_text(text: &str, out: &mut Vec<u8>) {
@@ -215,6 +229,7 @@ impl DataTree {
             pending: Vec::new(),
             saved: BTreeMap::new(),
             due: Vec::new(),
+            encoder: Encoder::default(),
         });
         id
     }

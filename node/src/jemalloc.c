@@ -1,3 +1,17 @@
 // The server's allocator, jemalloc, gets one arena. Hardly more than two threads of a server allocate memory, and each arena
 // keeps some that is free. Large allocations get no extra page: the tree consists of them.
-const char *_rjem_malloc_conf = "narenas:1,cache_oblivious:false";
+#define SETTINGS "narenas:1,cache_oblivious:false"
+
+#ifdef __linux__
+#include <sys/prctl.h>
+
+// jemalloc asks for huge pages, but the process refuses them until its tree is large: see node/storage/src/huge_pages.rs.
+const char *_rjem_malloc_conf = SETTINGS ",thp:always";
+
+// It runs before jemalloc touches any memory. If it fails, the server only takes a few megabytes more.
+__attribute__((constructor(101))) static void refuse_huge_pages(void) {
+    prctl(PR_SET_THP_DISABLE, 1L, 0L, 0L, 0L);
+}
+#else
+const char *_rjem_malloc_conf = SETTINGS;
+#endif

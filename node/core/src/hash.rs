@@ -20,12 +20,17 @@ impl BuildHasher for Seed {
 }
 
 impl Seed {
-    /// The hash of a child's name. Each parent has a key of its own, so that the name can be hashed in one go: every read of
-    /// every client does this.
+    /// The hash of a child's name.
     #[must_use]
     #[inline]
     pub(crate) fn of_name(self, parent: u32, name: &[u8]) -> u64 {
-        SipHasher13::new_with_keys(self.0 ^ u64::from(parent), self.1).hash(name)
+        self.of_bare_name(name).below(parent)
+    }
+
+    /// The costly part of that. It need not wait until the parent is found.
+    #[inline]
+    pub(crate) fn of_bare_name(self, name: &[u8]) -> NameHash {
+        NameHash(self.build_hasher().hash(name))
     }
 
     /// The hash of a path.
@@ -53,6 +58,22 @@ impl Seed {
     }
 }
 
+/// The hash of a name without its parent.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct NameHash(u64);
+
+impl NameHash {
+    /// Mixes the parent in, with the finalizer of SplitMix64. The name's hash is secret, so a client cannot choose parents below
+    /// which one name collides.
+    #[inline]
+    pub(crate) fn below(self, parent: u32) -> u64 {
+        let mut hash = self.0 ^ u64::from(parent);
+        hash = (hash ^ hash >> 30).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+        hash = (hash ^ hash >> 27).wrapping_mul(0x94d0_49bb_1331_11eb);
+        hash ^ hash >> 31
+    }
+}
+
 /// The password of a session without a secret: `java.util.Random(id ^ 0xB3415C00).nextBytes(16)`. Anyone who knows the
 /// id can compute it.
 #[must_use]
@@ -70,6 +91,17 @@ pub fn apaches_password(session: SessionId) -> [u8; 16] {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn one_name_spreads_evenly_over_any_run_of_parents() {
+        for step in [1, 1000, 1 << 16] {
+            let mut counts = [0; 256];
+            for parent in 0..25_600 {
+                counts[usize::from((Seed(1, 2).of_name(parent * step, b"lock") >> 24) as u8)] += 1;
+            }
+            assert!(counts.iter().all(|count| (40..170).contains(count)));
+        }
+    }
 
     #[test]
     fn ancestors_begin_at_the_root_and_have_the_hashes_that_they_have_alone() {

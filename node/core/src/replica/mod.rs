@@ -1,6 +1,6 @@
 //! The replicated state: the tree and the sessions, as of the last applied transaction.
 //!
-//! Commits, recovery and synchronization all go through [`Replica::apply`], in the order of their zxids.
+//! Commits and synchronization go through [`Replica::apply`], and recovery through [`Replica::replay`], in the order of their zxids.
 
 pub mod acl;
 pub mod click_house;
@@ -17,7 +17,7 @@ pub mod watch;
 use std::collections::BTreeMap;
 
 use crate::proto::data::{Id, SessionTimeout};
-use crate::proto::txn::{Txn, TxnHeader};
+use crate::proto::txn::{Txn, TxnEntry, TxnHeader};
 use crate::replica::confinement::{Confinement, Grants, Reach};
 use crate::replica::grant::is_grant;
 use crate::replica::tree::{Applied, DataTree, Restored, SnapshotId, TreeOptions};
@@ -126,6 +126,29 @@ impl Replica {
         }
         self.last_zxid = self.last_zxid.max(header.zxid);
         applied
+    }
+
+    /// Applies transactions for which no client and no watch waits.
+    pub fn replay(&mut self, entries: &[TxnEntry]) {
+        /// Their nodes fit into the processor's first cache.
+        const PREFETCHED: usize = 64;
+        for entries in entries.chunks(PREFETCHED) {
+            self.tree.prefetch_txns(entries.iter().map(|it| &it.txn));
+            for TxnEntry { header, txn, .. } in entries {
+                match txn {
+                    Txn::SetData {
+                        path,
+                        data,
+                        version,
+                    } if self.grants.is_none() => {
+                        self.tree
+                            .replay_set(header, path, data.as_deref(), *version);
+                        self.last_zxid = self.last_zxid.max(header.zxid);
+                    }
+                    txn => drop(self.apply(header, txn)),
+                }
+            }
+        }
     }
 
     /// Writes the ensemble's configuration into its node.

@@ -14,7 +14,7 @@
 use std::io::{self, BufReader, Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
 
-use bytes::{BufMut, Bytes};
+use bytes::{BufMut, Bytes, BytesMut};
 use node_core::zxid::Zxid;
 
 use crate::StorageError;
@@ -38,6 +38,8 @@ pub(crate) const RECORD_OVERHEAD: usize = RECORD_HEADER + 1;
 const TXN_HEADER: usize = 32;
 /// Unit that a disk writes completely or not at all.
 const SECTOR: u64 = 512;
+/// Size of an allocation that small entries share when they are read.
+const ROOM: usize = 8 * 1024;
 
 /// The header of a new log file.
 pub fn file_header() -> [u8; FILE_HEADER] {
@@ -130,6 +132,8 @@ pub(crate) enum Next {
 pub(crate) struct LogFileReader {
     path: PathBuf,
     input: BufReader<Stream>,
+    /// Room for the next entries. Small ones share an allocation.
+    room: BytesMut,
     /// Offset of the next record.
     position: u64,
     len: u64,
@@ -150,6 +154,7 @@ impl LogFileReader {
         let mut reader = Self {
             path: path.to_owned(),
             input: BufReader::with_capacity(256 * 1024, file),
+            room: BytesMut::new(),
             position: FILE_HEADER as u64,
             len,
             last: Zxid::ZERO,
@@ -253,12 +258,16 @@ impl LogFileReader {
                 None,
             );
         }
-        let mut entry = vec![0; len + 1];
+        if self.room.len() <= len {
+            self.room = BytesMut::zeroed(if len < ROOM / 8 { ROOM } else { len + 1 });
+        }
+        let mut entry = self.room.split_to(len + 1);
         self.input
             .read_exact(&mut entry)
             .map_err(StorageError::io("read", &self.path))?;
         let end = self.position + (RECORD_OVERHEAD + len) as u64;
-        let end_byte = entry.pop().expect("one byte more than the entry was read");
+        let end_byte = entry[len];
+        entry.truncate(len);
         let found = u64::from(checksum(&entry));
         if found != sum.cast_unsigned() {
             let what =
@@ -279,7 +288,7 @@ impl LogFileReader {
         self.position = end;
         Ok(Next::Record(LogRecord {
             zxid,
-            txn: Bytes::from(entry),
+            txn: entry.freeze(),
             end,
         }))
     }

@@ -9,7 +9,7 @@ use std::{io, thread};
 use node_core::replica::tree::{Batch, Decoded, ImageError, ImageReader, TreeOptions};
 
 use super::{Fed, SnapshotBody};
-use crate::ConsumerError;
+use crate::{ConsumerError, huge_pages};
 
 /// Large enough to be worth waking a thread, and small enough for its cache.
 const BATCH_BYTES: usize = 256 * 1024;
@@ -26,6 +26,7 @@ pub(crate) struct Loader {
     decoders: Vec<Decoder>,
     sent: usize,
     placed: usize,
+    bytes: u64,
 }
 
 impl Loader {
@@ -41,6 +42,7 @@ impl Loader {
             decoders: Vec::new(),
             sent: 0,
             placed: 0,
+            bytes: 0,
         }
     }
 
@@ -83,6 +85,8 @@ impl Loader {
 
 impl SnapshotBody for Loader {
     fn feed(&mut self, bytes: &[u8]) -> Result<Fed, ConsumerError> {
+        self.bytes += bytes.len() as u64;
+        huge_pages::allow_for(self.bytes);
         let progress = self.reader.cut(bytes)?;
         if progress.done {
             // Damage must show here, where the caller can still turn to an older snapshot.
@@ -183,6 +187,7 @@ mod tests {
         for (path, len, _) in nodes {
             assert_eq!(tree.get(path).unwrap().data().unwrap().len(), *len);
         }
+        assert_eq!(tree.node_count(), nodes.len() + 1);
         let (id, mut written) = (tree.begin_snapshot(std::iter::empty()), Vec::new());
         while !tree.snapshot_chunk(id, 1000, &mut written) {}
         assert!(written == body(nodes));

@@ -5,6 +5,7 @@
 
 pub mod recovery;
 mod repair;
+mod replayer;
 mod survey;
 mod verdict;
 

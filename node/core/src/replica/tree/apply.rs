@@ -291,10 +291,44 @@ impl DataTree {
         changes: &mut Vec<Change>,
     ) -> Result<NodeId, ErrorCode> {
         let id = self.nodes.find(path.as_bytes()).ok_or(ErrorCode::NO_NODE)?;
+        if self.write_data(header, id, path, data, version) {
+            let acl = self.acl_of(id);
+            changes.push(Change {
+                kind: ChangeKind::DataChanged,
+                path: path.to_owned(),
+                parent_acl: AclList::clone(&acl),
+                acl,
+            });
+        }
+        Ok(id)
+    }
+
+    /// Applies a `setData` without the cost of its outcome.
+    pub(in crate::replica) fn replay_set(
+        &mut self,
+        header: &TxnHeader,
+        path: &str,
+        data: Option<&[u8]>,
+        version: i32,
+    ) {
+        if let Some(id) = self.nodes.find(path.as_bytes()) {
+            self.write_data(header, id, path, data, version);
+        }
+    }
+
+    /// Returns false if the node is newer than the transaction.
+    fn write_data(
+        &mut self,
+        header: &TxnHeader,
+        id: NodeId,
+        path: &str,
+        data: Option<&[u8]>,
+        version: i32,
+    ) -> bool {
         // For the configuration's node, `mzxid` is the version of the configuration, which may come from another
         // history.
         if header.zxid < self.nodes.stat(id).mzxid && path != path::CONFIG {
-            return Ok(id);
+            return false;
         }
         let before = self.nodes.data(id).unwrap_or_default().len() as i64;
         let grown = data.unwrap_or_default().len() as i64 - before;
@@ -308,14 +342,7 @@ impl DataTree {
         });
         self.data_size += grown;
         self.quota_changed(path, 0, grown);
-        let acl = self.acl_of(id);
-        changes.push(Change {
-            kind: ChangeKind::DataChanged,
-            path: path.to_owned(),
-            parent_acl: AclList::clone(&acl),
-            acl,
-        });
-        Ok(id)
+        true
     }
 
     fn set_acl(&mut self, zxid: Zxid, path: &str, acl: &AclList, version: i32) -> Outcome {

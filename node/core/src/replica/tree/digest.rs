@@ -12,11 +12,11 @@ pub const DIGEST_VERSION: i32 = 2;
 const SMALL_BYTES: usize = 256;
 
 /// A node's part of the digest. The root's path is empty here. The server's own nodes do not count.
-pub(super) fn node_digest(path: &str, data: Option<&[u8]>, stat: &StatPersisted) -> i64 {
+pub(super) fn node_digest(path: &[u8], data: Option<&[u8]>, stat: &StatPersisted) -> i64 {
     if is_excluded(path) {
         return 0;
     }
-    let parts = [path.as_bytes(), data.unwrap_or_default(), &fields(stat)];
+    let parts = [path, data.unwrap_or_default(), &fields(stat)];
     if parts[0].len() + parts[1].len() + parts[2].len() > SMALL_BYTES {
         return with_stat(hash_content(path, data), stat);
     }
@@ -29,9 +29,9 @@ pub(super) fn node_digest(path: &str, data: Option<&[u8]>, stat: &StatPersisted)
 }
 
 /// The hash of a node's path and data, with which its part of the digest begins.
-pub(super) fn hash_content(path: &str, data: Option<&[u8]>) -> Hasher {
+pub(super) fn hash_content(path: impl AsRef<[u8]>, data: Option<&[u8]>) -> Hasher {
     let mut crc = Hasher::new();
-    crc.update(path.as_bytes());
+    crc.update(path.as_ref());
     crc.update(data.unwrap_or_default());
     crc
 }
@@ -61,7 +61,8 @@ fn fields(stat: &StatPersisted) -> [u8; 60] {
 }
 
 /// True if nothing at or below this path counts.
-pub(super) fn is_excluded(path: &str) -> bool {
-    path.strip_prefix(path::ZOOKEEPER)
-        .is_some_and(|rest| rest.starts_with('/'))
+pub(super) fn is_excluded(path: impl AsRef<[u8]>) -> bool {
+    path.as_ref()
+        .strip_prefix(path::ZOOKEEPER.as_bytes())
+        .is_some_and(|rest| rest.starts_with(b"/"))
 }

@@ -78,7 +78,8 @@ enum Section {
 const RECORD_MAX: usize = 256 << 20;
 
 /// The bytes of a node after its data: the number of the ACL, and the stat.
-const NODE_TAIL: usize = 8 + 60;
+const NODE_TAIL: usize = 8 + STAT_BYTES;
+const STAT_BYTES: usize = 60;
 
 /// Builds a tree from a snapshot's body.
 #[derive(Debug)]
@@ -157,32 +158,45 @@ impl ImageReader {
         Some(Batch {
             bytes: std::mem::replace(&mut self.carry, rest),
             count: std::mem::take(&mut self.batch_nodes),
-            with_digest: self.tree.options.digest,
+            options: self.tree.options,
         })
     }
 
     /// Adds nodes to the tree. Every batch must come here, in the order in which they were taken.
-    pub fn place(&mut self, Decoded { parents, nodes }: Decoded) -> Result<(), ImageError> {
-        // Siblings mostly follow each other, which saves a lookup.
-        let (mut previous, mut parent) = (0..0, Some(NodeId::ROOT));
+    pub fn place(&mut self, decoded: Decoded) -> Result<(), ImageError> {
+        let mut nodes = decoded.nodes.into_iter();
+        decoded.runs.into_iter().try_for_each(|run| {
+            let parent = run.parent.map(|range| &decoded.parents[range]);
+            self.place_run(parent, nodes.by_ref().take(run.count))
+        })
+    }
+
+    fn place_run(
+        &mut self,
+        parent_path: Option<&str>,
+        nodes: impl Iterator<Item = DecodedNode>,
+    ) -> Result<(), ImageError> {
+        let parent = parent_path.and_then(|path| self.bulk.find(&mut self.tree.nodes, path));
+        let (mut children, mut bytes) = (0, 0);
         for node in nodes {
             let left_out = self.left_out.as_ref();
             if left_out.is_some_and(|it| it.contains(&node.stat.ephemeral_owner)) {
                 continue;
             }
-            let Some(range) = node.parent.clone() else {
+            let Some(parent_path) = parent_path else {
                 self.place_root(&node);
                 continue;
             };
-            if range != previous {
-                previous = range.clone();
-                parent = self.bulk.find(&mut self.tree.nodes, &parents[range]);
-            }
             let Some(parent) = parent.filter(|_| self.has_root) else {
-                let path = format!("{}/{}", &parents[previous], jute::text(node.payload.name()));
+                let path = format!("{parent_path}/{}", jute::text(node.payload.name()));
                 return Err(ImageError::missing_parent(&path));
             };
+            children += 1;
+            bytes += i64::from(node.data_len);
             self.place_child(parent, node);
+        }
+        if let Some(parent) = parent {
+            Bulk::count(&mut self.tree.nodes, parent, children, bytes);
         }
         Ok(())
     }
@@ -287,10 +301,15 @@ impl ImageReader {
 
     fn place_child(&mut self, parent: NodeId, node: DecodedNode) {
         let (tree, acl) = (&mut self.tree, self.acls.use_number(node.acl));
-        let id = self
-            .bulk
-            .insert(&mut tree.nodes, parent, node.payload, acl, &node.stat);
-        tree.data_size += node.size;
+        let id = self.bulk.insert(
+            &mut tree.nodes,
+            parent,
+            node.payload,
+            node.name_hash,
+            acl,
+            &node.stat,
+        );
+        tree.data_size += i64::from(node.size);
         tree.digest = tree.digest.wrapping_add(node.digest);
         if let Some(hash) = node.content_hash {
             tree.content_hashes.insert(id, *hash);
@@ -310,8 +329,7 @@ impl ImageReader {
         let tree = &mut self.tree;
         let data = tree.nodes.data(later).map(<[u8]>::to_vec);
         let (acl, stat) = (tree.nodes.acl(later), tree.nodes.stat(later));
-        let (parent, name) = path::split(&path).expect("a path begins with a slash");
-        tree.data_size -= batch::data_size(parent, name, data.as_deref());
+        tree.data_size -= (batch::path_size(&path) + data.as_ref().map_or(0, Vec::len)) as i64;
         forget(tree, later, &path);
         tree.nodes.unlink(later);
         self.overwrite(first, &path, data.as_deref(), acl, &stat);
@@ -381,6 +399,7 @@ impl<'a> Cursor<'a> {
         self.array().map(i64::from_be_bytes)
     }
 
+    #[inline]
     fn buffer(&mut self) -> Result<Option<&'a [u8]>, ImageError> {
         match self.i32()? {
             -1 => Ok(None),
@@ -413,17 +432,20 @@ impl<'a> Cursor<'a> {
         Ok(list)
     }
 
+    #[inline]
     fn stat(&mut self) -> Result<StatPersisted, DecodeError> {
+        // One check of the length serves all fields.
+        let mut fields = Self(self.take(STAT_BYTES)?);
         Ok(StatPersisted {
-            czxid: Zxid(self.i64()?),
-            mzxid: Zxid(self.i64()?),
-            ctime: self.i64()?,
-            mtime: self.i64()?,
-            version: self.i32()?,
-            cversion: self.i32()?,
-            aversion: self.i32()?,
-            ephemeral_owner: self.i64()?,
-            pzxid: Zxid(self.i64()?),
+            czxid: Zxid(fields.i64()?),
+            mzxid: Zxid(fields.i64()?),
+            ctime: fields.i64()?,
+            mtime: fields.i64()?,
+            version: fields.i32()?,
+            cversion: fields.i32()?,
+            aversion: fields.i32()?,
+            ephemeral_owner: fields.i64()?,
+            pzxid: Zxid(fields.i64()?),
         })
     }
 }

@@ -1,7 +1,7 @@
 //! The replicated tree of znodes, which transactions change and reads query.
 //!
 //! It does not know that there are other servers. It holds no sessions, only which nodes belong to which session.
-//! Transactions enter through [`apply`](DataTree::apply) alone. A snapshot is taken in chunks. The tree may change in
+//! Transactions enter through [`apply`](DataTree::apply). A snapshot is taken in chunks. The tree may change in
 //! between, but each node is written as it was when the snapshot began (`snapshot`).
 
 mod acls;
@@ -383,7 +383,7 @@ impl DataTree {
             return 0;
         }
         let path = if id == NodeId::ROOT { "" } else { path };
-        digest::node_digest(path, self.nodes.data(id), &self.nodes.stat(id))
+        digest::node_digest(path.as_bytes(), self.nodes.data(id), &self.nodes.stat(id))
     }
 
     /// Like `digest_of`, but caches the hash of path and data if there is much data.

@@ -18,8 +18,8 @@ use crate::notes::marks::{self, Known};
 use crate::notes::{epoch, log_ends};
 use crate::snapshot::loader::Loader;
 use crate::snapshot::{self, body};
-use crate::start::StoreOptions;
 use crate::start::recovery::{self, Effort, Start};
+use crate::start::{StoreOptions, replayer};
 
 /// The state of snapshots and log. A [`Known`] is what the marks must say next.
 pub(in crate::start) enum History {
@@ -143,18 +143,19 @@ fn load(
     // The snapshot's last transaction shows others if they have this history. The tree does without, so it may be damaged.
     let mut recent = VecDeque::from_iter(recovery::logged(log, from).ok().flatten());
     let (mut bytes, mut log_bytes) = (recent.front().map_or(0, |last| last.data.len()), 0);
-    let replayed = recovery::replay(log, from, |zxid, data| {
-        let entry = TxnEntry::decode(data.clone())?;
-        replica.apply(&entry.header, &entry.txn);
-        bytes += data.len();
-        log_bytes += data.len() as u64;
-        recent.push_back(Proposal { zxid, data });
-        while (recent.len() > options.recent || bytes > limits::COMMITTED_LOG_BYTES)
-            && let Some(oldest) = recent.pop_front()
-        {
-            bytes -= oldest.data.len();
-        }
-        Ok(())
+    let replayed = replayer::run(&mut replica, |replayer| {
+        recovery::replay(log, from, |zxid, data| {
+            replayer.add(TxnEntry::decode(data.clone())?, data.len());
+            bytes += data.len();
+            log_bytes += data.len() as u64;
+            recent.push_back(Proposal { zxid, data });
+            while (recent.len() > options.recent || bytes > limits::COMMITTED_LOG_BYTES)
+                && let Some(oldest) = recent.pop_front()
+            {
+                bytes -= oldest.data.len();
+            }
+            Ok(())
+        })
     })?;
     let short = |dir, last| Err(StorageError::LogShort { dir, last, flushed });
     if flushed > replayed.last {

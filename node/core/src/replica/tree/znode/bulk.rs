@@ -1,6 +1,7 @@
 //! Adds the nodes of a snapshot. They are linked at once, but reach the index through a [`Backlog`].
 
 use super::{AclId, NodeId, Payload, Slab, StatPersisted, Znode, Znodes};
+use crate::hash::NameHash;
 use crate::replica::index::backlog::Backlog;
 
 /// The part of the index that is still to be built.
@@ -8,21 +9,35 @@ use crate::replica::index::backlog::Backlog;
 pub(in crate::replica::tree) struct Bulk(Backlog<NodeId>);
 
 impl Bulk {
-    /// Adds a child. Its name may be taken: see [`finish`](Self::finish).
+    /// Adds a child. Its name may be taken: see [`finish`](Self::finish). The caller must [`count`](Self::count) it.
+    #[inline]
     pub(in crate::replica::tree) fn insert(
         &mut self,
         nodes: &mut Znodes,
         parent: NodeId,
         payload: Payload,
+        hash: NameHash,
         acl: AclId,
         stat: &StatPersisted,
     ) -> NodeId {
-        let hash = nodes.seed.of_name(parent.0, payload.name());
+        let hash = hash.below(parent.0);
         let id = nodes.new_slot(parent, payload, acl, stat);
         nodes.link(parent, id);
         self.0
             .add(&mut nodes.index, hash, id, is_same(&nodes.slots));
         id
+    }
+
+    /// Adds new children of a node, and the bytes of their data, to its totals and those above it.
+    pub(in crate::replica::tree) fn count(
+        nodes: &mut Znodes,
+        parent: NodeId,
+        children: i32,
+        bytes: i64,
+    ) {
+        if let Some(child) = nodes.first_child(parent) {
+            nodes.count_above(child, children, bytes);
+        }
     }
 
     /// Like [`Znodes::find`], among all nodes so far.

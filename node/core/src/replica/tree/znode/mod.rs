@@ -120,6 +120,7 @@ struct Extra {
 pub(super) struct Payload(Box<[u8]>);
 
 impl Payload {
+    #[inline]
     pub(super) fn new(name: &[u8], data: Option<&[u8]>) -> Self {
         let bytes = data.unwrap_or_default();
         let mut header = (name.len() as u64) << 1 | u64::from(data.is_none());
@@ -136,7 +137,11 @@ impl Payload {
     }
 
     /// The header's value, and where the name begins.
+    #[inline]
     fn header(&self) -> (usize, usize) {
+        if let Some(byte @ ..0x80) = self.0.first().copied() {
+            return (byte.into(), 1);
+        }
         let mut value = 0;
         for (at, byte) in self.0.iter().enumerate() {
             value |= usize::from(byte & 0x7f) << (7 * at);
@@ -223,6 +228,7 @@ impl Znodes {
         &mut self.slots[id.0]
     }
 
+    #[inline]
     fn extra(&self, id: NodeId) -> Extra {
         let node = self.node(id);
         match node.extra() {
@@ -243,15 +249,20 @@ impl Znodes {
         }
     }
 
+    #[inline]
     fn extra_mut(&mut self, id: NodeId) -> &mut Extra {
-        let extra = self.node(id).extra().unwrap_or_else(|| {
-            let extra = self.extras.insert(self.extra(id));
-            self.node_mut(id).acl_or_extra = untagged(extra) | HAS_EXTRA;
-            extra
-        });
+        let extra = self.node(id).extra().unwrap_or_else(|| self.add_extra(id));
         &mut self.extras[extra]
     }
 
+    #[cold]
+    fn add_extra(&mut self, id: NodeId) -> u32 {
+        let extra = self.extras.insert(self.extra(id));
+        self.node_mut(id).acl_or_extra = untagged(extra) | HAS_EXTRA;
+        extra
+    }
+
+    #[inline]
     fn new_slot(
         &mut self,
         parent: NodeId,
@@ -278,9 +289,11 @@ impl Znodes {
         let hash = self.seed.of_name(parent.0, name);
         self.index.insert(hash, id);
         self.link(parent, id);
+        self.count_above(id, 1, self.data_len(id));
         id
     }
 
+    #[inline]
     fn link(&mut self, parent: NodeId, id: NodeId) {
         let family = self.extra_mut(parent);
         let next = std::mem::replace(&mut family.first_child, id);
@@ -289,7 +302,6 @@ impl Znodes {
         if let Some(next) = next.some() {
             self.node_mut(next).prev = id;
         }
-        self.count_above(id, 1, self.data_len(id));
     }
 
     /// Adds to the totals of a node's ancestors.
@@ -384,6 +396,7 @@ impl Znodes {
         self.node(id).payload.name()
     }
 
+    #[inline]
     pub(super) fn data(&self, id: NodeId) -> Option<&[u8]> {
         self.node(id).payload.data()
     }
@@ -465,6 +478,7 @@ impl Znodes {
         self.extra(id).owner
     }
 
+    #[inline]
     pub(super) fn stat(&self, id: NodeId) -> StatPersisted {
         let (node, extra) = (self.node(id), self.extra(id));
         StatPersisted {

@@ -4,11 +4,18 @@
 use super::{Entry, Index, SHARDS, shorten};
 
 /// The most entries that wait for a shard. It bounds their memory, and the work that is left for the end.
-const WAITING_MAX: usize = 4096;
+const WAITING_MAX: usize = FIRST_CAPACITY << 10;
+
+/// Not a power of two: the ends of all lists would then compete for the same few sets of the cache.
+const FIRST_CAPACITY: usize = 5;
+
+/// This many entries are sorted by shard at once, so that each list gets whole cache lines.
+const UNSORTED_MAX: usize = 32 * SHARDS;
 
 /// Entries on their way into an index. In all methods, `is_same` tells if two entries have one key.
 #[derive(Debug)]
 pub(in crate::replica) struct Backlog<T> {
+    unsorted: Vec<Entry<T>>,
     by_shard: Vec<Vec<Entry<T>>>,
     repeated: Vec<(T, T)>,
 }
@@ -16,6 +23,7 @@ pub(in crate::replica) struct Backlog<T> {
 impl<T> Default for Backlog<T> {
     fn default() -> Self {
         Self {
+            unsorted: Vec::new(),
             by_shard: Vec::new(),
             repeated: Vec::new(),
         }
@@ -37,13 +45,14 @@ impl<T: Copy + PartialEq> Backlog<T> {
             };
         }
         if self.by_shard.is_empty() {
-            self.by_shard = vec![Vec::new(); SHARDS];
+            self.by_shard = (0..SHARDS)
+                .map(|_| Vec::with_capacity(FIRST_CAPACITY))
+                .collect();
         }
         let hash = shorten(hash);
-        let shard = index.shard_of(hash);
-        self.by_shard[shard].push(Entry { id, hash });
-        if self.by_shard[shard].len() == WAITING_MAX {
-            self.flush_shard(index, shard, is_same);
+        self.unsorted.push(Entry { id, hash });
+        if self.unsorted.len() == UNSORTED_MAX {
+            self.sort(index, is_same);
         }
     }
 
@@ -54,6 +63,7 @@ impl<T: Copy + PartialEq> Backlog<T> {
         hash: u64,
         is_same: impl Fn(T, T) -> bool,
     ) {
+        self.sort(index, &is_same);
         let shard = index.shard_of(shorten(hash));
         self.flush_shard(index, shard, is_same);
     }
@@ -64,10 +74,23 @@ impl<T: Copy + PartialEq> Backlog<T> {
         index: &mut Index<T>,
         is_same: impl Fn(T, T) -> bool,
     ) -> Vec<(T, T)> {
+        self.sort(index, &is_same);
         for shard in 0..self.by_shard.len() {
             self.flush_shard(index, shard, &is_same);
         }
         self.repeated
+    }
+
+    fn sort(&mut self, index: &mut Index<T>, is_same: impl Fn(T, T) -> bool) {
+        let mut unsorted = std::mem::take(&mut self.unsorted);
+        for entry in unsorted.drain(..) {
+            let shard = index.shard_of(entry.hash);
+            self.by_shard[shard].push(entry);
+            if self.by_shard[shard].len() == WAITING_MAX {
+                self.flush_shard(index, shard, &is_same);
+            }
+        }
+        self.unsorted = unsorted;
     }
 
     fn flush_shard(&mut self, index: &mut Index<T>, shard: usize, is_same: impl Fn(T, T) -> bool) {

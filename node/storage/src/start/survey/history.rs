@@ -17,7 +17,7 @@ use crate::disk::dirs::DataDirs;
 use crate::notes::marks::{self, Known};
 use crate::notes::{epoch, log_ends};
 use crate::snapshot::loader::Loader;
-use crate::snapshot::{self, body};
+use crate::snapshot::{self, Loaded, body};
 use crate::start::recovery::{self, Effort, Start};
 use crate::start::{StoreOptions, replayer};
 
@@ -123,7 +123,7 @@ fn load(
     let [snap_dir, log_dir] = [survey.snap.dir, log].map(|dir| dir.path().to_owned());
     let fresh = || Loader::new(options.tree);
     let start = recovery::load(survey.dirs, options.trust_empty_snapshot, fresh)?;
-    let (from, snapshot) = (start.zxid(), began.elapsed());
+    let from = start.zxid();
     if known.base > from {
         let (dir, found, lost) = (snap_dir, from, known.base);
         return Err(StorageError::SnapshotLost { dir, found, lost });
@@ -135,10 +135,9 @@ fn load(
             return Err(StorageError::SnapshotMissing { snap_dir, log_dir });
         }
         Start::Empty | Start::LogOnly => Replica::new(options.tree),
-        Start::Snapshot(it) => {
-            Replica::restored(body::finish(it.body.into_reader(), &it.file.path)?, from)
-        }
+        Start::Snapshot(loaded) => restore(loaded)?,
     };
+    let snapshot = began.elapsed();
     log_ends::check_files(log, from)?;
     // The snapshot's last transaction shows others if they have this history. The tree does without, so it may be damaged.
     let mut recent = VecDeque::from_iter(recovery::logged(log, from).ok().flatten());
@@ -184,6 +183,11 @@ fn load(
         is_log_only,
         from,
     })
+}
+
+fn restore(loaded: Loaded<Loader>) -> Result<Replica, StorageError> {
+    let restored = body::finish(loaded.body.into_reader(), &loaded.file.path)?;
+    Ok(Replica::restored(restored, loaded.file.zxid))
 }
 
 /// Compares what was loaded with the epochs, and works out the next marks.

@@ -17,9 +17,9 @@ use crate::disk::dirs::DataDirs;
 use crate::notes::marks::{self, Known};
 use crate::notes::{epoch, log_ends};
 use crate::snapshot::loader::Loader;
-use crate::snapshot::{self, body};
-use crate::start::StoreOptions;
+use crate::snapshot::{self, Loaded, body};
 use crate::start::recovery::{self, Effort, Start};
+use crate::start::{StoreOptions, replayer};
 
 /// The state of snapshots and log. A [`Known`] is what the marks must say next.
 pub(in crate::start) enum History {
@@ -123,7 +123,7 @@ fn load(
     let [snap_dir, log_dir] = [survey.snap.dir, log].map(|dir| dir.path().to_owned());
     let fresh = || Loader::new(options.tree);
     let start = recovery::load(survey.dirs, options.trust_empty_snapshot, fresh)?;
-    let (from, snapshot) = (start.zxid(), began.elapsed());
+    let from = start.zxid();
     if known.base > from {
         let (dir, found, lost) = (snap_dir, from, known.base);
         return Err(StorageError::SnapshotLost { dir, found, lost });
@@ -135,26 +135,26 @@ fn load(
             return Err(StorageError::SnapshotMissing { snap_dir, log_dir });
         }
         Start::Empty | Start::LogOnly => Replica::new(options.tree),
-        Start::Snapshot(it) => {
-            Replica::restored(body::finish(it.body.into_reader(), &it.file.path)?, from)
-        }
+        Start::Snapshot(loaded) => restore(loaded)?,
     };
+    let snapshot = began.elapsed();
     log_ends::check_files(log, from)?;
     // The snapshot's last transaction shows others if they have this history. The tree does without, so it may be damaged.
     let mut recent = VecDeque::from_iter(recovery::logged(log, from).ok().flatten());
     let (mut bytes, mut log_bytes) = (recent.front().map_or(0, |last| last.data.len()), 0);
-    let replayed = recovery::replay(log, from, |zxid, data| {
-        let entry = TxnEntry::decode(data.clone())?;
-        replica.apply(&entry.header, &entry.txn);
-        bytes += data.len();
-        log_bytes += data.len() as u64;
-        recent.push_back(Proposal { zxid, data });
-        while (recent.len() > options.recent || bytes > limits::COMMITTED_LOG_BYTES)
-            && let Some(oldest) = recent.pop_front()
-        {
-            bytes -= oldest.data.len();
-        }
-        Ok(())
+    let replayed = replayer::run(&mut replica, |replayer| {
+        recovery::replay(log, from, |zxid, data| {
+            replayer.add(TxnEntry::decode(data.clone())?, data.len());
+            bytes += data.len();
+            log_bytes += data.len() as u64;
+            recent.push_back(Proposal { zxid, data });
+            while (recent.len() > options.recent || bytes > limits::COMMITTED_LOG_BYTES)
+                && let Some(oldest) = recent.pop_front()
+            {
+                bytes -= oldest.data.len();
+            }
+            Ok(())
+        })
     })?;
     let short = |dir, last| Err(StorageError::LogShort { dir, last, flushed });
     if flushed > replayed.last {
@@ -183,6 +183,11 @@ fn load(
         is_log_only,
         from,
     })
+}
+
+fn restore(loaded: Loaded<Loader>) -> Result<Replica, StorageError> {
+    let restored = body::finish(loaded.body.into_reader(), &loaded.file.path)?;
+    Ok(Replica::restored(restored, loaded.file.zxid))
 }
 
 /// Compares what was loaded with the epochs, and works out the next marks.

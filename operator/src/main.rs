@@ -2,6 +2,7 @@
 
 use std::io::{IsTerminal as _, Write as _};
 use std::net::SocketAddr;
+use std::num::NonZeroU16;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
@@ -10,6 +11,7 @@ use clap::{Args, CommandFactory as _, Parser, Subcommand, ValueEnum};
 use clap_complete::Shell;
 use operator::check;
 use operator::kubernetes::Settings;
+use operator::kubernetes::api::traffic::DEFAULT_RATE;
 use operator::kubernetes::context::Crash;
 use operator::kubernetes::objects::names::domain_in;
 use operator::kubernetes::run;
@@ -152,6 +154,10 @@ struct RunCall {
     /// Maximum number of ensembles to work on at a time.
     #[arg(long, value_name = "N", env = "CONCURRENCY", default_value_t = 16, value_parser = clap::value_parser!(u16).range(1..=1000))]
     concurrency: u16,
+    /// Maximum number of API requests a second. Ensembles without a leader, those that lack a member, and the rest each
+    /// have this many.
+    #[arg(long, value_name = "N", env = "API_RATE", default_value_t = DEFAULT_RATE)]
+    api_rate: NonZeroU16,
     /// How many ensembles may be updated to a new release of this operator at a time. The others wait until all members
     /// of these are back. If one never comes back, the others keep the previous release.
     #[arg(long, value_name = "N", env = "UPDATES_AT_ONCE", default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=1000))]
@@ -301,6 +307,7 @@ fn run_kubernetes(call: RunCall) -> ExitCode {
         lease_name: call.lease_name,
         lease_namespace: call.lease_namespace,
         identity: call.identity.unwrap_or_else(own_name),
+        api_rate: call.api_rate,
         concurrency: call.concurrency.into(),
         updates_at_once: call.updates_at_once.into(),
         solr: call.solr,

@@ -7,13 +7,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::{join_all, select_all};
-use futures::{FutureExt, StreamExt};
+use futures::{FutureExt, StreamExt, TryStreamExt};
 use k8s_openapi::api::core::v1::{ConfigMap, Node, PersistentVolumeClaim, Pod, Service};
 use k8s_openapi::api::networking::v1::NetworkPolicy;
 use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 use kube::api::ListParams;
 use kube::core::{DeserializeGuard, NamespaceResourceScope, PartialObjectMeta};
-use kube::runtime::reflector::{Lookup, Store, store};
+use kube::runtime::reflector::{ObjectRef, Store, store};
 use kube::runtime::{WatchStreamExt, watcher};
 use kube::{Api, Client, Resource, ResourceExt};
 use serde::de::DeserializeOwned;
@@ -24,6 +24,7 @@ use crate::crd::ZooKeeperEnsemble;
 
 use super::context::View;
 use super::ensemble_api::Namespaced;
+use super::labelled::{Labelled, owner_key};
 use super::objects::names;
 use super::owned::{Owned, OwnedObject};
 use super::queue::Key;
@@ -55,14 +56,14 @@ pub(super) struct Caches {
 /// The caches of one namespace, or of all.
 struct Scope {
     ensembles: Store<Guarded>,
-    pods: Store<Pod>,
-    claims: Store<PersistentVolumeClaim>,
-    services: Store<PartialObjectMeta<Service>>,
-    config_maps: Store<ConfigMap>,
-    budgets: Store<PartialObjectMeta<PodDisruptionBudget>>,
-    policies: Store<PartialObjectMeta<NetworkPolicy>>,
+    pods: Labelled<Pod>,
+    claims: Labelled<PersistentVolumeClaim>,
+    services: Labelled<PartialObjectMeta<Service>>,
+    config_maps: Labelled<ConfigMap>,
+    budgets: Labelled<PartialObjectMeta<PodDisruptionBudget>>,
+    policies: Labelled<PartialObjectMeta<NetworkPolicy>>,
     /// Empty as long as the cluster lacks this kind, so nothing waits for it.
-    monitors: Store<PartialObjectMeta<PodMonitor>>,
+    monitors: Labelled<PartialObjectMeta<PodMonitor>>,
 }
 
 impl Caches {
@@ -131,8 +132,13 @@ impl Caches {
 
     /// One ensemble.
     pub(super) fn ensemble(&self, key: &Key) -> Option<Arc<Guarded>> {
-        let same = |ensemble: &Guarded| key_of(ensemble).as_ref() == Some(key);
-        self.read().find_map(|scope| scope.ensembles.find(same))
+        let name = ObjectRef::new(&key.name).within(&key.namespace);
+        self.read().find_map(|scope| scope.ensembles.get(&name))
+    }
+
+    /// An ensemble's pods.
+    pub(super) fn pods(&self, key: &Key) -> Vec<Arc<Pod>> {
+        self.scopes.iter().flat_map(|it| it.pods.of(key)).collect()
     }
 
     /// The namespaces that have been read completely. Only there are all objects of an ensemble known.
@@ -141,19 +147,17 @@ impl Caches {
         scopes.filter(|scope| scope.ready().now_or_never().is_some())
     }
 
-    /// An ensemble's objects, and all nodes by name.
+    /// An ensemble's objects, and all nodes.
     pub(super) fn view(&self, key: &Key) -> View {
         let mut seen = Seen {
             nodes: self.nodes.state(),
             ..Seen::default()
         };
-        seen.nodes.sort_by_key(|node| node.name_any());
-        let scopes = || self.scopes.iter();
-        seen.pods = belonging(scopes().map(|it| &it.pods), key);
-        seen.claims = belonging(scopes().map(|it| &it.claims), key);
-        seen.configs = belonging(scopes().map(|it| &it.config_maps), key);
         let mut owned = Owned::new();
         for scope in &self.scopes {
+            seen.pods.extend(scope.pods.of(key));
+            seen.claims.extend(scope.claims.of(key));
+            seen.configs.extend(scope.config_maps.of(key));
             note(&mut owned, "Service", &scope.services, key);
             note(&mut owned, "ConfigMap", &scope.config_maps, key);
             note(&mut owned, "PodDisruptionBudget", &scope.budgets, key);
@@ -169,12 +173,12 @@ impl Scope {
     async fn ready(&self) {
         // An error would mean that a watch has ended, which does not happen while the caches exist.
         let _ = self.ensembles.wait_until_ready().await;
-        let _ = self.pods.wait_until_ready().await;
-        let _ = self.claims.wait_until_ready().await;
-        let _ = self.services.wait_until_ready().await;
-        let _ = self.config_maps.wait_until_ready().await;
-        let _ = self.budgets.wait_until_ready().await;
-        let _ = self.policies.wait_until_ready().await;
+        let _ = self.pods.store.wait_until_ready().await;
+        let _ = self.claims.store.wait_until_ready().await;
+        let _ = self.services.store.wait_until_ready().await;
+        let _ = self.config_maps.store.wait_until_ready().await;
+        let _ = self.budgets.store.wait_until_ready().await;
+        let _ = self.policies.store.wait_until_ready().await;
     }
 }
 
@@ -217,18 +221,20 @@ impl Begun<'_> {
             let key = key_of(ensemble)?;
             has_changed(&key.to_string(), ensemble, gone).then_some(Trigger::One(key))
         };
-        self.watch(namespace, api, watcher::Config::default(), trim, trigger)
+        self.watch_all(namespace, api, trim, trigger)
     }
 
-    fn labelled<K>(&mut self, namespace: Option<&String>) -> Store<K>
+    fn labelled<K>(&mut self, namespace: Option<&String>) -> Labelled<K>
     where
         K: Namespaced + Send + Sync + 'static,
     {
         let api: Api<K> = self.api(namespace);
         let config = watcher::Config::default().labels(names::ENSEMBLE);
-        self.watch(namespace, api, config, trim, |object, _| {
+        let (cache, write) = Labelled::with_writer();
+        self.watch(namespace, api, config, trim, write, |object, _| {
             owner_key(object).map(Trigger::One)
-        })
+        });
+        cache
     }
 
     /// Watches the PodMonitors, once the cluster knows them. After the start, it only asks again while an ensemble wants one.
@@ -236,9 +242,9 @@ impl Begun<'_> {
         &mut self,
         namespace: Option<&String>,
         ensembles: Store<Guarded>,
-    ) -> Store<PartialObjectMeta<PodMonitor>> {
+    ) -> Labelled<PartialObjectMeta<PodMonitor>> {
         let api: Api<PartialObjectMeta<PodMonitor>> = self.api(namespace);
-        let ((reader, writer), send) = (store(), self.trigger.clone());
+        let ((reader, write), send) = (Labelled::with_writer(), self.trigger.clone());
         let wants_one = |it: &Guarded| it.0.as_ref().is_ok_and(|it| it.spec.pod_monitor.is_some());
         self.tasks.spawn(async move {
             while let Err(error) = call("", api.list(&ListParams::default().limit(1))).await {
@@ -252,7 +258,7 @@ impl Begun<'_> {
             let stream = watcher(api, config)
                 .default_backoff()
                 .modify(trim)
-                .reflect(writer);
+                .inspect_ok(write);
             let mut stream = std::pin::pin!(stream.touched_objects());
             while let Some(object) = stream.next().await {
                 match object {
@@ -289,7 +295,7 @@ impl Begun<'_> {
         let trigger = move |node: &Node, gone: bool| {
             has_changed(&node.name_any(), node, gone).then_some(Trigger::All)
         };
-        self.watch(None, api, watcher::Config::default(), slim, trigger)
+        self.watch_all(None, api, slim, trigger)
     }
 
     fn api<K>(&self, namespace: Option<&String>) -> Api<K>
@@ -302,30 +308,45 @@ impl Begun<'_> {
         }
     }
 
+    /// Watches all objects of a kind, whatever their labels.
+    fn watch_all<K>(
+        &mut self,
+        namespace: Option<&String>,
+        api: Api<K>,
+        trim: fn(&mut K),
+        trigger: impl FnMut(&K, bool) -> Option<Trigger> + Send + 'static,
+    ) -> Store<K>
+    where
+        K: Resource<DynamicType = ()> + Clone + DeserializeOwned + Debug + Send + Sync + 'static,
+    {
+        let ((reader, mut writer), config) = (store(), watcher::Config::default());
+        let write = move |event: &watcher::Event<K>| writer.apply_watcher_event(event);
+        self.watch(namespace, api, config, trim, write, trigger);
+        reader
+    }
+
     fn watch<K>(
         &mut self,
         namespace: Option<&String>,
         api: Api<K>,
         config: watcher::Config,
         trim: fn(&mut K),
+        write: impl FnMut(&watcher::Event<K>) + Send + 'static,
         mut trigger: impl FnMut(&K, bool) -> Option<Trigger> + Send + 'static,
-    ) -> Store<K>
-    where
-        K: Resource<DynamicType = ()> + Lookup<DynamicType = ()> + Clone + DeserializeOwned,
-        K: Debug + Send + Sync + 'static,
+    ) where
+        K: Resource<DynamicType = ()> + Clone + DeserializeOwned + Debug + Send + Sync + 'static,
     {
-        let (reader, writer) = store();
         let send = self.trigger.clone();
         let watch = Watch {
             namespace: namespace.cloned(),
-            resource: <K as Resource>::plural(&()).into_owned(),
+            resource: K::plural(&()).into_owned(),
         };
         let known = self.known.clone();
         known.begin(&watch);
         let stream = watcher(api, config)
             .default_backoff()
             .modify(trim)
-            .reflect(writer);
+            .inspect_ok(write);
         self.tasks.spawn(async move {
             let mut stream = std::pin::pin!(stream);
             while let Some(event) = stream.next().await {
@@ -348,7 +369,6 @@ impl Begun<'_> {
                 let _ = triggered.map(|trigger| send.send(trigger));
             }
         });
-        reader
     }
 }
 
@@ -364,35 +384,15 @@ fn changes_of<K, T: PartialEq>(part: impl Fn(&K) -> T) -> impl FnMut(&str, &K, b
     }
 }
 
-fn belonging<'a, K>(stores: impl Iterator<Item = &'a Store<K>>, key: &Key) -> Vec<Arc<K>>
-where
-    K: Resource<DynamicType = ()> + Lookup<DynamicType = ()> + Clone + 'static,
-{
-    let mut objects: Vec<Arc<K>> = stores
-        .flat_map(|store| store.state())
-        .filter(|object| owner_key(&**object).as_ref() == Some(key))
-        .collect();
-    objects.sort_by_key(|object| object.name_any());
-    objects
-}
-
 /// Adds what a cache shows of the objects of one kind.
-fn note<K>(owned: &mut Owned, kind: &str, store: &Store<K>, key: &Key)
+fn note<K>(owned: &mut Owned, kind: &str, cache: &Labelled<K>, key: &Key)
 where
-    K: Resource<DynamicType = ()> + Lookup<DynamicType = ()> + Clone + 'static,
+    K: Resource<DynamicType = ()> + Clone + 'static,
 {
-    for object in belonging(std::iter::once(store), key) {
+    for object in cache.of(key) {
         let at = (kind.to_owned(), object.name_any());
         owned.insert(at, OwnedObject::of(object.meta()));
     }
-}
-
-/// The ensemble that an object's label names.
-fn owner_key<K: Resource>(object: &K) -> Option<Key> {
-    Some(Key {
-        namespace: object.meta().namespace.clone()?,
-        name: object.meta().labels.as_ref()?.get(names::ENSEMBLE)?.clone(),
-    })
 }
 
 fn key_of<K: Resource>(ensemble: &K) -> Option<Key> {

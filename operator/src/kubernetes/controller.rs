@@ -15,7 +15,7 @@ use tokio::time::Instant;
 use tracing::Instrument as _;
 
 use crate::backend::BackendError;
-use crate::crd::{API_VERSION, KIND};
+use crate::crd::{API_VERSION, KIND, ZooKeeperEnsemble};
 use crate::monitor::Monitor;
 use crate::monitor::board::Name;
 
@@ -25,17 +25,26 @@ use super::members::Members;
 use super::pass::{errors, pass, pause};
 use super::queue::{Key, Queue};
 use super::show::show;
+use super::urgency::Urgency;
 use super::web::Health;
 use crate::kubernetes::api::events::Notice;
 
 /// Manages all ensembles.
 pub(super) struct Controller<'a, M> {
-    pub(super) ctx: &'a Context<M>,
+    pub(super) lanes: &'a Lanes<M>,
     pub(super) caches: &'a Caches,
     pub(super) monitor: &'a Monitor,
     pub(super) health: &'a Health,
     /// Maximum number of concurrent passes.
     pub(super) concurrency: usize,
+}
+
+/// A context for each class of ensembles. They differ only in their clients, so that each class has its own rate limit: a repair
+/// takes some twenty requests, and none of them waits behind routine work.
+pub(super) struct Lanes<M> {
+    pub(super) leaderless: Context<M>,
+    pub(super) degraded: Context<M>,
+    pub(super) routine: Context<M>,
 }
 
 /// A finished pass.
@@ -54,21 +63,18 @@ impl<'a, M: Members> Controller<'a, M> {
     ) {
         let mut stop = std::pin::pin!(stop);
         self.resume_updates();
-        let mut queue = Queue::new();
+        let mut queue = Queue::new(self.concurrency);
         let mut running: FuturesUnordered<LocalBoxFuture<'a, Done>> = FuturesUnordered::new();
         loop {
-            while running.len() < self.concurrency {
-                let Some((key, memory)) = queue.take(Instant::now()) else {
-                    break;
-                };
-                match self.begin(key.clone(), memory) {
+            while let Some((key, urgency, memory)) = queue.take(Instant::now()) {
+                match self.begin(key.clone(), urgency, memory) {
                     Some(pass) => running.push(pass),
                     None => queue.forget(&key),
                 }
             }
-            let due = queue.due().filter(|_| running.len() < self.concurrency);
             // Wake up at least this often, for the health check.
-            let wake = due
+            let wake = queue
+                .due()
                 .unwrap_or_else(|| Instant::now() + BEAT)
                 .min(Instant::now() + BEAT);
             self.health.beat();
@@ -76,6 +82,7 @@ impl<'a, M: Members> Controller<'a, M> {
                 Some(trigger) = triggers.recv() => self.trigger(&mut queue, trigger),
                 Some(done) = running.next() => {
                     let now = Instant::now();
+                    queue.rank(&done.key, self.urgency(&done.key, done.memory.written.object()));
                     queue.give_back(&done.key, done.memory, now, done.pause, GAP.min(done.pause));
                 }
                 () = tokio::time::sleep_until(wake) => {}
@@ -95,35 +102,54 @@ impl<'a, M: Members> Controller<'a, M> {
             let ensemble = self.caches.ensemble(&key);
             let status = ensemble.and_then(|it| it.0.as_ref().ok()?.status.clone());
             if status.is_some_and(|status| status.updating) {
-                self.ctx.turns.resume(key);
+                self.lanes.routine.turns.resume(key);
             }
         }
     }
 
     fn trigger(&self, queue: &mut Queue<Memory>, trigger: Trigger) {
         let now = Instant::now();
-        match trigger {
-            Trigger::One(key) => queue.trigger(key, now),
-            Trigger::All => {
-                for key in self.caches.keys() {
-                    queue.trigger(key, now);
-                }
-            }
+        let keys = match trigger {
+            Trigger::One(key) => vec![key],
+            Trigger::All => self.caches.keys(),
+        };
+        for key in keys {
+            queue.trigger(key.clone(), now);
+            queue.rank(&key, self.urgency(&key, None));
         }
     }
 
+    /// The class of an ensemble. `written` has a status that the cache may not show yet.
+    fn urgency(&self, key: &Key, written: Option<&ZooKeeperEnsemble>) -> Urgency {
+        let cached = self.caches.ensemble(key);
+        let ensemble = written.or_else(|| cached.as_ref()?.0.as_ref().ok());
+        ensemble.map_or(Urgency::Routine, |it| {
+            Urgency::of(it, &self.caches.pods(key))
+        })
+    }
+
     /// Begins a pass; `None` if the ensemble no longer exists.
-    fn begin(&self, key: Key, memory: Memory) -> Option<LocalBoxFuture<'a, Done>> {
+    fn begin(
+        &self,
+        key: Key,
+        urgency: Urgency,
+        memory: Memory,
+    ) -> Option<LocalBoxFuture<'a, Done>> {
+        let ctx = match urgency {
+            Urgency::Leaderless => &self.lanes.leaderless,
+            Urgency::Degraded => &self.lanes.degraded,
+            Urgency::Routine => &self.lanes.routine,
+        };
         let name = Name::new(&key.namespace, &key.name);
         let Some(guarded) = self.caches.ensemble(&key) else {
             self.monitor.board.forget(&name);
-            self.ctx.turns.give_back(&key);
+            ctx.turns.give_back(&key);
             return None;
         };
         let ensemble = match &guarded.0 {
             Ok(ensemble) => Arc::new(ensemble.clone()),
             Err(invalid) => {
-                let done = tell_unreadable(self.ctx, key, memory, invalid.clone());
+                let done = tell_unreadable(ctx, key, memory, invalid.clone());
                 return Some(done.boxed_local());
             }
         };
@@ -138,7 +164,7 @@ impl<'a, M: Members> Controller<'a, M> {
             ensemble = key.name,
             step = tracing::field::Empty
         );
-        let (ctx, monitor) = (self.ctx, self.monitor);
+        let monitor = self.monitor;
         let running = async move {
             let mut memory = memory;
             let begun = Instant::now();

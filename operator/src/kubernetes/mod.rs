@@ -17,6 +17,7 @@ mod controller;
 mod ensemble_api;
 mod failures;
 mod follow;
+mod labelled;
 pub mod members;
 mod merge_patch;
 pub mod objects;
@@ -37,6 +38,7 @@ mod solr;
 mod status;
 mod tasks;
 mod update_slots;
+mod urgency;
 mod volumes;
 pub mod web;
 

@@ -1,6 +1,7 @@
 //! `zookeeper-operator run`: startup and shutdown.
 
 use std::net::SocketAddr;
+use std::num::NonZeroU16;
 use std::time::Duration;
 
 use kube::api::ListParams;
@@ -20,13 +21,13 @@ use super::Settings;
 use super::api::{ApiError, call};
 use super::caches::Caches;
 use super::context::{Context, Crash};
-use super::controller::Controller;
+use super::controller::{Controller, Lanes};
 use super::members::Network;
 use super::update_slots::UpdateSlots;
 use super::web::{self, Health};
 use crate::kubernetes::api::events::Events;
 use crate::kubernetes::api::lease::{Keeper, LeaseLost, LeaseName};
-use crate::kubernetes::api::traffic::Traffic;
+use crate::kubernetes::api::traffic::{DEFAULT_RATE, Traffic};
 
 /// The options of `zookeeper-operator run`.
 #[derive(Clone, Debug)]
@@ -45,6 +46,8 @@ pub struct Options {
     pub identity: String,
     /// Maximum number of concurrent passes.
     pub concurrency: usize,
+    /// Maximum number of API requests a second, for each class of urgency.
+    pub api_rate: NonZeroU16,
     /// How many ensembles may be updated to a new release at a time.
     pub updates_at_once: usize,
     /// True if the `ZookeeperCluster` objects of Solr's operator get ensembles.
@@ -97,13 +100,11 @@ pub async fn run(options: Options) -> Result<(), RunError> {
         })?;
     let pages = web::serve(listener, monitor.clone(), health.clone());
     let config = config().await?;
-    let client = client(config.clone(), &monitor.metrics)?;
+    let client = |rate| client(config.clone(), &monitor.metrics, rate);
+    let namespace = options.lease_namespace.as_ref();
     let lease = LeaseName {
         name: options.lease_name.clone(),
-        namespace: options
-            .lease_namespace
-            .clone()
-            .unwrap_or_else(|| config.default_namespace.clone()),
+        namespace: namespace.unwrap_or(&config.default_namespace).clone(),
         identity: options.identity.clone(),
     };
     let settings = Settings {
@@ -112,22 +113,28 @@ pub async fn run(options: Options) -> Result<(), RunError> {
         ..options.settings.clone()
     };
     // The lease has its own client and task, so that nothing else can delay a renewal.
-    let (keeper, fence) = Keeper::new(self::client(config, &monitor.metrics)?, lease);
+    let (keeper, fence) = Keeper::new(client(DEFAULT_RATE)?, lease);
     let (release, released) = oneshot::channel();
     let mut keeping = tokio::spawn(keeper.keep_until(async {
         // An error means that this process is ending anyway.
         let _ = released.await;
     }));
-    let ctx = Context {
+    let turns = UpdateSlots::new(options.updates_at_once);
+    let context = |client: Client| Context {
         events: Events::new(client.clone(), &options.identity),
         client,
         members: Network,
-        settings,
-        fence,
-        turns: UpdateSlots::new(options.updates_at_once),
+        settings: settings.clone(),
+        fence: fence.clone(),
+        turns: turns.clone(),
         crash: options.crash.clone(),
     };
-    let work = work(&options, &ctx, &monitor, &health, &mut stop);
+    let lanes = Lanes {
+        leaderless: context(client(options.api_rate)?),
+        degraded: context(client(options.api_rate)?),
+        routine: context(client(options.api_rate)?),
+    };
+    let work = work(&options, &lanes, &monitor, &health, &mut stop);
     let outcome = tokio::select! {
         outcome = work => outcome,
         lost = &mut keeping => match lost {
@@ -147,11 +154,12 @@ pub async fn run(options: Options) -> Result<(), RunError> {
 /// Waits for the lease and manages the ensembles until told to stop.
 async fn work(
     options: &Options,
-    ctx: &Context<Network>,
+    lanes: &Lanes<Network>,
     monitor: &Monitor,
     health: &Health,
     stop: &mut Signals,
 ) -> Result<(), RunError> {
+    let ctx = &lanes.routine;
     tokio::select! {
         ready = stand_by(options, ctx, health) => ready?,
         () = stop.recv() => return Ok(()),
@@ -171,7 +179,7 @@ async fn work(
         &options.namespaces,
     ));
     let controller = Controller {
-        ctx,
+        lanes,
         caches: &caches,
         monitor,
         health,
@@ -232,10 +240,10 @@ async fn config() -> Result<Config, RunError> {
 }
 
 /// A client that counts its requests and has its own rate limit.
-fn client(config: Config, metrics: &Metrics) -> Result<Client, RunError> {
+fn client(config: Config, metrics: &Metrics, rate: NonZeroU16) -> Result<Client, RunError> {
     let builder =
         ClientBuilder::try_from(config).map_err(|error| RunError::Config(error.to_string()))?;
-    let traffic = Traffic::new(metrics.api_requests());
+    let traffic = Traffic::with_rate(metrics.api_requests(), rate);
     Ok(builder.with_layer(&traffic).build())
 }
 

@@ -6,7 +6,7 @@
 //! same ensembles.
 
 use std::collections::BTreeSet;
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 
 use crate::observed::{Observed, UpdateSlot};
 use crate::plan;
@@ -15,17 +15,17 @@ use crate::wanted::desired::Desired;
 
 use super::queue::Key;
 
-/// The ensembles that are being updated.
-#[derive(Debug)]
+/// The ensembles that are being updated. Clones share them.
+#[derive(Clone, Debug)]
 pub struct UpdateSlots {
     at_once: usize,
-    taken: Mutex<BTreeSet<Key>>,
+    taken: Arc<Mutex<BTreeSet<Key>>>,
 }
 
 impl UpdateSlots {
     /// Allows this many ensembles at a time.
     pub(super) fn new(at_once: usize) -> Self {
-        let taken = Mutex::default();
+        let taken = Arc::default();
         Self { at_once, taken }
     }
 
@@ -85,8 +85,6 @@ impl UpdateSlots {
 
 #[cfg(test)]
 mod tests {
-    use std::sync::Arc;
-
     use k8s_openapi::jiff::Timestamp;
     use kube::Client;
     use kube::client::Body;

@@ -81,7 +81,7 @@ async fn watch(api: Api<Guarded>, writer: Writer<Guarded>, caches: &Caches) {
 }
 
 async fn schedule<M: Members>(ctx: &Context<M>, caches: &Caches, stores: &[Store<Guarded>]) {
-    let (mut queue, mut editions) = (Queue::<()>::new(), BTreeMap::new());
+    let (mut queue, mut editions) = (Queue::<()>::new(PLACES), BTreeMap::new());
     let mut running = FuturesUnordered::new();
     loop {
         let mut all = by_ensemble(caches, stores);
@@ -92,9 +92,7 @@ async fn schedule<M: Members>(ctx: &Context<M>, caches: &Caches, stores: &[Store
                 queue.trigger(key.clone(), Instant::now());
             }
         }
-        while running.len() < CONCURRENCY
-            && let Some((key, ())) = queue.take(Instant::now())
-        {
+        while let Some((key, _, ())) = queue.take(Instant::now()) {
             let Some(accesses) = all.remove(&key) else {
                 queue.forget(&key);
                 continue;
@@ -152,7 +150,8 @@ fn edition(caches: &Caches, key: &Key, accesses: &[ZooKeeperAccess]) -> String {
     ))
 }
 
-const CONCURRENCY: usize = 4;
+/// All passes are of one class, which gets four of these.
+const PLACES: usize = 5;
 /// The caches are compared this often, which costs no request.
 const TICK: Duration = Duration::from_secs(1);
 const RETRY: Duration = Duration::from_secs(15);

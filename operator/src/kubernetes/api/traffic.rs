@@ -1,5 +1,6 @@
 //! A layer for the client that counts requests by verb and resource, and limits their rate.
 
+use std::num::NonZeroU16;
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::task::{Context, Poll};
@@ -20,9 +21,14 @@ pub struct Traffic {
 impl Traffic {
     /// `requests` has the labels `verb` and `resource`.
     pub fn new(requests: IntCounterVec) -> Self {
+        Self::with_rate(requests, DEFAULT_RATE)
+    }
+
+    /// Like [`Self::new`], with `rate` requests a second.
+    pub(crate) fn with_rate(requests: IntCounterVec, rate: NonZeroU16) -> Self {
         Self {
             requests,
-            budget: Arc::new(Mutex::new(Budget::new(Instant::now()))),
+            budget: Arc::new(Mutex::new(Budget::new(Instant::now(), rate))),
         }
     }
 }
@@ -89,16 +95,20 @@ where
 struct Budget {
     /// When the next request would be due if all came at the steady rate.
     next: Instant,
+    interval: Duration,
 }
 
 impl Budget {
-    fn new(now: Instant) -> Self {
-        Self { next: now }
+    fn new(now: Instant, rate: NonZeroU16) -> Self {
+        Self {
+            next: now,
+            interval: Duration::from_secs(1) / u32::from(rate.get()),
+        }
     }
 
     fn next(&mut self, now: Instant) -> Instant {
-        let burst = INTERVAL * BURST;
-        self.next = self.next.max(now) + INTERVAL;
+        let burst = self.interval * BURST;
+        self.next = self.next.max(now) + self.interval;
         self.next.checked_sub(burst).map_or(now, |due| due.max(now))
     }
 }
@@ -142,8 +152,8 @@ fn kind_of(method: &Method, uri: &http::Uri) -> (&'static str, String) {
     (verb, resource)
 }
 
-/// A steady rate of 50 requests per second.
-const INTERVAL: Duration = Duration::from_millis(20);
+/// Requests a second, unless `--api-rate` says otherwise.
+pub const DEFAULT_RATE: NonZeroU16 = NonZeroU16::new(100).expect("it is not zero");
 /// How many requests may be sent at once.
 const BURST: u32 = 100;
 
@@ -207,8 +217,9 @@ mod tests {
 
     #[test]
     fn a_burst_goes_at_once_and_the_rest_at_a_steady_rate() {
+        const INTERVAL: Duration = Duration::from_millis(20);
         let now = Instant::now();
-        let mut budget = Budget::new(now);
+        let mut budget = Budget::new(now, NonZeroU16::new(50).unwrap());
         let at_once = (0..300).filter(|_| budget.next(now) == now).count();
         assert_eq!(at_once, BURST as usize);
         assert_eq!(budget.next(now) - now, INTERVAL * 201);

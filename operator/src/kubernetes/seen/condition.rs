@@ -20,6 +20,11 @@ pub(crate) fn is_terminating(pod: &Pod) -> bool {
     pod.metadata.deletion_timestamp.is_some()
 }
 
+/// True if a pod has the condition `Ready`.
+pub(crate) fn is_ready(pod: &Pod) -> bool {
+    of_pod(pod, "Ready").is_some_and(|ready| ready.status == "True")
+}
+
 /// A condition of a pod.
 pub(crate) fn of_pod<'a>(pod: &'a Pod, kind: &str) -> Option<&'a PodCondition> {
     let conditions = pod

@@ -150,7 +150,7 @@ fn facts(pod: &Pod, node: Option<&Node>, template: &Template, seen: &Seen, now: 
         node: node_name(pod).map(str::to_owned),
         zone: node.and_then(condition::zone),
         restarts: container.map_or(0, |container| container.restart_count),
-        ready: Some(condition::of_pod(pod, "Ready").is_some_and(|ready| ready.status == "True")),
+        ready: Some(condition::is_ready(pod)),
         server_ready: container.is_some_and(|container| container.ready),
         is_joining: started.is_some_and(|started| recent(started) || back.is_some_and(recent)),
         is_just_deleted: deleted.is_some() && !seen.lasts(deleted, ENDING, now),

@@ -83,7 +83,7 @@ rbac:
 ## CPU and memory of the operator's pods.
 resources:
   requests: {cpu: 20m, memory: 64Mi}
-  limits: {memory: 256Mi}
+  limits: {memory: 512Mi}
 ## Additional labels for the operator's pods.
 podLabels: {}
 ## Additional annotations for the operator's pods.

@@ -255,7 +255,7 @@ impl Begun<'_> {
                 }
             }
             let config = watcher::Config::default().labels(names::ENSEMBLE);
-            let stream = watcher(api, config)
+            let stream = watcher(api, config.page_size(PAGE))
                 .default_backoff()
                 .modify(trim)
                 .inspect_ok(write);
@@ -343,7 +343,7 @@ impl Begun<'_> {
         };
         let known = self.known.clone();
         known.begin(&watch);
-        let stream = watcher(api, config)
+        let stream = watcher(api, config.page_size(PAGE))
             .default_backoff()
             .modify(trim)
             .inspect_ok(write);
@@ -407,6 +407,8 @@ fn trim<K: Resource>(object: &mut K) {
     object.meta_mut().managed_fields = None;
 }
 
+/// Objects in one page of a list. A page is parsed whole before it is trimmed, so its size shows in the peak of memory.
+const PAGE: u32 = 100;
 const LOOK_FOR_KIND_EVERY: Duration = Duration::from_secs(5);
 const OTHERS_WITHIN: Duration = Duration::from_secs(2);
 

@@ -183,7 +183,11 @@ impl CertCache {
         self.store
             .load(which, &secret.as_ref().map(files).unwrap_or_default());
         match secret {
-            Some(secret) => self.secrets.insert(which, secret.metadata),
+            Some(mut secret) => {
+                // They are large, and an update without them leaves them as they are.
+                secret.metadata.managed_fields = None;
+                self.secrets.insert(which, secret.metadata)
+            }
             None => self.secrets.remove(&which),
         };
     }

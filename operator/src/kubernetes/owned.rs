@@ -40,7 +40,8 @@ impl OwnedObject {
 /// A record of an applied object, so that it is not applied again.
 #[derive(Clone, Debug)]
 pub(super) struct Applied {
-    content: Value,
+    /// As text, which takes a fraction of the memory of a [`Value`].
+    content: String,
     /// The version that the cache showed before.
     before: Option<String>,
     /// The version that resulted.
@@ -56,7 +57,7 @@ impl Applied {
         at: Now,
     ) -> Self {
         Self {
-            content,
+            content: content.to_string(),
             before: shown.map(|object| object.resource_version.clone()),
             after,
             at,
@@ -72,7 +73,8 @@ impl Applied {
     ) -> bool {
         let shown = shown.map(|object| &object.resource_version);
         let age = now.duration_since(self.at).unsigned_abs();
-        self.content == *content
+        let content = content.to_string();
+        self.content == content
             && (shown.is_some() && shown == self.after.as_ref()
                 || shown == self.before.as_ref() && age < CACHE_LATE_MAX)
     }

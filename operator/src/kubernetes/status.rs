@@ -66,7 +66,10 @@ pub(super) async fn patch_status<M>(
     let what = format!("writing the status of {name}");
     ctx.fence.check(&what)?;
     let write = api.patch_status(&name, &params, &patch);
-    let written = Arc::new(call(what, write).await?);
+    let mut written = call(what, write).await?;
+    // They are large, and the caches drop them too.
+    written.metadata.managed_fields = None;
+    let written = Arc::new(written);
     memory.written.note(ensemble, Arc::clone(&written));
     Ok(written)
 }

@@ -15,7 +15,7 @@ use e2e::servers::{Ensemble, MAX_WAIT, Server, wait_for};
 use crate::args::{Args, System};
 use crate::results::Sample;
 use crate::rounds::Rounds;
-use crate::{growth, loads, setup};
+use crate::{flushes, growth, loads, setup};
 
 /// Fills the large tree once for all rounds. Leaves out Apache's servers, whose heap is too small for it.
 pub(crate) fn table(cx: &mut Rounds<'_>) -> Result<()> {
@@ -72,6 +72,7 @@ fn writes(args: &Args, ensemble: &Ensemble, nodes: usize, seconds: u64) -> Resul
     let dirs: Vec<_> = ensemble.servers.iter().map(Server::data_dir).collect();
     let clean = move || -> Result<usize> { dirs.iter().map(|dir| remove_old_files(dir)).sum() };
     clean()?;
+    flushes::wait_for_calm()?;
     let (running, ended) = mpsc::channel::<()>();
     let cleaner = std::thread::spawn(move || {
         let mut snapshots = 0;

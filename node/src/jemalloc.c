@@ -5,7 +5,7 @@
 #ifdef __linux__
 #include <sys/prctl.h>
 
-// jemalloc asks for huge pages, but the process refuses them until its tree is large: see node/storage/src/huge_pages.rs.
+// jemalloc asks for huge pages, but the process refuses them except while a large tree loads: see node/storage/src/huge_pages.rs.
 const char *_rjem_malloc_conf = SETTINGS ",thp:always";
 
 // It runs before jemalloc touches any memory. If it fails, the server only takes a few megabytes more.

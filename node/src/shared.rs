@@ -26,7 +26,6 @@ use crate::config::Config;
 use crate::metrics::Metrics;
 use crate::status::Status;
 use crate::storage::files::FileSystem;
-use crate::storage::huge_pages;
 use node_core::limits::{self, Limit};
 
 /// Number of nodes that are read from the tree for a snapshot under one lock.
@@ -163,7 +162,6 @@ impl Shared {
     /// Starts a snapshot of what the replica holds now.
     pub fn begin_snapshot(self: &Arc<Self>) -> ActiveSnapshot {
         let mut replica = self.replica.write();
-        huge_pages::allow_for(replica.tree().snapshot_bytes());
         ActiveSnapshot {
             zxid: replica.last_zxid(),
             digest: replica.tree().digest(),

@@ -18,7 +18,7 @@ use node_core::zxid::{Epoch, Zxid};
 use rustix::io::Errno;
 
 mod disk;
-pub mod huge_pages;
+mod huge_pages;
 mod log;
 mod notes;
 pub mod shipping;

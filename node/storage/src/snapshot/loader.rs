@@ -26,7 +26,6 @@ pub(crate) struct Loader {
     decoders: Vec<Decoder>,
     sent: usize,
     placed: usize,
-    bytes: u64,
 }
 
 impl Loader {
@@ -42,7 +41,6 @@ impl Loader {
             decoders: Vec::new(),
             sent: 0,
             placed: 0,
-            bytes: 0,
         }
     }
 
@@ -85,8 +83,7 @@ impl Loader {
 
 impl SnapshotBody for Loader {
     fn feed(&mut self, bytes: &[u8]) -> Result<Fed, ConsumerError> {
-        self.bytes += bytes.len() as u64;
-        huge_pages::allow_for(self.bytes);
+        huge_pages::count(bytes.len());
         let progress = self.reader.cut(bytes)?;
         if progress.done {
             // Damage must show here, where the caller can still turn to an older snapshot.

@@ -7,8 +7,6 @@ use node_core::proto::txn::TxnEntry;
 use node_core::replica::Replica;
 use parking_lot::Mutex;
 
-use crate::huge_pages;
-
 /// Large enough to be worth waking a thread, and small enough for its cache.
 const BATCH_BYTES: usize = 256 * 1024;
 /// Batches that may wait for the thread.
@@ -35,11 +33,7 @@ enum Thread {
 /// Applies all that `read` adds.
 pub(super) fn run<T>(replica: &mut Replica, read: impl FnOnce(&mut Replayer<'_, '_>) -> T) -> T {
     let replica = Mutex::new(replica);
-    let apply = |batch: &[TxnEntry]| {
-        let mut replica = replica.lock();
-        replica.replay(batch);
-        huge_pages::allow_for(replica.tree().snapshot_bytes());
-    };
+    let apply = |batch: &[TxnEntry]| replica.lock().replay(batch);
     let (result, rest) = thread::scope(|scope| {
         let mut replayer = Replayer {
             scope,

@@ -12,7 +12,6 @@ use node_core::zxid::Zxid;
 
 use super::Survey;
 use super::apache::{self, Truncation};
-use crate::StorageError;
 use crate::disk::dirs::DataDirs;
 use crate::notes::marks::{self, Known};
 use crate::notes::{epoch, log_ends};
@@ -20,6 +19,7 @@ use crate::snapshot::loader::Loader;
 use crate::snapshot::{self, Loaded, body};
 use crate::start::recovery::{self, Effort, Start};
 use crate::start::{StoreOptions, replayer};
+use crate::{StorageError, huge_pages};
 
 /// The state of snapshots and log. A [`Known`] is what the marks must say next.
 pub(in crate::start) enum History {
@@ -121,6 +121,7 @@ fn load(
 ) -> Result<Recovered, StorageError> {
     let (log, flushed, began) = (survey.log.dir, known.flushed, Instant::now());
     let [snap_dir, log_dir] = [survey.snap.dir, log].map(|dir| dir.path().to_owned());
+    let _load = huge_pages::Load::begin();
     let fresh = || Loader::new(options.tree);
     let start = recovery::load(survey.dirs, options.trust_empty_snapshot, fresh)?;
     let from = start.zxid();

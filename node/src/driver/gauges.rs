@@ -238,6 +238,7 @@ impl Driver {
         let before = std::mem::replace(&mut self.gauges.committed, committed);
         if let Some(age) = self.gauges.age(before, committed) {
             self.shared.metrics.counted.quorum_latency.time(age);
+            self.pacing.commit_time = age;
         }
         self.shared.freshness.renew(member.fresh_until());
         let mut status = self.shared.status.lock();

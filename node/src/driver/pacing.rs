@@ -3,11 +3,14 @@
 
 use std::time::{Duration, Instant};
 
-/// The longest that requests wait for the commit of earlier ones.
+/// The longest that requests wait for the commit of earlier ones. Timers add up to a millisecond.
 const REQUESTS_WAIT: Duration = Duration::from_millis(1);
 
 /// The longest that an observer keeps transactions from its log. They are committed, and nobody waits for its flush.
 const OBSERVER_WAIT: Duration = Duration::from_millis(10);
+
+/// If a commit takes longer, as across regions or on slow disks, the wait would end before it and only add delay.
+const QUICK_COMMIT: Duration = Duration::from_millis(3);
 
 /// So many small requests are worth a flush of their own.
 const FULL_BATCH: u64 = 64;
@@ -17,6 +20,8 @@ const FULL_BATCH: u64 = 64;
 pub(super) struct Pacing {
     requests: Option<Instant>,
     appends: Option<Instant>,
+    /// The time from proposal to commit of the last batch.
+    pub(super) commit_time: Duration,
 }
 
 impl Pacing {
@@ -25,7 +30,8 @@ impl Pacing {
     pub(super) fn holds_requests(&mut self, now: Instant, weight: u64, uncommitted: usize) -> bool {
         let enough = FULL_BATCH.min(3 * uncommitted as u64);
         let are_few = uncommitted > 1 && (1..enough).contains(&weight);
-        holds(&mut self.requests, now, are_few.then_some(REQUESTS_WAIT))
+        let may_wait = are_few && self.commit_time <= QUICK_COMMIT;
+        holds(&mut self.requests, now, may_wait.then_some(REQUESTS_WAIT))
     }
 
     /// True if appends that `may_wait` are left for later.
@@ -63,6 +69,15 @@ mod tests {
             assert!(!pacing.holds_requests(now, weight, uncommitted));
             assert_eq!(pacing.deadline(), None);
         }
+    }
+
+    #[test]
+    fn nothing_waits_for_a_slow_commit() {
+        let mut pacing = Pacing {
+            commit_time: 2 * QUICK_COMMIT,
+            ..Pacing::default()
+        };
+        assert!(!pacing.holds_requests(Instant::now(), 5, 2));
     }
 
     #[test]

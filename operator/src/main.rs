@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
 
+use clap::builder::TypedValueParser;
 use clap::{Args, CommandFactory as _, Parser, Subcommand, ValueEnum};
 use clap_complete::Shell;
 use operator::check;
@@ -155,8 +156,8 @@ struct RunCall {
     #[arg(long, value_name = "N", env = "CONCURRENCY", default_value_t = 16, value_parser = clap::value_parser!(u16).range(1..=1000))]
     concurrency: u16,
     /// Maximum number of API requests a second. Ensembles without a leader, those that lack a member, and the rest each
-    /// have this many.
-    #[arg(long, value_name = "N", env = "API_RATE", default_value_t = DEFAULT_RATE)]
+    /// have this many. At least 50, so that no request waits beyond the end of the lease.
+    #[arg(long, value_name = "N", env = "API_RATE", default_value_t = DEFAULT_RATE, value_parser = clap::value_parser!(u16).range(50..).try_map(NonZeroU16::try_from))]
     api_rate: NonZeroU16,
     /// How many ensembles may be updated to a new release of this operator at a time. The others wait until all members
     /// of these are back. If one never comes back, the others keep the previous release.

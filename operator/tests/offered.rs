@@ -100,3 +100,13 @@ fn add_schema(path: &str, schema: &Value, all: &mut Vec<String>) {
 fn items(list: &Value) -> impl Iterator<Item = &Value> {
     list.as_array().into_iter().flatten()
 }
+
+#[test]
+fn a_rate_at_which_requests_would_outlast_the_lease_is_refused() {
+    let mut run = std::process::Command::new(env!("CARGO_BIN_EXE_zookeeper-operator"));
+    let refusal = run
+        .args(["run", "--api-rate=49", "--help"])
+        .output()
+        .unwrap();
+    assert!(String::from_utf8_lossy(&refusal.stderr).contains("49 is not in 50.."));
+}

@@ -8,13 +8,7 @@ const FILE_LINES_MAX: usize = 600;
 const FUNCTION_LINES_MAX: usize = 70;
 
 /// Files that may exceed the limit because they are tables, each with its reason.
-const TABLES: &[(&str, &str)] = &[
-    ("e2e/src/faults/rows.rs", "one row for each fault"),
-    (
-        "node/wire/src/proto/quorum.rs",
-        "one arm for each packet between servers",
-    ),
-];
+const TABLES: &[(&str, &str)] = &[("e2e/src/faults/rows.rs", "one row for each fault")];
 
 /// Functions that may exceed the limit because they are tables, each with its own limit.
 const LONG_FUNCTIONS: &[(&str, &str, usize)] = &[

@@ -220,9 +220,7 @@ impl Roles {
             Input::Notification { from, notification } => {
                 self.notification(cx, from, &notification);
                 match &self.current {
-                    Role::Following(learner) => {
-                        learner.leave_if_stalled(cx.local, from, &notification)
-                    }
+                    Role::Following(it) => it.leave_if_stalled(cx.local, from, &notification),
                     _ => Ok(()),
                 }
             }

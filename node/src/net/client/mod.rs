@@ -194,14 +194,15 @@ struct Task {
 struct Timers {
     /// For the handshake, and later for sending the last answers.
     timeout: Pin<Box<Sleep>>,
-    listen_again: Pin<Box<Sleep>>,
+    /// For the next look for pings.
+    look: Pin<Box<Sleep>>,
 }
 
 impl Timers {
     fn new(timeout: Duration) -> Self {
         Self {
             timeout: Box::pin(tokio::time::sleep(timeout)),
-            listen_again: Box::pin(tokio::time::sleep(Duration::ZERO)),
+            look: Box::pin(tokio::time::sleep(Duration::ZERO)),
         }
     }
 }
@@ -284,39 +285,34 @@ impl Task {
                 has_left: self.has_left,
                 must_leave: self.must_leave(),
                 was_closing,
-                is_look_due: timers
-                    .as_ref()
-                    .is_some_and(|it| it.listen_again.is_elapsed()),
+                is_look_due: timers.as_ref().is_some_and(|it| it.look.is_elapsed()),
             };
             let Some(wait) = facts.wait() else { break };
-            let Timers {
-                timeout,
-                listen_again,
-            } = timers.get_or_insert_with(|| Timers::new(self.handshake_timeout()));
+            let timers = timers.get_or_insert_with(|| Timers::new(self.handshake_timeout()));
             was_closing = output == Output::Closing;
             if wait.timeout == Timeout::NewFarewell {
-                timeout.as_mut().reset(after(FAREWELL));
+                timers.timeout.as_mut().reset(after(FAREWELL));
             }
             if wait.pings == Pings::Unread {
                 self.notice_unread(pause);
-                listen_again.as_mut().reset(after(LISTEN_PAUSE));
+                timers.look.as_mut().reset(after(LISTEN_PAUSE));
             }
             let woken = slice.wait(pin!(async {
                 tokio::select! {
                     () = self.connection.changed.notified() => Woken::ToGoOn,
                     () = self.shared.freshness.changed(), if pause == Pause::Freshness => Woken::ToGoOn,
                     () = sleep(RETRY_PAUSE), if pause == Pause::Room => Woken::ToGoOn,
-                    () = listen_again.as_mut(), if matches!(wait.pings, Pings::Later | Pings::Unread) => Woken::ToGoOn,
+                    () = timers.look.as_mut(), if matches!(wait.pings, Pings::Later | Pings::Unread) => Woken::ToGoOn,
                     _ = poll_fn(|cx| self.socket.stream.poll_write_ready(cx)), if wait.writable => Woken::ToGoOn,
                     ready = poll_fn(|cx| self.socket.poll_read_ready(cx)), if wait.readable => Woken::Readable(ready.is_ok()),
-                    () = timeout.as_mut(), if wait.timeout != Timeout::None => Woken::TimedOut,
+                    () = timers.timeout.as_mut(), if wait.timeout != Timeout::None => Woken::TimedOut,
                 }
             })).await;
             match woken {
                 Woken::ToGoOn => {}
                 Woken::Readable(is_open) => {
                     if wait.pings != Pings::WithRequests {
-                        listen_again.as_mut().reset(after(LISTEN_PAUSE));
+                        timers.look.as_mut().reset(after(LISTEN_PAUSE));
                     }
                     self.listen(is_open).await;
                     self.count_large_input(&unsent);

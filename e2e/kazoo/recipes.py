@@ -30,7 +30,7 @@ def together(clients, body):
         except BaseException as error:  # noqa: BLE001 - it is raised again below
             errors.append(error)
 
-    threads = [threading.Thread(target=guarded, args=pair) for pair in enumerate(clients)]
+    threads = [threading.Thread(target=guarded, args=pair, daemon=True) for pair in enumerate(clients)]
     for thread in threads:
         thread.start()
     for thread in threads:
@@ -90,6 +90,8 @@ def barrier(clients, root):
 
 def double_barrier(clients, root):
     inside, lock, seen = set(), threading.Lock(), []
+    # In kazoo's recipe, a slow client waits for ever if the others leave before it has counted them.
+    entered = threading.Barrier(len(clients))
 
     def body(index, zk):
         double = zk.DoubleBarrier(f"{root}/double", len(clients), str(index))
@@ -98,6 +100,7 @@ def double_barrier(clients, root):
         double.enter()
         with lock:
             seen.append(len(inside))
+        entered.wait(timeout=30)
         double.leave()
 
     together(clients, body)

@@ -121,8 +121,7 @@ fn load(
 ) -> Result<Recovered, StorageError> {
     let (log, flushed, began) = (survey.log.dir, known.flushed, Instant::now());
     let [snap_dir, log_dir] = [survey.snap.dir, log].map(|dir| dir.path().to_owned());
-    let _load = huge_pages::Load::begin();
-    let fresh = || Loader::new(options.tree);
+    let (_load, fresh) = (huge_pages::Load::begin(), || Loader::new(options.tree));
     let start = recovery::load(survey.dirs, options.trust_empty_snapshot, fresh)?;
     let from = start.zxid();
     if known.base > from {

@@ -116,6 +116,7 @@ impl Node {
         self.flushing = false;
         self.is_stuck = false;
         self.serving = false;
+        self.is_read_only = false;
         self.watches = WatchTable::new();
         self.steps.clear();
         self.received.clear();
@@ -316,10 +317,14 @@ impl World {
                 node.tree.history.push(entry.header.zxid);
             }
             let is_apply = matches!(work, Work::Apply { .. });
-            node.is_read_only |= matches!(work, Work::ServeReads);
-            if matches!(work, Work::Serve) {
-                node.is_read_only = false;
-                checkers.serves(id, &node.tree);
+            match work {
+                Work::ServeReads => node.is_read_only = true,
+                Work::CloseAll => node.is_read_only = false,
+                Work::Apply { .. } | Work::Serve if node.is_read_only => {
+                    panic!("server {id} has a leader, but has not ended read-only mode")
+                }
+                Work::Serve => checkers.serves(id, &node.tree),
+                _ => {}
             }
             work::perform(work, &mut node.tree.replica, &mut node.watches, &mut outbox);
             if is_apply {

@@ -48,15 +48,15 @@ const SETTINGS: MemberSettings = MemberSettings {
 };
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Make {
+pub(crate) enum Make {
     Ours,
     Apache,
 }
 
 /// Server 1 of three.
-struct Follower {
-    member: Member,
-    replica: Replica,
+pub(crate) struct Follower {
+    pub(crate) member: Member,
+    pub(crate) replica: Replica,
     link: Option<LinkId>,
     /// The packets that it has sent to its current leader.
     sent: Vec<Packet>,
@@ -65,7 +65,7 @@ struct Follower {
 
 impl Follower {
     /// Follows a leader of this make in epoch 2.
-    fn of(make: Make) -> Self {
+    pub(crate) fn of(make: Make) -> Self {
         let servers = (1..=3).map(|id| format!("server.{id}=s{id}:1:2:participant\n"));
         let config = PeerConfig {
             my_id: ServerId(1),

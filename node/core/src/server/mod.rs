@@ -280,9 +280,8 @@ impl Server {
         out: &mut Output,
     ) {
         let is_tick = matches!(event, member::Event::Peer(Input::Tick));
-        if is_tick {
-            self.snapshots.measured(replica.tree().snapshot_bytes());
-        }
+        // At every event, because a busy learner has no ticks.
+        self.snapshots.measured(replica.tree().snapshot_bytes());
         self.member.step(clock, event, replica, &mut self.actions);
         let mut actions = std::mem::take(&mut self.actions.actions);
         let mut overdue = Vec::new();

@@ -15,7 +15,7 @@ use crate::report::say;
 
 /// The Apache release that our server is compared with.
 pub const APACHE_VERSION: &str = "3.9.5";
-const PROFILE_DIRS: [&str; 4] = ["debug", "release", "dist", "quick"];
+const PROFILE_DIRS: [&str; 5] = ["debug", "release", "images", "dist", "quick"];
 const CURATOR_VERSION: &str = "5.9.0";
 const KAZOO: &str = "kazoo==2.11.*";
 const BROWSER: [&str; 2] = ["playwright==1.66.*", "axe-playwright-python==0.1.8"];

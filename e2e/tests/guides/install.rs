@@ -221,7 +221,7 @@ const UNINSTALL: &str =
     "helm uninstall zookeeper-operator -n zookeeper-operator --ignore-not-found --wait";
 
 /// Asks for the same programs as `e2e/cluster/images`, so that one build serves both. The further images would take too long.
-const MAKE_RELEASE: &str = r#"programs=$(.ci/static release zookeeper-node zookeeper-operator zke load instructions)
+const MAKE_RELEASE: &str = r#"programs=$(.ci/static images zookeeper-node zookeeper-operator zke load instructions)
 rm -rf "$FOLDER"
 ZK_PROGRAMS=$programs ZK_RELEASE_TAGS='' .ci/release "$FOLDER""#;
 

@@ -55,7 +55,7 @@ pub(super) fn zke() -> Result<PathBuf, String> {
     let places =
         Places::of_this_process().map_err(|error| format!("the path of this program: {error}"))?;
     places.find("zke").ok_or_else(|| {
-        let cure = "copy it there from the release archive, install it from a clone (cargo install --locked --path operator/zke), or set ZKE";
+        let cure = "copy it there from the release archive, install it from a clone (cargo install --locked --path zke), or set ZKE";
         format!("no zke at {} or on PATH: {cure}", places.own.with_file_name("zke").display())
     })
 }

@@ -11,14 +11,14 @@ const CRATES: &[&str] = &[
     "node/backup/src",
     "node/client/src",
     "node/core/src",
-    "node/history/src",
+    "node/checker/src",
     "node/src",
     "node/storage/src",
     "node/wire/src",
     "node/zoo/src",
     "operator/model/src",
     "operator/src",
-    "operator/zke/src",
+    "zke/src",
 ];
 
 /// Imports that are forbidden although they would not be circular: a crate, a module, and the module that it must not use.

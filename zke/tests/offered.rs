@@ -46,7 +46,7 @@ fn the_reference_has_the_help_of_each_command() {
     }
     expect_test::expect_file![concat!(
         env!("CARGO_MANIFEST_DIR"),
-        "/../../docs/reference/zke.md"
+        "/../docs/reference/zke.md"
     )]
     .assert_eq(&page);
 }

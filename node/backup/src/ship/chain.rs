@@ -18,6 +18,13 @@ pub(super) struct Chain {
     written: Option<Head>,
 }
 
+/// The outcome of an attempt to continue a chain.
+pub(super) enum Extended {
+    Complete,
+    /// The member cannot continue it. A new history would have this origin.
+    Stuck(Origin),
+}
+
 impl Chain {
     /// Begins a history with a member's snapshot. Returns false if another shipper was quicker.
     pub(super) async fn begin(
@@ -67,12 +74,8 @@ impl Chain {
         Ok(chain)
     }
 
-    /// Ships every write that was acknowledged before `now`. If the member cannot continue the chain, returns why.
-    pub(super) async fn extend(
-        &mut self,
-        now: Timestamp,
-        member: &Member,
-    ) -> Result<Option<Origin>> {
+    /// Ships every write that was acknowledged before `now`.
+    pub(super) async fn extend(&mut self, now: Timestamp, member: &Member) -> Result<Extended> {
         member.sync().await?;
         let mut target = None;
         while target.is_none_or(|target| self.head.last.zxid < target) {
@@ -85,9 +88,11 @@ impl Chain {
             let mut piece = match (first, part.start) {
                 (Some(first), _) if Mark::of(&first) == self.head.last => Piece::new(first),
                 (Some(_), _) | (None, LogStart::Forked | LogStart::TooNew) => {
-                    return Ok(Some(Origin::Fork));
+                    return Ok(Extended::Stuck(Origin::Fork));
                 }
-                (None, LogStart::TooOld | LogStart::Found) => return Ok(Some(Origin::Gap)),
+                (None, LogStart::TooOld | LogStart::Found) => {
+                    return Ok(Extended::Stuck(Origin::Gap));
+                }
             };
             records.for_each(|record| piece.push(record));
             while piece.last.zxid < target && piece.bytes.len() < PIECE_BYTES {
@@ -106,7 +111,7 @@ impl Chain {
         }
         self.head.until = self.head.until.max(now);
         self.write_head(IDLE_HEAD).await?;
-        Ok(None)
+        Ok(Extended::Complete)
     }
 
     /// Writes the head if the chain has grown, or if its time is more than `slack` behind.

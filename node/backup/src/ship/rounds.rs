@@ -5,7 +5,7 @@ use std::sync::Arc;
 use futures::future::BoxFuture;
 use jiff::Timestamp;
 
-use super::chain::Chain;
+use super::chain::{Chain, Extended};
 use super::lineage::Lineage;
 use crate::bucket::Bucket;
 use crate::error::{Error, Result};
@@ -56,25 +56,23 @@ impl Rounds {
         let mut has_begun = false;
         loop {
             let newest = self.attach().await?;
-            let origin = match self.extend(now).await {
-                Ok(None) => return Ok(()),
-                Ok(Some(_)) if newest == 0 => Origin::First,
-                Ok(Some(origin)) => origin,
-                Err(error) => {
-                    self.damaged = self.damaged.max(error.is_damage().then_some(newest));
-                    return Err(error);
+            let extended = self.extend(now).await;
+            if extended.as_ref().is_err_and(Error::is_damage) {
+                self.damaged = self.damaged.max(Some(newest));
+            }
+            // The first row that fits says what comes next.
+            let origin = match extended? {
+                Extended::Complete => return Ok(()),
+                Extended::Stuck(_)
+                    if let Some(chain) = &mut self.chain
+                        && chain.follow().await? =>
+                {
+                    continue;
                 }
+                Extended::Stuck(_) if has_begun => return Err(Error::ensemble(NOT_CONTINUED)),
+                Extended::Stuck(_) if newest == 0 => Origin::First,
+                Extended::Stuck(origin) => origin,
             };
-            if let Some(chain) = &mut self.chain
-                && chain.follow().await?
-            {
-                continue;
-            }
-            if has_begun {
-                return Err(Error::ensemble(
-                    "no member continues the history that has just begun. Let the members keep more snapshots",
-                ));
-            }
             let begun = self.begin(progress, newest, origin).await;
             if let Err(Error::Ensemble { .. }) = begun {
                 self.member = None;
@@ -111,10 +109,10 @@ impl Rounds {
     }
 
     /// Tries the last member, and then all. If some answer but none continues the chain, keeps one and returns why.
-    async fn extend(&mut self, now: Timestamp) -> Result<Option<Origin>> {
+    async fn extend(&mut self, now: Timestamp) -> Result<Extended> {
         if let (Some(chain), Some(member)) = (&mut self.chain, &self.member) {
             match chain.extend(now, member).await {
-                Ok(Some(_)) => {}
+                Ok(Extended::Stuck(_)) => {}
                 Err(Error::Ensemble { reason }) => {
                     tracing::info!(reason, "looking for another member to ship from")
                 }
@@ -128,11 +126,14 @@ impl Rounds {
                 let member = self.member.insert(self.ensemble.connect(&server).await?);
                 match &mut self.chain {
                     Some(chain) => chain.extend(now, member).await,
-                    None => member.range().await.map(|_| Some(Origin::Damage)),
+                    None => member
+                        .range()
+                        .await
+                        .map(|_| Extended::Stuck(Origin::Damage)),
                 }
             };
             match tried.await {
-                Ok(Some(origin)) if self.chain.is_some() => {
+                Ok(Extended::Stuck(origin)) if self.chain.is_some() => {
                     unable = self.member.take().zip(Some(origin))
                 }
                 Err(Error::Ensemble { reason }) => failures.push(format!("{server}: {reason}")),
@@ -148,7 +149,7 @@ impl Rounds {
             ))
         })?;
         self.member = Some(member);
-        Ok(Some(origin))
+        Ok(Extended::Stuck(origin))
     }
 
     /// Begins the history after `newest`, unless that would bury one that the ensemble does not descend from.
@@ -187,3 +188,6 @@ impl Rounds {
         Ok(())
     }
 }
+
+const NOT_CONTINUED: &str =
+    "no member continues the history that has just begun. Let the members keep more snapshots";

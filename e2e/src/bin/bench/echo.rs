@@ -17,8 +17,8 @@ use e2e::load::Load;
 use e2e::mix;
 
 use crate::args::Args;
-use crate::loads;
 use crate::results::Sample;
+use crate::speed;
 
 pub(crate) fn measure(args: &Args, load: &Load) -> Result<Sample> {
     let bind = |_| TcpListener::bind((Ipv4Addr::LOCALHOST, 0).into());
@@ -33,7 +33,7 @@ pub(crate) fn measure(args: &Args, load: &Load) -> Result<Sample> {
             .into_iter()
             .map(|it| scope.spawn(move || serve(it, is_over)))
             .collect();
-        let sample = loads::measure_at(args, &addresses, load);
+        let sample = speed::measure_at(args, &addresses, load);
         is_over.store(true, Ordering::Relaxed);
         for server in servers {
             server.join().expect("the echo server does not panic")?;

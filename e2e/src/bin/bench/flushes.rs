@@ -11,9 +11,9 @@ use e2e::report::say;
 use e2e::tools;
 
 use crate::args::{Args, System};
-use crate::loads;
 use crate::results::Sample;
 use crate::rounds::Rounds;
+use crate::speed;
 
 pub(crate) fn table(cx: &mut Rounds<'_>) {
     let args = cx.args;
@@ -44,7 +44,7 @@ pub(crate) fn measure(args: &Args, writers: usize) -> Result<Sample> {
     let rate = latency.total() as f64 / writers as f64 / from.elapsed().as_secs_f64();
     Ok([("ops/s", rate)]
         .into_iter()
-        .chain(loads::quantiles(&latency))
+        .chain(speed::quantiles(&latency))
         .collect())
 }
 

@@ -1,12 +1,10 @@
 //! Throughput, latency and CPU time under steady loads.
 
-use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail};
 
-use e2e::histogram::Histogram;
-use e2e::load::{self, Load, Measured};
+use e2e::load::{self, Load};
 use e2e::mix::{self, Mix};
 use e2e::report::ratio;
 use e2e::servers::{self, Ensemble, Server};
@@ -14,7 +12,7 @@ use e2e::servers::{self, Ensemble, Server};
 use crate::args::{Args, System};
 use crate::results::Sample;
 use crate::rounds::Rounds;
-use crate::{echo, flushes, setup};
+use crate::{echo, flushes, setup, speed};
 
 /// Measures the loads on all systems. They share one ensemble for each system, unless their nodes would pile up.
 pub(crate) fn compare(cx: &mut Rounds<'_>, loads: &[Load]) -> Result<()> {
@@ -121,7 +119,7 @@ pub(crate) fn measure(
         .iter()
         .map(Server::rss)
         .sum::<Result<_>>()?;
-    let mut sample = speed(&measured);
+    let mut sample = speed::of(&measured);
     sample.extend([
         ("CPU µs/op", all),
         ("leader µs/op", leader),
@@ -129,31 +127,6 @@ pub(crate) fn measure(
         ("RSS MiB", (rss >> 20) as f64),
     ]);
     Ok(sample)
-}
-
-/// Runs a load once on servers whose processes cannot be watched.
-pub(crate) fn measure_at(args: &Args, servers: &[SocketAddr], load: &Load) -> Result<Sample> {
-    let [warm_up, time] = [args.warm_up, args.seconds].map(Duration::from_secs);
-    let measured = load::run(load, &mix::keys(), servers, warm_up, time, || Ok(()))?;
-    Ok(speed(&measured))
-}
-
-fn speed(measured: &Measured) -> Sample {
-    let worst = 100.0 * ratio(measured.worst_second as f64, measured.rate);
-    let mut sample = vec![("ops/s", measured.rate), ("worst second %", worst)];
-    sample.extend(quantiles(&measured.latency));
-    sample
-}
-
-/// A stall delays only the requests in flight. They can be too few for p99.9, so only the maximum is sure to show it.
-pub(crate) fn quantiles(latency: &Histogram) -> [(&'static str, f64); 4] {
-    [
-        ("p50 ms", 0.5),
-        ("p99 ms", 0.99),
-        ("p99.9 ms", 0.999),
-        ("max ms", 1.0),
-    ]
-    .map(|(metric, part)| (metric, latency.quantile(part) as f64 / 1e6))
 }
 
 pub(crate) fn cpu_us(ensemble: &Ensemble) -> Result<f64> {

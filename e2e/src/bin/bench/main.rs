@@ -5,6 +5,7 @@ mod args;
 mod results;
 mod rounds;
 mod setup;
+mod speed;
 
 mod backup;
 mod growth;

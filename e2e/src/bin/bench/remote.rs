@@ -8,9 +8,9 @@ use e2e::client::{Client, Request, code};
 use e2e::mix::{self, Mix};
 
 use crate::args::System;
-use crate::loads::{self, MODERATE, OWN};
+use crate::loads::{MODERATE, OWN};
 use crate::rounds::Rounds;
-use crate::setup;
+use crate::{setup, speed};
 
 pub(crate) fn table(cx: &mut Rounds<'_>) -> Result<()> {
     let (args, servers) = (cx.args, &cx.args.servers);
@@ -29,7 +29,7 @@ pub(crate) fn table(cx: &mut Rounds<'_>) -> Result<()> {
             .filter(|it| it.mix != Mix::Create)
         {
             cx.run(load.name, &[System::Remote], |_| {
-                loads::measure_at(args, servers, load)
+                speed::measure_at(args, servers, load)
             });
         }
     });

@@ -24,7 +24,7 @@ const OPTIONS: TreeOptions = TreeOptions {
     reason = "the recordings are files; the core itself reads none"
 )]
 fn golden(name: &str) -> Vec<u8> {
-    let path = format!("{}/tests/golden/{name}", env!("CARGO_MANIFEST_DIR"));
+    let path = format!("{}/../tests/golden/{name}", env!("CARGO_MANIFEST_DIR"));
     std::fs::read(&path).unwrap_or_else(|error| panic!("{path}: {error}"))
 }
 

@@ -185,9 +185,8 @@ fn the_one(kind: &str) -> Bytes {
     reason = "the recordings are files; the core itself reads none"
 )]
 fn golden(name: &str) -> Bytes {
-    let mut files = recordings("disk").into_iter();
-    let path = files.find(|path| path.ends_with(name)).unwrap();
-    fs::read(path).unwrap().into()
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/golden/disk");
+    fs::read(folder.join(name)).unwrap().into()
 }
 
 #[test]

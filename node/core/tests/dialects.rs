@@ -1,23 +1,21 @@
 //! A peer against the first packets of other releases. `golden/releases.txt` has them, recorded between their own servers.
 
 use bytes::{Buf, BytesMut};
-use node_core::member::session::SessionIds;
-use node_core::member::{Action, Clock, Event, Member, Output};
-use node_core::peer::effect::{Effect, Input, LinkId};
-use node_core::peer::{Peer, PeerConfig, Recovered, Timing};
+use node_core::member::Event;
+use node_core::peer::Recovered;
+use node_core::peer::effect::Input;
 use node_core::proto::client::ConnectRequest;
 use node_core::proto::dialect::Dialect;
 use node_core::proto::election::{Notification, PeerState};
 use node_core::proto::quorum::{LearnerInfo, Packet, Proposal, decode_packet};
 use node_core::proto::txn::{Txn, TxnEntry};
-use node_core::quorum::config::QuorumConfig;
 use node_core::replica::Replica;
 use node_core::replica::tree::TreeOptions;
 use node_core::replica::watch::ConnectionId;
-use node_core::zxid::{Epoch, ServerId, SessionId, Time, Zxid};
+use node_core::zxid::{Epoch, ServerId, SessionId, Zxid};
 
 use crate::golden_quorum::hex;
-use crate::handover::SETTINGS;
+use crate::setups::{Rig, peer_config, servers};
 
 /// The bytes of a packet of a release.
 fn recorded(release: &str, name: &str) -> BytesMut {
@@ -33,103 +31,60 @@ fn encoded(packet: &Packet) -> BytesMut {
 }
 
 /// A new server in the ensemble of the recordings: server 1 is the only voter, and server 2 observes.
-struct Server {
-    member: Member,
-    link: LinkId,
-    sent: Vec<Packet>,
+fn server(id: i64) -> Rig {
+    let replica = Replica::new(TreeOptions::default());
+    Rig::start(
+        peer_config(id, servers(2, &[1])),
+        Recovered::default(),
+        replica,
+    )
 }
 
-impl Server {
-    fn new(id: i64) -> Self {
-        let servers = "server.1=s1:1:2:participant\nserver.2=s2:1:2:observer\n";
-        let config = PeerConfig {
-            my_id: ServerId(id),
-            config: QuorumConfig::parse(servers).unwrap(),
-            timing: Timing::default(),
-            last_counter: Zxid::LAST_COUNTER,
-            reconfig_enabled: true,
-            observer: id == 2,
-            observer_keeps_disk: true,
-        };
-        let peer = Peer::new(config, Recovered::default(), Time(0));
-        let ids = SessionIds::new(ServerId(id), 1, None);
-        let mut server = Self {
-            member: Member::new(SETTINGS, peer, ids, Zxid::ZERO),
-            link: LinkId::accepted(1),
-            sent: Vec::new(),
-        };
-        server.input(Input::Tick);
-        server
-    }
+fn hear(server: &mut Rig, mut bytes: BytesMut) {
+    server.hear(decode_packet(&mut bytes, 1000).unwrap().unwrap());
+}
 
-    fn step(&mut self, event: Event) {
-        let clock = Clock {
-            now: Time(0),
-            wall_ms: 0,
-        };
-        let (replica, mut out) = (Replica::new(TreeOptions::default()), Output::default());
-        self.member.step(clock, event, &replica, &mut out);
-        for action in out.actions {
-            match action {
-                Action::Effect(Effect::Dial { link, .. }) => self.link = link,
-                Action::Effect(Effect::Send { packet, .. }) => self.sent.push(packet),
-                _ => {}
-            }
-        }
-        if out.settle {
-            self.step(Event::Settled);
-        }
+/// Finds server 1, and follows it.
+fn join(learner: &mut Rig, release: &str) {
+    let from = ServerId(1);
+    learner.input(Input::ElectionLink {
+        peer: from,
+        up: true,
+    });
+    let notification = Notification {
+        state: PeerState::Leading,
+        leader: from,
+        zxid: Zxid::ZERO,
+        round: 1,
+        peer_epoch: Epoch(1),
+        version: Notification::VERSION,
+        config: learner.member.peer().config().to_string(),
+    };
+    learner.input(Input::Notification { from, notification });
+    learner.sent.clear();
+    learner.input(Input::LinkUp(learner.link));
+    for name in ["LEADERINFO", "DIFF", "NEWLEADER", "UPTODATE"] {
+        hear(learner, recorded(release, name));
     }
-
-    fn input(&mut self, input: Input) {
-        self.step(Event::Peer(input));
-    }
-
-    fn hear(&mut self, mut bytes: BytesMut) {
-        let packet = decode_packet(&mut bytes, 1000).unwrap().unwrap();
-        let link = self.link;
-        self.input(Input::Packet { link, packet });
-    }
-
-    /// Finds server 1, and follows it.
-    fn join(&mut self, release: &str) {
-        let from = ServerId(1);
-        self.input(Input::ElectionLink {
-            peer: from,
-            up: true,
-        });
-        let notification = Notification {
-            state: PeerState::Leading,
-            leader: from,
-            zxid: Zxid::ZERO,
-            round: 1,
-            peer_epoch: Epoch(1),
-            version: Notification::VERSION,
-            config: self.member.peer().config().to_string(),
-        };
-        self.input(Input::Notification { from, notification });
-        self.sent.clear();
-        self.input(Input::LinkUp(self.link));
-        for name in ["LEADERINFO", "DIFF", "NEWLEADER", "UPTODATE"] {
-            self.hear(recorded(release, name));
-        }
-        assert!(self.member.is_serving(), "{release}");
-    }
+    assert!(learner.member.is_serving(), "{release}");
 }
 
 /// The first release closes the connection if a byte follows one of these records.
 #[test]
 fn a_learner_appends_nothing_for_a_leader_of_an_earlier_release() {
     for release in ["fd1aefd", "f096d7d7"] {
-        let mut learner = Server::new(2);
-        learner.join(release);
+        let mut learner = server(2);
+        join(&mut learner, release);
         // It comes back with a transaction, whose header it could send.
         let (zxid, txn) = (Zxid::new(Epoch(1), 1), Txn::Error { code: -1 });
         let data = TxnEntry::new(SessionId(7), 1, zxid, 0, txn).encode();
-        learner.hear(encoded(&Packet::Inform(Proposal { zxid, data })));
+        hear(
+            &mut learner,
+            encoded(&Packet::Inform(Proposal { zxid, data })),
+        );
         learner.input(Input::Flushed(zxid));
         learner.input(Input::LinkDown(learner.link));
-        learner.join(release);
+        join(&mut learner, release);
         for (at, name) in ["OBSERVERINFO", "ACKEPOCH"].into_iter().enumerate() {
             let (sent, plain) = (encoded(&learner.sent[at]), recorded("fd1aefd", name));
             assert_eq!(sent.len(), plain.len(), "{name} to {release}");
@@ -140,10 +95,10 @@ fn a_learner_appends_nothing_for_a_leader_of_an_earlier_release() {
 #[test]
 fn a_leader_uses_only_the_extensions_that_an_earlier_release_has_shown() {
     for (release, has_shown) in [("fd1aefd", false), ("f096d7d7", true)] {
-        let mut leader = Server::new(1);
+        let mut leader = server(1);
         leader.input(Input::LinkUp(leader.link));
         for name in ["OBSERVERINFO", "ACKEPOCH", "ACK"] {
-            leader.hear(recorded(release, name));
+            hear(&mut leader, recorded(release, name));
         }
         assert!(leader.sent.contains(&Packet::UpToDate), "{release}");
         let answer = leader.sent[0].to_wire().data.unwrap();
@@ -180,8 +135,8 @@ fn a_session_of_the_first_release_can_be_resumed_with_its_password_only() {
     let session = SessionId(recorded("fd1aefd", "session").get_i64());
     let right = recorded("fd1aefd", "password").freeze();
     for (password, is_right) in [(right, true), (vec![0; 16].into(), false)] {
-        let mut learner = Server::new(2);
-        learner.join("fd1aefd");
+        let mut learner = server(2);
+        join(&mut learner, "fd1aefd");
         let request = ConnectRequest {
             protocol_version: 0,
             last_zxid_seen: Zxid::ZERO,

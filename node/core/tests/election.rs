@@ -1,43 +1,24 @@
 //! Cases about votes that are too rare for the simulator to be sure to meet them.
 
 use node_core::peer::effect::{Effect, Effects, Input, LinkId, Output};
-use node_core::peer::{Peer, PeerConfig, Recovered, Timing};
+use node_core::peer::{Peer, Recovered, Timing};
 use node_core::proto::election::{Notification, PeerState};
 use node_core::quorum::config::QuorumConfig;
 use node_core::zxid::{Epoch, ServerId, Time, Zxid};
 
+use crate::setups::{peer_config, recovered, servers};
+
 fn config(voters: &[i64], version: i64) -> QuorumConfig {
-    let servers = voters.iter().copied().fold(3, i64::max);
-    let lines = (1..=servers).map(|id| {
-        let role = if voters.contains(&id) {
-            "participant"
-        } else {
-            "observer"
-        };
-        format!("server.{id}=s{id}:1:2:{role}\n")
-    });
-    let text = lines.collect::<String>() + &format!("version={version:x}");
-    QuorumConfig::parse(&text).unwrap()
+    servers(voters.iter().copied().fold(3, i64::max), voters).with_version(Zxid(version))
 }
 
 /// Server 3, looking for a leader.
 fn looking(committed: &[i64], proposed: Option<&[i64]>) -> Peer {
     let config_of = |voters| config(voters, 0x1_0000_0005);
-    let peer = PeerConfig {
-        my_id: ServerId(3),
-        config: config(committed, 0x1_0000_0001),
-        timing: Timing::default(),
-        last_counter: Zxid::LAST_COUNTER,
-        reconfig_enabled: true,
-        observer: false,
-        observer_keeps_disk: true,
-    };
+    let peer = peer_config(3, config(committed, 0x1_0000_0001));
     let recovered = Recovered {
-        accepted_epoch: Epoch(1),
-        current_epoch: Epoch(1),
-        last_zxid: Zxid(0x1_0000_0005),
         last_seen_config: proposed.map(config_of),
-        ..Recovered::default()
+        ..recovered()
     };
     let mut peer = Peer::new(peer, recovered, Time(0));
     peer.step(Time(0), Input::Tick, &mut Effects::default());

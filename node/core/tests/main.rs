@@ -16,6 +16,7 @@ mod prep_model;
 mod protocol_examples;
 mod read;
 mod replica;
+mod setups;
 mod snapshot_times;
 mod stored_data;
 mod tree_model;

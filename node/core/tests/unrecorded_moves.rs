@@ -5,47 +5,24 @@
 use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
-use node_core::member::prep::{PrepSettings, WriteRequest};
-use node_core::member::session::{SessionIds, apaches_password};
+use node_core::member::prep::WriteRequest;
+use node_core::member::session::apaches_password;
 use node_core::member::work::Work;
-use node_core::member::{Action, Clock, Event, Member, MemberSettings, Output, config_in};
-use node_core::peer::effect::{Effect, Input, LinkId};
-use node_core::peer::{Peer, PeerConfig, Recovered, Timing};
+use node_core::member::{Event, config_in};
+use node_core::peer::effect::Input;
 use node_core::proto::client::{ConnectRequest, OpCode, Request};
 use node_core::proto::code::ErrorCode;
 use node_core::proto::election::{Notification, PeerState};
 use node_core::proto::quorum::{LeaderInfo, LearnerInfo, PROTOCOL_VERSION, Packet, Proposal};
 use node_core::proto::txn::{Txn, TxnEntry};
 use node_core::quorum::config::QuorumConfig;
-use node_core::replica::Replica;
-use node_core::replica::tree::TreeOptions;
 use node_core::replica::watch::ConnectionId;
 use node_core::server::{self, DiskReport, Server, SnapshotSettings, Step};
-use node_core::zxid::{Epoch, ServerId, SessionId, Time, Zxid};
+use node_core::zxid::{Epoch, ServerId, Zxid};
 
-const SESSION: SessionId = SessionId(7);
-const TIMEOUT_MS: i32 = 6000;
+use crate::setups::{CLOCK, Rig, SESSION, START, TIMEOUT_MS, servers};
+
 const FIRST: ConnectionId = ConnectionId(1);
-/// The transaction that created the session.
-const START: Zxid = Zxid(0x1_0000_0005);
-
-const SETTINGS: MemberSettings = MemberSettings {
-    prep: PrepSettings {
-        skip_acl: false,
-        extended_types: false,
-        enforce_quota: false,
-        ephemeral_bytes: usize::MAX,
-        multi_operations: usize::MAX,
-    },
-    tick_ms: 2000,
-    min_session_timeout_ms: 4000,
-    max_session_timeout_ms: 40_000,
-    container_interval_ms: 60_000,
-    containers_per_minute: 10_000,
-    container_never_used_ms: 0,
-    reconfig_enabled: true,
-    min_voters: 2,
-};
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Make {
@@ -54,82 +31,18 @@ pub(crate) enum Make {
 }
 
 /// Server 1 of three.
-pub(crate) struct Follower {
-    pub(crate) member: Member,
-    pub(crate) replica: Replica,
-    link: Option<LinkId>,
-    /// The packets that it has sent to its current leader.
-    sent: Vec<Packet>,
-    work: Vec<Work>,
-}
+pub(crate) type Follower = Rig;
 
 impl Follower {
     /// Follows a leader of this make in epoch 2.
     pub(crate) fn of(make: Make) -> Self {
-        let servers = (1..=3).map(|id| format!("server.{id}=s{id}:1:2:participant\n"));
-        let config = PeerConfig {
-            my_id: ServerId(1),
-            config: QuorumConfig::parse(&servers.collect::<String>()).unwrap(),
-            timing: Timing::default(),
-            last_counter: Zxid::LAST_COUNTER,
-            reconfig_enabled: true,
-            observer: false,
-            observer_keeps_disk: true,
-        };
-        let recovered = Recovered {
-            accepted_epoch: Epoch(1),
-            current_epoch: Epoch(1),
-            last_zxid: START,
-            ..Recovered::default()
-        };
-        let peer = Peer::new(config, recovered, Time(0));
-        let ids = SessionIds::new(ServerId(1), 1, None);
-        let mut follower = Self {
-            member: Member::new(SETTINGS, peer, ids, START),
-            replica: Replica::new(TreeOptions::default()),
-            link: None,
-            sent: Vec::new(),
-            work: Vec::new(),
-        };
-        let timeout_ms = TIMEOUT_MS;
-        let entry = TxnEntry::new(SESSION, 0, START, 0, Txn::CreateSession { timeout_ms });
-        follower.replica.apply(&entry.header, &entry.txn);
-        follower.input(Input::Tick);
+        let mut follower = Self::with_session(servers(3, &[1, 2, 3]));
         for peer in [2, 3].map(ServerId) {
             follower.input(Input::ElectionLink { peer, up: true });
         }
         follower.join(make, Epoch(2));
         follower.serve(Epoch(2));
         follower
-    }
-
-    fn step(&mut self, event: Event) {
-        let clock = Clock {
-            now: Time(0),
-            wall_ms: 0,
-        };
-        let mut out = Output::default();
-        self.member.step(clock, event, &self.replica, &mut out);
-        for action in out.actions {
-            match action {
-                Action::Effect(Effect::Dial { link, .. }) => self.link = Some(link),
-                Action::Effect(Effect::Send { packet, .. }) => self.sent.push(packet),
-                Action::Work(work) => self.work.push(work),
-                Action::Effect(_) | Action::Log(_) => {}
-            }
-        }
-        if out.settle {
-            self.step(Event::Settled);
-        }
-    }
-
-    fn input(&mut self, input: Input) {
-        self.step(Event::Peer(input));
-    }
-
-    fn hear(&mut self, packet: Packet) {
-        let link = self.link.unwrap();
-        self.input(Input::Packet { link, packet });
     }
 
     /// Finds a leader, and begins to synchronize with it.
@@ -156,7 +69,7 @@ impl Follower {
             };
             self.input(Input::Notification { from, notification });
         }
-        self.input(Input::LinkUp(self.link.unwrap()));
+        self.input(Input::LinkUp(self.link));
         let leader = match make {
             Make::Ours => LearnerInfo::offer(ServerId(1), Zxid::ZERO).answer(),
             Make::Apache => LeaderInfo {
@@ -176,8 +89,7 @@ impl Follower {
     }
 
     fn lose_leader(&mut self) {
-        let link = self.link.take().unwrap();
-        self.input(Input::LinkDown(link));
+        self.input(Input::LinkDown(self.link));
         self.sent.clear();
         assert!(!self.member.is_serving());
     }
@@ -359,13 +271,9 @@ fn a_held_client_is_not_told_the_zxid_of_a_reloaded_replica() {
         transactions: 1000,
         bytes: None,
     };
-    let clock = Clock {
-        now: Time(0),
-        wall_ms: 0,
-    };
     let mut server = Server::new(follower.member, true, snapshots);
     let (refusal, mut out) = (DiskReport::NotTruncated, server::Output::default());
-    server.step(clock, refusal.into(), &follower.replica, &mut out);
+    server.step(CLOCK, refusal.into(), &follower.replica, &mut out);
     let reload = out.steps.iter().position(|s| matches!(s, Step::Reload));
     let closes = |work: &Work| matches!(work, Work::CloseAll | Work::Close(FIRST));
     let is_closed = out.steps[..reload.unwrap()]

@@ -17,8 +17,8 @@ use node_core::zxid::{Epoch, SessionId, Zxid};
 
 use crate::damage::backups::history;
 use crate::damage::ensemble::{DATA, DATA_LOG, Ensemble, LOG, MEMBERS, options};
-use crate::damage::hidden_loss::{nothing_is_lost_if_member_3_is_late, start};
 use crate::damage::mounts::{copy, has_all, live, stopped};
+use crate::damage::setups::{nothing_is_lost_if_member_3_is_late, start};
 use crate::damage::stories::newest_log;
 
 pub(crate) fn open(disk: &SimDisk, is_alone: bool) -> Result<Opened, StorageError> {

@@ -7,12 +7,15 @@ use node::storage::files::{FileSystem, Open};
 use node::storage::simulated::{Keep, SimDisk};
 use node::storage::store;
 use node_core::peer::standing::Standing;
-use node_core::zxid::Epoch;
+use node_core::zxid::{Epoch, Zxid};
 
 use crate::damage::alone;
 use crate::damage::ensemble::{DATA, DATA_LOG, Ensemble, MEMBERS, options};
-use crate::damage::hidden_loss::{nothing_is_lost_if_member_3_is_late, start, without_member_2};
 use crate::damage::mounts::{copy, mount, starts_whole_whenever_the_power_fails};
+use crate::damage::setups::{
+    begun_alone, nothing_is_lost_if_member_3_is_late, start, start_whole,
+    two_epochs_without_member_2, without_member_2,
+};
 use crate::damage::stories::newest_log;
 
 /// Writes a member's epoch files as Apache's server does.
@@ -34,16 +37,23 @@ fn written() -> Ensemble {
     ensemble
 }
 
+/// Returns the zxid of member 3's snapshot in the first of them, and the second epoch.
+fn two_epochs_without_member_1() -> (Ensemble, Zxid, Epoch) {
+    let mut ensemble = written();
+    start(&mut ensemble, &[2, 3]);
+    ensemble.write(10);
+    ensemble.snapshot(3, false);
+    let zxid = ensemble.running(3).unwrap().replica.last_zxid();
+    [2, 3].into_iter().for_each(|id| ensemble.stop(id, None));
+    start(&mut ensemble, &[2, 3]);
+    ensemble.write(10);
+    let epoch = ensemble.running(3).unwrap().peer.current_epoch();
+    (ensemble, zxid, epoch)
+}
+
 fn has_all(ensemble: &mut Ensemble) {
     for id in MEMBERS {
-        ensemble.start(id);
-        let member = &ensemble.members[&id];
-        assert_eq!(
-            member.standing,
-            Some(Standing::Whole),
-            "{:?}",
-            member.failed
-        );
+        start_whole(ensemble, id);
     }
     assert!(ensemble.run(60_000, Ensemble::is_settled));
     for id in MEMBERS {
@@ -63,13 +73,7 @@ fn epochs_of_apache_in_which_nothing_was_written_are_no_damage() {
 /// The members had waited for each other, and Apache's servers did not.
 #[test]
 fn apaches_data_beside_the_note_of_an_empty_member_is_kept() {
-    let mut ensemble = Ensemble::new();
-    for id in MEMBERS {
-        ensemble.start(id);
-        ensemble.run(1_000, |_| false);
-        assert_eq!(ensemble.members[&id].standing, Some(Standing::Empty));
-        ensemble.stop(id, None);
-    }
+    let mut ensemble = begun_alone();
     let apache = written();
     for id in MEMBERS {
         begin_epoch(&apache, id, 1);
@@ -287,12 +291,7 @@ fn bring_back_the_log_after_apache(before: fn(&mut Ensemble)) {
 fn an_epoch_of_apache_does_not_hide_that_our_log_files_are_lost() {
     let damages: [fn(&SimDisk, &Path); 2] = [SimDisk::lose, |disk, _| lose_all(disk, "/log.")];
     for damage in damages {
-        let mut ensemble = without_member_2();
-        let disk = ensemble.members[&1].disk.clone();
-        let old = newest_log(&disk);
-        [1, 3].into_iter().for_each(|id| ensemble.stop(id, None));
-        start(&mut ensemble, &[1, 3]);
-        ensemble.write(10);
+        let (mut ensemble, disk, old) = two_epochs_without_member_2();
         let epoch = ensemble.running(1).unwrap().peer.current_epoch();
         for id in [1, 3] {
             ensemble.stop(id, None);
@@ -331,12 +330,7 @@ fn apaches_epochs_do_not_count_with_snapshots_that_are_partly_set_aside() {
 /// Members 1 and 3 write in two epochs without member 2, and Apache's servers begin a third. Returns the disk of member 1,
 /// the log files of both epochs, and the end of the first record in the newer one.
 fn with_two_epochs_before_apache() -> (Ensemble, SimDisk, [PathBuf; 2], usize) {
-    let mut ensemble = without_member_2();
-    let disk = ensemble.members[&1].disk.clone();
-    let old = newest_log(&disk);
-    [1, 3].into_iter().for_each(|id| ensemble.stop(id, None));
-    start(&mut ensemble, &[1, 3]);
-    ensemble.write(10);
+    let (mut ensemble, disk, old) = two_epochs_without_member_2();
     let new = newest_log(&disk);
     let bytes = disk.content(&new).unwrap();
     let end = bytes.iter().rposition(|byte| *byte != 0).unwrap() + 1;
@@ -426,15 +420,7 @@ fn older_files_do_not_stand_in_for_a_damaged_snapshot_that_apache_got() {
         (flip, true, true),
         (Vec::clear, false, false),
     ] {
-        let mut ensemble = written();
-        start(&mut ensemble, &[2, 3]);
-        ensemble.write(10);
-        ensemble.snapshot(3, false);
-        let zxid = ensemble.running(3).unwrap().replica.last_zxid();
-        [2, 3].into_iter().for_each(|id| ensemble.stop(id, None));
-        start(&mut ensemble, &[2, 3]);
-        ensemble.write(10);
-        let epoch = ensemble.running(3).unwrap().peer.current_epoch();
+        let (mut ensemble, zxid, epoch) = two_epochs_without_member_1();
         let [disk, other] = [1, 3].map(|id| ensemble.members[&id].disk.clone());
         let [snapshot, at_start] = [zxid, epoch.start()]
             .map(|zxid| Path::new(DATA).join(format!("version-2/snapshot.{:x}", zxid.0)));
@@ -492,15 +478,7 @@ fn an_epoch_that_we_promised_and_apache_began_is_no_damage() {
 /// server is first started without its list of servers.
 #[test]
 fn a_standalone_start_does_not_hide_a_damaged_snapshot_that_apache_got() {
-    let mut ensemble = written();
-    start(&mut ensemble, &[2, 3]);
-    ensemble.write(10);
-    ensemble.snapshot(3, false);
-    let zxid = ensemble.running(3).unwrap().replica.last_zxid();
-    [2, 3].into_iter().for_each(|id| ensemble.stop(id, None));
-    start(&mut ensemble, &[2, 3]);
-    ensemble.write(10);
-    let epoch = ensemble.running(3).unwrap().peer.current_epoch();
+    let (mut ensemble, zxid, epoch) = two_epochs_without_member_1();
     [2, 3].into_iter().for_each(|id| ensemble.stop(id, None));
     let [disk, other] = [1, 3].map(|id| ensemble.members[&id].disk.clone());
     let snapshot = Path::new(DATA).join(format!("version-2/snapshot.{:x}", zxid.0));

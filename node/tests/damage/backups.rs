@@ -11,8 +11,8 @@ use node_core::peer::standing::Standing;
 use node_core::zxid::Zxid;
 
 use crate::damage::ensemble::{DATA, DATA_LOG, Ensemble, MEMBERS, options};
-use crate::damage::hidden_loss::start;
 use crate::damage::mounts::{copy, live, mount, starts_whole_whenever_the_power_fails, stopped};
+use crate::damage::setups::{begun_alone, start, start_whole};
 use crate::damage::stories::newest_log;
 
 fn is_note(path: &Path) -> bool {
@@ -35,12 +35,8 @@ pub(crate) fn history(disk: &SimDisk) -> Vec<Vec<u8>> {
 #[test]
 fn backups_count_that_were_copied_into_members_that_had_begun() {
     let backup = stopped();
-    let mut ensemble = Ensemble::new();
+    let mut ensemble = begun_alone();
     for id in MEMBERS {
-        ensemble.start(id);
-        ensemble.run(1_000, |_| false);
-        assert_eq!(ensemble.members[&id].standing, Some(Standing::Empty));
-        ensemble.stop(id, None);
         copy(
             &ensemble.members[&id].disk,
             &backup.members[&id].disk,
@@ -49,14 +45,7 @@ fn backups_count_that_were_copied_into_members_that_had_begun() {
     }
     ensemble.acknowledged = backup.acknowledged;
     for id in MEMBERS {
-        ensemble.start(id);
-        let member = &ensemble.members[&id];
-        assert_eq!(
-            member.standing,
-            Some(Standing::Whole),
-            "{:?}",
-            member.failed
-        );
+        start_whole(&mut ensemble, id);
         assert_eq!(ensemble.missing(id), Vec::<&String>::new(), "on {id}");
     }
 }

@@ -15,8 +15,10 @@ use node_core::zxid::{SessionId, Zxid};
 
 use crate::damage::alone;
 use crate::damage::ensemble::{DATA, DATA_LOG, Ensemble, LOG, MEMBERS, options};
-use crate::damage::hidden_loss::{nothing_is_lost_if_member_3_is_late, start, without_member_2};
 use crate::damage::mounts::{copy, live, stopped};
+use crate::damage::setups::{
+    nothing_is_lost_if_member_3_is_late, start, two_epochs_without_member_2, without_member_2,
+};
 use crate::damage::stories::newest_log;
 
 fn list() -> PathBuf {
@@ -36,12 +38,7 @@ fn write(log: &mut TxnLog) -> Result<(), StorageError> {
 
 /// Member 1 runs in epoch 3, and has lost the list and the log file of epoch 2.
 fn without_list_and_file() -> Ensemble {
-    let mut ensemble = without_member_2();
-    let disk = ensemble.members[&1].disk.clone();
-    let old = newest_log(&disk);
-    [1, 3].into_iter().for_each(|id| ensemble.stop(id, None));
-    start(&mut ensemble, &[1, 3]);
-    ensemble.write(10);
+    let (ensemble, disk, old) = two_epochs_without_member_2();
     disk.lose(&old);
     disk.lose(&list());
     ensemble

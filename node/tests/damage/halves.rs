@@ -11,8 +11,8 @@ use node_core::peer::standing::Standing;
 
 use crate::damage::backups::history;
 use crate::damage::ensemble::{DATA, DATA_LOG, Ensemble, LOG, MEMBERS, options};
-use crate::damage::hidden_loss::start;
 use crate::damage::mounts::{has_all, live, mount, stopped};
+use crate::damage::setups::start;
 use crate::damage::stories::newest_log;
 
 fn open(disk: &SimDisk) -> Opened {

@@ -1,6 +1,6 @@
 //! Loss that a second event could hide: a power failure, an election, or the loss of a note.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use node::storage::dirs::DataDirs;
@@ -14,43 +14,16 @@ use node_core::zxid::{Epoch, SessionId, Zxid};
 
 use crate::damage::ensemble::{DATA, DATA_LOG, Ensemble, LOG, MEMBERS, options};
 use crate::damage::mounts::{has_all, stopped};
+use crate::damage::setups::{
+    emptied_while_running, nothing_is_lost_if_member_3_is_late, start, two_epochs_without_member_2,
+    without_member_2,
+};
 use crate::damage::stories::newest_log;
-
-pub(crate) fn start(ensemble: &mut Ensemble, members: &[i64]) {
-    members.iter().for_each(|id| ensemble.start(*id));
-    let is_settled = ensemble.run(60_000, Ensemble::is_settled);
-    for id in members {
-        let failed = &ensemble.members[id].failed;
-        assert!(failed.is_none(), "{id} has ended: {failed:?}");
-    }
-    assert!(is_settled);
-}
-
-/// Members 1 and 3 run, and have acknowledged writes that member 2 lacks.
-pub(crate) fn without_member_2() -> Ensemble {
-    let mut ensemble = stopped();
-    start(&mut ensemble, &[1, 3]);
-    (0..10).for_each(|_| ensemble.write(300));
-    ensemble
-}
-
-/// Gives members 1 and 2 the time to elect a leader before member 3 returns.
-pub(crate) fn nothing_is_lost_if_member_3_is_late(ensemble: &mut Ensemble) {
-    [1, 2].into_iter().for_each(|id| ensemble.start(id));
-    ensemble.run(10_000, Ensemble::is_settled);
-    start(ensemble, &[3]);
-    has_all(ensemble);
-}
 
 /// Its open files still take writes, and the next election creates the epoch files again.
 #[test]
 fn a_member_whose_files_were_removed_while_it_ran_does_not_vote_with_only_its_epochs() {
-    let mut ensemble = without_member_2();
-    let disk = ensemble.members[&1].disk.clone();
-    disk.paths().iter().for_each(|path| disk.lose(path));
-    ensemble.stop(3, None);
-    start(&mut ensemble, &[3]);
-    [1, 3].into_iter().for_each(|id| ensemble.stop(id, None));
+    let mut ensemble = emptied_while_running();
     nothing_is_lost_if_member_3_is_late(&mut ensemble);
 }
 
@@ -83,12 +56,7 @@ fn a_log_file_that_is_lost_together_with_the_marks_is_missed() {
 /// The file holds the end of an epoch, so its loss leaves no gap in the zxids.
 #[test]
 fn a_log_file_that_is_lost_together_with_the_list_of_ends_is_missed() {
-    let mut ensemble = without_member_2();
-    let disk = ensemble.members[&1].disk.clone();
-    let old = newest_log(&disk);
-    [1, 3].into_iter().for_each(|id| ensemble.stop(id, None));
-    start(&mut ensemble, &[1, 3]);
-    ensemble.write(10);
+    let (mut ensemble, disk, old) = two_epochs_without_member_2();
     [1, 3].into_iter().for_each(|id| ensemble.stop(id, None));
     disk.lose(&old);
     disk.lose(&Path::new(DATA_LOG).join("version-2").join(log_ends::FILE));
@@ -163,6 +131,18 @@ fn with_a_gap_in_the_log() -> Ensemble {
     ensemble
 }
 
+/// Returns member 1's last log file before it.
+fn after_a_power_failure() -> (Ensemble, PathBuf) {
+    let mut ensemble = stopped();
+    start(&mut ensemble, &MEMBERS);
+    ensemble.write(10);
+    let old = newest_log(&ensemble.members[&1].disk);
+    crash_all(&mut ensemble);
+    start(&mut ensemble, &MEMBERS);
+    ensemble.write(10);
+    (ensemble, old)
+}
+
 /// Member 1 begins with files that have no notes, as from a backup or from Apache's server, and runs for a while.
 fn take_over_files(ensemble: &mut Ensemble) {
     crash_all(ensemble);
@@ -174,13 +154,7 @@ fn take_over_files(ensemble: &mut Ensemble) {
 
 #[test]
 fn a_log_file_that_is_older_than_the_notes_is_missed() {
-    let mut ensemble = stopped();
-    start(&mut ensemble, &MEMBERS);
-    ensemble.write(10);
-    let old = newest_log(&ensemble.members[&1].disk);
-    crash_all(&mut ensemble);
-    start(&mut ensemble, &MEMBERS);
-    ensemble.write(10);
+    let (mut ensemble, old) = after_a_power_failure();
     take_over_files(&mut ensemble);
     ensemble.members[&1].disk.lose(&old);
     start(&mut ensemble, &[1]);
@@ -385,12 +359,7 @@ fn a_flipped_bit_in_the_header_of_the_log_does_not_hide_missing_flushes() {
 /// The file held a whole epoch, so no gap in the zxids shows it.
 #[test]
 fn a_log_file_with_the_content_of_the_next_one_is_missed() {
-    let mut ensemble = without_member_2();
-    let disk = ensemble.members[&1].disk.clone();
-    let old = newest_log(&disk);
-    [1, 3].into_iter().for_each(|id| ensemble.stop(id, None));
-    start(&mut ensemble, &[1, 3]);
-    ensemble.write(10);
+    let (mut ensemble, disk, old) = two_epochs_without_member_2();
     [1, 3].into_iter().for_each(|id| ensemble.stop(id, None));
     let next = disk.content(&newest_log(&disk)).unwrap();
     assert!(disk.rot(&old, |bytes| bytes.clone_from(&next)));
@@ -557,13 +526,7 @@ fn damaged_marks_do_not_hide_a_lost_log_file_from_a_running_server() {
 /// Apache's server can take a snapshot with a write that is never committed. The notes say nothing of the log before it.
 #[test]
 fn a_truncation_does_not_go_back_to_log_files_that_were_never_checked() {
-    let mut ensemble = stopped();
-    start(&mut ensemble, &MEMBERS);
-    ensemble.write(10);
-    let old = newest_log(&ensemble.members[&1].disk);
-    crash_all(&mut ensemble);
-    start(&mut ensemble, &MEMBERS);
-    ensemble.write(10);
+    let (mut ensemble, old) = after_a_power_failure();
     prepare_truncation(&mut ensemble);
     ensemble.snapshot(1, false);
     ensemble.stop(1, None);

@@ -18,6 +18,7 @@ mod notes;
 mod observers;
 mod peers;
 mod replaced;
+mod setups;
 mod stories;
 mod uncommitted;
 mod unfinished;

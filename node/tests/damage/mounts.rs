@@ -13,7 +13,7 @@ use node_core::proto::txn::{Txn, TxnEntry};
 use node_core::zxid::{Epoch, SessionId, Zxid};
 
 use crate::damage::ensemble::{DATA, DATA_LOG, Ensemble, LOG, MEMBERS, options};
-use crate::damage::hidden_loss::start;
+use crate::damage::setups::start;
 use crate::damage::stories::newest_log;
 
 /// Replaces everything below `dir` by what `from` has there.

@@ -10,10 +10,9 @@ use node::storage::{log_ends, marks, store};
 use node_core::zxid::Epoch;
 
 use crate::damage::ensemble::{DATA, DATA_LOG, Ensemble, LOG, MEMBERS, options};
-use crate::damage::hidden_loss::{
-    nothing_is_lost_if_member_3_is_late, start, with_a_note_lost_during_a_repair, without_member_2,
-};
+use crate::damage::hidden_loss::with_a_note_lost_during_a_repair;
 use crate::damage::mounts::{has_all, mount, stopped};
+use crate::damage::setups::{nothing_is_lost_if_member_3_is_late, start, without_member_2};
 use crate::damage::stories::newest_log;
 
 /// The processes are killed. Only the marks tell that the last flush was completed.

@@ -9,9 +9,9 @@ use node_core::peer::standing::Standing;
 use node_core::zxid::Epoch;
 
 use crate::damage::ensemble::{DATA_LOG, Ensemble, MEMBERS, options};
-use crate::damage::hidden_loss::start;
 use crate::damage::mounts::{live, mount};
 use crate::damage::peers::OBSERVER;
+use crate::damage::setups::start;
 
 const ALL: [i64; 4] = [1, 2, 3, OBSERVER];
 

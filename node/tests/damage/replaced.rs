@@ -9,8 +9,10 @@ use node_core::zxid::Zxid;
 
 use crate::damage::alone;
 use crate::damage::ensemble::{DATA, Ensemble, MEMBERS};
-use crate::damage::hidden_loss::{nothing_is_lost_if_member_3_is_late, start, without_member_2};
 use crate::damage::mounts::{copy, has_all, stopped};
+use crate::damage::setups::{
+    emptied_while_running, nothing_is_lost_if_member_3_is_late, start, without_member_2,
+};
 
 /// Members 1 and 3 have acknowledged writes that member 2 lacks. All are stopped, and member 1 has got this disk.
 fn replaced_by(disk: SimDisk) -> Ensemble {
@@ -162,12 +164,8 @@ fn a_standalone_server_gives_a_deposed_leader_no_quorum() {
 #[test]
 fn a_new_history_of_apache_does_not_count_with_our_epochs() {
     for writes in [0, 3] {
-        let mut ensemble = without_member_2();
+        let mut ensemble = emptied_while_running();
         let disk = ensemble.members[&1].disk.clone();
-        disk.paths().iter().for_each(|path| disk.lose(path));
-        ensemble.stop(3, None);
-        start(&mut ensemble, &[3]);
-        [1, 3].into_iter().for_each(|id| ensemble.stop(id, None));
         copy(&disk, &unused_by_apache(&[]), |_| true);
         alone::write_as_apache(&disk, Zxid::ZERO, writes);
         nothing_is_lost_if_member_3_is_late(&mut ensemble);

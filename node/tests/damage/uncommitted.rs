@@ -6,8 +6,8 @@ use node_core::zxid::SessionId;
 
 use crate::damage::apache::begin_epoch;
 use crate::damage::ensemble::{Ensemble, MEMBERS};
-use crate::damage::hidden_loss::start;
 use crate::damage::mounts::{copy, has_all, mount, stopped};
+use crate::damage::setups::start;
 use crate::damage::stories::newest_log;
 
 /// Member 3 leads, logs the first write of its epoch, and crashes before it has sent it.

@@ -14,8 +14,8 @@ use node_core::zxid::Zxid;
 use crate::damage::apache::begin_epoch;
 use crate::damage::backups::history;
 use crate::damage::ensemble::{DATA, DATA_LOG, Ensemble, LOG, MEMBERS, options};
-use crate::damage::hidden_loss::{nothing_is_lost_if_member_3_is_late, start, without_member_2};
 use crate::damage::mounts::{copy, has_all, mount, stopped};
+use crate::damage::setups::{nothing_is_lost_if_member_3_is_late, start, without_member_2};
 use crate::damage::stories::newest_log;
 
 fn open(disk: &SimDisk, options: &StoreOptions) -> Result<Opened, StorageError> {
@@ -53,8 +53,8 @@ fn join_as_apache(disk: &SimDisk) {
     assert!(disk.rot(&path, |text| assert_eq!(text.pop(), Some(b'\n'))));
 }
 
-#[test]
-fn an_old_installation_does_not_delete_what_apache_has_acknowledged_since() {
+/// Returns the disk of member 1, and a copy of it that crashed in an installation before the last write.
+fn with_an_old_installation() -> (Ensemble, SimDisk, SimDisk) {
     let mut ensemble = without_member_2();
     let disk = ensemble.members[&1].disk.clone();
     ensemble.snapshot(1, false);
@@ -62,6 +62,12 @@ fn an_old_installation_does_not_delete_what_apache_has_acknowledged_since() {
     crash_in_an_installation(&crashed);
     ensemble.write(10);
     [1, 3].into_iter().for_each(|id| ensemble.stop(id, None));
+    (ensemble, disk, crashed)
+}
+
+#[test]
+fn an_old_installation_does_not_delete_what_apache_has_acknowledged_since() {
+    let (mut ensemble, disk, crashed) = with_an_old_installation();
     join_as_apache(&crashed);
     copy(&crashed, &disk, |path| path == newest_log(&disk));
     mount(&disk, "/", &crashed);
@@ -141,13 +147,7 @@ fn a_standalone_start_does_not_hide_that_a_member_has_lost_data() {
 
 #[test]
 fn a_lost_epoch_file_does_not_let_an_old_installation_delete_what_apache_has_acknowledged() {
-    let mut ensemble = without_member_2();
-    let disk = ensemble.members[&1].disk.clone();
-    ensemble.snapshot(1, false);
-    let crashed = disk.duplicate();
-    crash_in_an_installation(&crashed);
-    ensemble.write(10);
-    [1, 3].into_iter().for_each(|id| ensemble.stop(id, None));
+    let (mut ensemble, disk, crashed) = with_an_old_installation();
     let log = newest_log(&disk);
     copy(&crashed, &disk, |path| path == log);
     // Apache's files record no flushes.

@@ -4,7 +4,7 @@ use node_core::proto::client::click_house::Filter;
 use node_core::proto::client::multi::name_errors;
 use node_core::replica::confinement::Confinement;
 
-use super::confinement::Stage;
+use super::confinement::Reader;
 use super::*;
 
 fn detailed(path: &str, filter: Filter) -> Request {
@@ -19,30 +19,30 @@ fn detailed(path: &str, filter: Filter) -> Request {
 
 #[test]
 fn the_flags_come_from_the_setting() {
-    let (mut stage, flags) = (
-        Stage::new(Confinement::Off, ""),
+    let (mut reader, flags) = (
+        Reader::new(Confinement::Off, ""),
         plain(OpCode::GetData, "/keeper/feature_flags"),
     );
     assert!(
-        matches!(stage.ask(&flags), Ok(Response::Data(Some(bits), _)) if bits[..] == [0xfa, 0x20])
+        matches!(reader.ask(&flags), Ok(Response::Data(Some(bits), _)) if bits[..] == [0xfa, 0x20])
     );
-    stage.replica.announces_extensions = false;
-    assert_eq!(stage.ask(&flags), Err(ErrorCode::NO_NODE));
+    reader.replica.announces_extensions = false;
+    assert_eq!(reader.ask(&flags), Err(ErrorCode::NO_NODE));
 }
 
 #[test]
 fn a_list_has_the_stats_and_data_of_the_children_that_pass_its_filter() {
-    let mut stage = Stage::new(Confinement::Off, "");
+    let mut reader = Reader::new(Confinement::Off, "");
     for (filter, names) in [
         (Filter::All, &["lock", "bob"][..]),
         (Filter::Persistent, &["bob"]),
         (Filter::Ephemeral, &["lock"]),
     ] {
-        let Ok(Response::Listing(list)) = stage.ask(&detailed("/apps/ann", filter)) else {
+        let Ok(Response::Listing(list)) = reader.ask(&detailed("/apps/ann", filter)) else {
             panic!("no list");
         };
         let nodes = names.iter().map(|name| {
-            stage
+            reader
                 .replica
                 .tree()
                 .get(&format!("/apps/ann/{name}"))
@@ -58,13 +58,13 @@ fn a_list_has_the_stats_and_data_of_the_children_that_pass_its_filter() {
 
 #[test]
 fn such_a_list_needs_the_right_to_read_each_child() {
-    let mut stage = Stage::new(Confinement::Off, "");
-    stage.replica = replica();
+    let mut reader = Reader::new(Confinement::Off, "");
+    reader.replica = replica();
     assert_eq!(
-        stage.ask(&detailed("/", Filter::All)),
+        reader.ask(&detailed("/", Filter::All)),
         Err(ErrorCode::NO_AUTH)
     );
-    assert_eq!(stage.watches.watch_count(), 0);
+    assert_eq!(reader.watches.watch_count(), 0);
 }
 
 #[test]
@@ -94,7 +94,7 @@ fn a_multi_read_gives_the_answers_of_its_parts() {
         },
         detailed("/apps/ann", Filter::Ephemeral),
     ];
-    let [mut single, mut multi, mut long] = [""; 3].map(|it| Stage::new(Confinement::Off, it));
+    let [mut single, mut multi, mut long] = [""; 3].map(|it| Reader::new(Confinement::Off, it));
     let result = |op: &Request| {
         single.ask(op).map_or_else(MultiResult::Error, |it| {
             MultiResult::Read(op.op(), it.into())

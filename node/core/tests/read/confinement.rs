@@ -16,7 +16,7 @@ use super::*;
 const GRANT: &str = "/zookeeper/grants/ann";
 
 /// A server with one client. Ann has `/apps/ann` without `/apps/ann/bob`, which is Bob's.
-pub(super) struct Stage {
+pub(super) struct Reader {
     pub(super) replica: Replica,
     pub(super) watches: WatchTable,
     client: Client,
@@ -27,7 +27,7 @@ struct Client {
     heard: Vec<String>,
 }
 
-impl Stage {
+impl Reader {
     pub(super) fn new(mode: Confinement, user: &str) -> Self {
         let mut replica = Replica::new(TreeOptions {
             skip_acl: true,
@@ -197,34 +197,34 @@ fn every_read_with_a_path_is_confined() {
             .map(|it| (it, false))
             .chain(closed.split(' ').map(|it| (it, true)));
         for (path, is_closed) in paths.filter(|(path, _)| *path != "-") {
-            let mut stage = Stage::new(mode, user);
+            let mut reader = Reader::new(mode, user);
             for (frame, request) in reads(path) {
-                let is_refused = stage.ask(&request) == Err(ErrorCode::NO_AUTH);
+                let is_refused = reader.ask(&request) == Err(ErrorCode::NO_AUTH);
                 assert_eq!(is_refused, is_closed, "{user} {request:?}");
                 let mut out = BytesMut::new();
-                if read_plainly(&stage.replica, &stage.client.ids, &frame, &mut out) {
+                if read_plainly(&reader.replica, &reader.client.ids, &frame, &mut out) {
                     assert_eq!(out[16..] == ErrorCode::NO_AUTH.0.to_be_bytes(), is_closed);
                 }
                 let is_part = format!("{request:?}").contains("watch: ");
                 let multi = Request::MultiRead(vec![request]);
                 let mut refusal = Response::Multi(vec![MultiResult::Error(ErrorCode::NO_AUTH)]);
-                assert_eq!(stage.ask(&multi).unwrap() == refusal, is_closed);
+                assert_eq!(reader.ask(&multi).unwrap() == refusal, is_closed);
                 name_errors(&multi, &mut refusal);
-                assert!(!is_part || (stage.ask_long(&multi) == refusal) == is_closed);
+                assert!(!is_part || (reader.ask_long(&multi) == refusal) == is_closed);
             }
-            assert_eq!(stage.watches.watch_count() == 0, is_closed);
+            assert_eq!(reader.watches.watch_count() == 0, is_closed);
         }
     }
 }
 
 #[test]
 fn a_read_from_above_shows_only_the_name_of_a_closed_subtree() {
-    let (mut stage, path) = (Stage::new(Confinement::Granted, "eve"), || {
+    let (mut reader, path) = (Reader::new(Confinement::Granted, "eve"), || {
         "/apps".to_owned()
     });
     let names = |all: &[&str]| Ok(Response::Names(all.iter().collect()));
     assert_eq!(
-        stage.ask(&Request::GetAllChildrenNumber { path: path() }),
+        reader.ask(&Request::GetAllChildrenNumber { path: path() }),
         Ok(Response::Number(2))
     );
     let filtered = Request::FilteredList {
@@ -232,27 +232,33 @@ fn a_read_from_above_shows_only_the_name_of_a_closed_subtree() {
         watch: false,
         filter: Filter::Persistent,
     };
-    assert_eq!(stage.ask(&filtered), Err(ErrorCode::NO_AUTH));
+    assert_eq!(reader.ask(&filtered), Err(ErrorCode::NO_AUTH));
     let ephemerals = Request::GetEphemerals { prefix: None };
-    assert_eq!(stage.ask(&ephemerals), names(&[]));
-    stage.set(GRANT, "");
-    assert_eq!(stage.ask(&ephemerals), names(&["/apps/ann/lock"]));
+    assert_eq!(reader.ask(&ephemerals), names(&[]));
+    reader.set(GRANT, "");
+    assert_eq!(reader.ask(&ephemerals), names(&["/apps/ann/lock"]));
 }
 
 #[test]
 fn watches_follow_the_grants_of_the_moment() {
     for (user, path, mode) in [("eve", "/", 1), ("ann", "/apps/ann", 0)] {
-        let mut stage = Stage::new(Confinement::Granted, user);
-        stage
+        let mut reader = Reader::new(Confinement::Granted, user);
+        reader
             .ask(&Request::AddWatch {
                 path: path.into(),
                 mode,
             })
             .unwrap();
-        assert_eq!(stage.set("/apps/ann", "").len(), usize::from(user == "ann"));
-        assert!(stage.set(GRANT, "/apps/ann\nsasl:eve").is_empty());
-        assert_eq!(stage.set("/apps/ann", "").len(), usize::from(user == "eve"));
-        assert!(stage.set("/apps/ann/bob/x", "").is_empty());
+        assert_eq!(
+            reader.set("/apps/ann", "").len(),
+            usize::from(user == "ann")
+        );
+        assert!(reader.set(GRANT, "/apps/ann\nsasl:eve").is_empty());
+        assert_eq!(
+            reader.set("/apps/ann", "").len(),
+            usize::from(user == "eve")
+        );
+        assert!(reader.set("/apps/ann/bob/x", "").is_empty());
     }
 }
 
@@ -273,8 +279,8 @@ fn a_returning_client_hears_only_what_it_has_missed_within_its_reach() {
             recursive: paths(),
         },
     ] {
-        let mut stage = Stage::new(Confinement::Granted, "eve");
-        stage.ask(&request).unwrap();
-        assert_eq!(stage.set("/apps/ann", ""), ["/apps/anna"; 3]);
+        let mut reader = Reader::new(Confinement::Granted, "eve");
+        reader.ask(&request).unwrap();
+        assert_eq!(reader.set("/apps/ann", ""), ["/apps/anna"; 3]);
     }
 }

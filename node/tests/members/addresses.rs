@@ -13,6 +13,7 @@ use parking_lot::Mutex;
 
 use crate::ensemble::{Ensemble, TIMEOUT, wait};
 use crate::gate::answers;
+use crate::time::pace;
 
 #[derive(Clone, Copy, Debug, Default)]
 enum Health {
@@ -43,7 +44,7 @@ impl Dns {
         let health = *self.health.lock();
         match health {
             Health::Good => {}
-            Health::Slow(time) => std::thread::sleep(time),
+            Health::Slow(time) => pace(time),
             Health::Down => return Err(ErrorKind::TimedOut.into()),
             Health::KnowsNoName => return Ok(vec![]),
         }

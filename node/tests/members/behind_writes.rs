@@ -6,6 +6,7 @@ use std::time::Duration;
 use node_core::proto::client::Request;
 
 use crate::ensemble::{Client, Ensemble, wait};
+use crate::time::let_notice;
 use crate::turns::{create, slowest_answer};
 
 /// Requests that wait in memory have a limit, so the rest must wait in the socket.
@@ -66,7 +67,7 @@ fn reads_behind_a_write_are_answered_though_their_node_has_grown() {
     let (ensemble, mut clients) = with_growing_node("", 1);
     write_and_read(&mut clients[0], "/b".into(), READS);
     wait_for_writes(&ensemble, 2);
-    thread::sleep(Duration::from_millis(300));
+    let_notice(Duration::from_millis(300));
     ensemble.disk(1).set_faults(|faults| faults.hangs = false);
     for n in 0..=READS {
         assert_eq!(clients[0].answer().ok(), Some(0), "answer {n}");
@@ -85,10 +86,10 @@ fn reads_behind_many_writes_do_not_block_others_though_their_node_has_grown() {
         write_and_read(client, format!("/{n}"), READS);
     }
     wait_for_writes(&ensemble, 1 + CLIENTS);
-    thread::sleep(Duration::from_millis(300));
+    let_notice(Duration::from_millis(300));
     let slowest = thread::scope(|scope| {
         let slowest = scope.spawn(|| slowest_answer(&mut modest, Duration::from_secs(6)));
-        thread::sleep(Duration::from_millis(200));
+        let_notice(Duration::from_millis(200));
         ensemble.disk(1).set_faults(|faults| faults.hangs = false);
         slowest.join().unwrap()
     });

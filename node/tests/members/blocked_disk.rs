@@ -7,6 +7,7 @@ use node_core::proto::client::{CreateRequest, OpCode, Request};
 use node_core::proto::data::AclList;
 
 use crate::ensemble::{Ensemble, SYNC_LIMIT, wait};
+use crate::time::{let_notice, pace, wait_until_steady};
 use crate::turns::create;
 
 /// Checks that every server has everything that was acknowledged.
@@ -22,11 +23,11 @@ fn all_have(ensemble: &Ensemble, size: usize, paths: &[&str]) {
 /// Waits until the disks of three servers are at rest.
 fn wait_for_disks(ensemble: &Ensemble) {
     let operations = || -> u64 { (1..=3).map(|id| ensemble.disk(id).operations()).sum() };
-    wait("the disks are at rest", || {
-        let before = operations();
-        std::thread::sleep(Duration::from_millis(300));
-        operations() == before
-    });
+    wait_until_steady(
+        "the disks are at rest",
+        Duration::from_millis(300),
+        operations,
+    );
 }
 
 /// Makes the leader's disk fail, and waits for another leader. Returns the old leader, and how long that took.
@@ -176,7 +177,7 @@ fn a_client_that_pings_while_its_write_waits_keeps_its_session() {
     const PINGS: u32 = 30;
     for _ in 0..PINGS {
         client.ping().unwrap();
-        std::thread::sleep(Duration::from_millis(200));
+        pace(Duration::from_millis(200));
     }
     ensemble.disk(1).set_faults(|faults| faults.capacity = None);
     for _ in 0..=PINGS {
@@ -234,7 +235,7 @@ fn a_half_closed_client_that_reads_slowly_gets_all_answers() {
     }
     client.ask_for("/last").unwrap();
     client.fall_silent().unwrap();
-    std::thread::sleep(Duration::from_millis(500));
+    let_notice(Duration::from_millis(500));
     for n in 0..READS {
         assert_eq!(client.answer().ok(), Some(0), "answer {n}");
     }
@@ -391,7 +392,7 @@ fn a_server_whose_disk_hangs_in_an_election_answers_no_client_whose_session_has_
     while client.ping().is_ok() && client.answer().is_ok() {
         assert!(!is_gone, "it is answered though its node is deleted");
         assert!(begun.elapsed() < Duration::from_secs(10), "it is kept");
-        std::thread::sleep(Duration::from_millis(20));
+        pace(Duration::from_millis(20));
         is_gone = matches!(witness.exists("/lock"), Ok(false));
     }
     stopping.join().unwrap().unwrap();

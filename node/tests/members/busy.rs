@@ -8,6 +8,7 @@ use node_core::proto::client::{CreateRequest, OpCode, Request};
 use node_core::proto::data::{Acl, AclList, Id, perms};
 
 use crate::ensemble::{Client, Ensemble};
+use crate::time::outlast;
 
 /// None of the writes needs another server before it is proposed, so the leader has work for seconds. With more than two
 /// processors, the clients have threads of their own, which give the leader more and more.
@@ -70,7 +71,7 @@ fn commits_go_on(server: fn(usize) -> usize) {
     }
     for _ in 0..3 {
         let before = applied();
-        std::thread::sleep(LONGEST_SILENCE);
+        outlast(LONGEST_SILENCE);
         assert!(applied() > before, "no acknowledgement was heard");
     }
     assert_eq!((ensemble.leader(), applied() >> 32), (Some(leader), epoch));

@@ -10,6 +10,7 @@ use node_core::proto::code::ErrorCode;
 use node_core::proto::data::AclList;
 
 use crate::ensemble::{Ensemble, Session, wait};
+use crate::time::{let_notice, pace};
 
 #[test]
 fn envi_tells_clients_the_version_whether_the_server_serves_or_not() {
@@ -157,7 +158,7 @@ fn a_half_closed_client_still_gets_the_answer_to_its_last_write() {
     ensemble.disk(1).set_faults(|faults| faults.hangs = true);
     client.ask_for("/last").unwrap();
     client.fall_silent().unwrap();
-    std::thread::sleep(Duration::from_millis(300));
+    let_notice(Duration::from_millis(300));
     ensemble.disk(1).set_faults(|faults| faults.hangs = false);
     assert_eq!(client.answer().ok(), Some(0));
     assert!(client.answer().is_err(), "it is closed then");
@@ -187,9 +188,10 @@ fn a_handshake_abandoned_while_the_server_was_busy_takes_no_session() {
     // The open succeeds once the follower reads the file, so from now on the follower waits.
     let mut settings = File::options().write(true).open(path).unwrap();
     let call = ensemble.call_back(follower, &client.session, false);
-    std::thread::sleep(Duration::from_millis(200));
+    let handshakes = || ensemble.count(follower, "connection_revalidate_count");
+    wait("the handshake is read", || handshakes() == 1);
     drop(call);
-    std::thread::sleep(Duration::from_millis(200));
+    let_notice(Duration::from_millis(200));
     settings.write_all(&text).unwrap();
     drop(settings);
     assert_eq!(ensemble.client(follower).create("/a").unwrap(), 0);
@@ -213,7 +215,7 @@ fn a_client_that_slowly_reads_many_answers_keeps_its_session() {
             let answer = client.answer();
             assert_eq!(answer.ok(), Some(0), "after {:?}", begin.elapsed());
         }
-        std::thread::sleep(Duration::from_millis(20));
+        pace(Duration::from_millis(20));
     }
 }
 
@@ -238,7 +240,7 @@ fn a_client_that_slowly_reads_one_answer_keeps_its_session() {
         let read = client.read_some(20_000);
         assert!(read.is_ok_and(|n| n > 0), "after {:?}", begin.elapsed());
         client.ping().unwrap();
-        std::thread::sleep(Duration::from_millis(40));
+        pace(Duration::from_millis(40));
     }
     let same = ensemble.client_of(1, client.session.clone()).unwrap();
     assert_eq!(same.session.id, client.session.id);
@@ -272,7 +274,7 @@ fn a_client_that_pings_behind_a_long_request_keeps_its_session() {
         if client.ping().is_err() {
             break;
         }
-        std::thread::sleep(Duration::from_millis(200));
+        pace(Duration::from_millis(200));
     }
     let same = ensemble.client_of(1, client.session.clone()).unwrap();
     assert_eq!(same.session.id, client.session.id, "it has ended");

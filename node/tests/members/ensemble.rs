@@ -289,6 +289,13 @@ impl Ensemble {
         ask(self.servers[id - 1].metrics_port, request).unwrap()
     }
 
+    /// The value of a counter or a gauge.
+    pub(crate) fn count(&self, id: usize, name: &str) -> u64 {
+        let (all, start) = (self.metrics(id), format!("{name} "));
+        let value = all.lines().find_map(|line| line.strip_prefix(&start));
+        value.unwrap().parse().unwrap()
+    }
+
     pub(crate) fn serves(&self, id: usize) -> bool {
         self.ask(id, "srvr").contains("Mode: ")
     }

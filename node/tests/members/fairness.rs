@@ -9,6 +9,7 @@ use node_core::proto::data::{Acl, Id};
 
 use crate::ensemble::{Client, Ensemble, wait};
 use crate::memory::{offer, set_auth, settled_outstanding};
+use crate::time::pace;
 use crate::turns::create;
 
 /// Sends short requests that count for much, because of the identities that `auth` adds.
@@ -37,7 +38,7 @@ fn slow_down(ensemble: &Ensemble, goes_on: impl Fn() -> bool) {
     while goes_on() {
         for (hangs, ms) in [(true, 30), (false, 1)] {
             (1..=3).for_each(|id| ensemble.disk(id).set_faults(|faults| faults.hangs = hangs));
-            std::thread::sleep(Duration::from_millis(ms));
+            pace(Duration::from_millis(ms));
         }
     }
 }

@@ -1,11 +1,11 @@
 //! Clients that cannot send a ping, because their earlier requests fill the connection.
 
-use std::thread::sleep;
 use std::time::Duration;
 
 use node_core::proto::client::Request;
 
-use crate::ensemble::{Client, Ensemble};
+use crate::ensemble::{Client, Ensemble, wait};
+use crate::time::{outlast, pace};
 
 const TIMEOUT_MS: i32 = 1000;
 
@@ -37,7 +37,7 @@ fn a_client_whose_requests_wait_behind_a_slow_write_keeps_its_session() {
     ensemble.disk(1).fill(100);
     client.ask_for("/waits").unwrap();
     fill(&mut client);
-    sleep(Duration::from_secs(3));
+    outlast(Duration::from_secs(3));
     ensemble.disk(1).set_faults(|faults| faults.capacity = None);
     assert!(has_session(&ensemble, &client));
 }
@@ -49,7 +49,7 @@ fn a_client_that_reads_little_of_what_the_socket_holds_keeps_its_session() {
     fill(&mut client);
     for _ in 0..100 {
         assert_eq!(client.answer().unwrap(), 0);
-        sleep(Duration::from_millis(35));
+        pace(Duration::from_millis(35));
     }
     assert!(has_session(&ensemble, &client));
 }
@@ -58,6 +58,6 @@ fn a_client_that_reads_little_of_what_the_socket_holds_keeps_its_session() {
 fn a_client_that_reads_nothing_loses_its_session() {
     let (ensemble, mut client) = start();
     fill(&mut client);
-    sleep(Duration::from_secs(5));
+    wait("it ends", || ensemble.count(1, "global_sessions") == 0);
     assert!(!has_session(&ensemble, &client));
 }

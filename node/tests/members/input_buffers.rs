@@ -10,6 +10,7 @@ use node_core::proto::client::{OpCode, Request, write_frame};
 use crate::ensemble::{Ensemble, TIMEOUT, wait};
 use crate::memory::outstanding;
 use crate::own_process::{alone, bytes_of};
+use crate::time::pace;
 use crate::turns::create;
 
 const CLIENTS: usize = 150;
@@ -69,7 +70,7 @@ fn a_small_write_does_not_keep_the_buffer_of_the_request_behind_it() {
         ensemble.disk(1).set_faults(|faults| faults.hangs = true);
         for stream in &mut streams {
             stream.write_all(&all).unwrap();
-            std::thread::sleep(Duration::from_millis(20));
+            pace(Duration::from_millis(20));
             stream.read_exact(&mut answers).unwrap();
         }
         wait("all are taken", || outstanding(&ensemble) == CLIENTS);
@@ -88,7 +89,7 @@ fn a_closed_connection_does_not_keep_its_input_while_its_last_answers_are_unread
         let before = peak_mib();
         for stream in &mut streams {
             let _may_be_closed = stream.write_all(&both[..both.len() - 1]);
-            std::thread::sleep(Duration::from_millis(5));
+            pace(Duration::from_millis(5));
         }
         let grown = peak_mib().saturating_sub(before);
         assert!(grown < CLIENTS / 2, "{grown} MiB");

@@ -2,10 +2,10 @@
 
 use std::fs::File;
 use std::io::Write;
-use std::thread::sleep;
 use std::time::Duration;
 
 use crate::ensemble::Ensemble;
+use crate::time::outlast;
 
 /// The follower answers the client while it waits for its disk, and then the connection ends. The leader's pings have queued up
 /// before the news of that end. The answers to them must not tell the leader that the client was silent.
@@ -16,7 +16,7 @@ fn a_follower_that_is_behind_reports_the_last_ping_of_a_closed_connection() {
     let follower = leader % 3 + 1;
     let mut client = ensemble.client_for(follower, 6000);
     let mut silent = ensemble.client_for(leader, 6200);
-    sleep(Duration::from_millis(5500));
+    outlast(Duration::from_millis(5500));
     let (path, text) = ensemble.hang_configuration(follower);
     assert_eq!(ensemble.reconfigure(leader).unwrap(), 0);
     // The open succeeds once the follower reads the file, so from now on the follower waits.
@@ -32,7 +32,7 @@ fn a_follower_that_is_behind_reports_the_last_ping_of_a_closed_connection() {
     settings.write_all(&text).unwrap();
     drop(settings);
 
-    sleep(Duration::from_millis(500));
+    outlast(Duration::from_millis(500));
     let back = ensemble.client_of(leader, client.session.clone()).unwrap();
     assert_eq!(back.session.id, client.session.id, "it had more time");
 }

@@ -12,6 +12,7 @@ use node_core::proto::data::{Acl, AclList, Id};
 use crate::ensemble::{Client, Ensemble, wait};
 use crate::large::{owner, search};
 use crate::memory::outstanding;
+use crate::time::outlast;
 
 fn entry(perms: i32, scheme: &str) -> Acl {
     let (scheme, id) = (scheme.into(), "10.0.0.1".into());
@@ -179,7 +180,7 @@ fn a_client_can_reconnect_when_its_old_connection_has_the_last_place() {
     let mut client = ensemble.client_of(1, old.session.clone()).unwrap();
     assert_eq!(client.session.id, old.session.id);
     assert!(old.answer().is_err(), "it is closed");
-    std::thread::sleep(Duration::from_millis(limits::RESERVED_MS + 500));
+    outlast(Duration::from_millis(limits::RESERVED_MS + 500));
     assert_eq!(client.create("/a").ok(), Some(0));
 }
 

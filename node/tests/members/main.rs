@@ -38,6 +38,7 @@ mod shipping;
 mod slow_line;
 mod slow_writes;
 mod stopping;
+mod time;
 mod turns;
 mod warnings;
 mod watches;

@@ -10,6 +10,7 @@ use node_core::proto::data::{Acl, Id};
 use node_core::proto::txn::Txn;
 
 use crate::ensemble::{Client, Ensemble, wait};
+use crate::time::wait_until_steady;
 use crate::turns::create;
 
 fn number_after(text: &str, name: &str) -> Option<usize> {
@@ -24,10 +25,8 @@ pub(crate) fn outstanding(ensemble: &Ensemble) -> usize {
 
 /// The same, once it has stopped growing.
 pub(crate) fn settled_outstanding(ensemble: &Ensemble) -> usize {
-    wait("no more writes are taken", || {
-        let before = outstanding(ensemble);
-        std::thread::sleep(Duration::from_secs(1));
-        outstanding(ensemble) == before
+    wait_until_steady("no more writes are taken", Duration::from_secs(1), || {
+        outstanding(ensemble)
     });
     outstanding(ensemble)
 }

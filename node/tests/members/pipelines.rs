@@ -2,7 +2,7 @@
 //! model knows all answers: those of a server that does one thing after the other.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use bytes::{Bytes, BytesMut};
@@ -11,7 +11,7 @@ use node_core::proto::client::{ClientInfo, OpCode, PING_XID, Request};
 use node_core::proto::code::ErrorCode;
 use node_core::proto::data::Stat;
 
-use crate::ensemble::{Client, Ensemble};
+use crate::ensemble::{Client, Ensemble, wait};
 use crate::turns::create;
 
 /// The next thing that a client must read.
@@ -144,7 +144,13 @@ fn found(op: OpCode, code: i32, mut body: Reader) -> String {
 }
 
 /// Works until `ended`, or until the connection is closed. Returns the number of answers.
-fn work(client: &mut Client, root: String, seed: u64, ended: &AtomicBool) -> usize {
+fn work(
+    client: &mut Client,
+    root: String,
+    seed: u64,
+    ended: &AtomicBool,
+    answered: &AtomicUsize,
+) -> usize {
     let mut random = fastrand::Rng::with_seed(seed);
     let mut model = Model {
         root: root.clone(),
@@ -180,6 +186,7 @@ fn work(client: &mut Client, root: String, seed: u64, ended: &AtomicBool) -> usi
                 return answers;
             };
             answers += 1;
+            answered.fetch_add(1, Ordering::Relaxed);
             if xid == PING_XID {
                 // Pings are answered out of turn while there is no leader.
                 let place = waiting.iter().position(|(_, next)| *next == Expected::Pong);
@@ -203,7 +210,7 @@ fn work(client: &mut Client, root: String, seed: u64, ended: &AtomicBool) -> usi
 #[test]
 fn answers_are_those_of_a_server_that_does_one_thing_after_the_other() {
     let mut ensemble = Ensemble::start(3);
-    let ended = AtomicBool::new(false);
+    let (ended, answered) = (AtomicBool::new(false), AtomicUsize::new(0));
     let seconds =
         std::env::var("PIPELINE_SECONDS").map_or(depth::pick(2, 10), |text| text.parse().unwrap());
     let begin = Instant::now();
@@ -218,13 +225,20 @@ fn answers_are_those_of_a_server_that_does_one_thing_after_the_other() {
                 .zip(&mut clients)
                 .map(|(n, client)| {
                     let (root, seed) = (format!("/{round}-{n}"), round * 1_000 + n);
-                    let ended = &ended;
-                    scope.spawn(move || work(client, root, seed, ended))
+                    let (ended, answered) = (&ended, &answered);
+                    scope.spawn(move || work(client, root, seed, ended, answered))
                 })
                 .collect();
-            std::thread::sleep(Duration::from_millis(700));
+            let work_on = || {
+                let enough = answered.load(Ordering::Relaxed) + 10_000;
+                let are_gone = || works.iter().all(|work| work.is_finished());
+                wait("the clients are answered", || {
+                    answered.load(Ordering::Relaxed) > enough || are_gone()
+                });
+            };
+            work_on();
             ensemble.stop(leader);
-            std::thread::sleep(Duration::from_millis(1200));
+            work_on();
             ended.store(true, Ordering::Relaxed);
             let answers: Vec<_> = works.into_iter().map(|work| work.join().unwrap()).collect();
             println!("round {round}: {answers:?}");

@@ -8,7 +8,8 @@ use bytes::BytesMut;
 use node_client::frames::write_request;
 use node_core::proto::client::Request;
 
-use crate::ensemble::{Ensemble, TIMEOUT};
+use crate::ensemble::{Ensemble, TIMEOUT, wait};
+use crate::time::pace;
 
 /// The client sends a delete behind its handshake, gets no answer, and creates the node through another server. The first
 /// server does not see the end of its connection: that is lost, or waits behind more requests.
@@ -27,10 +28,13 @@ fn a_write_behind_a_handshake_that_waited_for_the_disk_does_not_follow_later_wri
     let (path, mut frame) = ("/a".to_owned(), BytesMut::new());
     let delete = Request::Delete { path, version: -1 };
     write_request(1, &delete, &mut frame);
+    let handshakes = || ensemble.count(follower, "connection_revalidate_count");
     let mut call = ensemble.call_back(follower, &session, false);
     call.set_read_timeout(Some(TIMEOUT)).unwrap();
     call.write_all(&frame).unwrap();
-    std::thread::sleep(Duration::from_millis(300));
+    wait("the handshake is read", || handshakes() == 1);
+    // The server counts on clients that wait for a while before they give up.
+    pace(Duration::from_millis(300));
     let mut client = ensemble.client_of(leader, session).unwrap();
     assert_eq!(client.create("/a").unwrap(), 0);
 

@@ -13,6 +13,7 @@ use node_core::zxid::{Epoch, ServerId, SessionId, Zxid};
 use rustix::net::sockopt::set_socket_recv_buffer_size;
 
 use crate::ensemble::Ensemble;
+use crate::time::pace;
 
 /// True if a server closes the connection after these packets.
 fn is_refused(ensemble: &Ensemble, packets: &[Packet]) -> bool {
@@ -105,7 +106,7 @@ fn a_learner_that_reads_a_long_snapshot_hears_at_once_that_its_leader_leads_no_m
     set_socket_recv_buffer_size(&stream, 64 * 1024).unwrap();
     // About 1 MB a second.
     let mut read_slowly = || {
-        std::thread::sleep(Duration::from_millis(50));
+        pace(Duration::from_millis(50));
         stream.read(&mut vec![0; 50_000]).unwrap_or(0)
     };
     let before: usize = (0..20).map(|_| read_slowly()).sum();

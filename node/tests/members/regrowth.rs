@@ -1,12 +1,12 @@
 //! An ensemble shrinks to one voter and grows again, in the operator's steps.
 
-use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use node::storage::simulated::Keep;
 use node_core::proto::client::Request;
 
 use crate::ensemble::{Ensemble, Session, wait};
+use crate::time::wait_at_most;
 
 fn line(ensemble: &Ensemble, id: usize) -> String {
     let election = ensemble.election_address(id);
@@ -105,10 +105,7 @@ fn future_voters_that_restart_do_not_take_an_old_membership_from_a_former_voter(
         .into_iter()
         .for_each(|id| run_outside(&mut ensemble, id));
     ensemble.run(3);
-    let begin = Instant::now();
-    while !ensemble.serves(4) && begin.elapsed() < Duration::from_secs(4) {
-        thread::sleep(Duration::from_millis(20));
-    }
+    wait_at_most(Duration::from_secs(4), || ensemble.serves(4));
     let is_written = ensemble.serves(4) && ensemble.client(4).create("/after").unwrap() == 0;
 
     ensemble.run(1);
@@ -179,10 +176,7 @@ fn only_server_4_keeps_the_promotion(restart_it: impl FnOnce(&mut Ensemble)) {
     restart_it(&mut ensemble);
     ensemble.run(3);
     let leader = || ensemble.leader().filter(|id| future.contains(id));
-    let begin = Instant::now();
-    while leader().is_none() && begin.elapsed() < Duration::from_secs(5) {
-        thread::sleep(Duration::from_millis(20));
-    }
+    wait_at_most(Duration::from_secs(5), || leader().is_some());
     let is_written = leader().is_some_and(|id| ensemble.client(id).create("/after").unwrap() == 0);
 
     ensemble.run(1);

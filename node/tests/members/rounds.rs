@@ -1,12 +1,12 @@
 //! Clients that share a thread take turns.
 
-use std::thread;
 use std::time::Duration;
 
 use node_core::proto::client::Request;
 
 use crate::ensemble::{Client, Ensemble};
 use crate::large::{owner, search};
+use crate::time::outlast;
 use crate::turns::create;
 
 /// Each request takes about half a round. So one client could slip in after each of the others, without ever waiting in line.
@@ -17,7 +17,7 @@ fn clients_whose_requests_take_long_are_all_served() {
     for client in &mut clients {
         client.send_often(&search(), 2_000).unwrap();
     }
-    thread::sleep(Duration::from_secs(4));
+    outlast(Duration::from_secs(4));
     let answered: Vec<u64> = clients.iter().map(Client::unread_bytes).collect();
     let most = answered.iter().max().unwrap();
     assert!(

@@ -9,7 +9,8 @@ use node_core::limits;
 use node_core::proto::client::{CreateRequest, OpCode, Request, SetWatches};
 use node_core::proto::data::{Acl, AclList, Id, perms};
 
-use crate::ensemble::{Client, Ensemble};
+use crate::ensemble::{Client, Ensemble, wait};
+use crate::time::pace;
 
 pub(crate) fn create(path: String, data: Option<Bytes>) -> Request {
     Request::Create(CreateRequest {
@@ -84,7 +85,9 @@ fn a_client_that_never_stops_sending_lets_others_have_their_turn() {
                 talkative.send(&exists).unwrap();
             }
         });
-        std::thread::sleep(Duration::from_millis(200));
+        wait("it talks", || {
+            ensemble.count(1, "bytes_received_count") > 1_000_000
+        });
         slowest_answer(&mut modest, Duration::from_secs(3))
     });
     assert!(slowest < Duration::from_secs(1), "{slowest:?}");
@@ -255,7 +258,7 @@ fn a_server_that_is_always_a_little_behind_ends_sessions() {
         // The end of each connection is a message.
         while !load.is_finished() {
             ensemble.ask(1, "ruok");
-            std::thread::sleep(Duration::from_millis(2));
+            pace(Duration::from_millis(2));
         }
     });
 }

@@ -11,6 +11,7 @@ use node_core::proto::client::Request;
 
 use crate::ensemble::{Ensemble, wait};
 use crate::own_process::{alone, bytes_of};
+use crate::time::pace;
 
 #[test]
 fn writes_that_arrive_one_by_one_do_not_keep_a_buffer_each() {
@@ -31,7 +32,7 @@ fn writes_that_arrive_one_by_one_do_not_keep_a_buffer_each() {
             for stream in &mut streams {
                 stream.write_all(&frame).unwrap();
             }
-            std::thread::sleep(Duration::from_millis(2));
+            pace(Duration::from_millis(2));
         }
         let line = format!("zk_outstanding_requests\t{WRITES}\n");
         wait("all wait", || ensemble.ask(1, "mntr").contains(&line));

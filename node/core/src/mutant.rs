@@ -127,6 +127,16 @@ mutants! {
     UpgradeLost,
     /// The clients of a read-only server stay connected when it finds a leader.
     ReadersStay,
+    /// A promoted standby may lead though it lacks the zxid of the promotion.
+    ShortStandbyLeads,
+    /// A standby gives up its tree for any snapshot.
+    StandbyTakesAnySnapshot,
+    /// A leader gives a standby its history before a quorum has that.
+    StandbyGetsProposals,
+    /// A leader checks writes against the grants that it has applied, not those that it has proposed.
+    GrantsLag,
+    /// A restore goes on when a new leader does not know it.
+    RestoreOutlivesLeader,
     /// Not a bug but normal for Apache's followers, so a leader must accept it: they acknowledge a proposal before
     /// NEWLEADER.
     EarlyAck,

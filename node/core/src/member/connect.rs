@@ -1,9 +1,7 @@
 //! Handshakes: for a new session, or for a client that reconnects with its session, which it may have had at another
 //! member (docs/reference/protocol.md §1.3).
 
-use std::sync::Arc;
-
-use bytes::{BufMut, Bytes, BytesMut};
+use bytes::Bytes;
 
 use super::connections::Client;
 use super::pipeline::Pending;
@@ -11,11 +9,10 @@ use super::prep::WriteRequest;
 use super::question::Question;
 use super::session::is_password;
 use super::work::Work;
-use super::{Context, Member, Service};
+use super::{Context, Member, Mode};
 use crate::earlier;
 use crate::peer::effect::{Forward, Input};
-use crate::proto::client::{ConnectRequest, ConnectResponse, OpCode};
-use crate::proto::data::SessionTimeout;
+use crate::proto::client::{ConnectRequest, ConnectResponse, OpCode, Request};
 use crate::replica::watch::ConnectionId;
 use crate::zxid::{SessionId, Zxid};
 
@@ -24,7 +21,7 @@ impl Member {
     #[must_use]
     pub fn turns_clients_away(&self) -> bool {
         !self.policy.leader_serves
-            && matches!(self.service, Service::Leader(_))
+            && matches!(self.service.mode(), Mode::Leader(_))
             && self.peer.config().voters().count() > 1
     }
 
@@ -34,8 +31,12 @@ impl Member {
         connection: ConnectionId,
         request: ConnectRequest,
     ) {
+        let timeout_ms = self.settings.granted_ms(request.timeout_ms);
         if !self.is_serving() && !self.is_read_only() {
-            return self.keep_handshake(cx, connection, request);
+            return cx.maybe(
+                self.service
+                    .hold(cx.clock.now, connection, request, timeout_ms),
+            );
         }
         if self.is_read_only() && !self.takes_reader(cx, &request)
             || self.turns_clients_away() && !request.is_of_administrator()
@@ -58,15 +59,9 @@ impl Member {
             cx.work(Work::Close(connection));
             return;
         }
-        let timeout_ms = self.settings.granted_ms(request.timeout_ms);
-        let has_read_only = request.read_only.is_some();
+        let (has_read_only, from) = (request.read_only.is_some(), self.service.period().from);
         if request.session == SessionId(0) {
-            let client = Client::new(
-                self.ids.allocate(),
-                timeout_ms,
-                has_read_only,
-                self.served_from,
-            );
+            let client = Client::new(self.ids.allocate(), timeout_ms, has_read_only, from);
             return self.begin_session(cx, connection, client, &request);
         }
         let session = request.session;
@@ -82,14 +77,17 @@ impl Member {
             cx.work(self.refuse(connection, has_read_only));
             return;
         }
-        if let Some(old) = self.connections.established(session) {
-            self.close(cx, old);
-        }
-        let client = Client::new(session, timeout_ms, has_read_only, self.served_from);
-        if let Some(old) = self.connections.reconnect(connection, client) {
-            cx.work(Work::Close(old));
-        }
+        self.close(cx, self.connections.established(session));
+        let client = Client::new(session, timeout_ms, has_read_only, from);
+        let old = self.connections.reconnect(connection, client);
+        cx.maybe(old.map(Work::Close));
         self.ask_for_session(cx, connection);
+    }
+
+    /// True if a read-only server answers this handshake. Any other client keeps its session, and looks for a quorum.
+    fn takes_reader(&self, cx: &Context<'_>, request: &ConnectRequest) -> bool {
+        let is_global = cx.replica.sessions().contains_key(&request.session);
+        request.read_only == Some(true) && !is_global && !self.local.is_upgrading(request.session)
     }
 
     /// The greatest zxid that a client may have seen. A read-only server can show a proposal that is never committed. Its clients
@@ -97,7 +95,7 @@ impl Member {
     fn newest_known(&self, cx: &Context<'_>) -> Zxid {
         let applied = self.committed.max(cx.replica.last_zxid());
         match self.policy.read_only && self.is_serving() {
-            true => applied.max(self.served_epoch.start()),
+            true => applied.max(self.service.period().epoch.start()),
             false => applied,
         }
     }
@@ -107,14 +105,11 @@ impl Member {
         let Some(client) = self.connections.client(connection) else {
             return;
         };
-        let wanted = SessionTimeout {
-            session: client.session,
-            timeout_ms: client.timeout_ms,
-        };
+        let wanted = client.wanted();
         self.local.touch(self.session_time(cx.clock.now), wanted);
         if self.is_read_only() {
             self.answer_connect(cx, connection, false);
-        } else if matches!(self.service, Service::Leader(_)) {
+        } else if matches!(self.service.mode(), Mode::Leader(_)) {
             let question = Question::MovedHere(connection, wanted.session);
             self.client_moved(cx.clock.now, wanted, question);
             self.run(cx);
@@ -163,9 +158,8 @@ impl Member {
             self.keep_local(cx.clock.now, client);
         }
         if is_confirmed || is_local {
-            if let Some(old) = self.connections.establish(connection) {
-                self.close(cx, old);
-            }
+            let old = self.connections.establish(connection);
+            self.close(cx, old);
             let response = self.accepted(client);
             cx.work(Work::Connected {
                 connection,
@@ -213,13 +207,6 @@ impl Member {
 
 /// The request that makes a client's session known to all servers.
 pub(super) fn creation(client: Client) -> WriteRequest {
-    let mut body = BytesMut::new();
-    body.put_i32(client.timeout_ms);
-    WriteRequest {
-        session: client.session,
-        xid: 0,
-        op: OpCode::CreateSession,
-        body: body.freeze(),
-        ids: Arc::default(),
-    }
+    let timeout_ms = client.timeout_ms;
+    WriteRequest::own(client.session, 0, &Request::CreateSession { timeout_ms })
 }

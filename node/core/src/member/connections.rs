@@ -10,6 +10,7 @@
 
 use std::collections::BTreeMap;
 
+use crate::proto::data::SessionTimeout;
 use crate::replica::watch::ConnectionId;
 use crate::zxid::{SessionId, Time};
 
@@ -179,6 +180,13 @@ impl Client {
             saw_move: false,
             was_held: false,
             served_from,
+        }
+    }
+
+    pub(super) fn wanted(self) -> SessionTimeout {
+        SessionTimeout {
+            session: self.session,
+            timeout_ms: self.timeout_ms,
         }
     }
 }

@@ -8,127 +8,60 @@
 //! recorded moves ([`session_moves`](super::session_moves)). If not, the fate of the requests is unknown, and the
 //! connections are closed.
 
-use std::collections::BTreeMap;
-
 use super::connections::Connections;
+use super::local_sessions::LocalSessions;
 use super::pipeline::Pending;
 use super::work::Work;
-use super::{Context, Member, Service};
+use super::{Context, HOLD_MS, Member};
 use crate::limits::{self, Limit};
-use crate::proto::client::ConnectRequest;
+use crate::peer::standing::Standing;
+use crate::proto::election::PeerState;
 use crate::replica::watch::ConnectionId;
-use crate::zxid::{Epoch, SessionId, Time};
-
-/// The longest time that a connection waits for a leader, in ms. If a third of the session timeout is shorter, that
-/// applies instead: a client gives up its server after two thirds, and other servers may already be serving.
-pub const HOLD_MS: u64 = 2_000;
-
-#[derive(Debug)]
-pub(super) struct Leaderless {
-    since: Time,
-    /// The last epoch in which this server served clients.
-    epoch: Epoch,
-    /// The connections, by the time at which they are closed.
-    due: BTreeMap<Time, Vec<ConnectionId>>,
-    /// Handshakes that arrived while there was no leader.
-    arrivals: BTreeMap<ConnectionId, ConnectRequest>,
-    /// Connections that [`Work::CloseAll`] has yet to close. The work before it can take longer than the lease.
-    dismissed: Connections,
-}
-
-impl Leaderless {
-    pub(super) fn next_deadline(&self) -> Option<Time> {
-        self.due.keys().next().copied()
-    }
-
-    fn until(&self, timeout_ms: i32) -> Time {
-        let third = u64::try_from(timeout_ms).unwrap_or(0) / 3;
-        self.since.after(third.min(HOLD_MS))
-    }
-
-    fn keep(&mut self, connection: ConnectionId, timeout_ms: i32) {
-        let until = self.until(timeout_ms);
-        self.due.entry(until).or_default().push(connection);
-    }
-
-    pub(super) fn closed(&mut self, connection: ConnectionId) {
-        self.arrivals.remove(&connection);
-        self.dismissed.remove(connection);
-    }
-}
+use crate::zxid::{SessionId, Time, Zxid};
 
 impl Member {
     /// The leader is lost: keeps the clients if they can go on with the next one, or closes their connections.
     pub(super) fn stop_serving(&mut self, cx: &mut Context<'_>) {
-        let served = std::mem::replace(&mut self.service, Service::Stopped);
-        if !matches!(served, Service::Learner { .. } | Service::Leader(_)) {
-            // It was not serving yet.
-            return;
-        }
-        self.connections.forget_revalidations();
-        let mut dismissed = Connections::default();
         // A server whose disk is stuck will not serve again soon.
-        if self.records_moves && !self.peer.is_held_up() {
-            cx.work(Work::Hold);
-        } else {
-            dismissed = std::mem::take(&mut self.connections);
-            self.pipeline = Default::default();
-            cx.work(Work::CloseAll);
-        }
-        let mut leaderless = Leaderless {
-            since: cx.clock.now,
-            epoch: self.served_epoch,
-            due: BTreeMap::new(),
-            arrivals: BTreeMap::new(),
-            dismissed,
+        let may_hold = !self.peer.is_held_up();
+        let Some(work) = self
+            .service
+            .stop(cx.clock.now, may_hold, &mut self.connections)
+        else {
+            return;
         };
-        for (connection, client) in self.connections.all() {
-            leaderless.keep(connection, client.timeout_ms);
+        if let Work::CloseAll = work {
+            self.pipeline = Default::default();
         }
-        self.leaderless = Some(leaderless);
-        for connection in self.connections.overtaken() {
-            self.close(cx, connection);
-        }
+        cx.work(work);
+        self.close(cx, self.connections.overtaken());
     }
 
-    /// Handles a handshake while there is no leader. If this server had one just now, the client waits as long as the
-    /// others do. Otherwise its connection is closed. So is that of a client with a session, if the last leader recorded
-    /// no moves: this server would not learn that the client has gone on to another one.
-    pub(super) fn keep_handshake(
-        &mut self,
-        cx: &mut Context<'_>,
-        connection: ConnectionId,
-        request: ConnectRequest,
-    ) {
-        let timeout_ms = self.settings.granted_ms(request.timeout_ms);
-        if let Some(leaderless) = &mut self.leaderless
-            && cx.clock.now < leaderless.until(timeout_ms)
-            && (self.records_moves || request.session == SessionId(0))
-        {
-            leaderless.keep(connection, timeout_ms);
-            leaderless.arrivals.insert(connection, request);
-        } else {
-            cx.work(Work::Close(connection));
-        }
-    }
-
-    /// Closes the connections that have waited too long.
-    pub(super) fn close_overdue(&mut self, cx: &mut Context<'_>) {
-        while let Some(leaderless) = &mut self.leaderless
-            && let Some(due) = leaderless
-                .due
-                .first_entry()
-                .filter(|due| *due.key() <= cx.clock.now)
-        {
-            let connections = due.remove();
-            let here = |id: &ConnectionId| {
-                leaderless.arrivals.contains_key(id) || self.connections.contains(*id)
-            };
-            let late: Vec<_> = connections.into_iter().filter(here).collect();
-            for connection in late {
-                self.close(cx, connection);
+    /// Notes that an election begins or ends.
+    pub(super) fn role_changed(&mut self, cx: &mut Context<'_>, state: PeerState) {
+        if state == PeerState::Looking && self.policy.read_only {
+            // By then, no client waits for the next leader any more.
+            let due = cx.clock.now.after(self.settings.tick_ms.max(HOLD_MS));
+            self.service.plan_read_only(due);
+        } else if let Some(work) = self.service.end_read_only() {
+            self.connections = Connections::default();
+            cx.work(work);
+            if !self.policy.has_local_sessions() {
+                self.local = LocalSessions::new(self.peer.beat_ms());
             }
         }
+    }
+
+    /// It waits if the tree is about to be reloaded, or may be empty only because this server has lost or never kept its data.
+    /// Clients would conclude that their nodes were deleted.
+    pub(super) fn begin_read_only_if_due(&mut self, cx: &mut Context<'_>) {
+        let (peer, retry_ms) = (&self.peer, self.settings.tick_ms);
+        let has_data = self.committed > Zxid::ZERO || peer.config().is_voter(peer.my_id());
+        let may_begin = has_data && peer.standing() == Standing::Whole && !peer.is_truncating();
+        cx.maybe(
+            self.service
+                .begin_read_only(cx.clock.now, retry_ms, may_begin),
+        );
     }
 
     /// Closes the connections of clients whose sessions may soon end, because the leader has long heard nothing of them.
@@ -182,65 +115,35 @@ impl Member {
 
     /// The connections on which pings may still be answered. Those of a read-only server need no lease.
     fn open_connections(&self) -> impl Iterator<Item = &Connections> {
-        let dismissed = self.leaderless.iter().map(|l| &l.dismissed);
+        let dismissed = self.service.dismissed().into_iter();
         dismissed.chain((!self.is_read_only()).then_some(&self.connections))
     }
 
     /// This server's history is replaced, or has a gap. Closes the connections of all clients with a session: what they
     /// saw, which of their requests were done, and whether they have moved is no longer known.
     pub(super) fn close_known_clients(&mut self, cx: &mut Context<'_>) {
-        for connection in self.connections.select(|_| true) {
-            self.close(cx, connection);
-        }
+        self.close(cx, self.connections.select(|_| true));
         self.close_returning(cx);
         self.local.forget_upgrading();
     }
 
     /// Closes the connections of all clients that have come back with a session, and wait for their handshake.
     fn close_returning(&mut self, cx: &mut Context<'_>) {
-        let arrivals = self
-            .leaderless
-            .iter()
-            .flat_map(|leaderless| &leaderless.arrivals);
-        let returning = arrivals.filter(|(_, request)| request.session != SessionId(0));
-        let waiting = returning
-            .map(|(id, _)| *id)
-            .chain(self.connections.all_reconnecting());
-        for connection in waiting.collect::<Vec<_>>() {
-            self.close(cx, connection);
-        }
-    }
-
-    /// A session has moved to another server. Closes the connections on which its client still waits for a handshake
-    /// here: it has abandoned them, and they must not take the session back.
-    pub(super) fn close_handshakes(&mut self, cx: &mut Context<'_>, session: SessionId) {
-        let arrivals = self
-            .leaderless
-            .iter()
-            .flat_map(|leaderless| &leaderless.arrivals);
-        let returning = arrivals.filter(|(_, request)| request.session == session);
-        let waiting = returning
-            .map(|(id, _)| *id)
-            .chain(self.connections.reconnecting(session));
-        for connection in waiting.collect::<Vec<_>>() {
-            self.close(cx, connection);
-        }
+        self.close(cx, self.service.returning(|it| it != SessionId(0)));
+        self.close(cx, self.connections.all_reconnecting());
     }
 
     /// There is a leader again, and all of its history is applied: lets the clients go on.
     pub(super) fn resume(&mut self, cx: &mut Context<'_>) {
         // A handshake takes the session from any other server, so a stale one must be closed. Only recorded moves
         // reveal that it is stale, and the leader of a skipped epoch may not have recorded them.
-        let epoch = self.peer.current_epoch();
-        let has_skipped = |leaderless: &Leaderless| epoch > leaderless.epoch.next();
-        if !self.records_moves || self.leaderless.as_ref().is_some_and(has_skipped) {
+        let (epoch, lost) = (self.peer.current_epoch(), self.service.lost_epoch());
+        if !self.service.period().records_moves || lost.is_some_and(|lost| epoch > lost.next()) {
             self.close_returning(cx);
         }
-        let Some(leaderless) = self.leaderless.take() else {
-            return;
-        };
-        let is_next = epoch == leaderless.epoch.next();
-        if !is_next && !mutant!(ResentAcrossEpochs) {
+        let Some(lost) = lost else { return };
+        let arrivals = self.service.release();
+        if epoch != lost.next() && !mutant!(ResentAcrossEpochs) {
             self.close_known_clients(cx);
         }
         self.local.cancel_upgrades();
@@ -249,16 +152,14 @@ impl Member {
             .connections
             .all_established()
             .filter(|(s, _)| !sessions.contains_key(s) && !self.local.contains(*s));
-        for connection in gone.map(|(_, id)| id).collect::<Vec<_>>() {
-            self.close(cx, connection);
-        }
+        self.close(cx, Vec::from_iter(gone.map(|(_, id)| id)));
         let unanswered = self.pipeline.take_all();
         for connection in self.connections.all_reconnecting() {
             self.ask_for_session(cx, connection);
         }
         // This comes before the unanswered requests: a client that has reconnected no longer waits for those of its old
         // connection.
-        for (connection, request) in leaderless.arrivals {
+        for (connection, request) in arrivals {
             self.connect(cx, connection, request);
         }
         self.connections.note_held();
@@ -276,7 +177,7 @@ impl Member {
                 self.submit(cx, connection, request, leaders);
             } else {
                 cx.work(Work::Reached(Limit::LostLeaders, request.session));
-                self.close(cx, connection);
+                self.close(cx, [connection]);
             }
         }
     }

@@ -1,21 +1,17 @@
 //! The leader's duties: it checks requests, proposes transactions, and tracks all sessions.
 
 use std::collections::{BTreeSet, VecDeque};
-use std::sync::Arc;
-
-use bytes::{Bytes, BytesMut};
 
 use super::digests::Digests;
 use super::question::Question;
 use super::session_moves::{self, SessionMoves};
 use super::work::Work;
-use super::{Context, Member, Service};
-use crate::jute::Jute;
+use super::{Context, Member, Mode, Period};
 use crate::limits;
 use crate::member::prep::{Prep, ReconfigView, Stamp, WriteRequest};
 use crate::member::session::{Owner, SessionTracker};
 use crate::peer::effect::{Answer, Effect, Input, LinkId};
-use crate::proto::client::OpCode;
+use crate::proto::client::{OpCode, Request};
 use crate::proto::data::SessionTimeout;
 use crate::proto::quorum::{ForwardedRequest, Packet, Proposal};
 use crate::proto::txn::{TxnEntry, TxnHeader};
@@ -74,7 +70,7 @@ impl Member {
         Time(now.0.saturating_sub(suspended_ms))
     }
 
-    pub(super) fn start_leading(&mut self, cx: &mut Context<'_>) {
+    pub(super) fn start_leading(&mut self, cx: &mut Context<'_>, period: Period) {
         let sessions = cx
             .replica
             .sessions()
@@ -95,7 +91,7 @@ impl Member {
             containers_due: cx.clock.now.after(self.settings.container_interval_ms),
             containers_from: ScanPosition::default(),
         };
-        self.service = Service::Leader(Box::new(leading));
+        self.service.begin(period, Some(Box::new(leading)));
         // Delete the nodes of sessions that no longer exist, in case a server of another make has left some.
         let owners = cx.replica.tree().ephemeral_owners();
         let dead: Vec<SessionId> = owners
@@ -118,14 +114,14 @@ impl Member {
         let uncollected_ms = self.uncollected_ms();
         let mut nodes = self.evict_sessions(cx);
         while nodes < limits::NODES_PER_TICK
-            && let Service::Leader(leading) = &mut self.service
+            && let Some(leading) = self.service.leading()
             && let Some(session) = leading.sessions.next_expired(session_time, uncollected_ms)
         {
             // A node with a long path counts as several.
             nodes += 1 + cx.replica.tree().ephemeral_bytes(session) / limits::EPHEMERAL_BYTES;
             self.close_session(cx, session);
         }
-        let Service::Leader(leading) = &mut self.service else {
+        let Some(leading) = self.service.leading() else {
             return;
         };
         leading.sessions_due =
@@ -151,9 +147,7 @@ impl Member {
         });
         leading.containers_from = next.unwrap_or_default();
         for path in expired {
-            let mut body = BytesMut::new();
-            path.write(&mut body);
-            let request = internal(SessionId(0), OpCode::DeleteContainer, body.freeze());
+            let request = WriteRequest::own(SessionId(0), 0, &Request::DeleteContainer { path });
             self.propose(cx, &request, None);
             self.run(cx);
         }
@@ -166,7 +160,7 @@ impl Member {
     fn evict_sessions(&mut self, cx: &mut Context<'_>) -> usize {
         let mut count = 0;
         while count < limits::NODES_PER_TICK
-            && let Service::Leader(leading) = &mut self.service
+            && let Some(leading) = self.service.leading()
             && let Some(zxid) = self.peer.next_zxid()
             && let Some(session) = leading.prep.next_to_evict()
         {
@@ -202,7 +196,7 @@ impl Member {
     }
 
     fn close_session(&mut self, cx: &mut Context<'_>, session: SessionId) {
-        let request = internal(session, OpCode::CloseSession, Bytes::new());
+        let request = WriteRequest::own(session, 0, &Request::CloseSession);
         self.propose(cx, &request, None);
         self.run(cx);
     }
@@ -227,7 +221,7 @@ impl Member {
             OpCode::Reconfig => self.peer.synced(),
             _ => BTreeSet::new(),
         };
-        let Service::Leader(leading) = &mut self.service else {
+        let Some(leading) = self.service.leading() else {
             return;
         };
         let reconfig = ReconfigView {
@@ -266,7 +260,7 @@ impl Member {
         request: ForwardedRequest,
     ) {
         let last = self.peer.last_logged();
-        let Service::Leader(leading) = &mut self.service else {
+        let Some(leading) = self.service.leading() else {
             return;
         };
         let Some(op) = OpCode::from_number(request.op) else {
@@ -297,8 +291,8 @@ impl Member {
     /// On the leader: the number of syncs, and of similar questions, that wait for their answer.
     #[must_use]
     pub fn pending_syncs(&self) -> usize {
-        match &self.service {
-            Service::Leader(leading) => leading.apache_syncs.len() + leading.questions.len(),
+        match self.service.mode() {
+            Mode::Leader(leading) => leading.apache_syncs.len() + leading.questions.len(),
             _ => 0,
         }
     }
@@ -306,7 +300,7 @@ impl Member {
     /// Answers the syncs of Apache's learners whose zxid is committed.
     pub(super) fn answer_apache_syncs(&mut self, cx: &mut Context<'_>) {
         let committed = self.committed;
-        while let Service::Leader(leading) = &mut self.service
+        while let Some(leading) = self.service.leading()
             && let Some((_, link)) = leading
                 .apache_syncs
                 .pop_front_if(|(zxid, _)| *zxid <= committed)
@@ -320,7 +314,7 @@ impl Member {
     /// happens in [`begin_move`](Self::begin_move), when it is its turn.
     pub(super) fn client_moved(&mut self, now: Time, wanted: SessionTimeout, question: Question) {
         let now = self.session_time(now);
-        if let Service::Leader(leading) = &mut self.service {
+        if let Some(leading) = self.service.leading() {
             if leading.sessions.may_resume(wanted.session) {
                 leading.sessions.touch(now, wanted, question.owner());
             }
@@ -331,10 +325,7 @@ impl Member {
     /// Begins the next move that is due, and returns false if there is none. The peer must have processed all earlier
     /// proposals, because the record of the move needs the next zxid.
     pub(super) fn begin_move(&mut self, cx: &mut Context<'_>) -> bool {
-        let next = match &mut self.service {
-            Service::Leader(leading) => leading.moves.next(),
-            _ => None,
-        };
+        let next = self.service.leading().and_then(|it| it.moves.next());
         let Some((wanted, question)) = next else {
             return false;
         };
@@ -357,7 +348,7 @@ impl Member {
         let next = self.peer.next_zxid();
         let round = self.peer.next_round();
         let now = self.session_time(cx.clock.now);
-        let Service::Leader(leading) = &mut self.service else {
+        let Some(leading) = self.service.leading() else {
             return;
         };
         let tracker = &mut leading.sessions;
@@ -385,7 +376,7 @@ impl Member {
 
     pub(super) fn answer_later(&mut self, cx: &mut Context<'_>, question: Question) {
         let (last, round) = (self.peer.last_logged(), self.peer.next_round());
-        if let Service::Leader(leading) = &mut self.service {
+        if let Some(leading) = self.service.leading() {
             leading.questions.push_back((last, round, question));
         }
         cx.inputs.push_back(Input::RequestRound);
@@ -395,7 +386,7 @@ impl Member {
     /// Answers the questions whose zxid is committed and whose round of pings is answered.
     pub(super) fn answer_questions(&mut self, cx: &mut Context<'_>) {
         let (committed, last) = (self.committed, self.peer.last_logged());
-        while let Service::Leader(leading) = &mut self.service
+        while let Some(leading) = self.service.leading()
             && let Some((_, round, question)) =
                 leading.questions.pop_front_if(|(zxid, round, _)| {
                     let is_committed = *zxid <= committed || mutant!(EndsBeforeCommit);
@@ -430,15 +421,5 @@ impl Member {
                 }
             }
         }
-    }
-}
-
-fn internal(session: SessionId, op: OpCode, body: Bytes) -> WriteRequest {
-    WriteRequest {
-        session,
-        xid: 0,
-        op,
-        body,
-        ids: Arc::default(),
     }
 }

@@ -10,17 +10,13 @@
 //! the writes of the old connection. So they cannot be mistaken for those of the new one.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
-
-use bytes::BytesMut;
 
 use super::connect::creation;
 use super::connections::Client;
 use super::prep::WriteRequest;
 use super::session::{Owner, SessionTracker};
 use super::settings::SessionKind;
-use super::work::Work;
-use super::{Context, Member, Service};
+use super::{Context, Member};
 use crate::proto::client::{CreateMode, OpCode, Request, Response};
 use crate::proto::code::ErrorCode;
 use crate::proto::data::SessionTimeout;
@@ -139,22 +135,14 @@ impl Member {
 
     /// Finds out if a new leader gives its [`Consent`]. The protocol has no packet for that.
     pub(super) fn ask_for_consent(&mut self, cx: &mut Context<'_>) {
-        if let Service::Leader(leading) = &mut self.service {
+        if let Some(leading) = self.service.leading() {
             leading.sessions.admit_local();
             self.local.leader = Consent::Given;
             return;
         }
-        let (session, mut body) = (self.ids.allocate(), BytesMut::new());
-        let (path, version) = (String::new(), -1);
-        Request::Delete { path, version }.encode(&mut body);
+        let (session, path, version) = (self.ids.allocate(), String::new(), -1);
         self.local.leader = Consent::Asked(session);
-        let request = WriteRequest {
-            session,
-            xid: 1,
-            op: OpCode::Delete,
-            body: body.freeze(),
-            ids: Arc::default(),
-        };
+        let request = WriteRequest::own(session, 1, &Request::Delete { path, version });
         self.send_to_leader(cx, request);
     }
 
@@ -203,12 +191,8 @@ impl Member {
         request: &WriteRequest,
     ) {
         self.local.remove(request.session);
-        cx.work(Work::Reply {
-            connection,
-            xid: request.xid,
-            result: Box::new(Ok(Response::Empty)),
-        });
-        self.close(cx, connection);
+        cx.reply(connection, request.xid, Ok(Response::Empty));
+        self.close(cx, [connection]);
     }
 
     /// Ends the local sessions whose clients are silent.
@@ -222,9 +206,7 @@ impl Member {
         );
         while let Some(session) = self.local.tracker.next_expired(known_until, 0) {
             self.local.remove(session);
-            if let Some(connection) = self.connections.established(session) {
-                self.close(cx, connection);
-            }
+            self.close(cx, self.connections.established(session));
         }
     }
 }

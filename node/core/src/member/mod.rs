@@ -15,8 +15,8 @@ mod pipeline;
 pub mod prep;
 mod proposing;
 mod question;
-mod read_only;
 mod requests;
+mod service;
 pub mod session;
 pub mod session_moves;
 mod settings;
@@ -30,7 +30,8 @@ use crate::member::prep::WriteRequest;
 use crate::member::session::{Owner, SessionIds};
 use crate::peer::Peer;
 use crate::peer::effect::{self, Effect, Effects, Input, LogCommand, Notice};
-use crate::proto::client::{ConnectRequest, OpCode};
+use crate::proto::client::{ConnectRequest, OpCode, Response};
+use crate::proto::code::ErrorCode;
 use crate::proto::data::SessionTimeout;
 use crate::proto::election::PeerState;
 use crate::proto::quorum::{Packet, Proposal};
@@ -40,17 +41,15 @@ use crate::replica::Replica;
 use crate::replica::path;
 use crate::replica::tree::{DataTree, Restored};
 use crate::replica::watch::ConnectionId;
-use crate::zxid::{Epoch, SessionId, Time, Zxid};
+use crate::zxid::{SessionId, Time, Zxid};
 use connections::Connections;
-pub use leaderless::HOLD_MS;
-use leaderless::Leaderless;
-use leading::Leading;
 use local_sessions::LocalSessions;
-use pipeline::{Pipeline, Place};
+use pipeline::Pipeline;
 pub use proposing::ProposalOptions;
 use question::Question;
-use read_only::ReadOnly;
 use requests::answer_sync;
+pub use service::HOLD_MS;
+use service::{Mode, Period, Service};
 pub use settings::{ClientPolicy, MemberSettings, SessionKind};
 use work::Work;
 
@@ -142,25 +141,19 @@ impl Context<'_> {
     fn work(&mut self, work: Work) {
         self.out.actions.push(Action::Work(work));
     }
-}
 
-/// The state of serving clients.
-#[derive(Debug)]
-enum Service {
-    /// There is no leader, or this server is not in sync with it.
-    Stopped,
-    /// The replica is catching up with earlier commits.
-    Settling {
-        /// True if the leader records the moves of sessions in the history.
-        records_moves: bool,
-    },
-    /// Clients are served through a leader.
-    Learner {
-        /// Syncs in flight, oldest first.
-        syncs: VecDeque<(SessionId, Place)>,
-    },
-    /// Clients are served by this server as the leader.
-    Leader(Box<Leading>),
+    fn reply(&mut self, connection: ConnectionId, xid: i32, result: Result<Response, ErrorCode>) {
+        let result = Box::new(result);
+        self.work(Work::Reply {
+            connection,
+            xid,
+            result,
+        });
+    }
+
+    fn maybe(&mut self, work: Option<Work>) {
+        self.out.actions.extend(work.map(Action::Work));
+    }
 }
 
 /// One server of an ensemble: see the module.
@@ -170,23 +163,14 @@ pub struct Member {
     policy: ClientPolicy,
     peer: Peer,
     service: Service,
-    read_only: ReadOnly,
     local: LocalSessions,
     ids: SessionIds,
     connections: Connections,
     /// Sessions that were active since the leader last asked: when, and their timeouts.
     touched: BTreeMap<SessionId, (Time, i32)>,
     pipeline: Pipeline,
-    /// The clients that wait for a new leader, while there is none.
-    leaderless: Option<Leaderless>,
     /// The last call of [`close_unheard`](Self::close_unheard).
     unheard_checked_at: Time,
-    /// The last epoch in which clients were served.
-    served_epoch: Epoch,
-    /// When this server last began to serve.
-    served_from: Time,
-    /// True if its leader at that time recorded the moves of sessions in the history.
-    records_moves: bool,
     /// The last transaction that was passed on as work.
     committed: Zxid,
     /// Buffers that are empty between steps, kept to reuse their allocations.
@@ -202,19 +186,14 @@ impl Member {
             settings,
             proposal_options: ProposalOptions::default(),
             policy: ClientPolicy::default(),
-            read_only: ReadOnly::Off,
             local: LocalSessions::new(peer.beat_ms()),
             peer,
-            service: Service::Stopped,
+            service: Service::default(),
             ids,
             connections: Connections::default(),
             touched: BTreeMap::new(),
             pipeline: Pipeline::default(),
-            leaderless: None,
             unheard_checked_at: Time(0),
-            served_epoch: Epoch(0),
-            served_from: Time(0),
-            records_moves: false,
             committed: applied,
             inputs: VecDeque::new(),
             effects: Effects::default(),
@@ -236,7 +215,22 @@ impl Member {
     /// True if it serves under a leader, which may be itself.
     #[must_use]
     pub fn is_serving(&self) -> bool {
-        matches!(self.service, Service::Learner { .. } | Service::Leader(_))
+        self.service.is_serving()
+    }
+
+    /// True if it has no leader, and answers reads all the same.
+    #[must_use]
+    pub fn is_read_only(&self) -> bool {
+        matches!(self.service.mode(), Mode::ReadOnly)
+    }
+
+    /// The time until which reads may be answered.
+    #[must_use]
+    pub fn fresh_until(&self) -> Time {
+        match self.is_read_only() {
+            true => Time(u64::MAX),
+            false => self.peer.fresh_until(),
+        }
     }
 
     /// The number of requests that wait for their commit.
@@ -260,19 +254,10 @@ impl Member {
     /// When the next [`Input::Tick`] is due.
     #[must_use]
     pub fn next_deadline(&self) -> Time {
-        let own = match &self.service {
-            Service::Leader(leading) => {
-                let leads = self.peer.next_zxid().is_some();
-                leads.then(|| leading.next_deadline())
-            }
-            _ => self.leaderless.as_ref().and_then(Leaderless::next_deadline),
-        };
-        let all = [
-            own,
-            self.unheard_deadline(),
-            self.local.next_deadline(),
-            self.read_only.next_deadline(),
-        ];
+        let own = self
+            .service
+            .next_deadline(|| self.peer.next_zxid().is_some());
+        let all = [own, self.unheard_deadline(), self.local.next_deadline()];
         all.into_iter()
             .flatten()
             .fold(self.peer.next_deadline(), Time::min)
@@ -304,7 +289,8 @@ impl Member {
                 self.input(cx, input);
                 if is_tick {
                     self.leader_tick(cx);
-                    self.close_overdue(cx);
+                    let overdue = self.service.take_overdue(cx.clock.now, &self.connections);
+                    self.close(cx, overdue);
                     self.close_unheard(cx);
                     self.expire_local(cx);
                     self.begin_read_only_if_due(cx);
@@ -392,7 +378,7 @@ impl Member {
         match notice {
             Notice::Commit(proposal) => self.commit(cx, proposal),
             Notice::Serve { records_moves } => {
-                self.service = Service::Settling { records_moves };
+                self.service.settle(records_moves);
                 cx.out.settle = true;
             }
             Notice::StopServing => self.stop_serving(cx),
@@ -441,7 +427,7 @@ impl Member {
         let (syncs, waiting) =
             if is_of_others || is_upgrade || mutant!(ResentThoughCommitted) && !self.is_serving() {
                 (vec![], None)
-            } else if self.records_moves && session_moves::is_refusal(&entry) {
+            } else if self.service.period().records_moves && session_moves::is_refusal(&entry) {
                 self.pipeline.forget_abandoned(session);
                 (vec![], None)
             } else {
@@ -455,14 +441,16 @@ impl Member {
             .flatten();
         let connected = waiting.as_ref().and_then(|pending| self.establish(pending));
         let session_time = self.session_time(cx.clock.now);
-        if let Service::Leader(leading) = &mut self.service {
+        if let Some(leading) = self.service.leading() {
             leading.committed(session_time, &entry.header);
         }
         if let Some(connection) = closing {
             self.closed(connection);
         }
         if moves && (!self.is_serving() || self.connections.note_move(session)) {
-            self.close_handshakes(cx, session);
+            // Its client has abandoned the handshakes that wait here, and they must not take the session back.
+            self.close(cx, self.service.returning(|it| it == session));
+            self.close(cx, self.connections.reconnecting(session));
         }
         cx.work(Work::Apply {
             entry,
@@ -478,12 +466,14 @@ impl Member {
     }
 
     fn settled(&mut self, cx: &mut Context<'_>) {
-        let Service::Settling { records_moves } = self.service else {
+        let Mode::Settling(records_moves) = *self.service.mode() else {
             return;
         };
-        self.records_moves = records_moves;
-        self.served_epoch = self.peer.current_epoch();
-        self.served_from = cx.clock.now;
+        let period = Period {
+            epoch: self.peer.current_epoch(),
+            from: cx.clock.now,
+            records_moves,
+        };
         let config = self.peer.config();
         cx.work(Work::SetConfig {
             text: config.to_string(),
@@ -491,11 +481,9 @@ impl Member {
             time: cx.clock.wall_ms,
         });
         if self.peer.state() == PeerState::Leading {
-            self.start_leading(cx);
+            self.start_leading(cx, period);
         } else {
-            self.service = Service::Learner {
-                syncs: VecDeque::new(),
-            };
+            self.service.begin(period, None);
         }
         if self.policy.has_local_sessions() {
             self.ask_for_consent(cx);
@@ -509,16 +497,16 @@ impl Member {
     }
 
     fn closed(&mut self, connection: ConnectionId) {
-        if let Some(leaderless) = &mut self.leaderless {
-            leaderless.closed(connection);
-        }
+        self.service.closed(connection);
         if let Some(client) = self.connections.remove(connection) {
             self.pipeline.abandon(client.session, connection);
         }
     }
 
-    fn close(&mut self, cx: &mut Context<'_>, connection: ConnectionId) {
-        self.closed(connection);
-        cx.work(Work::Close(connection));
+    fn close(&mut self, cx: &mut Context<'_>, all: impl IntoIterator<Item = ConnectionId>) {
+        for connection in all {
+            self.closed(connection);
+            cx.work(Work::Close(connection));
+        }
     }
 }

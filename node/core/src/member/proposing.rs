@@ -6,7 +6,7 @@ use super::prep::binding::Binding;
 use super::prep::{self, WriteRequest};
 use super::session::{Owner, SessionCheck};
 use super::work::Work;
-use super::{Context, Member, Service};
+use super::{Context, Member};
 use crate::limits::Limit;
 use crate::peer::effect::Input;
 use crate::proto::code::ErrorCode;
@@ -65,8 +65,8 @@ impl Member {
         request: &WriteRequest,
         owner: Option<Owner>,
     ) -> bool {
-        let (Service::Leader(leading), Some(owner), Some(zxid)) =
-            (&mut self.service, owner, self.peer.next_zxid())
+        let (Some(leading), Some(owner), Some(zxid)) =
+            (self.service.leading(), owner, self.peer.next_zxid())
         else {
             return true;
         };

@@ -5,7 +5,7 @@ use super::prep::WriteRequest;
 use super::question::Question;
 use super::session::Owner;
 use super::work::Work;
-use super::{Context, Member, Service};
+use super::{Context, Member, Mode};
 use crate::limits::Limit;
 use crate::peer::effect::{Forward, Input};
 use crate::proto::client::{OpCode, Request, Response};
@@ -26,12 +26,17 @@ impl Member {
             .connections
             .client(connection)
             .is_some_and(|client| client.session == request.session);
-        if known && self.is_read_only() {
-            self.write_while_read_only(cx, connection, &request);
-        } else if known && (self.is_serving() || self.leaderless.is_some()) {
-            self.submit(cx, connection, request, 0);
-        } else {
-            cx.work(Work::Close(connection));
+        match self.service.mode() {
+            Mode::ReadOnly if known && request.op == OpCode::CloseSession => {
+                self.close_local(cx, connection, &request)
+            }
+            Mode::ReadOnly if known => {
+                cx.reply(connection, request.xid, Err(ErrorCode::NOT_READ_ONLY))
+            }
+            _ if known && (self.is_serving() || self.service.lost_epoch().is_some()) => {
+                self.submit(cx, connection, request, 0)
+            }
+            _ => cx.work(Work::Close(connection)),
         }
     }
 
@@ -51,14 +56,16 @@ impl Member {
         let pending = Pending::new(connection, request.clone(), leaders);
         let place = self.pipeline.push(pending);
         let (session, is_sync) = (request.session, request.op == OpCode::Sync);
-        match &mut self.service {
-            Service::Leader(_) if is_sync => {
+        if is_sync && let Some(syncs) = self.service.syncs() {
+            syncs.push_back((session, place));
+        }
+        match self.service.mode() {
+            Mode::Leader(_) if is_sync => {
                 self.answer_later(cx, Question::SyncHere(session, place));
                 return self.run(cx);
             }
-            Service::Learner { syncs } if is_sync => syncs.push_back((session, place)),
             // Such a leader might never answer.
-            Service::Learner { .. }
+            Mode::Learner(_)
                 if self.peer.leader_lacks(Extension::ClickHouseWrites)
                     && is_extension(&request) =>
             {
@@ -74,12 +81,12 @@ impl Member {
     /// Proposes or forwards a request.
     #[inline]
     pub(super) fn send_to_leader(&mut self, cx: &mut Context<'_>, request: WriteRequest) {
-        match self.service {
-            Service::Leader(_) => {
+        match self.service.mode() {
+            Mode::Leader(_) => {
                 self.propose(cx, &request, Some(Owner::Local));
                 self.run(cx);
             }
-            Service::Learner { .. } => {
+            Mode::Learner(_) => {
                 let request = ForwardedRequest {
                     session: request.session,
                     xid: request.xid,
@@ -90,15 +97,12 @@ impl Member {
                 self.input(cx, Input::Forward(Forward::Request(request)));
             }
             // The next leader will get it.
-            Service::Stopped | Service::Settling { .. } => {}
+            Mode::Stopped | Mode::ReadOnlyDue(_) | Mode::ReadOnly | Mode::Settling(_) => {}
         }
     }
 
     pub(super) fn sync_reply(&mut self, cx: &mut Context<'_>) {
-        let Service::Learner { syncs, .. } = &mut self.service else {
-            return;
-        };
-        if let Some((session, place)) = syncs.pop_front() {
+        if let Some((session, place)) = self.service.syncs().and_then(|it| it.pop_front()) {
             self.pipeline.answer(session, place);
             self.release_syncs(cx, session);
         }
@@ -132,9 +136,5 @@ pub(super) fn answer_sync(cx: &mut Context<'_>, pending: Pending) {
         Ok(_) => Err(ErrorCode::UNIMPLEMENTED),
         Err(_) => Err(ErrorCode::MARSHALLING_ERROR),
     };
-    cx.work(Work::Reply {
-        connection,
-        xid: pending.request.xid,
-        result: Box::new(result),
-    });
+    cx.reply(connection, pending.request.xid, result);
 }

@@ -1,6 +1,7 @@
 //! Keeps track of the clients that were heard lately. Learners tell their leader, which ends the sessions of the others.
 
-use super::{Member, Service};
+use super::Member;
+use super::connections::Client;
 use crate::member::session::{Owner, hearing_ms};
 use crate::peer::effect::LinkId;
 use crate::proto::data::SessionTimeout;
@@ -19,7 +20,7 @@ impl Member {
         let sessions = sessions
             .iter()
             .filter(|heard| !self.local.touch(now, **heard));
-        if let Service::Leader(leading) = &mut self.service {
+        if let Some(leading) = self.service.leading() {
             sessions.for_each(|heard| leading.sessions.touch(now, *heard, by));
         } else {
             self.touched
@@ -32,11 +33,7 @@ impl Member {
     pub(super) fn touch_connected(&mut self, now: Time) {
         let established = self.connections.all_established();
         let clients = established.filter_map(|(_, id)| self.connections.client(id));
-        let sessions = clients.map(|client| SessionTimeout {
-            session: client.session,
-            timeout_ms: client.timeout_ms,
-        });
-        let sessions: Vec<_> = sessions.collect();
+        let sessions = Vec::from_iter(clients.map(Client::wanted));
         self.touched(now, &sessions, Owner::Local);
     }
 
@@ -44,7 +41,7 @@ impl Member {
     pub(super) fn learner_touched(&mut self, now: Time, link: LinkId, sessions: &[SessionTimeout]) {
         let session_time = self.session_time(now);
         let asked_at = self.session_time(self.peer.asked_at(link));
-        if let Service::Leader(leading) = &mut self.service {
+        if let Some(leading) = self.service.leading() {
             leading.sessions.reported(session_time, link, asked_at);
         }
         if !mutant!(UntouchedSessions) {
@@ -57,7 +54,7 @@ impl Member {
     /// server has heard the client since.
     pub(super) fn take_touched(&mut self, now: Time) -> Vec<SessionTimeout> {
         let now = self.session_time(now);
-        let is_exact = self.records_moves;
+        let is_exact = self.service.period().records_moves;
         let left = |(session, (at, timeout_ms)): (SessionId, (Time, i32))| {
             let age_ms = if is_exact {
                 now.0.saturating_sub(at.0)

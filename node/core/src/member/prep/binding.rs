@@ -4,8 +4,6 @@
 //! leader gives the session an ephemeral node whose ACL names the user. It outlives leaders and restarts, and ends with the
 //! session. Its parent is the configuration's node, because that is the only one which always exists and which clients cannot change.
 
-use bytes::BytesMut;
-
 use super::{Prep, WriteRequest};
 use crate::proto::client::{CreateMode, CreateRequest, OpCode, Request};
 use crate::proto::data::{Acl, Id, perms};
@@ -55,14 +53,9 @@ fn record(first: &WriteRequest, path: String, user: &Id) -> WriteRequest {
         flags: CreateMode::Ephemeral as i32,
         ttl: -1,
     });
-    let mut body = BytesMut::new();
-    create.encode(&mut body);
     WriteRequest {
-        session: first.session,
-        xid: XID,
-        op: OpCode::Create,
-        body: body.freeze(),
         ids: [acl::super_id(), user.clone()].into(),
+        ..WriteRequest::own(first.session, XID, &create)
     }
 }
 

@@ -18,7 +18,9 @@ impl ProposedGrants {
     #[inline]
     pub(super) fn get<'a>(&'a self, replica: &'a Replica) -> Option<&'a Grants> {
         match &self.0 {
-            Some((zxid, grants)) if *zxid > replica.last_zxid() => Some(grants),
+            Some((zxid, grants)) if *zxid > replica.last_zxid() && !mutant!(GrantsLag) => {
+                Some(grants)
+            }
             _ => replica.grants(),
         }
     }

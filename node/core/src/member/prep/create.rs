@@ -90,25 +90,10 @@ impl Check<'_> {
             OpCode::CreateIfNotExists if mode == CreateMode::Container => {
                 Err(ErrorCode::BAD_ARGUMENTS)
             }
-            _ => self.check_ttl(mode, request.ttl).map(|()| mode),
-        }
-    }
-
-    fn check_ttl(&self, mode: CreateMode, ttl: i64) -> Result<(), ErrorCode> {
-        if !mode.is_ttl() {
-            return if ttl < 0 {
-                Ok(())
-            } else {
-                Err(ErrorCode::BAD_ARGUMENTS)
-            };
-        }
-        if !self.settings.extended_types {
-            return Err(ErrorCode::UNIMPLEMENTED);
-        }
-        if (1..=TTL_MS_MAX).contains(&ttl) {
-            Ok(())
-        } else {
-            Err(ErrorCode::BAD_ARGUMENTS)
+            _ if mode.is_ttl() && !self.settings.extended_types => Err(ErrorCode::UNIMPLEMENTED),
+            _ if mode.is_ttl() && (1..=TTL_MS_MAX).contains(&request.ttl) => Ok(mode),
+            _ if !mode.is_ttl() && request.ttl < 0 => Ok(mode),
+            _ => Err(ErrorCode::BAD_ARGUMENTS),
         }
     }
 }

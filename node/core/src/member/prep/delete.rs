@@ -69,12 +69,7 @@ impl Check<'_> {
             self.note_end_of_session();
             return Txn::CloseSession { paths: None };
         }
-        let mut paths: BTreeSet<String> = self
-            .replica
-            .tree()
-            .ephemerals(self.session)
-            .into_iter()
-            .collect();
+        let mut paths = BTreeSet::from_iter(tree.ephemerals(self.session));
         if !mutant!(Zk2355) {
             let changed = self.overlay.ephemerals(self.session);
             paths.extend(changed.map(str::to_owned));

@@ -20,7 +20,7 @@ pub(crate) mod set;
 
 use std::sync::Arc;
 
-use bytes::Bytes;
+use bytes::{Bytes, BytesMut};
 
 use crate::hash::Seed;
 use crate::jute::{DecodeError, Reader};
@@ -71,6 +71,21 @@ pub struct WriteRequest {
     pub body: Bytes,
     /// The identities that the client has authenticated as.
     pub ids: Arc<[Id]>,
+}
+
+impl WriteRequest {
+    /// A request that a server makes itself, without identities.
+    pub(super) fn own(session: SessionId, xid: i32, request: &Request) -> Self {
+        let mut body = BytesMut::new();
+        request.encode(&mut body);
+        Self {
+            session,
+            xid,
+            op: request.op(),
+            body: body.freeze(),
+            ids: Arc::default(),
+        }
+    }
 }
 
 /// Size of the identities that go with each request, in bytes. There can be many, and long ones.

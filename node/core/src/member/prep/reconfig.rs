@@ -121,22 +121,11 @@ fn items(list: Option<&str>) -> impl Iterator<Item = &str> {
 fn shares_an_address(members: &BTreeMap<ServerId, Member>) -> bool {
     let mut seen = BTreeSet::new();
     members.values().any(|member| {
-        let quorum = member
-            .addresses
-            .iter()
-            .map(|address| (address.host.as_str(), address.quorum_port));
-        let election = member
-            .addresses
-            .iter()
-            .map(|address| (address.host.as_str(), address.election_port));
-        let client = member
-            .client
-            .iter()
-            .map(|address| (address.host.as_str(), address.port));
-        let own: Vec<_> = quorum
-            .chain(election)
-            .chain(client.filter(|(host, _)| *host != "0.0.0.0"))
-            .collect();
-        own.into_iter().any(|address| !seen.insert(address))
+        let addresses = member.addresses.iter();
+        let of_servers =
+            addresses.flat_map(|it| [(&it.host, it.quorum_port), (&it.host, it.election_port)]);
+        let of_clients = member.client.iter().filter(|it| it.host != "0.0.0.0");
+        let mut all = of_servers.chain(of_clients.map(|it| (&it.host, it.port)));
+        all.any(|address| !seen.insert(address))
     })
 }

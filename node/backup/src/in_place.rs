@@ -11,8 +11,8 @@ use node_core::limits;
 use node_core::proto::client::Restore;
 use node_core::replica::path;
 pub use node_core::replica::tree::Scope;
-use node_core::replica::tree::{Comparison, DataTree, Owner};
-use tokio::time::{sleep, timeout};
+use node_core::replica::tree::{Comparison, DataTree, Owner, Restoration, Task};
+use tokio::time::{Instant, sleep, timeout};
 
 /// The way from the present tree to the wanted one. Both must be read with extended types, or TTL nodes look ephemeral.
 #[derive(Clone, Copy, Debug)]
@@ -114,8 +114,10 @@ impl<'a> Plan<'a> {
     /// Finds what [`apply`](Self::apply) would do.
     #[must_use]
     pub fn preview(&self) -> Preview {
-        let (mut all, mut comparison) = (Preview::default(), self.comparison());
-        for (path, step) in self.steps(&mut comparison) {
+        let mut comparison = Comparison::within(self.wanted, self.scope).only();
+        let mut all = Preview::default();
+        while let Some((path, step)) = comparison.next(self.present) {
+            let Some(step) = step else { continue };
             all.steps += 1;
             match step {
                 Restore::Create(..) => all.create.push(path),
@@ -151,72 +153,50 @@ impl<'a> Plan<'a> {
     pub async fn apply(
         &self,
         client: &Client,
+        progress: impl FnMut(Progress),
+    ) -> Result<(), Error> {
+        let mut restoration = Restoration::against_copy(self.wanted, self.scope);
+        let begun = self.drive(&mut restoration, client, drop).await;
+        begun.map_err(Error::before_begin)?;
+        let outcome = self.drive(&mut restoration, client, progress).await;
+        let (path, step) = ("/".into(), Restore::End);
+        let ended = client.request(Request::Restore { path, step });
+        outcome.and(wait(ended, "/".into(), |_| false).await)
+    }
+
+    /// Goes on until the restore has begun, or is done.
+    async fn drive(
+        &self,
+        restoration: &mut Restoration<'_>,
+        client: &Client,
         mut progress: impl FnMut(Progress),
     ) -> Result<(), Error> {
-        begin(client).await?;
-        let mut outcome = self.write(client, &mut progress).await;
-        if self.is_whole() && matches!(outcome, Ok(()) | Err(Error::Changed(_))) {
-            progress(Progress::EndingSessions);
-            let ended = timeout(SESSIONS_PATIENCE, end_sessions(client)).await;
-            outcome = ended.unwrap_or(Err(Error::SessionsLeft)).and(outcome);
-        }
-        outcome.and(ask(client, Restore::End).await)
-    }
-
-    async fn write(
-        &self,
-        client: &Client,
-        progress: &mut impl FnMut(Progress),
-    ) -> Result<(), Error> {
-        let mut comparison = self.comparison();
-        let mut steps = self.steps(&mut comparison);
-        let (mut in_flight, mut bytes) = (VecDeque::new(), 0);
-        let (mut done, mut changed) = (0, Vec::new());
+        let (mut in_flight, mut done, mut until) = (VecDeque::new(), 0, None);
         loop {
-            while bytes < limits::RESTORE_BATCH_BYTES
-                && let Some((path, step)) = steps.next()
-            {
-                let weight = weight(&path, &step);
-                bytes += weight;
-                in_flight.push_back((send(client, &path, step), path, weight));
-            }
-            let Some((reply, path, weight)) = in_flight.pop_front() else {
-                break;
-            };
-            match wait(reply, &path).await {
-                Err(error) if error.code().is_some_and(Restore::is_conflict) => changed.push(path),
-                other => other?,
-            }
-            (bytes, done) = (bytes - weight, done + 1);
-            progress(Progress::Written(done));
-        }
-        changed.sort_unstable();
-        changed.dedup();
-        changed
-            .is_empty()
-            .then_some(())
-            .ok_or(Error::Changed(changed))
-    }
-
-    fn comparison(&self) -> Comparison<'a> {
-        Comparison::within(self.wanted, self.scope)
-    }
-
-    /// The steps of one walk. Those for `/` follow at once: no ACL can keep the superuser from repeating a restore.
-    fn steps(&self, comparison: &mut Comparison<'_>) -> impl Iterator<Item = (String, Restore)> {
-        let mut of_root = Comparison::root_steps(self.wanted, self.present).into_iter();
-        std::iter::from_fn(move || {
-            while let Some((path, step)) = comparison.next(self.present) {
-                if let Some(step) = step {
-                    return Some((path, step));
+            match restoration.next(self.present) {
+                Task::Continue => {}
+                Task::Send(request) => {
+                    let path = request.path().unwrap_or("/").to_owned();
+                    in_flight.push_back((client.request(request), path));
                 }
+                Task::Receive => {
+                    let (reply, path) = in_flight.pop_front().expect("a step was sent");
+                    wait(reply, path, |code| restoration.answered(code).is_ok()).await?;
+                    if until.is_none() {
+                        done += 1;
+                        progress(Progress::Written(done));
+                    }
+                }
+                Task::Written => {
+                    until = Some(Instant::now() + SESSIONS_PATIENCE);
+                    progress(Progress::EndingSessions);
+                }
+                Task::Pause if Some(Instant::now()) > until => return Err(Error::SessionsLeft),
+                Task::Pause => sleep(limits::RESTORE_POLL).await,
+                Task::Done(changed) if !changed.is_empty() => return Err(Error::Changed(changed)),
+                Task::Begun | Task::Done(_) => return Ok(()),
             }
-            let is_due = self.is_whole() && comparison.difference().is_some();
-            of_root
-                .next()
-                .filter(|_| is_due)
-                .map(|step| ("/".into(), step))
-        })
+        }
     }
 
     fn is_whole(&self) -> bool {
@@ -232,64 +212,38 @@ impl<'a> Plan<'a> {
 }
 
 impl Error {
-    fn code(&self) -> Option<ErrorCode> {
-        match self {
-            Self::Step(_, error) => error.code(),
-            _ => None,
+    fn before_begin(self) -> Self {
+        match &self {
+            // Apache's leader drops a request that it does not know.
+            Self::Interrupted(_) => Self::Unsupported,
+            Self::Step(_, error) => match error.code() {
+                Some(ErrorCode::NO_AUTH) => Self::Forbidden,
+                Some(ErrorCode::RECONFIG_IN_PROGRESS) => Self::Busy,
+                Some(ErrorCode::UNIMPLEMENTED | ErrorCode::MARSHALLING_ERROR) => Self::Unsupported,
+                _ => self,
+            },
+            _ => self,
         }
     }
 }
 
-async fn begin(client: &Client) -> Result<(), Error> {
-    let explain = |error: Error| match error.code() {
-        Some(ErrorCode::NO_AUTH) => Error::Forbidden,
-        Some(ErrorCode::RECONFIG_IN_PROGRESS) => Error::Busy,
-        Some(ErrorCode::UNIMPLEMENTED | ErrorCode::MARSHALLING_ERROR) => Error::Unsupported,
-        // Apache's leader drops a request that it does not know.
-        _ if matches!(error, Error::Interrupted(_)) => Error::Unsupported,
-        _ => error,
+/// Waits for an answer, and passes its code to `accepts`. Fails if it is an error that is not accepted.
+async fn wait(
+    reply: Pending<Response>,
+    path: String,
+    accepts: impl FnOnce(ErrorCode) -> bool,
+) -> Result<(), Error> {
+    let Ok(answer) = timeout(limits::RESTORE_PATIENCE, reply).await else {
+        return Err(Error::Interrupted(path));
     };
-    ask(client, Restore::End).await.map_err(explain)?;
-    ask(client, Restore::Begin).await.map_err(explain)
-}
-
-async fn end_sessions(client: &Client) -> Result<(), Error> {
-    loop {
-        match ask(client, Restore::EndSessions).await {
-            Err(error) if error.code() == Some(ErrorCode::NOT_EMPTY) => {
-                sleep(limits::RESTORE_POLL).await
-            }
-            other => return other,
-        }
+    let refusal = answer.err();
+    let code = refusal.as_ref().map_or(Some(ErrorCode::OK), |it| it.code());
+    let is_accepted = code.is_some_and(accepts);
+    match refusal.filter(|_| !is_accepted) {
+        None => Ok(()),
+        Some(_) if code == Some(ErrorCode::UNKNOWN_SESSION) => Err(Error::Interrupted(path)),
+        Some(error) => Err(Error::Step(path, error)),
     }
-}
-
-async fn ask(client: &Client, step: Restore) -> Result<(), Error> {
-    wait(send(client, "/", step), "/").await
-}
-
-fn send(client: &Client, path: &str, step: Restore) -> Pending<Response> {
-    let path = path.into();
-    client.request(Request::Restore { path, step })
-}
-
-async fn wait(reply: Pending<Response>, path: &str) -> Result<(), Error> {
-    match timeout(limits::RESTORE_PATIENCE, reply).await {
-        Ok(Ok(_)) => Ok(()),
-        Ok(Err(error)) if error.code() != Some(ErrorCode::UNKNOWN_SESSION) => {
-            Err(Error::Step(path.into(), error))
-        }
-        Ok(Err(_)) | Err(_) => Err(Error::Interrupted(path.into())),
-    }
-}
-
-/// The approximate memory that a step takes on a server.
-fn weight(path: &str, step: &Restore) -> usize {
-    let data = match step {
-        Restore::Data(Some(data), ..) => data.len(),
-        _ => 0,
-    };
-    path.len() + data + limits::DECODED_PART_BYTES
 }
 
 /// A client does not know the servers' `maxSessionTimeout`. This is longer than any usual one.

@@ -1,6 +1,6 @@
 //! The AdminServer's `restore`: makes the ensemble's tree like that of a snapshot, and ends all sessions.
 //!
-//! The server opens a session of its own, and writes whatever differs. So a restore is agreed on and logged like any other
+//! The server opens a session of its own, and drives a [`Restoration`] through it. So a restore is agreed on and logged like any other
 //! write, and one that breaks off can be repeated. Everything here blocks, and needs a thread of its own.
 
 use std::io::Read;
@@ -13,11 +13,13 @@ use bytes::{Bytes, BytesMut};
 use node_core::jute::Reader;
 use node_core::limits;
 use node_core::member::prep::WriteRequest;
-use node_core::proto::client::{ConnectRequest, LogStart, OpCode, ReplyHeader, Request, Restore};
+use node_core::proto::client::{ConnectRequest, LogStart, OpCode, ReplyHeader};
 use node_core::proto::code::ErrorCode;
 use node_core::proto::txn::{Txn, TxnEntry};
 use node_core::replica::path;
-use node_core::replica::tree::{Comparison, DataTree, Floors, Node, Owner, Scope, TreeOptions};
+use node_core::replica::tree::{
+    Comparison, DataTree, Floors, Node, Owner, Restoration, Task, TreeOptions,
+};
 use node_core::zxid::{SessionId, Zxid};
 use tokio::runtime::Handle;
 
@@ -27,9 +29,6 @@ use crate::inbox::{Message, Report};
 use crate::shared::Shared;
 use crate::storage::shipping::Bookmark;
 use crate::storage::{self, StorageError};
-
-/// The first walk writes, and the second finds no difference. The others are for what clients change in between.
-const WALKS: usize = 4;
 
 /// If a server dies during a restore, its session keeps the next one out for this long.
 const SESSION_MS: i32 = 10_000;
@@ -83,13 +82,11 @@ pub(super) fn run(
     let snapshot = storage::read_upload(upload, options)?;
     check(&snapshot, shared)?;
     let mut session = Session::open(caller, shared, report)?;
-    match session.ask(Restore::End) {
+    let mut restoration = Restoration::against_replica(&snapshot);
+    // The leader checks the rights again, because the upload may have taken minutes. The commit brings this server's tree up to date.
+    match session.drive(&mut restoration) {
         Err(Error::Refused(ErrorCode::MARSHALLING_ERROR)) => return Err(Error::EarlierLeader),
         other => other?,
-    };
-    // The leader checks the rights again, because the upload may have taken minutes. The commit brings this server's tree up to date.
-    if session.ask(Restore::Begin)? == ErrorCode::NO_AUTH {
-        return Err(Error::Forbidden);
     }
     let mut floors = Floors::default();
     let newest = Handle::current().block_on(shipping::newest(shared));
@@ -100,18 +97,8 @@ pub(super) fn run(
     if let Err(error) = read {
         tracing::warn!(%error, "cannot read the whole log: the restore goes on, but deleted nodes may get versions and sequence numbers that they have had before");
     }
-    let scope = Scope {
-        floors: &floors,
-        ..Scope::ALL
-    };
-    let written = session.write_all(&snapshot, scope);
-    // This comes after the writes, so that no session is left that has seen the earlier tree.
-    if let Ok(_) | Err(Error::Changing(_)) = written {
-        session.end_others()?;
-    }
-    for root in &written? {
-        session.walk(&snapshot, Scope { root, ..scope })?;
-    }
+    restoration.stay_above(&floors);
+    session.drive(&mut restoration)?;
     Ok(shared.replica.read().last_zxid())
 }
 
@@ -176,20 +163,13 @@ fn fault(path: &str, node: Node<'_>, shared: &Shared) -> Option<&'static str> {
     }
 }
 
-/// Fails unless a step has succeeded, or the node has changed since it was compared. The next walk finds that.
-fn judge(code: ErrorCode) -> Result<(), Error> {
+fn explain(code: ErrorCode) -> Error {
     match code {
-        _ if code == ErrorCode::OK || Restore::is_conflict(code) => Ok(()),
-        ErrorCode::RECONFIG_IN_PROGRESS => Err(Error::Busy),
-        ErrorCode::SESSION_EXPIRED | ErrorCode::UNKNOWN_SESSION => Err(Error::Interrupted),
-        other => Err(Error::Refused(other)),
+        ErrorCode::NO_AUTH => Error::Forbidden,
+        ErrorCode::RECONFIG_IN_PROGRESS => Error::Busy,
+        ErrorCode::SESSION_EXPIRED | ErrorCode::UNKNOWN_SESSION => Error::Interrupted,
+        other => Error::Refused(other),
     }
-}
-
-fn body(path: &str, step: Restore) -> Bytes {
-    let (mut body, path) = (BytesMut::new(), path.to_owned());
-    Request::Restore { path, step }.encode(&mut body);
-    body.freeze()
 }
 
 /// A client's session without a socket.
@@ -228,23 +208,33 @@ impl<'a> Session<'a> {
         Ok(session)
     }
 
-    /// Walks until nothing differs. Returns the paths that ephemeral nodes have [blocked](Comparison::blocked).
-    fn write_all(&mut self, snapshot: &DataTree, scope: Scope<'_>) -> Result<Vec<String>, Error> {
-        let mut difference = String::new();
-        for _ in 0..WALKS {
-            let found = self.walk(snapshot, scope)?;
-            difference = match found.difference() {
-                None if Comparison::has_same_root(snapshot, self.shared.replica.read().tree()) => {
-                    return Ok(found.blocked().to_vec());
+    /// Goes on until the restore has begun, or is done.
+    fn drive(&mut self, restoration: &mut Restoration<'_>) -> Result<(), Error> {
+        let (mut batch, mut until) = (Vec::new(), Instant::now());
+        loop {
+            self.connection.touch();
+            let task = restoration.next(self.shared.replica.read().tree());
+            match task {
+                Task::Continue => {}
+                Task::Send(request) => request.encode(batch.push_mut(BytesMut::new())),
+                Task::Receive => {
+                    for code in self.write(OpCode::Restore, std::mem::take(&mut batch))? {
+                        restoration.answered(code).map_err(explain)?;
+                    }
                 }
-                path => path.unwrap_or("/").into(),
-            };
+                Task::Written => until = self.sessions_deadline(),
+                Task::Pause if Instant::now() > until => return Err(Error::SessionsLeft),
+                Task::Pause => std::thread::sleep(limits::RESTORE_POLL),
+                Task::Begun => return Ok(()),
+                Task::Done(mut changed) => {
+                    return changed.pop().map(Error::Changing).map_or(Ok(()), Err);
+                }
+            }
         }
-        Err(Error::Changing(difference))
     }
 
-    /// Ends all other sessions. One on a server that is cut off can take two timeouts.
-    fn end_others(&mut self) -> Result<(), Error> {
+    /// A session on a server that is cut off can take two timeouts to end.
+    fn sessions_deadline(&self) -> Instant {
         let longest_ms = self
             .shared
             .replica
@@ -252,54 +242,17 @@ impl<'a> Session<'a> {
             .sessions()
             .values()
             .copied()
-            .fold(0, i32::max);
-        let longest = Duration::from_millis(longest_ms.unsigned_abs().into());
-        let until = Instant::now() + 2 * longest + limits::RESTORE_PATIENCE;
+            .max();
+        let longest = Duration::from_millis(longest_ms.unwrap_or(0).unsigned_abs().into());
         tracing::info!("the snapshot is written: ending all sessions, which can take {longest:?}");
-        while self.ask(Restore::EndSessions)? != ErrorCode::OK {
-            if Instant::now() > until {
-                return Err(Error::SessionsLeft);
-            }
-            std::thread::sleep(limits::RESTORE_POLL);
-        }
-        Ok(())
+        Instant::now() + 2 * longest + limits::RESTORE_PATIENCE
     }
 
-    fn ask(&mut self, step: Restore) -> Result<ErrorCode, Error> {
-        self.connection.touch();
-        self.write(OpCode::Restore, vec![body("/", step)])
-    }
-
-    /// Writes all that differs from the snapshot, and returns the finished comparison.
-    fn walk<'s>(
-        &mut self,
-        snapshot: &'s DataTree,
-        scope: Scope<'s>,
-    ) -> Result<Comparison<'s>, Error> {
-        let mut comparison = Comparison::within(snapshot, scope);
-        let (mut bodies, mut bytes) = (Vec::new(), 0);
-        loop {
-            self.connection.touch();
-            let next = comparison.next(self.shared.replica.read().tree());
-            let Some((path, step)) = next else {
-                self.write(OpCode::Restore, bodies)?;
-                return Ok(comparison);
-            };
-            if let Some(step) = step {
-                bytes += bodies.push_mut(body(&path, step)).len() + limits::DECODED_PART_BYTES;
-            }
-            if bytes >= limits::RESTORE_BATCH_BYTES {
-                self.write(OpCode::Restore, std::mem::take(&mut bodies))?;
-                bytes = 0;
-            }
-        }
-    }
-
-    /// Sends requests, and waits for their answers. Returns the code of the last.
-    fn write(&mut self, op: OpCode, bodies: Vec<Bytes>) -> Result<ErrorCode, Error> {
-        let connection = &self.connection;
+    /// Sends requests, and waits for the codes of their answers.
+    fn write(&mut self, op: OpCode, bodies: Vec<BytesMut>) -> Result<Vec<ErrorCode>, Error> {
+        let (connection, count) = (&self.connection, bodies.len());
         let session = SessionId(connection.session.load(Ordering::Acquire));
-        for body in bodies {
+        for body in bodies.into_iter().map(BytesMut::freeze) {
             self.wait_until(|| self.shared.outstanding.admit_write(body.len(), true))?;
             connection.outbox.lock().unanswered.write(op, body.len());
             self.xid = self.xid % i32::MAX + 1;
@@ -314,15 +267,16 @@ impl<'a> Session<'a> {
                 .send(Message::Writes(connection.id, vec![write]));
         }
         self.wait_until(|| connection.outbox.lock().unanswered.is_empty())?;
-        let (mut frames, mut code) = (Reader::new(self.take_frames()), ErrorCode::OK);
+        let (mut frames, mut codes) = (Reader::new(self.take_frames()), Vec::new());
         while frames.left() > 0 {
             let frame: Result<Bytes, _> = frames.read();
             let header = frame.and_then(|frame| Reader::new(frame).read());
             let header: ReplyHeader = header.expect("this server has written the frames");
-            code = ErrorCode(header.err);
-            judge(code)?;
+            codes.push(ErrorCode(header.err));
         }
-        Ok(code)
+        (codes.len() == count)
+            .then_some(codes)
+            .ok_or(Error::Interrupted)
     }
 
     fn take_frames(&self) -> Vec<u8> {
@@ -354,7 +308,7 @@ impl Drop for Session<'_> {
         let is_open = self.connection.session.load(Ordering::Acquire) != 0;
         if is_open && self.connection.outbox.lock().unanswered.is_empty() {
             // If this fails, the session expires.
-            let _ = self.write(OpCode::CloseSession, vec![Bytes::new()]);
+            let _ = self.write(OpCode::CloseSession, vec![BytesMut::new()]);
         }
         self.shared.connections.lock().remove(&self.connection.id);
         self.report.send(Message::Closed(self.connection.clone()));

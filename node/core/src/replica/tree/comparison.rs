@@ -18,7 +18,11 @@ use crate::zxid::Zxid;
 #[derive(Debug)]
 pub struct Comparison<'a> {
     snapshot: &'a DataTree,
-    scope: Scope<'a>,
+    root: String,
+    prune: bool,
+    floors: &'a Floors,
+    /// True if no walk follows this one.
+    is_only: bool,
     /// The work that is left; the last comes first.
     visits: Vec<(String, Visit)>,
     /// The numbers of nodes that are deleted to be created again.
@@ -75,13 +79,28 @@ impl<'a> Comparison<'a> {
     pub fn within(snapshot: &'a DataTree, scope: Scope<'a>) -> Self {
         Self {
             snapshot,
-            scope,
+            root: scope.root.into(),
+            prune: scope.prune,
+            floors: scope.floors,
+            is_only: false,
             visits: vec![("/".into(), Visit::Compare)],
             replaced: Floors::default(),
             held: BTreeSet::new(),
             blocked: Vec::new(),
             difference: None,
         }
+    }
+
+    /// Makes this the only walk, so it ends with the steps for `/`. That is for the superuser, whom no ACL keeps from repeating it.
+    #[must_use]
+    pub fn only(mut self) -> Self {
+        self.is_only = true;
+        self
+    }
+
+    /// Replaces the root of the scope.
+    pub(super) fn at(self, root: String) -> Self {
+        Self { root, ..self }
     }
 
     /// The first path that has needed a step so far. The data and the ACL of the root do not count.
@@ -122,7 +141,7 @@ impl<'a> Comparison<'a> {
                 self.difference.get_or_insert_with(|| path.clone());
                 return Some((path, Some(Restore::Delete)));
             }
-            Visit::AtEnd(_) if self.difference.is_some() => {}
+            Visit::AtEnd(_) if self.difference.is_some() && !self.is_only => {}
             Visit::Step(step) | Visit::AtEnd(step) => return Some((path, Some(step))),
         }
         Some((path, None))
@@ -131,18 +150,16 @@ impl<'a> Comparison<'a> {
     fn compare(&mut self, tree: &DataTree, path: &str, now: Option<Node<'_>>) {
         let lasting = |path| self.snapshot.get(path).filter(|node| !is_ephemeral(*node));
         let way_down = self.towards_root(path);
-        let wanted =
-            lasting(path).filter(|_| way_down.is_none() || lasting(self.scope.root).is_some());
+        let wanted = lasting(path).filter(|_| way_down.is_none() || lasting(&self.root).is_some());
         let may_delete = |node: Node<'_>| {
-            !path::is_special(path)
-                && (self.scope.prune || wanted.is_some() && node.num_children() == 0)
+            !path::is_special(path) && (self.prune || wanted.is_some() && node.num_children() == 0)
         };
         match (now, wanted) {
             _ if path == path::CONFIG => {}
             (Some(now), _) if is_ephemeral(now) => self.blocked.extend(wanted.map(|_| path.into())),
             (Some(_), _) if way_down.is_some() => self
                 .visits
-                .extend(way_down.map(|next| (next.into(), Visit::Compare))),
+                .extend(way_down.map(|next| (next, Visit::Compare))),
             (Some(now), None) if may_delete(now) => self.prune(path, now),
             (Some(now), Some(wanted)) if now.owner() != wanted.owner() && may_delete(now) => {
                 if !has_ephemeral(now) {
@@ -157,9 +174,9 @@ impl<'a> Comparison<'a> {
     }
 
     /// The next node on the way to the root of the scope, if `path` is above that.
-    fn towards_root(&self, path: &str) -> Option<&'a str> {
-        let below = path::ancestors(self.scope.root).take_while(|it| it.len() > path.len());
-        below.last()
+    fn towards_root(&self, path: &str) -> Option<String> {
+        let below = path::ancestors(&self.root).take_while(|it| it.len() > path.len());
+        below.last().map(String::from)
     }
 
     /// Removes a node that the snapshot lacks.
@@ -197,7 +214,7 @@ impl<'a> Comparison<'a> {
 
     /// The old children go before the ACL changes, and the new ones come after, because the ACL also protects their names.
     fn mend(&mut self, tree: &DataTree, path: &str, now: Option<Node<'_>>, wanted: Node<'_>) {
-        let floor = self.scope.floors.get(path).max(self.replaced.get(path));
+        let floor = self.floors.get(path).max(self.replaced.get(path));
         let mut own = Vec::from_iter(now.is_none().then(|| self.creation(tree, path, wanted)));
         own.extend(steps(path, now, wanted, floor));
         // The number cannot go back. With a higher one, no name is given twice.
@@ -227,7 +244,7 @@ impl<'a> Comparison<'a> {
         let old = old.filter(|child| self.snapshot.get(child).is_none());
         self.visits.extend(in_order(last));
         match self.towards_root(path) {
-            Some(next) => self.visits.push(visit(next.into())),
+            Some(next) => self.visits.push(visit(next)),
             None => {
                 let (grants, others): (Vec<_>, Vec<_>) =
                     children(path, wanted).partition(|it| path::is_within(path::GRANTS, it));

@@ -14,6 +14,7 @@ mod forecast;
 mod image;
 mod owner;
 mod quota;
+mod restoration;
 mod snapshot;
 mod znode;
 
@@ -24,6 +25,7 @@ pub use floors::{Floor, Floors};
 pub use image::{Batch, Decoded, ImageError, ImageReader, Progress, Restored};
 pub use owner::{CONTAINER_OWNER, Owner, TTL_MS_MAX};
 pub use quota::{Quota, StatsTrack};
+pub use restoration::{Restoration, Task};
 pub use snapshot::SnapshotId;
 pub(super) use znode::NodeId;
 pub(super) use znode::frozen::{Frozen, FrozenView};

@@ -367,6 +367,11 @@ impl Effects {
         self.0.push(output.into());
     }
 
+    #[inline]
+    pub(crate) fn send(&mut self, link: LinkId, packet: Packet) {
+        self.push(Effect::Send { link, packet });
+    }
+
     pub(crate) fn extend<T: Into<Output>>(&mut self, outputs: impl IntoIterator<Item = T>) {
         self.0.extend(outputs.into_iter().map(Into::into));
     }

@@ -13,6 +13,7 @@ use crate::proto::dialect::{Dialect, Extension};
 use crate::proto::quorum::{LeaderInfo, LearnerInfo, Packet};
 use crate::proto::txn::TxnHeader;
 use crate::quorum::config::QuorumConfig;
+use crate::quorum::configs::Configs;
 use crate::zxid::{Epoch, ServerId, SessionId, Time, Zxid};
 
 /// The state of one learner, named for what must happen next.
@@ -37,6 +38,8 @@ pub(crate) enum LearnerState {
 pub(crate) struct LearnerLink {
     pub(crate) id: ServerId,
     pub(crate) observer: bool,
+    /// True if it observes by a list without a version, as a standby does.
+    has_own_list: bool,
     /// True if it was told to become an observer. It will close this connection, even if it has its vote back by then.
     pub(crate) is_demoted: bool,
     /// The extensions that both sides know.
@@ -82,6 +85,7 @@ impl LearnerLink {
         Self {
             id: info.id,
             observer,
+            has_own_list: observer && info.config_version == Zxid::ZERO,
             is_demoted: false,
             dialect: earlier::dialect(info),
             keeps_log: !earlier::dialect(info).has(Extension::SnapshotReplacesLog),
@@ -115,6 +119,12 @@ impl LearnerLink {
         for (_, at) in self.unacked.iter_mut().flatten() {
             *at = self.silent_at;
         }
+    }
+
+    /// True if it may be a standby: no configuration has it.
+    pub(crate) fn may_be_standby(&self, configs: &Configs) -> bool {
+        let lists = |config: &QuorumConfig| config.member(self.id).is_some();
+        self.has_own_list && !lists(configs.committed()) && !lists(configs.last_seen())
     }
 
     /// Notes a committed configuration. If it serves, it has been sent that.

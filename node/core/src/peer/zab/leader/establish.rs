@@ -1,7 +1,7 @@
 //! Establishes an epoch: a quorum connects, promises to follow it, and gets the leader's history
 //! (docs/reference/protocol.md §4.3–§4.7).
 
-use super::{Leader, Phase, send_epoch};
+use super::{Leader, Phase};
 use crate::limits;
 use crate::peer::effect::{Effect, Leave, LinkId, Notice, RoleInfo};
 use crate::peer::local::{Context, Local};
@@ -9,6 +9,7 @@ use crate::peer::zab::learner_link::{LearnerLink, LearnerState};
 use crate::peer::zab::proposals::Proposals;
 use crate::peer::zab::sync::{send_history, send_new_leader};
 use crate::proto::election::PeerState;
+use crate::proto::quorum::Packet;
 use crate::quorum::configs::is_quorum;
 use crate::zxid::{Epoch, ServerId, Zxid};
 
@@ -128,7 +129,8 @@ impl Leader {
         cx.effects.push(Effect::SaveAcceptedEpoch(epoch));
         for (link, learner) in &mut self.learners {
             learner.state = LearnerState::AwaitingAckEpoch;
-            send_epoch(epoch, learner.answer, *link, cx.effects);
+            let leader = learner.answer;
+            cx.effects.send(*link, Packet::LeaderInfo { epoch, leader });
         }
         self.phase = Phase::AwaitingEpochAcks;
         self.establish_by = cx.now.after(cx.local.timing.init_ms());
@@ -160,12 +162,16 @@ impl Leader {
     /// One of Apache's with a longer log needs a snapshot that hides the rest (`send_history`). Only a tree with our whole
     /// history can do that. So it waits until we are established, unless its promise was counted: then we may need it for that.
     /// We need it, too, if another follower fails, so it does not wait for long.
+    ///
+    /// A standby always waits until then. Our history may yet be lost, and it would refuse all later leaders for lacking that.
     pub(super) fn synchronize_waiting(&mut self, cx: &mut Context<'_>) {
         let last = cx.local.history.last();
         let is_ready = self.is_established() || cx.local.history.applied() == last;
+        let takes_all = self.is_established() || mutant!(StandbyGetsProposals);
         let waiting: Vec<(LinkId, Zxid)> = self
             .learners
             .iter()
+            .filter(|(_, l)| takes_all || !l.may_be_standby(&cx.local.configs))
             .filter_map(|(link, l)| match l.state {
                 LearnerState::AwaitingEpochQuorum {
                     last_zxid,

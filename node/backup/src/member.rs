@@ -102,13 +102,8 @@ impl Member {
     }
 
     async fn snapshot(&self, not_after: Zxid) -> Result<Option<(Zxid, File)>> {
-        let first = match self
-            .ask(Request::ReadSnapshot {
-                not_after,
-                offset: 0,
-            })
-            .await?
-        {
+        let part_at = move |offset| Request::ReadSnapshot { not_after, offset };
+        let first = match self.ask(part_at(0)).await? {
             Ok(Response::Snapshot(part)) => part,
             Err(ErrorCode::NO_NODE) => return Ok(None),
             other => return Err(refused(other)),
@@ -116,27 +111,20 @@ impl Member {
         let next = |offset, part: &SnapshotPart| {
             (!part.is_last).then_some(offset + part.bytes.len() as i64)
         };
-        let rest = stream::try_unfold(
-            (self.clone(), next(0, &first)),
-            move |(member, offset)| async move {
-                let Some(offset) = offset else {
-                    return Ok(None);
-                };
-                match member
-                    .ask(Request::ReadSnapshot { not_after, offset })
-                    .await?
-                {
-                    Ok(Response::Snapshot(part)) => {
-                        Ok(Some((part.bytes.clone(), (member, next(offset, &part)))))
-                    }
-                    other => Err(refused(other)),
+        let start = (self.clone(), next(0, &first));
+        let rest = stream::try_unfold(start, move |(member, offset)| async move {
+            let Some(offset) = offset else {
+                return Ok(None);
+            };
+            match member.ask(part_at(offset)).await? {
+                Ok(Response::Snapshot(part)) => {
+                    Ok(Some((part.bytes.clone(), (member, next(offset, &part)))))
                 }
-            },
-        );
-        Ok(Some((
-            first.zxid,
-            stream::iter([Ok(first.bytes)]).chain(rest).boxed(),
-        )))
+                other => Err(refused(other)),
+            }
+        });
+        let file = stream::iter([Ok(first.bytes)]).chain(rest).boxed();
+        Ok(Some((first.zxid, file)))
     }
 
     async fn ask(&self, request: Request) -> Result<Answer> {

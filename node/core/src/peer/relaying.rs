@@ -41,25 +41,14 @@ impl Roles {
                 self.sign_of_life(cx, link);
             }
             (Some(relay), Input::Forward(forward)) => relay.ask_for_follower(forward, cx.effects),
-            (
-                Some(relay),
-                Input::Touched {
-                    link,
-                    zxid,
-                    mut sessions,
-                },
-            ) if link == relay.upstream() => {
-                relay.add_to_report(cx.now, &mut sessions);
-                return self.route(
-                    cx,
-                    Input::Touched {
-                        link,
-                        zxid,
-                        sessions,
-                    },
-                );
+            (Some(relay), mut input) => {
+                if let Input::Touched { link, sessions, .. } = &mut input
+                    && *link == relay.upstream()
+                {
+                    relay.add_to_report(cx.now, sessions);
+                }
+                return self.route(cx, input);
             }
-            (Some(_), input) => return self.route(cx, input),
         }
         Ok(())
     }

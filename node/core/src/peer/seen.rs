@@ -70,41 +70,26 @@ impl Peer {
     /// On the leader: up to this time, a quorum has answered pings, each time with the sessions that were active.
     #[must_use]
     pub fn sessions_known_until(&self) -> Time {
-        if let Role::Leading(leader) = &self.roles.current {
-            leader.sessions_known_until(&self.local)
-        } else {
-            Time(0)
-        }
+        self.leading()
+            .map_or(Time(0), |it| it.sessions_known_until(&self.local))
     }
 
     /// On the leader: when it sent the last ping that a learner has answered.
     pub(crate) fn asked_at(&self, link: LinkId) -> Time {
-        if let Role::Leading(leader) = &self.roles.current {
-            leader.asked_at(link)
-        } else {
-            Time(0)
-        }
+        self.leading().map_or(Time(0), |it| it.asked_at(link))
     }
 
     /// The zxid for the next `Input::Propose`, if this server leads and accepts proposals.
     #[must_use]
     pub fn next_zxid(&self) -> Option<Zxid> {
-        if let Role::Leading(leader) = &self.roles.current {
-            leader.next_zxid()
-        } else {
-            None
-        }
+        self.leading()?.next_zxid()
     }
 
     /// On the leader: the number of the next round of pings. A question that arrives before that round starts may be
     /// answered once a quorum has answered the round: no other server led yet when it arrived.
     #[must_use]
     pub fn next_round(&self) -> u64 {
-        if let Role::Leading(leader) = &self.roles.current {
-            leader.next_round()
-        } else {
-            0
-        }
+        self.leading().map_or(0, Leader::next_round)
     }
 
     /// True if this server leads and a quorum has answered this round of pings or a later one.
@@ -227,16 +212,15 @@ impl Peer {
 
     /// On the leader or an observer master: the learners in sync, each with true if it is an observer.
     pub fn active_learners(&self) -> impl Iterator<Item = (ServerId, bool)> {
-        let leader = if let Role::Leading(leader) = &self.roles.current {
-            Some(leader)
-        } else {
-            None
-        };
-        let relayed = self.relayed().map(|it| (it.id, true));
-        leader
-            .into_iter()
-            .flat_map(Leader::active_learners)
-            .chain(relayed)
+        let own = self.leading().into_iter().flat_map(Leader::active_learners);
+        own.chain(self.relayed().map(|it| (it.id, true)))
+    }
+
+    fn leading(&self) -> Option<&Leader> {
+        match &self.roles.current {
+            Role::Leading(leader) => Some(leader),
+            _ => None,
+        }
     }
 
     fn relayed(&self) -> impl Iterator<Item = &LearnerLink> {
@@ -275,23 +259,16 @@ impl Peer {
     /// On the leader: when it sent the last ping that a learner has answered. That learner has received all earlier commits.
     #[must_use]
     pub fn in_step_at(&self, learner: ServerId) -> Option<Time> {
-        let Role::Leading(leader) = &self.roles.current else {
-            return self
-                .relayed()
-                .find(|it| it.id == learner)
-                .map(|it| it.asked_at);
-        };
-        leader.asked_at_of(learner)
+        match self.leading() {
+            Some(leader) => leader.asked_at_of(learner),
+            None => Some(self.relayed().find(|it| it.id == learner)?.asked_at),
+        }
     }
 
     /// On the leader: the server at the other end of a connection.
     #[must_use]
     pub fn learner_of(&self, link: LinkId) -> Option<ServerId> {
-        if let Role::Leading(leader) = &self.roles.current {
-            leader.learner_of(link)
-        } else {
-            None
-        }
+        self.leading()?.learner_of(link)
     }
 
     /// True if this server leads, and the learner on this connection serves clients. The caller checks its requests and proposes
@@ -315,11 +292,7 @@ impl Peer {
     /// On the leader: the number of proposals waiting for acks.
     #[must_use]
     pub fn outstanding(&self) -> usize {
-        if let Role::Leading(leader) = &self.roles.current {
-            leader.outstanding()
-        } else {
-            0
-        }
+        self.leading().map_or(0, Leader::outstanding)
     }
 }
 

@@ -41,14 +41,8 @@ impl Replica {
     /// A new server's replica.
     #[must_use]
     pub fn new(options: TreeOptions) -> Self {
-        Self {
-            tree: DataTree::new(options),
-            sessions: BTreeMap::new(),
-            last_zxid: Zxid::ZERO,
-            acl_scale: 1,
-            announces_extensions: false,
-            grants: None,
-        }
+        let (tree, sessions) = (DataTree::new(options), Vec::new());
+        Self::restored(Restored { tree, sessions }, Zxid::ZERO)
     }
 
     /// A replica restored from a snapshot that was taken at `zxid`.

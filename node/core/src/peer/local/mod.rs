@@ -334,7 +334,7 @@ impl Local {
         let will_vote = self.configs.proposed().is_some_and(|c| c.is_voter(me));
         (self.configs.committed().is_voter(me) && !self.observer || will_vote)
             && self.is_whole()
-            && self.lacks_for_promotion().is_none()
+            && (self.lacks_for_promotion().is_none() || mutant!(ShortStandbyLeads))
     }
 
     /// The message that carries `vote`.

@@ -119,7 +119,7 @@ pub(crate) fn send_history(
     give_up_at: Time,
 ) {
     let history = &cx.local.history;
-    let mut send = |packet| cx.effects.push(Effect::Send { link, packet });
+    let mut send = |packet| cx.effects.send(link, packet);
     let start = cx.local.current_epoch.start();
     let plan = plan_sync(last_zxid, history, committed, start);
     let would_skip = learner.keeps_log && (Zxid(1)..committed).contains(&last_zxid);
@@ -153,16 +153,10 @@ pub(crate) fn send_history(
     for proposal in cx.local.history.after(after) {
         let is_committed = proposal.zxid <= committed;
         if is_committed || !learner.observer {
-            cx.effects.push(Effect::Send {
-                link,
-                packet: Packet::Proposal(proposal.clone()),
-            });
+            cx.effects.send(link, Packet::Proposal(proposal.clone()));
         }
         if is_committed {
-            cx.effects.push(Effect::Send {
-                link,
-                packet: Packet::Commit(proposal.zxid),
-            });
+            cx.effects.send(link, Packet::Commit(proposal.zxid));
         } else if !learner.observer {
             learner.sent(proposal.zxid, give_up_at);
         }
@@ -181,7 +175,7 @@ pub(crate) fn send_new_leader(
         epoch: cx.local.current_epoch,
         config: Some(kept.as_ref().unwrap_or(config).to_string().into()),
     };
-    cx.effects.push(Effect::Send { link, packet });
+    cx.effects.send(link, packet);
     learner.state = LearnerState::AwaitingNewLeaderAck;
 }
 

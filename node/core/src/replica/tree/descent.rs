@@ -9,6 +9,9 @@ impl DataTree {
     /// So a tree without any of our persistent nodes counts as a stranger, although clients may have deleted them all.
     #[must_use]
     pub fn lost_in(&self, later: &Self) -> Option<String> {
+        if mutant!(StandbyTakesAnySnapshot) {
+            return None;
+        }
         // Servers change their own nodes without a transaction.
         let own = self.nodes.child(NodeId::ROOT, b"zookeeper");
         let mut pairs = vec![(NodeId::ROOT, NodeId::ROOT)];

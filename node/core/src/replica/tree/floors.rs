@@ -33,30 +33,19 @@ impl Floors {
 
     /// The same for some paths only. With those of the tree to restore, a long log takes no more memory than a short one.
     pub fn note_if(&mut self, txn: &Txn, matters: &impl Fn(&str) -> bool) {
-        let mut raise = |path: &str, version, aversion, sequence| {
+        let mut raise = |path: &str, numbers| {
             if matters(path) {
-                self.raise(
-                    path,
-                    Floor {
-                        version,
-                        aversion,
-                        sequence,
-                    },
-                );
+                self.raise(path, numbers);
             }
         };
         match txn {
             Txn::Create(create) => {
-                raise(&create.path, Some(0), None, None);
-                raise(
-                    path::parent(&create.path),
-                    None,
-                    None,
-                    Some(create.parent_cversion),
-                );
+                let sequence = Some(create.parent_cversion);
+                raise(&create.path, [Some(0), None, None]);
+                raise(path::parent(&create.path), [None, None, sequence]);
             }
-            Txn::SetData { path, version, .. } => raise(path, Some(*version), None, None),
-            Txn::SetAcl { path, version, .. } => raise(path, None, Some(*version), None),
+            Txn::SetData { path, version, .. } => raise(path, [Some(*version), None, None]),
+            Txn::SetAcl { path, version, .. } => raise(path, [None, Some(*version), None]),
             Txn::Multi(all) if all.iter().any(|txn| matches!(txn, Txn::Error { .. })) => {}
             Txn::Multi(all) => all.iter().for_each(|txn| self.note_if(txn, matters)),
             Txn::CreateSession { .. }
@@ -72,15 +61,7 @@ impl Floors {
     /// Notes the numbers of the node at `path`.
     pub fn note_node(&mut self, path: &str, node: Node<'_>) {
         let stat = node.persisted();
-        let [version, aversion, sequence] = [stat.version, stat.aversion, stat.cversion].map(Some);
-        self.raise(
-            path,
-            Floor {
-                version,
-                aversion,
-                sequence,
-            },
-        );
+        self.raise(path, [stat.version, stat.aversion, stat.cversion].map(Some));
     }
 
     /// The floor of a path.
@@ -94,7 +75,12 @@ impl Floors {
         self.0.iter().map(|(path, floor)| (path.as_str(), *floor))
     }
 
-    fn raise(&mut self, path: &str, seen: Floor) {
+    fn raise(&mut self, path: &str, [version, aversion, sequence]: [Option<i32>; 3]) {
+        let seen = Floor {
+            version,
+            aversion,
+            sequence,
+        };
         match self.0.get_mut(path) {
             Some(floor) => *floor = floor.max(seen),
             None => drop(self.0.insert(path.into(), Floor::default().max(seen))),

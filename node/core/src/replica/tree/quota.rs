@@ -65,19 +65,17 @@ impl StatsTrack {
     /// The enforced limit on nodes, if there is one.
     #[must_use]
     pub fn count_hard_limit(&self) -> Option<i64> {
-        self.others
-            .get("countHardLimit")
-            .copied()
-            .filter(|limit| *limit > -1)
+        self.hard_limit("countHardLimit")
     }
 
     /// The enforced limit on bytes, if there is one.
     #[must_use]
     pub fn byte_hard_limit(&self) -> Option<i64> {
-        self.others
-            .get("byteHardLimit")
-            .copied()
-            .filter(|limit| *limit > -1)
+        self.hard_limit("byteHardLimit")
+    }
+
+    fn hard_limit(&self, key: &str) -> Option<i64> {
+        self.others.get(key).copied().filter(|limit| *limit > -1)
     }
 }
 

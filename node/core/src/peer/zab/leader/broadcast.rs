@@ -1,7 +1,7 @@
 //! The leader's broadcast: sends proposals at once, and commits them in order (docs/reference/protocol.md §4.8).
 
 use super::{Leader, Phase};
-use crate::peer::effect::{Effect, Effects, Leave, LogCommand, Notice};
+use crate::peer::effect::{Effects, Leave, LogCommand, Notice};
 use crate::peer::local::{Context, Local};
 use crate::peer::zab;
 use crate::peer::zab::learner_link::{LearnerLink, LearnerState};
@@ -44,10 +44,7 @@ impl Leader {
             .filter(|(_, l)| !l.observer && l.forwarding())
         {
             learner.sent(proposal.zxid, cx.now.after(learner.limit_ms(cx.local)));
-            cx.effects.push(Effect::Send {
-                link: *link,
-                packet: Packet::Proposal(proposal.clone()),
-            });
+            cx.effects.send(*link, Packet::Proposal(proposal.clone()));
         }
         if is_last {
             // The counter is used up, so a new epoch must start.
@@ -111,10 +108,7 @@ impl Leader {
             } else {
                 to_follower()
             };
-            effects.push(Effect::Send {
-                link: *link,
-                packet,
-            });
+            effects.send(*link, packet);
         }
     }
 

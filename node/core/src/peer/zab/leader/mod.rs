@@ -17,7 +17,7 @@ use crate::peer::effect::{Answer, Effect, Effects, Leave, LinkId, Notice, Reason
 use crate::peer::local::standing::NO_HISTORY;
 use crate::peer::local::{Context, Local};
 use crate::proto::dialect::Extension;
-use crate::proto::quorum::{LeaderInfo, LearnerInfo, PROTOCOL_VERSION, Packet};
+use crate::proto::quorum::{LearnerInfo, PROTOCOL_VERSION, Packet};
 use crate::proto::txn::TxnHeader;
 use crate::zxid::{Epoch, ServerId, Time, Zxid};
 
@@ -207,11 +207,13 @@ impl Leader {
 
     pub(crate) fn link_down(&mut self, local: &Local, link: LinkId) -> Result<(), Leave> {
         self.unidentified.remove(&link);
-        if self.learners.contains_key(&link) {
-            self.forget(local, link)
-        } else {
-            Ok(())
+        let Some(learner) = self.learners.remove(&link) else {
+            return Ok(());
+        };
+        if let Phase::Broadcast(proposals) = &mut self.phase {
+            proposals.forget(learner.id);
         }
+        self.check_quorum(local)
     }
 
     /// Closes all connections at the end of the role.
@@ -221,8 +223,7 @@ impl Leader {
             .iter()
             .filter(|(_, l)| l.dialect.has(Extension::Farewell));
         for (&link, _) in ours.filter(|_| reason == Reason::HandOver) {
-            let packet = Packet::Farewell;
-            effects.push(Effect::Send { link, packet });
+            effects.send(link, Packet::Farewell);
         }
         effects.extend(
             self.unidentified
@@ -242,22 +243,12 @@ impl Leader {
         if !self.is_established() && (self.establish_by <= cx.now || self.is_deserted(cx)) {
             return Err(Leave::look("no quorum followed in time"));
         }
-        let silent = self
-            .unidentified
-            .iter()
-            .filter(|(_, at)| **at <= cx.now)
-            .map(|(link, _)| *link);
-        let silent: Vec<LinkId> = silent
-            .chain(
-                self.learners
-                    .iter()
-                    .filter(|(_, l)| {
-                        l.gives_up_at(cx.local.history.applied()) <= cx.now
-                            || l.is_mute(cx.now, cx.local)
-                    })
-                    .map(|(link, _)| *link),
-            )
-            .collect();
+        let applied = cx.local.history.applied();
+        let is_gone =
+            |l: &LearnerLink| l.gives_up_at(applied) <= cx.now || l.is_mute(cx.now, cx.local);
+        let late = self.unidentified.iter().filter(|(_, at)| **at <= cx.now);
+        let gone = self.learners.iter().filter(|(_, l)| is_gone(l));
+        let silent = Vec::from_iter(late.map(|it| *it.0).chain(gone.map(|it| *it.0)));
         for link in silent {
             self.drop_link(cx, link)?;
         }
@@ -355,7 +346,7 @@ impl Leader {
 
     pub(crate) fn answer(&mut self, link: LinkId, answer: Answer, effects: &mut Effects) {
         if let Some(learner) = self.learners.get_mut(&link) {
-            learner.reply(answer, |packet| effects.push(Effect::Send { link, packet }));
+            learner.reply(answer, |packet| effects.send(link, packet));
         }
     }
 
@@ -403,12 +394,8 @@ impl Leader {
         let state = if matches!(self.phase, Phase::Discovery) {
             LearnerState::AwaitingEpoch { accepted }
         } else {
-            send_epoch(
-                cx.local.accepted_epoch,
-                earlier::answer(info),
-                link,
-                cx.effects,
-            );
+            let (epoch, leader) = (cx.local.accepted_epoch, earlier::answer(info));
+            cx.effects.send(link, Packet::LeaderInfo { epoch, leader });
             LearnerState::AwaitingAckEpoch
         };
         if !matches!(self.phase, Phase::Discovery)
@@ -530,10 +517,7 @@ impl Leader {
         if let Some(learner) = self.learners.get_mut(&link) {
             learner.activate(cx.now, &cx.local.timing);
             learner.note_config(cx.local.configs.committed());
-            cx.effects.push(Effect::Send {
-                link,
-                packet: Packet::UpToDate,
-            });
+            cx.effects.send(link, Packet::UpToDate);
             // Ask at once which clients it has kept.
             if learner.dialect.has(Extension::Leases) {
                 self.ping_some(cx, |other| other == link);
@@ -544,16 +528,6 @@ impl Leader {
     fn drop_link(&mut self, cx: &mut Context<'_>, link: LinkId) -> Result<(), Leave> {
         cx.effects.push(Effect::CloseLink(link));
         self.link_down(cx.local, link)
-    }
-
-    fn forget(&mut self, local: &Local, link: LinkId) -> Result<(), Leave> {
-        let Some(learner) = self.learners.remove(&link) else {
-            return Ok(());
-        };
-        if let Phase::Broadcast(proposals) = &mut self.phase {
-            proposals.forget(learner.id);
-        }
-        self.check_quorum(local)
     }
 
     /// Steps down if this leader no longer hears a quorum. It cannot commit then, even if the others still hear it, and
@@ -584,11 +558,4 @@ impl Leader {
         }
         Ok(())
     }
-}
-
-fn send_epoch(epoch: Epoch, leader: LeaderInfo, link: LinkId, effects: &mut Effects) {
-    effects.push(Effect::Send {
-        link,
-        packet: Packet::LeaderInfo { epoch, leader },
-    });
 }

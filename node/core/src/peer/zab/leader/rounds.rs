@@ -5,7 +5,7 @@
 //! from what it knows.
 
 use super::{Leader, Phase};
-use crate::peer::effect::{Effect, LinkId};
+use crate::peer::effect::LinkId;
 use crate::peer::local::{Context, Local};
 use crate::zxid::{ServerId, Time};
 
@@ -66,7 +66,7 @@ impl Leader {
         for (&link, learner) in &mut self.learners {
             if is_chosen(link) && learner.expects_pings() {
                 let packet = learner.ping(cx.now, &cx.local.timing, (round, zxid), followed_at);
-                cx.effects.push(Effect::Send { link, packet });
+                cx.effects.send(link, packet);
             }
         }
     }

@@ -56,7 +56,7 @@ impl Learner {
     pub(crate) fn link_up(&mut self, cx: &mut Context<'_>, link: LinkId) {
         if let Some(follower) = self.search.probed_by(link) {
             let packet = self.greeting(cx.local, follower);
-            return cx.effects.push(Effect::Send { link, packet });
+            return cx.effects.send(link, packet);
         }
         if link != self.link || self.state != State::AwaitingLink {
             // It came too late.

@@ -279,10 +279,7 @@ impl Learner {
                 Ok(())
             }
             packet if self.has_history() => self.broadcast(cx, packet),
-            packet => Err(Leave::Look(format!(
-                "leader {} sent {packet:?} in {:?}",
-                self.leader, self.state
-            ))),
+            packet => Err(self.unexpected(&packet)),
         }
     }
 
@@ -344,10 +341,7 @@ impl Learner {
                 self.log(cx, proposal)?;
                 self.commit_reconfig(cx, zxid, leader)
             }
-            packet => Err(Leave::Look(format!(
-                "leader {} sent {packet:?} in {:?}",
-                self.leader, self.state
-            ))),
+            packet => Err(self.unexpected(&packet)),
         }
     }
 
@@ -458,12 +452,11 @@ impl Learner {
 
     /// Applies everything committed so far.
     fn apply(&self, cx: &mut Context<'_>) {
-        while cx
-            .local
-            .history
+        let history = &mut cx.local.history;
+        while history
             .next_unapplied()
             .is_some_and(|zxid| zxid <= self.committed)
-            && let Some(proposal) = cx.local.history.apply_next()
+            && let Some(proposal) = history.apply_next()
         {
             cx.effects.push(Notice::Commit(proposal));
         }
@@ -475,19 +468,12 @@ impl Learner {
         zxid: Zxid,
         leader: ServerId,
     ) -> Result<(), Leave> {
-        let proposal = cx
-            .local
-            .history
-            .after(Zxid(zxid.0 - 1))
-            .next()
-            .filter(|p| p.zxid == zxid)
-            .cloned();
+        let next = cx.local.history.after(Zxid(zxid.0 - 1)).next();
+        let config = next
+            .filter(|it| it.zxid == zxid)
+            .map_or(Ok(None), super::reconfig);
         self.commit(cx, zxid)?;
-        let config = proposal
-            .map(|p| super::reconfig(&p))
-            .transpose()
-            .map_err(Leave::Look)?
-            .flatten();
+        let config = config.map_err(Leave::Look)?;
         if !cx.local.reconfig_enabled {
             return Ok(());
         }
@@ -528,10 +514,12 @@ impl Learner {
         Ok(())
     }
 
+    fn unexpected(&self, packet: &Packet) -> Leave {
+        let (leader, state) = (self.leader, &self.state);
+        Leave::Look(format!("leader {leader} sent {packet:?} in {state:?}"))
+    }
+
     fn send(&self, packet: Packet, effects: &mut Effects) {
-        effects.push(Effect::Send {
-            link: self.link,
-            packet,
-        });
+        effects.send(self.link, packet);
     }
 }

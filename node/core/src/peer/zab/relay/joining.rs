@@ -1,6 +1,6 @@
 //! An observer joins a relay. The steps are those of an established leader, but a follower may be behind its observer.
 
-use super::{Observer, Relay, Sessions, Turns, send};
+use super::{Observer, Relay, Sessions, Turns};
 use crate::peer::effect::LinkId;
 use crate::peer::local::Context;
 use crate::peer::zab::learner_link::{LearnerLink, LearnerState};
@@ -43,7 +43,7 @@ impl Relay {
             }
             (LearnerState::AwaitingNewLeaderAck, Packet::Ack(zxid)) if zxid == start => {
                 learner.activate(cx.now, &cx.local.timing);
-                send(link, Packet::UpToDate, cx.effects);
+                cx.effects.send(link, Packet::UpToDate);
                 // Ask at once which clients it has kept.
                 if learner.dialect.has(Extension::Leases) {
                     observer.ping(cx, link);
@@ -73,7 +73,7 @@ impl Relay {
         );
         learner.dialect = info.dialect().min(self.dialect);
         let (epoch, leader) = (cx.local.current_epoch, learner.dialect.answer());
-        send(link, Packet::LeaderInfo { epoch, leader }, cx.effects);
+        cx.effects.send(link, Packet::LeaderInfo { epoch, leader });
         let [reorders, copes] =
             [self.dialect, learner.dialect].map(|it| it.has(Extension::ConfirmedAnswers));
         let turns = (reorders && !copes).then(Turns::default);

@@ -132,7 +132,7 @@ impl Relay {
                     .observers
                     .iter()
                     .filter(|(_, it)| it.learner.dialect.has(Extension::Farewell));
-                ours.for_each(|(link, _)| send(*link, Packet::Farewell, cx.effects));
+                ours.for_each(|(link, _)| cx.effects.send(*link, Packet::Farewell));
             }
             _ => {}
         }
@@ -153,7 +153,7 @@ impl Relay {
             .iter()
             .filter(|(_, it)| it.learner.forwarding())
         {
-            send(*link, packet(proposal.clone()), cx.effects);
+            cx.effects.send(*link, packet(proposal.clone()));
         }
         self.committed(cx, proposal);
         self.synchronize_waiting(cx);
@@ -188,16 +188,11 @@ impl Observer {
                 self.sessions.followed_at(cx.local),
                 cx.local.history.applied(),
             );
-            send(
+            cx.effects.send(
                 link,
                 self.learner
                     .ping(cx.now, &cx.local.timing, (0, zxid), followed_at),
-                cx.effects,
             );
         }
     }
-}
-
-fn send(link: LinkId, packet: Packet, effects: &mut Effects) {
-    effects.push(Effect::Send { link, packet });
 }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use super::{Relay, send};
+use super::Relay;
 use crate::peer::effect::{Effects, Forward, LinkId};
 use crate::peer::local::Context;
 use crate::proto::client::OpCode;
@@ -100,7 +100,7 @@ impl Relay {
         effects: &mut Effects,
     ) {
         if self.requests.note(asker, &forward) || !sees_moves {
-            send(self.upstream, forward.into(), effects);
+            effects.send(self.upstream, forward.into());
         }
     }
 
@@ -120,7 +120,7 @@ impl Relay {
             return false;
         };
         if let Some(observer) = self.observers.get_mut(&link) {
-            send(link, packet.clone(), effects);
+            effects.send(link, packet.clone());
             if *packet == Packet::Sync
                 && observer
                     .turns

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use node_core::peer::effect::RoleInfo;
-use node_core::proto::client::{OpCode, Request};
+use node_core::proto::client::{OpCode, Request, Restore};
 use node_core::proto::code::ErrorCode;
 use node_core::proto::quorum::Proposal;
 use node_core::proto::txn::{Txn, TxnEntry, TxnHeader};
@@ -77,6 +77,10 @@ pub(crate) struct Checkers {
     pub(crate) has_local_sessions: bool,
     /// Every session that has ever been global.
     begun: BTreeSet<SessionId>,
+    /// The sessions that a restore has begun to end.
+    evicted: BTreeSet<SessionId>,
+    /// The zxid at which standbys have taken over.
+    promoted_at: Option<Zxid>,
 }
 
 impl Checkers {
@@ -104,11 +108,42 @@ impl Checkers {
             last_cxid: BTreeMap::new(),
             has_local_sessions: false,
             begun: BTreeSet::new(),
+            evicted: BTreeSet::new(),
+            promoted_at: None,
         }
     }
 
     pub(crate) fn is_local(&self, session: SessionId) -> bool {
         self.has_local_sessions && !self.begun.contains(&session)
+    }
+
+    /// True if nobody may be told that this session has expired.
+    pub(crate) fn must_live(&self, session: SessionId) -> bool {
+        self.model.sessions.contains(&session) && !self.evicted.contains(&session)
+    }
+
+    /// Records a promotion at `at`. Only the transactions up to `last` stay committed.
+    pub(crate) fn promote(&mut self, at: Zxid, last: Zxid) {
+        let kept = std::mem::take(&mut self.zxids);
+        (self.replica, self.model) = (Tree::new().replica, Model::default());
+        self.committed.clear();
+        self.last_cxid.clear();
+        self.begun.clear();
+        self.promoted_at = Some(at);
+        for zxid in kept.into_iter().take_while(|zxid| *zxid <= last) {
+            self.commit(ServerId(0), &self.logged[&zxid].clone());
+        }
+    }
+
+    /// True if a promotion has left this zxid behind.
+    pub(crate) fn is_lost(&self, zxid: Zxid) -> bool {
+        self.promoted_at.is_some_and(|at| at < zxid) && self.at(zxid).is_none()
+    }
+
+    /// The committed transactions.
+    pub(crate) fn transactions(&self) -> impl Iterator<Item = Txn> {
+        let records = self.zxids.iter().map(|zxid| self.logged[zxid].data.clone());
+        records.map(|data| TxnEntry::decode(data).expect("a transaction").txn)
     }
 
     /// The number of epochs with an established leader.
@@ -394,8 +429,9 @@ impl Checkers {
         let request = self.request_of(&entry);
         let answer = self.expected(&entry, request.as_ref());
         let applied = self.replica.apply(&entry.header, &entry.txn);
-        // ClickHouse's single writes are logged as multis. Their clients check the answers.
-        let is_wrapped = request.as_ref().is_some_and(|it| it.op().is_extension());
+        // ClickHouse's single writes are logged as multis, and steps of a restore as anything. Their clients check the answers.
+        let op = request.as_ref().map(Request::op);
+        let is_wrapped = op.is_some_and(|op| op.is_extension() || op == OpCode::Restore);
         if let Some(answer) = answer.as_ref().filter(|_| !is_wrapped) {
             assert_eq!(
                 *answer,
@@ -436,7 +472,7 @@ impl Checkers {
             }
             Txn::Error { code } if code == ErrorCode::SESSION_MOVED.0 => return None,
             Txn::Error { code } if code == ErrorCode::SESSION_EXPIRED.0 => {
-                assert!(!self.model.sessions.contains(&session), "{entry:?}");
+                assert!(!self.must_live(session), "{entry:?}");
                 assert!(request.is_none() || !self.is_local(session), "{entry:?}");
                 return None;
             }
@@ -454,7 +490,27 @@ impl Checkers {
             assert!(last < cxid, "{entry:?} after the session's request {last}");
         }
         let request = request.filter(|r| !matches!(r, Request::Reconfig { .. }))?;
-        Some(self.model.execute(&entry.header, request))
+        match request {
+            // Only the leader knows if another restore still runs.
+            Request::Restore {
+                step: Restore::Begin,
+                ..
+            } => {
+                if !matches!(entry.txn, Txn::Error { .. }) {
+                    self.model.restorer = (session, entry.header.zxid.epoch());
+                }
+                None
+            }
+            Request::Restore {
+                step: Restore::EndSessions,
+                ..
+            } if self.model.is_restorer(&entry.header) => {
+                self.evicted
+                    .extend(self.model.sessions.iter().filter(|it| **it != session));
+                None
+            }
+            _ => Some(self.model.execute(&entry.header, request)),
+        }
     }
 
     /// The request behind a transaction. A client that reuses request numbers may have sent several with the same

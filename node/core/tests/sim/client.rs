@@ -2,7 +2,7 @@
 //! promised.
 
 mod read_only;
-mod requests;
+pub(crate) mod requests;
 mod watches;
 
 use std::collections::VecDeque;
@@ -45,6 +45,11 @@ pub(crate) struct Client {
     recounts: bool,
     /// True if it also sends ClickHouse's writes.
     uses_extensions: bool,
+    /// The user as whom it has logged in.
+    pub(crate) user: Option<&'static str>,
+    pub(crate) changes_grants: bool,
+    /// The answers to its steps of a restore, until somebody takes them.
+    pub(crate) restored: VecDeque<ErrorCode>,
     connection: Option<ConnectionId>,
     is_open: bool,
     pub(crate) accepts_read_only: bool,
@@ -95,6 +100,7 @@ impl Client {
         self.xid = 0;
         self.watches.clear();
         self.known.clear();
+        self.restored.clear();
     }
 
     /// Makes it do nothing by itself until the given time.
@@ -146,7 +152,13 @@ fn max_wait_ms(timeout_ms: i32) -> u64 {
 }
 
 /// Checks that a read shows the state at its zxid.
-fn read_is_right(checkers: &Checkers, request: &Request, answer: &Answer, zxid: Zxid) {
+fn read_is_right(
+    checkers: &Checkers,
+    session: SessionId,
+    request: &Request,
+    answer: &Answer,
+    zxid: Zxid,
+) {
     let model = &checkers.model;
     let expected = match request {
         Request::Exists { path, .. } => model.at(path, zxid).map(|n| Response::Stat(n.stat())),
@@ -164,7 +176,10 @@ fn read_is_right(checkers: &Checkers, request: &Request, answer: &Answer, zxid: 
         sorted.sort_unstable();
         *names = sorted.iter().collect();
     }
-    let expected = expected.ok_or(ErrorCode::NO_NODE);
+    let expected = match request.path() {
+        Some(path) if !model.reaches(session, path, zxid) => Err(ErrorCode::NO_AUTH),
+        _ => expected.ok_or(ErrorCode::NO_NODE),
+    };
     assert_eq!(found, expected, "{request:?} at {zxid}");
 }
 
@@ -263,7 +278,7 @@ impl World {
         }
         self.connection_count += 1;
         let id = ConnectionId(self.connection_count);
-        let connection = Connection::new(index, to, self.nodes[&to].life);
+        let connection = Connection::new(index, to, self.nodes[&to].life, self.clients[index].user);
         self.connections.insert(id, connection);
         let now = self.now;
         // 400 ms is shorter than some pauses of a leader. Those must not end a session.
@@ -380,7 +395,10 @@ impl World {
                 if let Some(witness) = &mut self.clients[index].witness {
                     return witness.hears(zxid, event, path);
                 }
-                let session = self.clients[index].session;
+                let (session, model) = (self.clients[index].session, &self.checkers.model);
+                if let Some(session) = session.filter(|it| model.is_confined(*it)) {
+                    return model.may_hear(session, zxid, event, &path);
+                }
                 session
                     .into_iter()
                     .for_each(|session| self.recorder.fired(session, event, &path));
@@ -392,19 +410,29 @@ impl World {
 
     fn connected_client(&mut self, index: usize, response: ConnectResponse) {
         let client = &mut self.clients[index];
+        let has_seen_loss = self.checkers.is_lost(client.last_zxid);
         if response.timeout_ms == 0 {
             self.counts.expired += 1;
             self.ended.extend(client.session);
             if let Some(session) = client.session.filter(|_| !client.was_local) {
                 self.recorder.expired(session);
                 assert!(
-                    !self.checkers.model.sessions.contains(&session),
+                    has_seen_loss || !self.checkers.must_live(session),
                     "{session:?} is told that it has ended, and it has not"
                 );
             }
             client.lose_session();
             return;
         }
+        assert!(
+            !has_seen_loss,
+            "a client goes on that has seen {}, which is lost",
+            client.last_zxid
+        );
+        self.checkers
+            .model
+            .users
+            .extend(client.user.map(|user| (response.session, user)));
         self.recorder.connected(response.session);
         let comes_back = client.session.is_some();
         if let Some(session) = client.session {
@@ -465,8 +493,10 @@ impl World {
             self.write_is_right(index, &sent, zxid, &answer);
         } else if !matches!(sent.request, Request::AddWatch { .. }) {
             self.counts.reads += 1;
-            read_is_right(&self.checkers, &sent.request, &answer, zxid);
-            client.register(&sent.request, &answer, zxid);
+            read_is_right(&self.checkers, session, &sent.request, &answer, zxid);
+            if !self.checkers.model.is_confined(session) {
+                client.register(&sent.request, &answer, zxid);
+            }
         }
     }
 
@@ -488,6 +518,15 @@ impl World {
         if matches!(sent.request, Request::Reconfig { .. }) {
             self.reconfigured = Some(answer.is_ok());
             self.counts.reconfigs += u64::from(answer.is_ok());
+        }
+        if sent.request.op() == OpCode::Restore {
+            client
+                .restored
+                .push_back(answer.clone().err().unwrap_or(ErrorCode::OK));
+        }
+        if self.checkers.model.is_confined(session) && sent.request.path().is_some() {
+            self.counts.granted += u64::from(answer.is_ok());
+            self.counts.denied += u64::from(*answer == Err(ErrorCode::NO_AUTH));
         }
         client.answered += 1;
         if let Ok(Response::Path(path)) = answer {

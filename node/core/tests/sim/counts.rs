@@ -32,6 +32,14 @@ pub(crate) struct Counts {
     pub(crate) batches: u64,
     /// Transactions that backups have read.
     pub(crate) shipped: u64,
+    /// Writes of confined clients that have succeeded, and that were out of their reach.
+    pub(crate) granted: u64,
+    pub(crate) denied: u64,
+    /// Restores that have succeeded, those of them that no client has disturbed, and all others.
+    pub(crate) restores: u64,
+    pub(crate) compared_restores: u64,
+    pub(crate) broken_restores: u64,
+    pub(crate) promotions: u64,
     /// Reconfigurations that were reported to clients as accepted.
     pub(crate) reconfigs: u64,
     /// The longest recovery after the end of all faults, in ms, and its seed.
@@ -65,6 +73,12 @@ impl Counts {
         self.batches += run.batches;
         self.shipped += run.shipped;
         self.reconfigs += run.reconfigs;
+        self.granted += run.granted;
+        self.denied += run.denied;
+        self.restores += run.restores;
+        self.compared_restores += run.compared_restores;
+        self.broken_restores += run.broken_restores;
+        self.promotions += run.promotions;
         self.recovery = self.recovery.max(run.recovery);
         self.unwritten = self.unwritten.max(run.unwritten);
         self.lost_quorums += run.lost_quorums;
@@ -98,6 +112,16 @@ impl fmt::Display for Counts {
         writeln!(f, "  {} batches of packets", self.batches)?;
         writeln!(f, "  {} transactions shipped", self.shipped)?;
         writeln!(f, "  {} answers in read-only mode", self.read_only)?;
+        writeln!(
+            f,
+            "  {} writes granted and {} denied; {} restores, {} of them compared, and {} broken ones; {} promotions",
+            self.granted,
+            self.denied,
+            self.restores,
+            self.compared_restores,
+            self.broken_restores,
+            self.promotions
+        )?;
         let (ms, seed) = self.unwritten;
         writeln!(
             f,

@@ -1,4 +1,4 @@
-//! A hard quota and ClickHouse's writes under the usual faults. The model says what each of them must answer.
+//! Features under the usual faults: quotas and ClickHouse's writes, grants, restores in place, and standbys.
 
 use node_core::peer::effect::Input;
 use node_core::proto::client::Request;
@@ -10,13 +10,57 @@ use node_core::zxid::SessionId;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use crate::client::{Client, Mood};
-use crate::runner::{run_all, run_seed};
+use crate::counts::Counts;
+use crate::runner::{Outcome, run_all, run_seed};
 use crate::scenario::Scenario;
 use crate::world::World;
-use crate::{seeds, setting};
+use crate::{for_each_seed, grants, restore, seeds, setting, standby};
 
 /// The most nodes at and below `/a`.
 const NODES: usize = 4;
+
+/// Returns the counts, unless somebody has chosen the seeds.
+fn campaign(quick: u64, run: fn(u64, bool) -> Outcome) -> Option<Counts> {
+    let traced = setting("SIM_TRACE").is_some();
+    let counts = run_all(seeds(0..depth::pick(quick, 200)), None, |seed| {
+        run(seed, traced)
+    });
+    setting("SIM_SEEDS").is_none().then_some(counts)
+}
+
+#[test]
+fn grants_hold_under_faults() {
+    assert!(campaign(8, grants::run).is_none_or(|it| it.denied > 0 && it.granted > 0));
+}
+
+#[test]
+fn a_restore_in_place_keeps_its_promises_under_faults() {
+    let counts = campaign(6, restore::run);
+    assert!(counts.is_none_or(|it| it.compared_restores > 0 && it.broken_restores > 0));
+}
+
+#[test]
+fn standbys_follow_and_are_promoted_under_faults() {
+    assert!(campaign(6, standby::run).is_none_or(|it| it.promotions > 0));
+}
+
+#[test]
+fn standbys_neither_disturb_their_source_nor_count_for_it() {
+    let story = standby::BYSTANDERS;
+    for_each_seed(0..depth::pick(4, 40), &story.setup, story.tell);
+}
+
+#[test]
+fn standbys_keep_their_data_from_a_source_that_has_lost_its_own() {
+    let story = standby::EMPTIED_SOURCE;
+    for_each_seed(0..depth::pick(4, 40), &story.setup, story.tell);
+}
+
+#[test]
+fn standbys_get_no_write_from_a_leader_that_is_never_established() {
+    let story = standby::FALSE_START;
+    for_each_seed(0..depth::pick(8, 40), &story.setup, story.tell);
+}
 
 #[test]
 fn quotas_and_click_houses_writes_answer_as_the_model_does_under_faults() {

@@ -5,11 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use node_core::proto::client::multi::MultiResult;
-use node_core::proto::client::{CreateMode, EventType, OpCode, Request, Response};
+use node_core::proto::client::{CreateMode, EventType, OpCode, Request, Response, Restore};
 use node_core::proto::code::ErrorCode;
 use node_core::proto::data::Stat;
 use node_core::proto::txn::TxnHeader;
-use node_core::zxid::{SessionId, Zxid};
+use node_core::replica::confinement::Confinement;
+use node_core::replica::path::{ZOOKEEPER, is_within};
+use node_core::zxid::{Epoch, SessionId, Zxid};
 
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Znode {
@@ -26,6 +28,11 @@ pub(crate) struct Znode {
 }
 
 impl Znode {
+    /// Its version, and the number of its next sequential child.
+    pub(crate) fn numbers(&self) -> (i32, i32) {
+        (self.version, self.created)
+    }
+
     pub(crate) fn stat(&self) -> Stat {
         Stat {
             czxid: self.czxid,
@@ -52,6 +59,11 @@ pub(crate) struct Model {
     pub(crate) sessions: BTreeSet<SessionId>,
     /// A subtree, and the most nodes that it may have.
     pub(crate) quota: Option<(&'static str, usize)>,
+    pub(crate) confinement: Confinement,
+    /// The users of the sessions that have logged in.
+    pub(crate) users: BTreeMap<SessionId, &'static str>,
+    /// The session that has begun the last restore, and the epoch of the leader that knows it.
+    pub(crate) restorer: (SessionId, Epoch),
 }
 
 /// The changes of one transaction.
@@ -91,12 +103,30 @@ impl Model {
             .collect()
     }
 
-    /// All current nodes without the root.
+    /// All current nodes without the root and the server's own.
     pub(crate) fn all(&self) -> impl Iterator<Item = (&str, &Znode)> {
-        self.nodes.iter().filter_map(|(path, versions)| {
-            let (_, node) = versions.last()?;
-            (path != "/").then_some((path.as_str(), node.as_ref()?))
-        })
+        self.all_at(Zxid(i64::MAX))
+    }
+
+    /// The same after `zxid`.
+    pub(crate) fn all_at(&self, zxid: Zxid) -> impl Iterator<Item = (&str, &Znode)> {
+        let paths = self
+            .nodes
+            .keys()
+            .filter(|it| *it != "/" && !is_within(it, ZOOKEEPER));
+        paths.filter_map(move |path| Some((path.as_str(), self.at(path, zxid)?)))
+    }
+
+    /// The highest [numbers](Znode::numbers) that a path has had up to `zxid`.
+    pub(crate) fn highest(&self, path: &str, zxid: Zxid) -> (i32, i32) {
+        let states = self.nodes[path].iter().filter(|(at, _)| *at <= zxid);
+        let numbers = states.filter_map(|(_, node)| node.as_ref().map(Znode::numbers));
+        numbers.fold((0, 0), |a, b| (a.0.max(b.0), a.1.max(b.1)))
+    }
+
+    /// True if the leader of this transaction takes steps of a restore from its session.
+    pub(crate) fn is_restorer(&self, header: &TxnHeader) -> bool {
+        self.restorer == (header.session, header.zxid.epoch())
     }
 
     /// The events of a path after `since`, up to `until`.
@@ -161,7 +191,7 @@ impl Draft<'_> {
             return node.clone();
         }
         let found = self.model.at(path, Zxid(i64::MAX)).cloned();
-        found.or_else(|| (path == "/").then(Znode::default))
+        found.or_else(|| ["/", ZOOKEEPER].contains(&path).then(Znode::default))
     }
 
     fn put(&mut self, path: &str, node: Option<Znode>, event: Option<EventType>) {
@@ -171,7 +201,13 @@ impl Draft<'_> {
     }
 
     fn request(&mut self, request: &Request) -> Answer {
+        let reaches = |path| {
+            self.model
+                .reaches(self.header.session, path, Zxid(i64::MAX))
+        };
         match request {
+            _ if !request.path().is_none_or(reaches) => Err(ErrorCode::NO_AUTH),
+            Request::Restore { path, step } => self.restore(path, step).map(|()| Response::Empty),
             Request::Create(create) => {
                 let mode = CreateMode::from_flags(create.flags).expect("a mode");
                 match self.create(&create.path, create.data.clone(), mode) {
@@ -218,6 +254,45 @@ impl Draft<'_> {
                 Ok(Response::Empty)
             }
             other => self.extension(other).map(|()| Response::Empty),
+        }
+    }
+
+    fn restore(&mut self, path: &str, step: &Restore) -> Result<(), ErrorCode> {
+        let node = self.get(path).ok_or(ErrorCode::NO_NODE);
+        match step {
+            Restore::End => Ok(()),
+            _ if !self.model.is_restorer(self.header) => Err(ErrorCode::UNKNOWN_SESSION),
+            _ if node.as_ref().is_ok_and(|it| it.owner != SessionId(0)) => {
+                Err(ErrorCode::NO_CHILDREN_FOR_EPHEMERALS)
+            }
+            Restore::Delete => self.delete(path, -1),
+            Restore::Create(..) => self
+                .create(path, Some(Bytes::new()), CreateMode::Persistent)
+                .map(drop),
+            Restore::Data(data, least, _) => {
+                let mut node = node?;
+                (node.data, node.version) = (data.clone(), (node.version + 1).max(*least));
+                (node.mzxid, node.mtime) = (self.header.zxid, self.header.time);
+                self.put(path, Some(node), Some(EventType::NodeDataChanged));
+                Ok(())
+            }
+            Restore::Sequence(next) => {
+                let mut node = node?;
+                if node.created >= *next {
+                    return Ok(());
+                }
+                node.deleted += next - 1 - node.created;
+                node.created = next - 1;
+                self.put(path, Some(node), None);
+                let child = format!(
+                    "{}/restore-{}",
+                    path.trim_end_matches('/'),
+                    self.header.zxid
+                );
+                self.create(&child, None, CreateMode::Persistent)?;
+                self.delete(&child, -1)
+            }
+            other => panic!("{other:?} is not modelled"),
         }
     }
 

@@ -1,7 +1,7 @@
 //! Puts bugs back one by one. The simulator must find each of them, and pass with the same seeds without it.
 //!
-//! `cargo test -p node-core --features mutants --test mutants -- --nocapture` prints the table. `MUTANT=Zk4643` tries
-//! only one. `MUTANT_SEEDS` is the most seeds to try for each, `SIM_SCENARIO` their scenario.
+//! `cargo test -p node-core --features mutants --test mutants -- --nocapture` prints the table. `MUTANT=Zk4643,OldWords` tries
+//! only these. `MUTANT_SEEDS` is the most seeds to try for each, `SIM_SCENARIO` their scenario.
 
 #![allow(
     dead_code,
@@ -16,6 +16,7 @@ mod clock;
 mod counts;
 mod disk;
 mod faults;
+mod grants;
 mod log;
 mod model;
 mod network;
@@ -23,11 +24,13 @@ mod node;
 mod order;
 mod reconfig;
 mod recorder;
+mod restore;
 mod rng;
 mod runner;
 mod scenario;
 mod service;
 mod shipper;
+mod standby;
 mod stories;
 mod trace;
 mod witness;
@@ -57,19 +60,21 @@ const BY_STORY: &[(Mutant, Story)] = &[
     (Mutant::EndsBeforeCommit, stories::HAND_OVER),
     (Mutant::PauseEndsSessions, stories::STALLS),
     (Mutant::EndedPassesForLocal, stories::LATE_WRITE),
+    (Mutant::StandbyTakesAnySnapshot, standby::EMPTIED_SOURCE),
+    (Mutant::StandbyGetsProposals, standby::FALSE_START),
 ];
-
-/// Mutants that need local sessions or read-only mode.
-const BY_POLICY: &[Mutant] = &[Mutant::UpgradeLost, Mutant::ReadersStay];
 
 /// Runs a mutant's story under a seed, or a random scenario if it has none.
 fn run(mutant: Mutant, seed: u64, traced: bool) -> Outcome {
     let scenario = setting("SIM_SCENARIO");
     let story = BY_STORY.iter().find(|(about, _)| *about == mutant);
-    match story.filter(|_| scenario.is_none()) {
-        Some((_, story)) => run_seed(seed, &story.setup, traced, story.tell),
-        None if BY_POLICY.contains(&mutant) => run_with_policy(seed, traced),
-        None => run_mixed(seed, scenario.as_deref(), traced),
+    match (story.filter(|_| scenario.is_none()), mutant) {
+        (Some((_, story)), _) => run_seed(seed, &story.setup, traced, story.tell),
+        (None, Mutant::UpgradeLost | Mutant::ReadersStay) => run_with_policy(seed, traced),
+        (None, Mutant::ShortStandbyLeads) => standby::run(seed, traced),
+        (None, Mutant::GrantsLag) => grants::run(seed, traced),
+        (None, Mutant::RestoreOutlivesLeader) => restore::run(seed, traced),
+        (None, _) => run_mixed(seed, scenario.as_deref(), traced),
     }
 }
 
@@ -144,7 +149,7 @@ fn every_mutant_is_found() {
     let seeds = setting("MUTANT_SEEDS").map(|seeds| seeds.parse().unwrap());
     let is_asked_for = only.is_some() || seeds.is_some();
     let wanted = |mutant: &Mutant| match &only {
-        Some(only) => *only == format!("{mutant:?}"),
+        Some(only) => only.split(',').any(|it| it == format!("{mutant:?}")),
         None => is_asked_for || !RARE.contains(mutant),
     };
     let bugs = Mutant::ALL.iter().copied();

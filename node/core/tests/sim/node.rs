@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use node_core::member::work::{self, Work};
-use node_core::member::{Clock, Event as MemberEvent, Member};
+use node_core::member::{Event as MemberEvent, Member};
+use node_core::peer::Standby;
 use node_core::peer::effect::{Effect, Input, LinkId, LogCommand, RoleInfo};
-use node_core::proto::data::SessionTimeout;
 use node_core::proto::election::PeerState;
 use node_core::proto::quorum::Packet;
 use node_core::replica::watch::WatchTable;
@@ -70,6 +70,9 @@ pub(crate) struct Node {
     /// The end of the committed history that the leader of each epoch has last sent it before NEWLEADER.
     sent_history: BTreeMap<Epoch, Zxid>,
     shipper: Shipper,
+    pub(crate) standby: Standby,
+    /// The last one that it has logged.
+    pub(crate) warning: String,
 }
 
 impl Node {
@@ -105,6 +108,8 @@ impl Node {
             leads: false,
             sent_history: BTreeMap::new(),
             shipper: Shipper::default(),
+            standby: Standby::No,
+            warning: String::new(),
         }
     }
 
@@ -168,26 +173,32 @@ impl World {
         self.after_event(id);
     }
 
-    fn clock(&self, id: ServerId) -> Clock {
-        let node = &self.nodes[&id];
-        Clock {
-            now: Time(node.clock.local(self.now)),
-            wall_ms: 1_000_000 + self.now as i64 + node.skew_ms,
-        }
-    }
-
     /// Returns false if the server has died of it.
     fn carry_out_steps(&mut self, id: ServerId, steps: Vec<Step>) -> bool {
         let node = self.nodes.get_mut(&id).unwrap();
         node.steps = steps.into();
         let life = node.life;
         self.check_commits(id);
+        self.note_establishment(id);
         while self.lives(id, life)
             && let Some(step) = self.nodes.get_mut(&id).unwrap().steps.pop_front()
         {
             self.carry_out_step(id, life, step);
         }
         self.lives(id, life)
+    }
+
+    /// A new leader applies its history before it tells its role, if a learner has waited for a snapshot.
+    fn note_establishment(&mut self, id: ServerId) {
+        let mut steps = self.nodes[&id].steps.iter();
+        steps.find(|step| matches!(step, Step::Perform(_)));
+        let role = steps.find_map(|step| match step {
+            Step::Effect(Effect::RoleChanged(role)) if is_established(role) => Some(role.clone()),
+            _ => None,
+        });
+        if let Some(role) = role {
+            self.role_changed(id, &role);
+        }
     }
 
     /// Checks that what a leader has just committed is on the disks of a quorum.
@@ -288,6 +299,11 @@ impl World {
                 self.hand_to_disk(id, LogOp::Append(proposal));
             }
             LogCommand::Truncate(to) => {
+                assert_ne!(
+                    self.nodes[&id].standby,
+                    Standby::Following,
+                    "{id} truncates"
+                );
                 self.checkers.log_ends(id, to);
                 self.hand_to_disk(id, LogOp::Truncate(to));
             }
@@ -454,6 +470,7 @@ impl World {
                 let mut tree = node.received.remove(&link).unwrap();
                 assert_eq!(tree.replica.last_zxid(), zxid);
                 tree.replay(rest);
+                self.standby_loses_nothing(id, &tree);
                 self.checkers.log_ends(id, tree.replica.last_zxid());
                 self.replace_tree(id, tree);
             }
@@ -471,7 +488,8 @@ impl World {
                 let saved = node.disk.trust();
                 self.must_be_saved(id, saved);
             }
-            Effect::NotVoting(_) | Effect::Warn(_) | Effect::LeaderLost(_) => {}
+            Effect::Warn(line) => node.warning = line,
+            Effect::NotVoting(_) | Effect::LeaderLost(_) => {}
             Effect::SaveConfig(config) => {
                 self.checkers.is_configured(&config);
                 node.disk.config = Some((*config).clone());
@@ -515,7 +533,9 @@ impl World {
     fn role_changed(&mut self, id: ServerId, role: &RoleInfo) {
         self.checkers.role_changed(id, role);
         let node = self.nodes.get_mut(&id).unwrap();
-        node.leads = role.state == PeerState::Leading && role.why == "a quorum has the history";
+        node.leads = is_established(role);
+        self.standby_keeps_its_place(id, role);
+        let node = &self.nodes[&id];
         if !node.leads {
             return;
         }
@@ -543,16 +563,6 @@ impl World {
             .map(|(id, _)| *id)
             .collect()
     }
-
-    fn hear_clients(&mut self, id: ServerId) -> Vec<SessionTimeout> {
-        let life = self.nodes[&id].life;
-        let heard = self.connections.values_mut().filter_map(|connection| {
-            let is_ours = (connection.node, connection.life) == (id, life);
-            let session = connection.session.filter(|_| is_ours)?;
-            std::mem::take(&mut connection.touched).then_some(session)
-        });
-        heard.collect()
-    }
 }
 
 impl Node {
@@ -573,4 +583,8 @@ impl Node {
             _ => None,
         })
     }
+}
+
+fn is_established(role: &RoleInfo) -> bool {
+    role.state == PeerState::Leading && role.why == "a quorum has the history"
 }

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 
+use node_core::peer::Standby;
 use node_core::proto::client::Request;
 use node_core::zxid::ServerId;
 
@@ -57,6 +58,15 @@ fn whole(parts: &[(ServerId, Part)]) -> Request {
 impl World {
     /// A random reconfiguration of one, several or all servers.
     pub(crate) fn some_reconfig(&mut self) -> Request {
+        // The list of a standby must have the source's voters, so only an observer comes and goes.
+        if self
+            .nodes
+            .values()
+            .any(|it| it.standby == Standby::Following)
+        {
+            let part = self.rng.pick(&[Part::Observes, Part::Leaves]).unwrap();
+            return changes(&[(ServerId(10), part)]);
+        }
         let ids = self.ids();
         let rng = &mut self.rng;
         let is_whole = rng.one_in(5);

@@ -15,8 +15,8 @@ use crate::model::Answer;
 pub(crate) struct Recorder {
     pub(crate) events: Vec<Event>,
     ops: u64,
-    /// True after one of ClickHouse's writes. The history checker does not know them, so only the model judges such a run.
-    has_extensions: bool,
+    /// True after something that the history checker does not know, such as ClickHouse's writes. Only the model judges the rest.
+    has_ended: bool,
     waiting: BTreeMap<u64, Call>,
 }
 
@@ -118,7 +118,7 @@ impl Recorder {
     /// Records a request before it is sent. Returns its number.
     pub(crate) fn asks(&mut self, session: SessionId, request: &Request) -> u64 {
         self.ops += 1;
-        self.has_extensions |= request.is_extension();
+        self.has_ended |= request.is_extension();
         let (op, session, call) = (self.ops, session.0, call(request));
         self.waiting.insert(op, call.clone());
         self.events.push(Event::Invoke { op, session, call });
@@ -153,9 +153,15 @@ impl Recorder {
         self.events.push(Event::Expired { session: session.0 });
     }
 
+    /// Checks the history so far, and none of what follows.
+    pub(crate) fn end(&mut self) {
+        self.check();
+        self.has_ended = true;
+    }
+
     /// Runs the history checker on everything recorded.
     pub(crate) fn check(&self) {
-        if !self.has_extensions
+        if !self.has_ended
             && let Err(violation) = node_history::check(&self.events)
         {
             panic!("history: {}", violation.report(&self.events));

@@ -29,7 +29,7 @@ const RECOVERY_MS: u64 = 20_000;
 #[derive(Clone, Debug)]
 pub(crate) struct Scenario {
     pub(crate) setup: Setup,
-    weights: Weights,
+    pub(crate) weights: Weights,
     faults: u64,
     /// The longest time between two faults.
     pause_ms: u64,
@@ -98,7 +98,16 @@ impl Scenario {
     pub(crate) fn run(&self, world: &mut World) {
         world.keeps_sessions = self.keeps_sessions;
         world.ids().into_iter().for_each(|id| world.start(id));
-        for _ in 0..self.faults {
+        self.disturb(world, self.faults);
+        recover(world);
+        if self.last_changes > 0 {
+            changes_without_a_voter(world, self.last_changes);
+        }
+    }
+
+    /// Causes this many faults, with writes in between.
+    pub(crate) fn disturb(&self, world: &mut World, faults: u64) {
+        for _ in 0..faults {
             let until = world.now + world.rng.range(1, self.pause_ms);
             while world.now < until {
                 write(world, self.writes);
@@ -106,10 +115,6 @@ impl Scenario {
                 world.run_for(pause);
             }
             world.disturb(&self.weights);
-        }
-        recover(world);
-        if self.last_changes > 0 {
-            changes_without_a_voter(world, self.last_changes);
         }
     }
 }
@@ -190,7 +195,7 @@ pub(crate) fn write(world: &mut World, most: u64) {
 }
 
 /// Ends all faults.
-fn heal(world: &mut World) {
+pub(crate) fn heal(world: &mut World) {
     world.net.heal();
     for id in world.ids() {
         let now = world.now;

@@ -12,11 +12,12 @@ use node_core::member::work::Clients;
 use node_core::proto::client::{ConnectRequest, ConnectResponse, EventType, Request, Response};
 use node_core::proto::code::ErrorCode;
 use node_core::proto::data::{Id, SessionTimeout};
-use node_core::replica::Replica;
 use node_core::replica::read::{self, Caller};
 use node_core::replica::watch::{ConnectionId, WatchTable};
+use node_core::replica::{Replica, acl};
 use node_core::zxid::{ServerId, SessionId, Zxid};
 
+use crate::grants::SUPERUSER;
 use crate::model::Answer;
 use crate::world::World;
 use crate::world::events::Event;
@@ -45,6 +46,7 @@ pub(crate) struct Connection {
     pub(crate) client: usize,
     pub(crate) node: ServerId,
     pub(crate) life: u64,
+    ids: Arc<[Id]>,
     /// The arrival time of the last message in each direction.
     pub(crate) to_server_at: u64,
     pub(crate) to_client_at: u64,
@@ -58,8 +60,20 @@ pub(crate) struct Connection {
 }
 
 impl Connection {
-    pub(crate) fn new(client: usize, node: ServerId, life: u64) -> Self {
+    pub(crate) fn new(client: usize, node: ServerId, life: u64, user: Option<&str>) -> Self {
+        let id = match user {
+            None => Id {
+                scheme: "ip".into(),
+                id: "x".into(),
+            },
+            Some(SUPERUSER) => acl::super_id(),
+            Some(name) => Id {
+                scheme: "sasl".into(),
+                id: name.into(),
+            },
+        };
         Self {
+            ids: [id].into(),
             client,
             node,
             life,
@@ -121,8 +135,9 @@ impl<'a> Outbox<'a> {
 }
 
 impl Clients for Outbox<'_> {
-    fn identities(&self, _connection: ConnectionId) -> Arc<[Id]> {
-        Arc::default()
+    fn identities(&self, connection: ConnectionId) -> Arc<[Id]> {
+        let connection = self.connections.get(&connection);
+        connection.map(|it| it.ids.clone()).unwrap_or_default()
     }
 
     fn digests(&mut self, zxid: Zxid, expected: i64, found: i64) {
@@ -143,7 +158,7 @@ impl Clients for Outbox<'_> {
         let caller = Caller {
             connection: to,
             session: connection.session.unwrap().session,
-            ids: &[],
+            ids: &connection.ids.clone(),
             answer_bytes: usize::MAX,
         };
         let zxid = replica.last_zxid();
@@ -200,6 +215,17 @@ impl Clients for Outbox<'_> {
 }
 
 impl World {
+    /// The sessions whose clients a server has heard since the last call.
+    pub(crate) fn hear_clients(&mut self, id: ServerId) -> Vec<SessionTimeout> {
+        let life = self.nodes[&id].life;
+        let heard = self.connections.values_mut().filter_map(|connection| {
+            let is_ours = (connection.node, connection.life) == (id, life);
+            let session = connection.session.filter(|_| is_ours)?;
+            std::mem::take(&mut connection.touched).then_some(session)
+        });
+        heard.collect()
+    }
+
     pub(crate) fn send_to_clients(&mut self, sent: Vec<(ConnectionId, ToClient)>) {
         for (id, message) in sent {
             self.send_to_client(id, message);
@@ -302,7 +328,7 @@ impl World {
             let session = connection.session.unwrap().session;
             if request.op().is_write() {
                 connection.in_flight.push_back(Vec::new());
-                let write = write_request(session, xid, &request);
+                let write = write_request(session, xid, &request, &connection.ids);
                 self.event(node, MemberEvent::Write(id, write));
             } else {
                 self.answer_read(id, session, xid, &request);
@@ -321,7 +347,7 @@ impl World {
         let caller = Caller {
             connection: id,
             session,
-            ids: &[],
+            ids: &self.connections[&id].ids,
             answer_bytes: usize::MAX,
         };
         let mut missed = Vec::new();
@@ -345,21 +371,20 @@ fn may_wait_behind_writes(request: &Request) -> bool {
     )
 }
 
-fn write_request(session: SessionId, xid: i32, request: &Request) -> WriteRequest {
+fn write_request(session: SessionId, xid: i32, request: &Request, ids: &Arc<[Id]>) -> WriteRequest {
     let mut body = BytesMut::new();
     request.encode(&mut body);
     // Only the superuser may reconfigure the ensemble.
-    let is_super = matches!(request, Request::Reconfig { .. });
-    let id = Id {
-        scheme: if is_super { "super" } else { "ip" }.into(),
-        id: "x".into(),
+    let ids = match request {
+        Request::Reconfig { .. } => [acl::super_id()].into(),
+        _ => ids.clone(),
     };
     WriteRequest {
         session,
         xid,
         op: request.op(),
         body: body.freeze(),
-        ids: Arc::new([id]),
+        ids,
     }
 }
 

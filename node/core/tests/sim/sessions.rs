@@ -196,7 +196,7 @@ fn who_does_not_know_the_password_does_not_disturb_a_session() {
     let client = &world.clients[0];
     let (connection, session) = (client.connection(), client.session.unwrap());
     let stranger = ConnectionId(1000);
-    let place = Connection::new(0, ONE, world.nodes[&ONE].life);
+    let place = Connection::new(0, ONE, world.nodes[&ONE].life, None);
     world.connections.insert(stranger, place);
     let request = ConnectRequest {
         protocol_version: 0,

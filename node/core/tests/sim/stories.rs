@@ -193,7 +193,7 @@ fn followers(world: &World) -> Vec<ServerId> {
 }
 
 /// Connects a client to this server. From now on it uses no other.
-fn come_to(world: &mut World, client: usize, server: ServerId) {
+pub(crate) fn come_to(world: &mut World, client: usize, server: ServerId) {
     world.clients[client].only = Some(server);
     world.leave(client, false);
     let is_open = |w: &World| w.clients[client].is_open();

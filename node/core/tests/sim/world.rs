@@ -7,10 +7,10 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use bytes::Bytes;
 use node_core::member::prep::PrepSettings;
 use node_core::member::session::{Secret, SessionIds};
-use node_core::member::{ClientPolicy, Member, MemberSettings, SessionKind};
+use node_core::member::{ClientPolicy, Clock, Member, MemberSettings, SessionKind};
 use node_core::peer::effect::{Input, LinkId};
 use node_core::peer::standing::Standing;
-use node_core::peer::{Peer, PeerConfig, PeerOptions, Timing};
+use node_core::peer::{Peer, PeerConfig, PeerOptions, Standby, Timing};
 use node_core::proto::code::ErrorCode;
 use node_core::proto::quorum::{ForwardedRequest, Proposal};
 use node_core::proto::txn::{Txn, TxnEntry};
@@ -200,7 +200,7 @@ impl World {
     }
 
     pub(crate) fn is_up(&self, id: ServerId) -> bool {
-        self.nodes[&id].server.is_some()
+        self.nodes.get(&id).is_some_and(|it| it.server.is_some())
     }
 
     pub(crate) fn start(&mut self, id: ServerId) {
@@ -208,23 +208,8 @@ impl World {
             return;
         }
         let (now, policy) = (Time(self.nodes[&id].clock.local(self.now)), self.policy(id));
+        let mut config = self.peer_config(id);
         let node = self.nodes.get_mut(&id).unwrap();
-        let mut config = PeerConfig {
-            my_id: id,
-            config: node
-                .disk
-                .config
-                .clone()
-                .unwrap_or_else(|| self.config.clone()),
-            timing: Timing {
-                ping_ms: self.setup.ping_ms,
-                ..TIMING
-            },
-            last_counter: self.setup.last_counter,
-            reconfig_enabled: self.setup.reconfig_enabled,
-            observer: false,
-            observer_keeps_disk: self.setup.observers_keep_disk,
-        };
         let keeps_disk = config.keeps_disk(node.disk.next_config.as_ref());
         config.observer_keeps_disk |= keeps_disk;
         let others = node.disk.config.as_ref().unwrap_or(&self.config);
@@ -245,6 +230,7 @@ impl World {
             Err(error) => panic!("{id} does not start: {error}"),
         };
         node.tree = tree;
+        node.tree.replica.confine(self.checkers.model.confinement);
         if !keeps_disk {
             self.checkers.has_forgotten(id);
         }
@@ -258,7 +244,11 @@ impl World {
         let time = (self.now * 1000 + node.life % 1000) as i64;
         let ids = SessionIds::new(id, time, self.secret);
         let settings = settings(self.setup.reconfig_enabled);
-        let mut peer = Peer::with_options(config, self.options, recovered, now);
+        let options = PeerOptions {
+            standby: node.standby,
+            ..self.options
+        };
+        let mut peer = Peer::with_options(config, options, recovered, now);
         if self.keeps_little {
             peer.keep_recent(3);
         }
@@ -271,6 +261,23 @@ impl World {
         self.note(|| format!("start {id}"));
         self.step(id, Input::Tick);
         self.update_election_links();
+    }
+
+    fn peer_config(&self, id: ServerId) -> PeerConfig {
+        let node = &self.nodes[&id];
+        let is_standby = node.standby == Standby::Following;
+        PeerConfig {
+            my_id: id,
+            config: node.disk.config.as_ref().unwrap_or(&self.config).clone(),
+            timing: Timing {
+                ping_ms: self.setup.ping_ms,
+                ..TIMING
+            },
+            last_counter: self.setup.last_counter,
+            reconfig_enabled: self.setup.reconfig_enabled && !is_standby,
+            observer: false,
+            observer_keeps_disk: self.setup.observers_keep_disk || node.standby != Standby::No,
+        }
     }
 
     /// A server loses power.
@@ -311,6 +318,14 @@ impl World {
         self.update_election_links();
     }
 
+    pub(crate) fn clock(&self, id: ServerId) -> Clock {
+        let node = &self.nodes[&id];
+        Clock {
+            now: Time(node.clock.local(self.now)),
+            wall_ms: 1_000_000 + self.now as i64 + node.skew_ms,
+        }
+    }
+
     /// The peer of a running server.
     pub(crate) fn peer(&self, id: ServerId) -> &Peer {
         self.nodes[&id].member().unwrap().peer()
@@ -347,8 +362,8 @@ impl World {
     }
 
     pub(crate) fn lives(&self, id: ServerId, life: u64) -> bool {
-        let node = &self.nodes[&id];
-        node.life == life && node.server.is_some()
+        let node = self.nodes.get(&id);
+        node.is_some_and(|node| node.life == life && node.server.is_some())
     }
 
     /// Proposes a transaction without effect, if the server leads.

@@ -41,7 +41,7 @@ impl World {
             write if write.op().is_write() => assert_eq!(*answer, Err(ErrorCode::NOT_READ_ONLY)),
             // After a restart, the tree may hold proposals that are not committed.
             _ if self.checkers.at(zxid).is_none() => {}
-            read => read_is_right(&self.checkers, read, answer, zxid),
+            read => read_is_right(&self.checkers, client.session.unwrap(), read, answer, zxid),
         }
     }
 }

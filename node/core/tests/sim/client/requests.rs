@@ -6,11 +6,12 @@ use node_core::proto::client::{CreateRequest, OpCode, Request};
 use node_core::proto::data::{AclList, Stat};
 
 use super::Client;
+use crate::grants;
 use crate::rng::Rng;
 
-const ROOTS: [&str; 3] = ["/a", "/b", "/c"];
+pub(crate) const ROOTS: [&str; 3] = ["/a", "/b", "/c"];
 
-fn create(path: String, flags: i32, data: Bytes) -> Request {
+pub(crate) fn create(path: String, flags: i32, data: Bytes) -> Request {
     Request::Create(CreateRequest {
         op: OpCode::Create,
         path,
@@ -77,6 +78,9 @@ impl Client {
 
     pub(super) fn write(&self, rng: &mut Rng) -> Request {
         let data = Bytes::copy_from_slice(&rng.next().to_be_bytes());
+        if self.changes_grants && !rng.one_in(3) {
+            return grants::some_change(rng);
+        }
         if self.uses_extensions && rng.one_in(2) {
             return self.extension(rng, data);
         }

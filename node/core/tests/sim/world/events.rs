@@ -1,6 +1,7 @@
 //! Events: what will happen in the simulated world, at what time, and to whom.
 
 use node_core::member::config_in;
+use node_core::peer::Standby;
 use node_core::peer::effect::{Input, LinkId};
 use node_core::proto::quorum::Packet;
 use node_core::replica::watch::ConnectionId;
@@ -308,7 +309,15 @@ impl World {
         let tree = image.restore(&mut self.rng);
         let config = config_in(tree.replica.tree());
         let node = self.nodes.get_mut(&id).unwrap();
+        let input = match node.standby {
+            Standby::Following
+                if let Some(path) = node.tree.replica.tree().lost_in(tree.replica.tree()) =>
+            {
+                Input::SnapshotLacks { link, path }
+            }
+            _ => Input::SnapshotReceived { link, zxid, config },
+        };
         node.received.insert(link, tree);
-        self.step(id, Input::SnapshotReceived { link, zxid, config });
+        self.step(id, input);
     }
 }

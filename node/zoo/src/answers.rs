@@ -240,6 +240,8 @@ pub const DISK: &str = "Disk ";
 pub const SERVER_ID: &str = "serverId";
 /// In `conf`: the key of the version of a proposed membership. Apache's servers do not have it.
 pub const PROPOSED_VERSION: &str = "proposedVersion";
+/// In `conf`: the key of the delay before a server stops, if `zoo.cfg` sets it. Apache's servers do not have it.
+pub const SHUTDOWN_DELAY: &str = "shutdownDelayMs";
 /// In `conf`: the heading of the list of servers.
 pub const MEMBERSHIP: &str = "membership:";
 /// The start of the keys for TLS with clients.

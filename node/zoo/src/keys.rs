@@ -204,6 +204,9 @@ pub fn interval(text: &str) -> Option<Duration> {
     amount.checked_mul(millis).map(Duration::from_millis)
 }
 
+/// The key of the log's level. A running server follows it.
+pub const LOG_LEVEL: &str = "logLevel";
+
 const JVM: Support = Meaningless("there is no JVM");
 const THREADS: Support = Meaningless("threads and buffers are not configured here");
 const BUDGETS: Support = Meaningless(
@@ -312,6 +315,8 @@ keys! {
     "clientMemoryLimitInMb", "0", "MiB", Number(0, INT), Used, "The most memory for all clients together: unread answers and events, unfinished requests, identities, watches. Above it, the connection that uses the most is closed. A list of children or the reply to a `multiRead` may take half of it. 0 means a quarter of the server's memory. Apache's server does not know this key.";
     "ephemeralLimitInKb", "24576", "KiB", Number(0, INT), Used, "The limit on the ephemeral nodes of one session. Each counts with the length of its path, but with at least 200 bytes and 25 for each level, so the default allows about 125,000 nodes. Unless this key is set, the limit is at least twice `jute.maxbuffer`. More are refused with `QuotaExceeded`, because all servers pause while they delete a session's nodes. 0 means no limit. The leader's value counts. Apache's server does not know this key.";
     "watchEventLimit", "1000000", "events", Number(0, INT), Used, "The most watch events that one transaction may cause on this server, which serves nobody else meanwhile. Clients that would get more lose their connections, and reconnect. A multiple of the default also multiplies the limits on the paths and ACL checks of these events. 0 means no limit. Apache's server does not know this key.";
+    "shutdownDelayMs", "0", "milliseconds", Number(0, INT), Used, "How long a server that is [told to stop](server.md#stopping) serves on while `zookeeper-node ready` fails, so that a load balancer can take it out first. Apache's server does not know this key.";
+    "logLevel", "", "", OneOf(&["error", "warn", "info", "debug", "trace"]), Used, "The level of the log; if absent, `RUST_LOG` or else `info`. A running server follows this key within seconds. Apache's server does not know this key.";
     "peerType", "participant", "", OneOf(&["participant", "observer"]), Used, "The role of this server: an observer does not vote. If the server list says otherwise, it wins.";
     "syncEnabled", "true", "", TrueFalse, Used, "If true, an observer keeps its log and snapshots on disk.";
     "observer.syncEnabled", "", "", TrueFalse, Used, "The same as syncEnabled, and overrides it.";

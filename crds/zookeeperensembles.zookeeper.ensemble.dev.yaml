@@ -204,7 +204,7 @@ spec:
                   x-kubernetes-preserve-unknown-fields: true
                 description: |-
                   Settings of `zoo.cfg` for every member, for example `tickTime: 2000`. Keys that the operator manages are
-                  refused.
+                  refused. A change restarts the members one at a time, except for `logLevel`.
                 maxProperties: 200
                 type: object
               follow:
@@ -1766,7 +1766,9 @@ spec:
                     type: boolean
                 type: object
               resources:
-                description: CPU and memory of each member. By default it requests 50m and 128Mi where there is room for that; `{}` requests nothing.
+                description: |-
+                  CPU and memory of each member. By default it requests 50m and 128Mi where there is room for that; `{}` requests nothing.
+                  A change resizes the pods in place if the cluster can do that.
                 properties:
                   claims:
                     items:
@@ -1849,7 +1851,8 @@ spec:
                   advertiseMembers:
                     description: |-
                       List the members' client addresses in `/zookeeper/config`. Curator then uses them in place of the address that it was given.
-                      Defaults to false if there are `externalNames`, or if a Service is not `ClusterIP`. Otherwise only added members are listed.
+                      Defaults to false if there are `externalNames`, or if a Service is not `ClusterIP`. Otherwise a new ensemble lists none, and
+                      one that lists some lists all.
                     nullable: true
                     type: boolean
                   client:
@@ -1919,7 +1922,9 @@ spec:
                     maxItems: 64
                     type: array
                   observers:
-                    description: '`NAME-observers`: the observers that are ready. It exists if there are observers or if anything is set here.'
+                    description: |-
+                      `NAME-observers`: the observers that are ready. It is created with the first observer, or if anything is set here. Without
+                      observers it leads to the voters.
                     properties:
                       annotations:
                         additionalProperties:
@@ -3631,6 +3636,12 @@ spec:
                   True while members are being restarted for a new release of the operator. Other ensembles wait until all are
                   back.
                 type: boolean
+              workingTemplate:
+                description: |-
+                  The image and settings that the members were last ready with, as JSON. While a rollout is stopped, a pod that has to be
+                  made again gets these.
+                nullable: true
+                type: string
             type: object
         required:
         - spec

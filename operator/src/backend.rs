@@ -8,7 +8,7 @@ use thiserror::Error;
 use crate::certificates::MintError;
 use crate::contact::Contact;
 use crate::crd::ZooKeeperEnsembleStatus;
-use crate::membership::ServerId;
+use crate::membership::{Server, ServerId};
 use crate::observed::Observed;
 use crate::observed::query::Report;
 use crate::plan::Step;
@@ -62,6 +62,16 @@ pub(crate) async fn ask_all<'a, F: Future<Output = Option<Report>>>(
         None
     });
     join_all(asked).await.into_iter().flatten().collect()
+}
+
+/// The change that adds these lines, or replaces those of the same servers.
+pub(crate) fn rewrite(lines: &[(ServerId, Server)], version: u64) -> Change {
+    let spec = |(id, it): &(ServerId, Server)| it.address.reconfig_spec(*id, it.role);
+    Change {
+        joining: lines.iter().map(spec).collect(),
+        leaving: Vec::new(),
+        from_version: version,
+    }
 }
 
 /// The change that removes these members.

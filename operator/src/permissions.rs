@@ -28,6 +28,7 @@ pub const ENSEMBLES: &[Rule] = &[
     rule(crate::crd::GROUP, "zookeeperaccesses/status", &["patch"]),
     rule("", "pods", OWN),
     rule("", "pods/eviction", &["create"]),
+    rule("", "pods/resize", &["patch"]),
     rule("", "persistentvolumeclaims", OWN),
     rule("", "services", OWN),
     rule("", "configmaps", OWN),

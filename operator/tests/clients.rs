@@ -113,7 +113,7 @@ fn mistakes_are_named() {
 
 #[test]
 fn an_exposed_ensemble_hides_its_members_in_one_step_and_can_list_them_again() {
-    let mut world = at_rest(&cluster(""));
+    let mut world = at_rest(&cluster("services: {advertiseMembers: true}"));
     for (spec, renames) in [
         ("services: {client: {type: NodePort}}", 1),
         (

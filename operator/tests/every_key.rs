@@ -44,6 +44,7 @@ fn rendered(key: &str, value: &str, dir: &Path) -> Option<String> {
         quorum_port: 2888,
         election_port: 3888,
         client_port: 2181,
+        client_host: None,
     };
     let role = Role::Voter;
     let servers = [(ServerId(1), Server { role, address })].into();

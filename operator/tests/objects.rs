@@ -190,8 +190,8 @@ fn there_is_no_budget_for_one_voter_and_nothing_for_no_observers() {
     expect![[r#"
         Service demo-headless
         Service demo-client
-        ConfigMap demo
         Service demo-observers
+        ConfigMap demo
         PodDisruptionBudget demo-voters
         PodDisruptionBudget demo-observers
         no NetworkPolicy demo

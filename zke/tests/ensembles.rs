@@ -146,7 +146,10 @@ fn the_free_text_of_a_manifest_is_hidden_wherever_it_shows() {
             "voters": {"config": {"sessionSecret": 4711}, "pod": {"overrides": {"spec": {"containers": [container]}}}},
             "backup": {"url": "s3://LEAK:LEAK/LEAK@bucket/path?sig=LEAK"},
         },
-        "status": {"acceptedSpec": r#"{"voters":{"config":{"a":"LEAK-old"}}}"#, "message": r#"it is "LEAK-\"typo""#},
+        "status": {
+            "acceptedSpec": r#"{"voters":{"config":{"a":"LEAK-old"}}}"#, "message": r#"it is "LEAK-\"typo""#,
+            "workingTemplate": r#"{"voters":{"config":{"a":"LEAK-older"}}}"#,
+        },
     }));
     let log =
         redactor.text("sidecar zookeeper_up LEAK-env,LEAK-arg 'LEAK-note' LEAK-key LEAK-old 4711");

@@ -104,6 +104,7 @@ known:
 - letAnySaslUserDoX
 - localSessionsEnabled
 - localSessionsUpgradingEnabled
+- logLevel
 - maxBatchSize
 - maxClientCnxns
 - maxCnxns
@@ -163,6 +164,7 @@ known:
 - sessionRequireClientSASLAuth
 - sessionSecret
 - sessionSecretPath
+- shutdownDelayMs
 - skipACL
 - skipLearnerRequestToNextProcessor
 - slowWriteThresholdMs

@@ -57,6 +57,12 @@ ensembles:
 - apiGroups:
   - ''
   resources:
+  - pods/resize
+  verbs:
+  - patch
+- apiGroups:
+  - ''
+  resources:
   - persistentvolumeclaims
   verbs:
   - get

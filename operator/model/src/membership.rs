@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
+use zoo::network::is_wildcard;
 use zoo::server_list::{HostPort, Line, Member, PeerAddress, bracketed};
 
 /// A server's id (`myid`), from 1 to 254, because a session id carries it in its top byte.
@@ -77,6 +78,9 @@ pub struct Address {
     pub election_port: u16,
     /// Port for clients (2181); 0 if the membership lists none.
     pub client_port: u16,
+    /// The name that clients are given, if it is not `host`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub client_host: Option<String>,
 }
 
 impl Membership {
@@ -137,6 +141,8 @@ impl Server {
     /// Takes what the operator needs to know of a member: its role, its first address and its port for clients.
     fn new(member: &Member) -> Self {
         let at = &member.addresses[0];
+        let client_host = member.client.as_ref().map(|client| &client.host);
+        let client_host = client_host.filter(|it| **it != at.host && !is_wildcard(it));
         Self {
             role: match member.role {
                 zoo::server_list::Role::Participant => Role::Voter,
@@ -147,6 +153,7 @@ impl Server {
                 quorum_port: at.quorum_port,
                 election_port: at.election_port,
                 client_port: member.client.as_ref().map_or(0, |client| client.port),
+                client_host: client_host.map(|it| bracketed(it).into_owned()),
             },
         }
     }
@@ -155,7 +162,20 @@ impl Server {
 impl Address {
     /// `host:port` for clients.
     pub fn client(&self) -> String {
-        format!("{}:{}", self.host, self.client_port)
+        format!("{}:{}", self.host_for_clients(), self.client_port)
+    }
+
+    fn host_for_clients(&self) -> &str {
+        self.client_host.as_ref().unwrap_or(&self.host)
+    }
+
+    /// The same server, with the address for clients that `listed` has; with none if there is no such line.
+    pub(crate) fn for_clients_like(self, listed: Option<&Self>) -> Self {
+        Self {
+            client_port: listed.map_or(0, |it| it.client_port),
+            client_host: listed.and_then(|it| it.client_host.clone()),
+            ..self
+        }
     }
 
     /// True if both lead to the same server. The hosts may differ in the cluster's domain, which can change.
@@ -174,10 +194,10 @@ impl Address {
 
     /// The server at this address as a member of an ensemble.
     fn member(&self, role: Role) -> Member {
-        let host = self.host.trim_matches(['[', ']']).to_owned();
+        let bare = |host: &str| host.trim_matches(['[', ']']).to_owned();
         Member {
             addresses: vec![PeerAddress {
-                host: host.clone(),
+                host: bare(&self.host),
                 quorum_port: self.quorum_port,
                 election_port: self.election_port,
             }],
@@ -186,7 +206,7 @@ impl Address {
                 Role::Observer => zoo::server_list::Role::Observer,
             },
             client: (self.client_port != 0).then_some(HostPort {
-                host,
+                host: bare(self.host_for_clients()),
                 port: self.client_port,
             }),
             secure_client: None,

@@ -36,14 +36,14 @@ impl Aliases {
     ) -> Result<(), BackendError> {
         let (mut outcome, before) = (Ok(()), std::mem::take(&mut self.published));
         for it in &cx.cluster.aliases {
-            let endpoints = alias::endpoints(cx.cluster, observed, it, |id| cx.pod_seen(id));
+            let endpoints = alias::endpoints(cx.cluster, observed, it, |id| cx.pod_seen(id), &[]);
             let published = match before.get(&it.service) {
                 Some((same, at))
                     if *same == endpoints && health::elapsed(*at, cx.now) < CHECK_EVERY =>
                 {
                     Ok(*at)
                 }
-                _ => publish(cx, it, endpoints.clone()).await.map(|()| cx.now),
+                _ => publish(cx, observed, it).await.map(|()| cx.now),
             };
             let note = |at| drop(self.published.insert(it.service.clone(), (endpoints, at)));
             outcome = outcome.and(published.map(note));
@@ -62,8 +62,8 @@ impl Aliases {
 
 async fn publish(
     cx: &EnsembleApi<'_>,
+    observed: &Observed,
     it: &Alias,
-    endpoints: Vec<Endpoint>,
 ) -> Result<(), BackendError> {
     let name = alias::name(&cx.cluster.name, &it.service);
     let metadata = |name: &str, owner| ObjectMeta {
@@ -98,12 +98,15 @@ async fn publish(
                 .await?
         }
     };
-    let slice = alias::slice(
-        metadata(&name, owner),
-        it,
-        &service.spec.unwrap_or_default(),
-        endpoints,
-    );
+    let service = service.spec.unwrap_or_default();
+    // During a take-over the servers call each other by these names, on ports that the members' Services lack.
+    let mut own: Vec<Service> = Vec::new();
+    if alias::is_headless(&service) && cx.cluster.take_over_record().is_none() {
+        own = cx.list("Services").await?;
+        own.retain(|it| cx.owns(it));
+    }
+    let endpoints = alias::endpoints(cx.cluster, observed, it, |id| cx.pod_seen(id), &own);
+    let slice = alias::slice(metadata(&name, owner), it, &service, endpoints);
     let slice = slice.map_err(|why| BackendError::Refused(format!("{what} {why}")))?;
     cx.apply(&slice).await.map(drop)
 }

@@ -11,16 +11,16 @@ use super::objects::{names, record};
 use super::seen;
 use super::status::{accepted_text, notices, unobserved, write_status};
 use super::tasks::{self, ShipperPod};
-use super::{claims, follow, pods, sasl, secrets};
-use crate::backend::{Backend, BackendError, Class, ask_all, leader_first, removal};
+use super::{claims, follow, in_place, pods, sasl, secrets};
+use crate::backend::{Backend, BackendError, Class, ask_all, leader_first, removal, rewrite};
 use crate::contact::Contact;
 use crate::crd::ZooKeeperEnsembleStatus;
 use crate::membership::{Role, ServerId, with_roles};
 use crate::observed::http::ask_disks;
 use crate::observed::recovery::Recovery;
 use crate::observed::{Instance, Member, Observed};
-use crate::plan::Step;
 use crate::plan::migrate::SeatStep;
+use crate::plan::{Step, written_by};
 use crate::reconfigure::{Change, NO_AUTH, ReconfigError};
 use crate::status::with_wrong_manifest;
 use crate::wanted::cluster::Cluster;
@@ -185,16 +185,13 @@ impl<M: Members> KubernetesBackend<'_, M> {
             }
             Step::Create { id, role } => claims::create_home(cx, *id, *role).await,
             Step::Return { id } => claims::set_retired(cx, *id, None).await,
-            Step::Join { ids, version } => {
-                self.join(observed, with_roles(&[], ids), *version).await
-            }
-            Step::Promote { ids, version } => {
-                self.join(observed, with_roles(ids, &[]), *version).await
-            }
-            Step::Rename { version } | Step::Seat(SeatStep::Rename(version)) => {
-                let committed = observed.committed.iter().flat_map(|it| &it.servers);
-                let all = committed.map(|(id, it)| (*id, it.role));
-                self.join(observed, all, *version).await
+            Step::Join { version, .. }
+            | Step::Promote { version, .. }
+            | Step::Rename { version }
+            | Step::Seat(SeatStep::Rename(version)) => {
+                let address_of = |id| cx.settings.address(cx.cluster, id);
+                let lines = written_by(step, cx.cluster, observed, address_of);
+                self.reconfigure(observed, &rewrite(&lines, *version)).await
             }
             Step::Remove { ids, version } => {
                 self.reconfigure(observed, &removal(ids, *version)).await
@@ -213,7 +210,13 @@ impl<M: Members> KubernetesBackend<'_, M> {
             }
             Step::GrowVolume { id } => claims::grow(cx, *id).await,
             // Its file is rewritten when it starts. Until then the old file shows that this is still to be done.
-            Step::Restart { id } => pods::restart(cx, observed, *id).await,
+            Step::Restart { id } => memory.pods.restart(cx, observed, *id).await,
+            Step::Resize { id } => {
+                let secrets = memory.certificates.server_secrets(cx).await?;
+                pods::render(cx, observed, *id, &secrets).await?;
+                in_place::resize(cx, observed, *id).await
+            }
+            Step::Withdraw { ids } => in_place::withdraw(cx, observed, ids).await,
             Step::Certify(step) => memory.certificates.certify(cx, step).await,
             // The status that was just published is its record.
             Step::Shift(_) | Step::Recover(_) | Step::PromoteStandby => Ok(()),
@@ -228,28 +231,6 @@ impl<M: Members> KubernetesBackend<'_, M> {
                 Ok(())
             }
         }
-    }
-
-    /// Adds members to the membership, or changes their roles or addresses in it.
-    async fn join(
-        &mut self,
-        observed: &Observed,
-        members: impl Iterator<Item = (ServerId, Role)>,
-        from_version: u64,
-    ) -> Result<(), BackendError> {
-        let cluster = self.cx.cluster;
-        let address = |id| {
-            cluster
-                .outside
-                .listed(self.cx.settings.address(cluster, id))
-        };
-        let joining = members.map(|(id, role)| address(id).reconfig_spec(id, role));
-        let change = Change {
-            joining: joining.collect(),
-            leaving: Vec::new(),
-            from_version,
-        };
-        self.reconfigure(observed, &change).await
     }
 
     async fn reconfigure(

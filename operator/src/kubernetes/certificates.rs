@@ -9,7 +9,6 @@ use std::time::Duration;
 use k8s_openapi::api::core::v1::Secret;
 use kube::ResourceExt;
 use kube::api::ObjectMeta;
-use serde_json::json;
 
 use super::ensemble_api::EnsembleApi;
 use super::objects::certificate::Certificate;
@@ -24,6 +23,7 @@ use crate::membership::ServerId;
 use crate::observed::Observed;
 use crate::observed::certificates::{CertStep, Holder};
 use crate::plan::Step;
+use crate::stage::Clients;
 use crate::status::Now;
 
 /// The Secrets with certificates, as they were last read or written.
@@ -92,9 +92,14 @@ impl CertCache {
     pub(super) fn show(&self, cx: &EnsembleApi<'_>, observed: &mut Observed, loaded: &Reports) {
         let (cluster, domain) = (cx.cluster, &cx.settings.cluster_domain);
         // A pod survives the loss of the Secret that its file names only until its machine restarts.
-        for member in observed.members.values_mut() {
+        for (id, member) in &mut observed.members {
             member.stale_file |=
                 self.lacks_servers_secret && cluster.tls.has_secret_files_at(&member.stages);
+            // Clients are given no name that they could not verify.
+            member.address.client_host.take_if(|name| {
+                cluster.tls.stage.clients != Clients::Plain
+                    && self.store.lacks_name(Holder::Member(*id), name)
+            });
         }
         let mut services = names::service_hosts(&cluster.name, &cluster.namespace, domain);
         services.extend(alias::certified_names(cluster, domain));
@@ -154,8 +159,10 @@ impl CertCache {
             CertStep::Forget(_) => false,
             _ => concerns_members,
         };
+        let secret = self.secrets.get(&CertSecret::Members);
+        let version = secret.and_then(|it| it.resource_version.clone());
         for id in ask_at(&cx.seen).into_keys().filter(has_news) {
-            self.wake_kubelet(cx, id).await?;
+            cx.wake_kubelet(id, names::CERTIFICATES, &version).await?;
         }
         Ok(())
     }
@@ -190,18 +197,6 @@ impl CertCache {
             }
             None => self.secrets.remove(&which),
         };
-    }
-
-    /// Changes an annotation of a pod. Its kubelet then updates the mounted Secret at once, instead of within a minute or two.
-    async fn wake_kubelet(&self, cx: &EnsembleApi<'_>, id: ServerId) -> Result<(), BackendError> {
-        let Some(pod) = cx.pod_seen(id).filter(|pod| cx.owns(*pod)) else {
-            return Ok(());
-        };
-        let secret = self.secrets.get(&CertSecret::Members);
-        let version = secret.and_then(|it| it.resource_version.as_ref());
-        let patch =
-            json!({"metadata": {"uid": pod.uid(), "annotations": {names::CERTIFICATES: version}}});
-        cx.patch_pod(pod, &patch).await
     }
 
     async fn read_requests(&mut self, cx: &EnsembleApi<'_>) -> Result<(), BackendError> {

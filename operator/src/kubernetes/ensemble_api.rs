@@ -11,7 +11,7 @@ use kube::core::{NamespaceResourceScope, PartialObjectMeta};
 use kube::{Api, Client, Resource, ResourceExt};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::Settings;
 use super::api::lease::Fence;
@@ -103,6 +103,21 @@ impl EnsembleApi<'_> {
         let write = api.patch(&name, &params, &patch);
         self.write(format!("updating pod {name}"), write).await?;
         Ok(())
+    }
+
+    /// Notes the version of a mounted object on a member's pod. Its kubelet then updates the files at once, instead of within a
+    /// minute or two.
+    pub(super) async fn wake_kubelet(
+        &self,
+        id: ServerId,
+        annotation: &str,
+        version: &Option<String>,
+    ) -> Result<(), BackendError> {
+        let Some(pod) = self.pod_seen(id).filter(|pod| self.owns(*pod)) else {
+            return Ok(());
+        };
+        let patch = json!({"metadata": {"uid": pod.uid(), "annotations": {annotation: version}}});
+        self.patch_pod(pod, &patch).await
     }
 
     /// The member's pod, as last read.

@@ -17,6 +17,7 @@ mod controller;
 mod ensemble_api;
 mod failures;
 mod follow;
+mod in_place;
 mod labelled;
 pub mod members;
 mod merge_patch;

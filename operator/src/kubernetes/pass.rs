@@ -18,12 +18,12 @@ use super::ensemble_api::EnsembleApi;
 use super::failures::{Failures, TELL_AFTER_FAILURES};
 use super::members::Members;
 use super::objects::names;
-use super::owned::Owned;
+use super::owned::{Owned, OwnedObject};
 use super::queue::Key;
 use super::seen::seats::progress;
 use super::seen::{Seen, id_of, stages};
 use super::status::{accepted, write_status};
-use super::{Settings, claims, follow, ownership, pods, seats};
+use super::{Settings, claims, follow, in_place, ownership, pods, seats};
 use crate::backend::{Backend, BackendError, Class};
 use crate::crd::{ZooKeeperEnsemble, ZooKeeperEnsembleStatus};
 use crate::membership::ServerId;
@@ -139,6 +139,11 @@ async fn attempt<M: Members>(
 ) -> Result<Outcome, BackendError> {
     let mut is_live = false;
     loop {
+        let is_ours = |it: &OwnedObject| it.controller == ensemble.metadata.uid;
+        let services = owned
+            .iter()
+            .filter(|((kind, _), it)| kind == "Service" && is_ours(it));
+        seen.services = services.map(|((_, name), _)| name.clone()).collect();
         let is_going = ensemble.metadata.deletion_timestamp.is_some();
         if is_going || !ownership::check(ctx, &ensemble, memory, now).await? {
             return Ok(Outcome::default());
@@ -337,9 +342,11 @@ async fn finish<M: Members>(
                 backend.ctx.events.tell(&cx.ensemble, notice).await;
             }
             let shared = shared.and(Box::pin(seats::tidy(cx)).await);
-            shared.and(pods::update(cx, &observed).await)
+            let shared = shared.and(pods::update(cx, &observed).await);
+            shared.and(Box::pin(in_place::update_log_levels(cx, &observed)).await)
         }
     };
+    let shared = shared.and(Box::pin(in_place::update_withdrawals(cx, &observed)).await);
     // Aliases follow the pods even during a pause, as any Service does.
     let aliases = Box::pin(memory.aliases.update(cx, &observed)).await;
     let shared = shared.and(aliases.inspect_err(|_| memory.seats.restart_wait()));

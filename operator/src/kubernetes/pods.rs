@@ -13,12 +13,12 @@ use super::ensemble_api::{EnsembleApi, exactly, post};
 use super::objects::given::Given;
 use super::objects::{member_config, names, pod, requests, sasl};
 use super::secrets::ServerSecrets;
-use super::seen::{Seen, condition, health, trouble};
+use super::seen::{Seen, condition, health, templates, trouble};
 use crate::backend::{BackendError, Class};
 use crate::crd::spec::Retention;
 use crate::membership::{Role, ServerId};
 use crate::observed::{Instance, Member, Observed, TroubleKind};
-use crate::plan::safety;
+use crate::plan::{safety, stays_behind};
 use crate::status::Now;
 use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::desired;
@@ -31,6 +31,8 @@ pub(super) struct Pods {
     refused: BTreeMap<ServerId, Refused>,
     /// Members whose last pod found no room with the default requests.
     lack_room: BTreeSet<ServerId>,
+    /// Members whose pods the operator has ended to give them the current template, which may be the cure.
+    updating: BTreeSet<ServerId>,
     /// When lost nodes, pods without a node and running servers were first seen, see [`Seen::first_seen`].
     first_seen: BTreeMap<Now, Now>,
     /// Since when members have not answered.
@@ -130,22 +132,58 @@ impl Pods {
                 self.lack_room.insert(id);
             }
             // The pod has ended, or fails with an old template. The next pass creates a new one.
+            if observed
+                .members
+                .get(&id)
+                .is_some_and(|it| it.instance == Instance::Failed)
+            {
+                self.updating.insert(id);
+            }
             return delete(cx, id).await;
         }
-        render(cx, observed, id, secrets).await?;
+        let spared = spared(cx, observed, id).filter(|_| !self.updating.contains(&id));
+        let cluster = spared.as_ref().unwrap_or(cx.cluster);
+        write_config(cx, cluster.clone(), observed, id, secrets).await?;
         // Recorded before the start: a member that may have run must never be mistaken for a new one.
         claims::note_started(cx, id).await?;
         let member = observed.members.get(&id);
         let role = member.map_or(Role::Observer, |member| member.role);
-        let pod = pod::pod(&cx.ensemble, cx.cluster, cx.desired, cx.settings, id, role);
+        let mut pod = pod::pod(
+            &cx.ensemble,
+            cluster,
+            &desired(cluster),
+            cx.settings,
+            id,
+            role,
+        );
+        if spared.is_some() {
+            tracing::warn!(
+                "the rollout has stopped: member {id} gets the last template that worked"
+            );
+            let hash = cx.desired.template(role).hash.clone();
+            pod.annotations_mut().insert(names::SPARED.into(), hash);
+        }
         match self.create_pod(cx, id, &pod).await {
             Ok(()) => {
                 self.lack_room.remove(&id);
+                self.updating.remove(&id);
                 Ok(())
             }
             Err(error) if error.class == Class::Outdated => check_pod(cx, id, role).await,
             Err(error) => Err(error.into()),
         }
+    }
+
+    /// Ends a pod, so that the next one gets the current template.
+    pub(super) async fn restart(
+        &mut self,
+        cx: &EnsembleApi<'_>,
+        observed: &Observed,
+        id: ServerId,
+    ) -> Result<(), BackendError> {
+        end(cx, observed, id).await?;
+        self.updating.insert(id);
+        Ok(())
     }
 
     /// Creates a pod with the default requests, unless its last one had no room for them, or a quota or LimitRange forbids them.
@@ -198,14 +236,31 @@ async fn check_pod(cx: &EnsembleApi<'_>, id: ServerId, role: Role) -> Result<(),
     )))
 }
 
-/// Writes a member's configuration. If it has a pod, the file names nothing that this pod does not mount.
+/// The manifest with the last template that worked, if the current one must spread no further.
+fn spared(cx: &EnsembleApi<'_>, observed: &Observed, id: ServerId) -> Option<Cluster> {
+    stays_behind(cx.desired, observed, id)
+        .then(|| templates::last_working(&cx.ensemble, cx.cluster, &cx.seen, observed))?
+}
+
+/// Writes the configuration of a running member.
 pub(super) async fn render(
     cx: &EnsembleApi<'_>,
     observed: &Observed,
     id: ServerId,
     secrets: &ServerSecrets,
 ) -> Result<(), BackendError> {
-    let mut cluster = cx.cluster.clone();
+    let cluster = spared(cx, observed, id).unwrap_or_else(|| cx.cluster.clone());
+    write_config(cx, cluster, observed, id, secrets).await
+}
+
+/// Writes a member's configuration. If it has a pod, the file names nothing that this pod does not mount.
+async fn write_config(
+    cx: &EnsembleApi<'_>,
+    mut cluster: Cluster,
+    observed: &Observed,
+    id: ServerId,
+    secrets: &ServerSecrets,
+) -> Result<(), BackendError> {
     if let Some(pod) = cx.pod_seen(id) {
         pod::limit_to_mounts(pod, &mut cluster.tls);
         cluster.sasl.take_if(|_| !sasl::is_mounted(pod));
@@ -284,11 +339,7 @@ pub(super) async fn delete(cx: &EnsembleApi<'_>, id: ServerId) -> Result<(), Bac
 
 /// Ends a pod; one that the budget counts is evicted. If a drain evicts another voter at the same moment, the budget
 /// allows only one of the two.
-pub(super) async fn restart(
-    cx: &EnsembleApi<'_>,
-    observed: &Observed,
-    id: ServerId,
-) -> Result<(), BackendError> {
+async fn end(cx: &EnsembleApi<'_>, observed: &Observed, id: ServerId) -> Result<(), BackendError> {
     if !a_drain_may_take_another(cx.cluster, observed, id) {
         return delete(cx, id).await;
     }

@@ -33,10 +33,20 @@ impl SharedObjects {
         let unknown_kind = |error: BackendError| error.or_unknown_kind(NO_POD_MONITORS);
         let wanted = shared(&cx.ensemble, cx.cluster, cx.settings, observed);
         let unwanted = absent(&cx.ensemble, cx.cluster, cx.settings, observed);
-        let mut outcome = Ok(());
+        let (mut outcome, mut awaits_service) = (Ok(()), false);
         for object in wanted {
             let applied = match &object {
-                Object::Service(it) => self.keep(cx, &**it, owned).await,
+                Object::Service(it) => {
+                    let applied = self.keep(cx, &**it, owned).await;
+                    let is_refused = |it: &BackendError| it.class() == Class::Refused;
+                    let is_own = |id| names::member(&cx.cluster.name, id) == it.name_any();
+                    awaits_service |= observed.members.keys().any(is_own)
+                        && !cx.seen.services.contains(&it.name_any())
+                        && !applied.as_ref().is_err_and(is_refused);
+                    applied
+                }
+                // Clients keep what they read. So they get the name of a pod only if its member cannot have a Service.
+                Object::ConfigMap(_) if awaits_service => Ok(()),
                 Object::ConfigMap(it) => self.keep(cx, &**it, owned).await,
                 Object::PodDisruptionBudget(it) => self.keep(cx, &**it, owned).await,
                 Object::NetworkPolicy(it) => self.keep(cx, &**it, owned).await,

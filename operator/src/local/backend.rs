@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use crate::backend::{Backend, BackendError, ask_all, leader_first, removal};
+use crate::backend::{Backend, BackendError, ask_all, leader_first, removal, rewrite};
 use crate::contact::Contact;
 use crate::crd::spec::Retention;
 use crate::crd::{ZooKeeperEnsemble, ZooKeeperEnsembleStatus};
@@ -13,14 +13,14 @@ use crate::observed::http::{ask_disks, get};
 use crate::observed::query::ask;
 use crate::observed::recovery::{Disk, Recovery};
 use crate::observed::{Instance, Member, Observed, PodFacts, State};
-use crate::plan::Step;
+use crate::plan::{Step, written_by};
 use crate::reconfigure::{Change, reconfigure};
 use crate::stage::Stage;
 use crate::status::Now;
 use crate::wanted::cluster::Cluster;
-use crate::wanted::desired::Desired;
+use crate::wanted::desired::{Desired, desired};
 use crate::wanted::earlier::keep_sessions;
-use crate::wanted::render::{NO_NEW_HISTORY, kept_session_secret, peer_type};
+use crate::wanted::render::{NO_NEW_HISTORY, kept_session_secret, peer_type, with_log_level};
 
 use super::certificates::Folder;
 use super::files;
@@ -272,6 +272,7 @@ impl LocalBackend {
             quorum_port: free()?,
             election_port: free()?,
             client_port,
+            client_host: None,
         };
         let record = MemberRecord {
             role,
@@ -358,26 +359,6 @@ impl LocalBackend {
         write_atomically(&home.zoo_cfg(), &text)
     }
 
-    /// Adds members to the membership, or changes their roles in it.
-    async fn join(
-        &mut self,
-        cluster: &Cluster,
-        observed: &Observed,
-        members: impl Iterator<Item = (ServerId, Role)>,
-        from_version: u64,
-    ) -> Result<(), BackendError> {
-        let spec = |(id, role)| {
-            let address = self.member(id)?.record.address.clone();
-            Ok(cluster.outside.listed(address).reconfig_spec(id, role))
-        };
-        let change = Change {
-            joining: members.map(spec).collect::<Result<_, BackendError>>()?,
-            leaving: Vec::new(),
-            from_version,
-        };
-        self.reconfigure(observed, change).await
-    }
-
     async fn reconfigure(&self, observed: &Observed, change: Change) -> Result<(), BackendError> {
         let ways = self.contacts();
         let best = leader_first(observed).filter_map(|id| ways.get(&id)?.first().cloned());
@@ -437,6 +418,7 @@ impl Backend for LocalBackend {
             .map(|(id, it)| (*id, it.certificates.clone()));
         let loaded = loaded.collect();
         let initial = self.record.as_ref().map(|record| record.initial.clone());
+        let wanted = desired(cluster);
         let mut observed = Observed {
             initial,
             remembered: self.remembered(),
@@ -464,7 +446,10 @@ impl Backend for LocalBackend {
                 instance: member.process.instance(*started),
                 template_hash: template_hash.clone(),
                 stages: vec![member.stage],
-                stale_file: zoo_cfg.is_some_and(|file| peer_type(&file) != *role),
+                stale_file: zoo_cfg.is_some_and(|file| {
+                    peer_type(&file) != *role
+                        || with_log_level(&file, wanted.template(*role)).is_some()
+                }),
                 answer,
                 pod: PodFacts {
                     ready,
@@ -528,18 +513,18 @@ impl Backend for LocalBackend {
             }
             Step::Create { id, role } => self.create(*id, *role, false),
             Step::Return { id } => self.set_retired(*id, false),
-            Step::Join { ids, version } => {
-                self.join(cluster, observed, with_roles(&[], ids), *version)
-                    .await
-            }
-            Step::Promote { ids, version } => {
-                self.join(cluster, observed, with_roles(ids, &[]), *version)
-                    .await
-            }
-            Step::Rename { version } => {
-                let committed = observed.committed.iter().flat_map(|it| &it.servers);
-                let all = committed.map(|(id, it)| (*id, it.role));
-                self.join(cluster, observed, all, *version).await
+            Step::Join { version, .. }
+            | Step::Promote { version, .. }
+            | Step::Rename { version } => {
+                let listed = |id| observed.committed.as_ref()?.servers.get(&id);
+                let address_of = |id| {
+                    self.address(id)
+                        .or_else(|| Some(listed(id)?.address.clone()))
+                };
+                let lines = written_by(step, cluster, observed, |id| {
+                    address_of(id).expect("a step names only members and listed servers")
+                });
+                self.reconfigure(observed, rewrite(&lines, *version)).await
             }
             Step::Remove { ids, version } => {
                 self.reconfigure(observed, removal(ids, *version)).await
@@ -558,7 +543,9 @@ impl Backend for LocalBackend {
             Step::Certify(step) => self.certificates.certify(cluster, step),
             // The status that was just published is its record.
             Step::Shift(_) | Step::Recover(_) | Step::PromoteStandby => Ok(()),
-            Step::Seat(_) => unreachable!("no StatefulSet is observed here"),
+            Step::Seat(_) | Step::Resize { .. } | Step::Withdraw { .. } => {
+                unreachable!("no pod is observed here")
+            }
             Step::Seed { .. } => self.seed(observed),
             Step::WithdrawSeed => {
                 self.tasks.seed.stop();

@@ -214,6 +214,7 @@ impl Wanted {
 fn without_spec(status: &ZooKeeperEnsembleStatus) -> ZooKeeperEnsembleStatus {
     ZooKeeperEnsembleStatus {
         accepted_spec: None,
+        working_template: None,
         ..status.clone()
     }
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use futures::FutureExt;
 use futures::future::select_ok;
 use tokio::time::timeout;
-use zoo::answers::{CLIENT_TLS, Conf, Mode, QUORUM_TLS, Srvr};
+use zoo::answers::{CLIENT_TLS, Conf, Mode, QUORUM_TLS, SHUTDOWN_DELAY, Srvr};
 
 use crate::contact::{Contact, close, endpoint};
 use crate::membership::{Address, Membership, Server, ServerId};
@@ -76,6 +76,9 @@ pub async fn ask(contact: &Contact) -> Option<Report> {
             slow_write: Srvr(&srvr).slow_write(),
             version: version_in(&srvr).map(str::to_owned),
             standby: position_in(&srvr),
+            is_shutting_down: Srvr(&srvr).is_shutting_down(),
+            stops_at_once: membership.is_some()
+                && current.is_some_and(|conf| !conf.contains(SHUTDOWN_DELAY)),
         },
         membership,
         certificates: conf.as_deref().map(certificates_in).unwrap_or_default(),

@@ -365,6 +365,7 @@ impl World {
             config_version: Some(server.view.version),
             disk_blocked: full,
             version: self.version_of(server),
+            stops_at_once: self.version_of(server).is_some_and(|it| it == ABRUPT_TAG),
             ..Answer::default()
         };
         Some(Report {
@@ -456,6 +457,8 @@ impl World {
     }
 }
 
+/// The tag of an image whose server does not leave the Services by itself.
+const ABRUPT_TAG: &str = "0.2.0";
 /// Twice `initLimit`, which is 40 s by default.
 const BARRED_TICKS: u32 = 20;
 const SUPER_DIGEST: &str = "DigestAuthenticationProvider.superDigest=";

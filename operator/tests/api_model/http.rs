@@ -339,6 +339,7 @@ impl World {
             "update" => self
                 .store
                 .replace(&call.key, call.body.clone(), subresource)?,
+            "patch" if subresource == Some("resize") => self.resize(&call.key, &call.body)?,
             "patch" => match call.content.as_str() {
                 "application/apply-patch+yaml" => {
                     check_apply(call)?;

@@ -16,6 +16,7 @@ mod kubelet;
 mod nodes;
 mod random;
 mod report;
+mod resize;
 mod safety;
 mod scheduler;
 mod store;

@@ -93,7 +93,7 @@ impl World {
     }
 }
 
-fn cpu_of(pod: &Value) -> u64 {
+pub fn cpu_of(pod: &Value) -> u64 {
     let containers = pod["spec"]["containers"].as_array().into_iter().flatten();
     let requests =
         containers.filter_map(|container| container["resources"]["requests"]["cpu"].as_str());

@@ -261,6 +261,22 @@ impl World {
             .collect()
     }
 
+    /// The names of the pods that a Service selects.
+    pub fn behind(&self, service: &str) -> Vec<String> {
+        let Some(service) = self.store.find(&Key::new("services", "ns", service)) else {
+            return Vec::new();
+        };
+        let selector = service["spec"]["selector"]
+            .as_object()
+            .into_iter()
+            .flatten();
+        let selected = self.store.all("pods").filter(|(_, pod)| {
+            let labels = &pod["metadata"]["labels"];
+            selector.clone().all(|(key, value)| labels[key] == *value)
+        });
+        selected.map(|(key, _)| key.name.clone()).collect()
+    }
+
     /// True if a member is gone and others vote.
     pub fn is_succeeded(&self, id: ServerId) -> bool {
         let voters = self.voters();
@@ -412,10 +428,15 @@ fn settled_shared(world: &World, cluster: &Cluster) -> Result<(), String> {
     let typed: ZooKeeperEnsembleSpec =
         serde_json::from_value(spec.clone()).map_err(|error| error.to_string())?;
     let own = !typed.services.observers.is_empty();
+    // Clients may know a Service, so it is never deleted.
+    let stays = world
+        .store
+        .find(&Key::new("services", "ns", "demo-observers"))
+        .is_some();
     let wanted = [
         ("services", "demo-headless", true),
         ("services", "demo-client", true),
-        ("services", "demo-observers", observers > 0 || own),
+        ("services", "demo-observers", observers > 0 || own || stays),
         ("configmaps", "demo", true),
         ("secrets", "demo-super", true),
         ("networkpolicies", "demo", enabled("networkPolicy")),
@@ -430,6 +451,26 @@ fn settled_shared(world: &World, cluster: &Cluster) -> Result<(), String> {
         let there = world.store.find(&Key::new(resource, "ns", name)).is_some();
         if there != wanted {
             return Err(format!("{resource} {name}: wanted {wanted}, there {there}"));
+        }
+    }
+    settled_addresses(world)
+}
+
+/// Checks that each address for clients leads to a pod, and that of a member to its own.
+fn settled_addresses(world: &World) -> Result<(), String> {
+    let mut services = world.store.all("services");
+    if let Some((key, _)) = services.find(|(key, _)| world.behind(&key.name).is_empty()) {
+        return Err(format!("Service {} leads nowhere", key.name));
+    }
+    let listed = world.store.get(&Key::new("configmaps", "ns", "demo"));
+    let listed = listed.map_err(|it| it.message)?["data"].to_string();
+    for id in [Role::Voter, Role::Observer]
+        .map(|it| world.members(it))
+        .concat()
+    {
+        let name = format!("demo-{id}");
+        if world.behind(&name) != [name.clone()] || !listed.contains(&format!("{name}.ns.svc.")) {
+            return Err(format!("member {id} has no address of its own: {listed}"));
         }
     }
     Ok(())

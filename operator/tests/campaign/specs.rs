@@ -8,7 +8,15 @@ use super::scenarios::{
 };
 
 pub fn all() -> Vec<Scenario> {
-    [sizes(), changes(), policies(), mistakes(), refused()].concat()
+    [
+        sizes(),
+        changes(),
+        running_pods(),
+        policies(),
+        mistakes(),
+        refused(),
+    ]
+    .concat()
 }
 
 fn sizes() -> Vec<Scenario> {
@@ -81,6 +89,29 @@ fn changes() -> Vec<Scenario> {
             spec(3, 1),
             vec![converge("20Gi", |world| {
                 world.edit_spec(|spec| spec["storage"]["size"] = json!("20Gi"))
+            })],
+        ),
+    ]
+}
+
+/// Changes that begin or end in the pods that run.
+fn running_pods() -> Vec<Scenario> {
+    vec![
+        scenario(
+            "memory and log level change in place",
+            spec(3, 0),
+            vec![converge("both", |world| {
+                world.edit_spec(|spec| {
+                    spec["resources"] = json!({"requests": {"cpu": "1", "memory": "1Gi"}});
+                    spec["config"]["logLevel"] = json!("debug");
+                })
+            })],
+        ),
+        scenario(
+            "servers that stop at once are updated",
+            json!({"voters": {"replicas": 3}, "image": "node:0.2.0"}),
+            vec![converge("image", |world| {
+                world.edit_spec(|spec| spec["image"] = json!("node:2"))
             })],
         ),
     ]
@@ -161,6 +192,13 @@ fn mistakes() -> Vec<Scenario> {
                     Then::Say("missing"),
                 ),
                 then("still bad", |_| {}, Then::Serve(40)),
+                then(
+                    "a voter is lost",
+                    |world| delete_pod(world, 1),
+                    Then::Pass(25),
+                ),
+                then("and another", |world| delete_pod(world, 2), Then::Pass(25)),
+                then("both are back", |_| {}, Then::Serve(5)),
                 converge("good", |world| {
                     world.edit_spec(|spec| spec["image"] = json!("node:2"))
                 }),

@@ -6,7 +6,8 @@ metadata:
     note: b
     zookeeper.ensemble.dev/given: '{"labels":{"team":"c"},"annotations":{"cluster-autoscaler.kubernetes.io/safe-to-evict":"true","note":"b"},"tolerations":[{"key":"only","operator":"Exists"}]}'
     zookeeper.ensemble.dev/manifest-hash: 9f17e9b24c
-    zookeeper.ensemble.dev/pod-hash: cb66d782b6
+    zookeeper.ensemble.dev/pod-hash: a7875cfdd5
+    zookeeper.ensemble.dev/shape-hash: a3ca6ac9a9
     zookeeper.ensemble.dev/template-hash: f9058c4954
   labels:
     app.kubernetes.io/instance: demo
@@ -69,7 +70,7 @@ spec:
         - /zookeeper-node
         - ready
       failureThreshold: 2
-      periodSeconds: 5
+      periodSeconds: 2
       timeoutSeconds: 5
     resources:
       requests:

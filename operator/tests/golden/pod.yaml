@@ -5,7 +5,8 @@ metadata:
     cluster-autoscaler.kubernetes.io/safe-to-evict: 'true'
     zookeeper.ensemble.dev/given: '{"labels":{},"annotations":{"cluster-autoscaler.kubernetes.io/safe-to-evict":"true"}}'
     zookeeper.ensemble.dev/manifest-hash: 0a5fd7be89
-    zookeeper.ensemble.dev/pod-hash: 2e8d2da0f4
+    zookeeper.ensemble.dev/pod-hash: f7d8a5567c
+    zookeeper.ensemble.dev/shape-hash: b8b8a65087
     zookeeper.ensemble.dev/template-hash: b8b8a65087
   labels:
     app.kubernetes.io/instance: demo
@@ -72,7 +73,7 @@ spec:
         - /zookeeper-node
         - ready
       failureThreshold: 2
-      periodSeconds: 5
+      periodSeconds: 2
       timeoutSeconds: 5
     securityContext:
       allowPrivilegeEscalation: false

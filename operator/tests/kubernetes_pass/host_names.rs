@@ -76,7 +76,7 @@ async fn a_lone_voter_gets_its_right_name_before_another_one_starts() {
         assert!(outcome.done.is_some(), "{:?}", outcome.plan);
     }
     let host = "demo-1.demo-headless.ns.svc.cluster.local";
-    let right = format!("server.1={host}:2888:3888:participant;{host}:2181");
+    let right = format!("server.1={host}:2888:3888:participant");
     assert_eq!(ctx.members.0.lock().unwrap()[0].joining, [right]);
     assert!(
         !api.take_requests()

@@ -188,6 +188,7 @@ impl World {
                 }
             }
             Step::Rename { .. } => panic!("every member has its name"),
+            Step::Resize { .. } | Step::Withdraw { .. } => panic!("members have no pods"),
             Step::Remove { ids, version } => self.reconfigure(*version, |servers| {
                 servers.retain(|id, _| !ids.contains(id));
             }),
@@ -323,5 +324,6 @@ fn address(id: ServerId) -> Address {
         quorum_port: 2888,
         election_port: 3888,
         client_port: 2181,
+        client_host: None,
     }
 }

@@ -238,3 +238,14 @@ fn the_only_voter_is_not_restarted_for_a_password_because_future_voters_are_sile
     (1..=2).for_each(|id| silence(id)(&mut world));
     assert_eq!(said(&world), "restart member 1");
 }
+
+/// A kubelet that evicts a pod, or shuts its node down, deletes nothing. The server serves on for some seconds.
+#[test]
+fn no_member_restarts_beside_one_that_says_it_is_shutting_down() {
+    let (mut world, after) = (at_rest(&cluster("")), cluster("restartedAt: now"));
+    let step = |world: &Observed| next(&after, &desired(&after), world).next;
+    assert_eq!(step(&world), Some(Step::Restart { id: ServerId(1) }));
+    let second = world.members.get_mut(&ServerId(2)).unwrap();
+    second.answer.as_mut().unwrap().is_shutting_down = true;
+    assert_ne!(step(&world), Some(Step::Restart { id: ServerId(1) }));
+}

@@ -59,7 +59,7 @@ impl Redactor {
                         }
                     }
                 }
-                "overrides" | "acceptedSpec" | "managedFields" => {
+                "overrides" | "acceptedSpec" | "workingTemplate" | "managedFields" => {
                     let inner = field.as_str().and_then(|it| serde_json::from_str(it).ok());
                     self.hide_fields(&mut inner.unwrap_or_else(|| field.take()));
                     *field = HIDDEN.into();

@@ -208,6 +208,7 @@ pub(super) fn holder(member: Option<u32>) -> String {
 fn as_json(ensemble: &ZooKeeperEnsemble) -> Result<()> {
     let status = ensemble.status.clone().map(|it| ZooKeeperEnsembleStatus {
         accepted_spec: None,
+        working_template: None,
         ..it
     });
     output::json(

@@ -109,6 +109,12 @@ impl Store {
         Ok(changed)
     }
 
+    /// True if a holder has a certificate without this name.
+    pub fn lacks_name(&self, holder: Holder, name: &String) -> bool {
+        let leaf = self.leaf(holder);
+        leaf.is_some_and(|it| !it.certificate.names.contains(name))
+    }
+
     /// The ways to a member that may be at any of these stages, the best one first.
     pub fn contacts(&self, address: &str, host: &str, stages: &[Stage]) -> Vec<Contact> {
         let secure = self.identity.clone().map(|config| Contact {

@@ -47,6 +47,7 @@ pub fn review(
         cluster,
         store,
         holders: holders(cluster, store, observed, services),
+        member_services: member_services(cluster, observed),
         users: users.map(|(id, _)| (*id, report(id))).collect(),
         now: now.as_second(),
     };
@@ -90,6 +91,8 @@ struct Review<'a> {
     store: &'a Store,
     /// The holders that need a certificate, with its host names.
     holders: BTreeMap<Holder, Vec<String>>,
+    /// Further names for every member. A certificate that lacks one is renewed, but serves until then.
+    member_services: Vec<String>,
     /// The members that may have certificates loaded, with their reports. That of a silent member is empty.
     users: BTreeMap<ServerId, &'a [Loaded]>,
     now: i64,
@@ -142,7 +145,8 @@ impl Review<'_> {
     }
 
     fn request(&self) -> Option<CertStep> {
-        let mut new = self.holders.clone();
+        let holders = self.holders.keys();
+        let mut new: BTreeMap<_, _> = holders.map(|it| (*it, self.names(*it))).collect();
         new.retain(|holder, names| {
             Request::of(self.cluster, names)
                 .is_some_and(|it| self.store.requests.get(holder) != Some(&it))
@@ -164,7 +168,7 @@ impl Review<'_> {
         let is_due = leaf.is_none_or(|it| self.needs_renewal(holder, it));
         let own = |ca: &Credential| Source::Own {
             ca: ca.certificate.fingerprint.clone(),
-            names: self.holders[&holder].clone(),
+            names: self.names(holder),
         };
         // The certificate that the manifest asks for, and true if nobody can be surprised by it.
         let wanted = match &self.cluster.tls.issuer {
@@ -222,7 +226,18 @@ impl Review<'_> {
             tls.certificates_renewed_at.is_some() && tls.certificates_renewed_at != *done;
         // The clock was ahead, or is behind now. A CA is not replaced for that, because its grace period would be wrong, too.
         let is_early = leaf.certificate.not_before > self.now;
-        is_asked || is_early || self.is_due(leaf, tls.certificate_lifetime)
+        let lacks = |name: &String| !leaf.certificate.names.contains(name);
+        // cert-manager renews by itself when it is asked for other names.
+        let lacks_name = tls.issuer.is_none() && self.names(holder).iter().any(lacks);
+        is_asked || is_early || lacks_name || self.is_due(leaf, tls.certificate_lifetime)
+    }
+
+    /// The names for a holder's next certificate.
+    fn names(&self, holder: Holder) -> Vec<String> {
+        match self.holders[&holder].split_at_checked(1) {
+            Some((own, shared)) => [own, &self.member_services, shared].concat(),
+            None => Vec::new(),
+        }
     }
 
     /// True if half of the lifetime is over, or if the manifest has shortened it a lot.
@@ -427,6 +442,17 @@ fn holders(
         holders.extend([Holder::Operator, Holder::Client].map(|it| (it, Vec::new())));
     }
     holders
+}
+
+/// The names of the members' own Services, with and without namespace and domain. Each may come to lead to any member.
+fn member_services(cluster: &Cluster, observed: &Observed) -> Vec<String> {
+    let forms = |host: &String| {
+        let ends = host.match_indices('.').map(|(at, _)| at).take(3);
+        Vec::from_iter(ends.chain([host.len()]).map(|end| host[..end].to_owned()))
+    };
+    let hosts = observed.services.hosts.values();
+    let needed = hosts.filter(|_| cluster.tls.is_used_by_clients());
+    needed.flat_map(forms).collect()
 }
 
 /// Sorted, and each once.

@@ -21,7 +21,8 @@ pub struct ServicesSpec {
     #[serde(default, skip_serializing_if = "ServiceSettings::is_empty")]
     pub client: ServiceSettings,
 
-    /// `NAME-observers`: the observers that are ready. It exists if there are observers or if anything is set here.
+    /// `NAME-observers`: the observers that are ready. It is created with the first observer, or if anything is set here. Without
+    /// observers it leads to the voters.
     #[serde(default, skip_serializing_if = "ServiceSettings::is_empty")]
     pub observers: ServiceSettings,
 
@@ -31,7 +32,8 @@ pub struct ServicesSpec {
     pub external_names: Vec<String>,
 
     /// List the members' client addresses in `/zookeeper/config`. Curator then uses them in place of the address that it was given.
-    /// Defaults to false if there are `externalNames`, or if a Service is not `ClusterIP`. Otherwise only added members are listed.
+    /// Defaults to false if there are `externalNames`, or if a Service is not `ClusterIP`. Otherwise a new ensemble lists none, and
+    /// one that lists some lists all.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub advertise_members: Option<bool>,
 }

@@ -118,6 +118,8 @@ pub(crate) fn voter(id: &str, text: &str) -> Option<(ServerId, Server)> {
     let text = Some(text.trim()).filter(|it| it.chars().all(fits))?;
     let mut parsed = Membership::parse(&format!("server.{id}={text}")).ok()?;
     let (id, mut server) = parsed.servers.pop_first()?;
+    // The host in a line for clients is often one that only the server itself can use.
+    server.address.client_host = None;
     if server.address.client_port == 0 {
         server.address.client_port = 2181;
     }

@@ -121,7 +121,7 @@ pub struct ZooKeeperEnsembleSpec {
     pub image_pull_secrets: Vec<LocalObjectReference>,
 
     /// Settings of `zoo.cfg` for every member, for example `tickTime: 2000`. Keys that the operator manages are
-    /// refused.
+    /// refused. A change restarts the members one at a time, except for `logLevel`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(schema_with = "schema::config")]
     pub config: BTreeMap<String, Setting>,
@@ -131,6 +131,7 @@ pub struct ZooKeeperEnsembleSpec {
     pub storage: StorageSpec,
 
     /// CPU and memory of each member. By default it requests 50m and 128Mi where there is room for that; `{}` requests nothing.
+    /// A change resizes the pods in place if the cluster can do that.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::plain::<ResourceRequirements>")]
     pub resources: Option<ResourceRequirements>,

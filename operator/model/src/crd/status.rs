@@ -61,6 +61,11 @@ pub struct ZooKeeperEnsembleStatus {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub accepted_spec: Option<String>,
 
+    /// The image and settings that the members were last ready with, as JSON. While a rollout is stopped, a pod that has to be
+    /// made again gets these.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub working_template: Option<String>,
+
     /// The last membership that the leader reported.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub membership: Option<MembershipStatus>,

@@ -3,6 +3,7 @@
 pub mod backup;
 pub mod certificates;
 pub mod follow;
+mod pod;
 pub mod recovery;
 pub mod seats;
 mod trouble;
@@ -17,6 +18,7 @@ use self::certificates::Certificates;
 use self::follow::{Follow, Position};
 use self::recovery::{Disk, Recovery};
 
+pub use self::pod::{PodFacts, Resize, Services, Withdrawal};
 pub use self::trouble::{Condemned, Disruption, Trouble, TroubleKind};
 
 /// The observations of one pass over an ensemble.
@@ -54,6 +56,8 @@ pub struct Observed {
     pub follow: Option<Follow>,
     /// The state of a take-over.
     pub seats: seats::Seats,
+    /// The Services for clients.
+    pub services: Services,
 }
 
 /// An ensemble's slot for the update to the operator's new release.
@@ -99,6 +103,8 @@ pub struct Member {
     pub template_hash: Option<String>,
     /// The part of that hash that depends on the manifest alone, if known. Empty if a toleration was taken away.
     pub manifest_hash: Option<String>,
+    /// Hash of the template that its `zoo.cfg` was written from. It outlasts the pod.
+    pub file_hash: Option<String>,
     /// The stage of TLS that it was started with, and that of its `zoo.cfg` if it differs. Empty if it has no pod or process.
     pub stages: Vec<Stage>,
     /// The pod's restart count when it was first seen serving with the current template still pending. If set, that
@@ -133,31 +139,6 @@ pub struct Member {
     pub expansion: Option<String>,
     /// True if it has never run, and waits for a volume that the manifest no longer asks for.
     pub waits_for_wrong_volume: bool,
-}
-
-/// Facts about a member's pod, as the cluster reports them.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct PodFacts {
-    /// Name of the pod; `None` if there is no pod.
-    pub name: Option<String>,
-    /// UID of the pod, which tells it from earlier and later pods of the same name.
-    pub uid: Option<String>,
-    /// Node that it runs on.
-    pub node: Option<String>,
-    /// Zone of that node.
-    pub zone: Option<String>,
-    /// How often its container has been restarted in place.
-    pub restarts: i32,
-    /// True if the kubelet's readiness probe succeeds; `None` if there is no probe.
-    pub ready: Option<bool>,
-    /// True if the kubelet last reported the server's container as ready. The pod may still be marked not ready,
-    /// because its node is unreachable or because of another container.
-    pub server_ready: bool,
-    /// True if its server has started so recently that it may still be looking for the others, or waiting for its vote. Or
-    /// its node has come back, or its last answer came, so recently that it may serve though nobody says so.
-    pub is_joining: bool,
-    /// True if it was deleted so recently that it may still shut down normally. Later it may be stuck, for example on its volume.
-    pub is_just_deleted: bool,
 }
 
 /// The state of a member's process or pod.
@@ -201,6 +182,10 @@ pub struct Answer {
     pub version: Option<String>,
     /// Its data, if it runs as a standby.
     pub standby: Option<Position>,
+    /// True if it would stop without leaving the Services first, as releases before 0.3.0 do.
+    pub stops_at_once: bool,
+    /// True if it was told to stop. Its pod need not show that, as when the kubelet evicts it.
+    pub is_shutting_down: bool,
 }
 
 /// The load of a member.
@@ -320,8 +305,11 @@ impl Observed {
 
     /// True if a member is [in sync](Self::in_sync) and was not told to stop.
     pub fn healthy(&self, id: ServerId) -> bool {
-        let member = self.members.get(&id);
-        self.in_sync(id) && member.is_some_and(|member| member.instance == Instance::Running)
+        let stays = |member: &Member| {
+            let is_shutting_down = member.answer.as_ref().is_some_and(|it| it.is_shutting_down);
+            member.instance == Instance::Running && !is_shutting_down
+        };
+        self.in_sync(id) && self.members.get(&id).is_some_and(stays)
     }
 
     /// True if a member serves in the role that it has in the committed membership, has caught up, has that membership,
@@ -449,6 +437,7 @@ impl Member {
             instance: Instance::New,
             template_hash: None,
             manifest_hash: None,
+            file_hash: None,
             stages: Vec::new(),
             served_outdated_at: None,
             stale_file: false,

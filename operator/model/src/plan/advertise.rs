@@ -1,21 +1,59 @@
-//! Keeps the members' client addresses in the membership, or out of it. Curator replaces its connect string by these addresses,
-//! which a client outside the cluster cannot reach.
+//! Keeps the members' client addresses in the membership, or out of it.
+//!
+//! Curator replaces its connect string by these addresses, and moves to them at once. So either all members are listed or none,
+//! and a new one only when it serves. A client outside the cluster can reach none of them.
 
 use super::{Step, Verdict};
-use crate::membership::{Membership, Server, ServerId};
+use crate::membership::{Address, Membership, Role, Server, ServerId, with_roles};
 use crate::observed::Observed;
+use crate::plan::migrate::SeatStep;
 use crate::wanted::cluster::Cluster;
 
-/// Rewrites the lines once all members are healthy. Nothing waits for that.
+/// The lines that a step adds to the membership or changes in it. `address_of` tells where a server is.
+pub fn written_by(
+    step: &Step,
+    cluster: &Cluster,
+    observed: &Observed,
+    address_of: impl Fn(ServerId) -> Address,
+) -> Vec<(ServerId, Server)> {
+    let committed = observed.committed.clone().unwrap_or_default();
+    let as_before = |(id, role): (ServerId, Role)| {
+        let listed = committed.servers.get(&id).map(|it| &it.address);
+        let address = address_of(id).for_clients_like(listed);
+        (id, Server { role, address })
+    };
+    let renewed = |(&id, &Server { role, .. }): (&ServerId, &Server)| {
+        let member = observed.members.get(&id).map(|it| it.address.clone());
+        let address = to_list(
+            cluster,
+            &committed,
+            member.unwrap_or_else(|| address_of(id)),
+        );
+        (id, Server { role, address })
+    };
+    match step {
+        Step::Join { ids, .. } => with_roles(&[], ids).map(as_before).collect(),
+        Step::Promote { ids, .. } => with_roles(ids, &[]).map(as_before).collect(),
+        Step::Rename { .. } | Step::Seat(SeatStep::Rename(_)) => {
+            committed.servers.iter().map(renewed).collect()
+        }
+        _ => Vec::new(),
+    }
+}
+
+/// Rewrites the lines once all members are healthy, and have loaded the certificates with their names. Nothing waits for that.
 pub(super) fn concern(cluster: &Cluster, observed: &Observed, committed: &Membership) -> Verdict {
-    let differs = |it: &Server| cluster.outside.advertise == Some(it.address.client_port == 0);
+    let own = |id: &ServerId| observed.members.get(id).map(|it| &it.address);
+    let differs = |(id, server): (&ServerId, &Server)| {
+        own(id).is_some_and(|own| to_list(cluster, committed, own.clone()) != server.address)
+    };
     let is_in_place = |(id, server): (&ServerId, &Server)| {
-        let member = observed.members.get(id);
-        observed.healthy(*id) && member.is_some_and(|it| it.address.host == server.address.host)
+        observed.healthy(*id) && own(id).is_some_and(|own| own.host == server.address.host)
     };
     let Membership { servers, version } = committed;
-    match servers.values().any(differs)
+    match servers.iter().any(differs)
         && servers.iter().all(is_in_place)
+        && observed.certificates.waits_for.is_none()
         && !observed.is_reconfiguring()
     {
         true => Verdict::Do(Step::Rename { version: *version }),
@@ -23,16 +61,11 @@ pub(super) fn concern(cluster: &Cluster, observed: &Observed, committed: &Member
     }
 }
 
-/// Takes the client addresses out of a forecast, after a step that writes lines without them.
-pub(super) fn forecast(cluster: &Cluster, world: &mut Observed, step: &Step) {
-    let writes = matches!(
-        step,
-        Step::Bootstrap { .. } | Step::Join { .. } | Step::Promote { .. } | Step::Rename { .. }
-    );
-    if writes && cluster.outside.hides_members() {
-        let lists = world.initial.iter_mut().chain(&mut world.committed);
-        for server in lists.flat_map(|it| it.servers.values_mut()) {
-            server.address.client_port = 0;
-        }
+/// An address as the membership should have it.
+fn to_list(cluster: &Cluster, committed: &Membership, address: Address) -> Address {
+    let mut servers = committed.servers.values();
+    match cluster.outside.advertise.is_some() || servers.any(|it| it.address.client_port != 0) {
+        true => cluster.outside.listed(address),
+        false => address.for_clients_like(None),
     }
 }

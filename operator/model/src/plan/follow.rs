@@ -28,6 +28,7 @@ pub(super) const CONCERNS: &[fn(&Cluster, &Desired, &Observed) -> Verdict] = &[
     shift,
     dismiss,
     super::start,
+    rollout::resizing,
     restart,
     super::grow,
     reach_source,
@@ -192,7 +193,9 @@ fn restart(_: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
     let is_spare = |id: &ServerId| listed().all(|other| other == id || observed.ready(*other));
     let mut due = rollout::due(desired, observed).chain(stale);
     let id = due.find(|id| member(id).is_some_and(Member::is_idle) || is_spare(id));
-    id.map_or(Verdict::Pass, |id| Verdict::Do(Step::Restart { id }))
+    id.map_or(Verdict::Pass, |id| {
+        Verdict::Do(rollout::update(observed, id))
+    })
 }
 
 fn reach_source(_: &Cluster, _: &Desired, observed: &Observed) -> Verdict {

@@ -29,6 +29,7 @@
 
 mod advertise;
 pub(crate) mod copies;
+mod departure;
 pub(crate) mod follow;
 mod forecast;
 mod membership;
@@ -56,9 +57,11 @@ use crate::wanted::desired::Desired;
 
 use forecast::forecast;
 
+pub use advertise::written_by;
+pub use departure::out_of_services;
 pub use forecast::carry_out;
 pub use repair::Hindrance;
-pub use rollout::is_for_release;
+pub use rollout::{is_for_release, is_proven, stays_behind};
 pub use suspension::wants_shipper;
 pub use words::{QUORUM_LOST, SUSPENDED, are, renewal};
 
@@ -146,6 +149,16 @@ pub enum Step {
         /// The member to restart.
         id: ServerId,
     },
+    /// Give a member's pod the CPU and memory of the current template, without a restart.
+    Resize {
+        /// The member.
+        id: ServerId,
+    },
+    /// Take members out of the Services before they are stopped, because their servers would not leave by themselves.
+    Withdraw {
+        /// The members.
+        ids: Vec<ServerId>,
+    },
     /// Write off a member whose data is lost, damaged or out of reach: record that it will not come back. It then
     /// leaves the membership, and a new member with another id takes its place.
     Replace {
@@ -198,6 +211,12 @@ pub enum Reason {
     Failed(Vec<ServerId>),
     /// Members are starting.
     Starting(Vec<ServerId>),
+    /// The kubelets of these members have yet to apply their new CPU and memory.
+    Resizing(Vec<ServerId>),
+    /// DNS caches may have the old addresses of these members, and clients are about to need the new ones.
+    NewAddresses(Vec<ServerId>),
+    /// Services may still send clients to these members, which are about to stop.
+    Withdrawing(Vec<ServerId>),
     /// The next step would be unsafe now.
     Unsafe {
         /// The step in words.
@@ -304,6 +323,9 @@ const CONCERNS: &[fn(&Cluster, &Desired, &Observed) -> Verdict] = &[
 /// Makes the plan, with a forecast of the steps that follow.
 pub fn plan(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Plan {
     let mut plan = next(cluster, desired, observed);
+    if let Some(preparation) = departure::prepare(observed, &plan) {
+        plan = preparation;
+    }
     let mut world = observed.clone();
     let mut going_on = cluster.clone();
     going_on.paused = false;

@@ -1,10 +1,14 @@
 //! Restarts: observers first, then followers, and the leader last. One at a time, and only if the quorum can spare the
 //! member. If one does not come back, the rollout stops. A member that is known to serve nobody may be restarted at any
 //! time, except with a template that would keep the voters from electing a leader.
+//!
+//! A pod that lacks only new CPU or memory is resized in its turn, under the same rules: that may kill its server, too.
 
 use super::{Reason, Step, Verdict};
 use crate::membership::{Membership, Role, ServerId};
-use crate::observed::{Instance, LAG_MAX, Member, Observed, TroubleKind, UpdateSlot, epoch};
+use crate::observed::{
+    Instance, LAG_MAX, Member, Observed, Resize, TroubleKind, UpdateSlot, epoch,
+};
 use crate::plan::safety::{self, Unsafe};
 use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::Desired;
@@ -75,6 +79,9 @@ pub(super) fn cure_lag(cluster: &Cluster, desired: &Desired, observed: &Observed
 }
 
 pub(super) fn concern(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
+    if let wait @ Verdict::Wait(_) = resizing(cluster, desired, observed) {
+        return wait;
+    }
     let due = due(desired, observed).filter(|id| !waits_for_answer(desired, observed, *id));
     let Some(id) = due.min_by_key(|id| rank(observed, *id)) else {
         return Verdict::Pass;
@@ -82,7 +89,7 @@ pub(super) fn concern(cluster: &Cluster, desired: &Desired, observed: &Observed)
     if waits_for_third_voter(cluster, observed, id) {
         return Verdict::Pass;
     }
-    let step = Step::Restart { id };
+    let step = update(observed, id);
     match may_update(cluster, desired, observed, id) {
         Ok(()) => Verdict::Do(step),
         Err(why) => {
@@ -91,6 +98,51 @@ pub(super) fn concern(cluster: &Cluster, desired: &Desired, observed: &Observed)
             cure_lag(cluster, desired, observed).map_or(wait, Verdict::Do)
         }
     }
+}
+
+/// Waits until the kubelets have applied the last resize, or it has failed.
+pub(super) fn resizing(_: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
+    let members = observed.members.iter();
+    let pending = members.filter(|(_, it)| it.pod.resize == Resize::Pending);
+    super::for_all(pending, |ids| Verdict::Wait(Reason::Resizing(ids)))
+}
+
+/// The step that gives a running member the current template.
+pub(super) fn update(observed: &Observed, id: ServerId) -> Step {
+    let fits = |it: &Member| it.pod.resize == Resize::Possible && !it.stale_file;
+    match observed.ready(id) && observed.members.get(&id).is_some_and(fits) {
+        true => Step::Resize { id },
+        false => Step::Restart { id },
+    }
+}
+
+/// True if the current template is known to work: a majority of the voters is ready with it, and an observer if there is one.
+pub fn is_proven(desired: &Desired, observed: &Observed) -> bool {
+    let proves = |id: &ServerId| {
+        let has_it = |it: &Member| !is_outdated(desired, it) && it.pod.resize != Resize::Pending;
+        observed.ready(*id) && observed.members.get(id).is_some_and(has_it)
+    };
+    observed.in_force().is_some_and(|it| {
+        let mut observers = it.with_role(Role::Observer).peekable();
+        it.voters().filter(proves).count() >= it.quorum()
+            && (observers.peek().is_none() || observers.any(|id| proves(&id)))
+    })
+}
+
+/// True if a member must not get the current template from a new pod or file, because another one has it and is not ready. A
+/// new member has nothing to lose, so it stays behind only once the other's trouble is known.
+pub fn stays_behind(desired: &Desired, observed: &Observed, id: ServerId) -> bool {
+    let has_it = |it: &Member| {
+        let last = it.template_hash.as_ref().or(it.file_hash.as_ref());
+        last == Some(&desired.template(it.role).hash)
+    };
+    let Some(own) = observed.members.get(&id).filter(|it| !has_it(it)) else {
+        return false;
+    };
+    observed.members.iter().any(|(other, it)| {
+        let counts = own.instance != Instance::New || it.trouble.is_some();
+        counts && has_it(it) && observed.keeps_data(*other) && !observed.ready(*other)
+    })
 }
 
 /// Restarts the leader if the manifest names its epoch.

@@ -39,7 +39,7 @@ pub fn are(ids: &[ServerId]) -> String {
 
 impl Step {
     /// All results of [`Self::kind`].
-    pub const KINDS: [&str; 29] = [
+    pub const KINDS: [&str; 31] = [
         "Bootstrap",
         "StartMembers",
         "CreateMember",
@@ -51,6 +51,8 @@ impl Step {
         "StopMembers",
         "RetireMember",
         "RestartMember",
+        "ResizeMember",
+        "WithdrawMembers",
         "ReplaceMember",
         "GrowVolume",
         "RenderConfig",
@@ -85,6 +87,8 @@ impl Step {
             Self::Stop { .. } => "StopMembers",
             Self::Retire { .. } => "RetireMember",
             Self::Restart { .. } => "RestartMember",
+            Self::Resize { .. } => "ResizeMember",
+            Self::Withdraw { .. } => "WithdrawMembers",
             Self::Replace { .. } => "ReplaceMember",
             Self::GrowVolume { .. } => "GrowVolume",
             Self::Render { .. } => "RenderConfig",
@@ -112,10 +116,12 @@ impl Step {
             | Self::Replace { id, .. }
             | Self::GrowVolume { id }
             | Self::Seed { id }
+            | Self::Resize { id }
             | Self::Restart { id } => Some(*id),
             Self::Start { ids }
             | Self::Stop { ids }
             | Self::Render { ids }
+            | Self::Withdraw { ids }
             | Self::Join { ids, .. }
             | Self::Promote { ids, .. }
             | Self::Remove { ids, .. } => match ids.as_slice() {
@@ -130,6 +136,15 @@ impl Step {
             | Self::Seat(_)
             | Self::PromoteStandby
             | Self::WithdrawSeed => None,
+        }
+    }
+
+    /// The members whose servers it ends.
+    pub fn ends(&self) -> &[ServerId] {
+        match self {
+            Self::Restart { id } => std::slice::from_ref(id),
+            Self::Stop { ids } => ids,
+            _ => &[],
         }
     }
 
@@ -168,6 +183,8 @@ impl Step {
             | Self::Replace { .. }
             | Self::GrowVolume { .. }
             | Self::Render { .. }
+            | Self::Resize { .. }
+            | Self::Withdraw { .. }
             | Self::Certify(_)
             | Self::Recover(_)
             | Self::Seed { .. }
@@ -217,6 +234,8 @@ impl fmt::Display for Step {
                 data: Retention::Retain,
             } => write!(f, "retire member {id} and keep its data"),
             Self::Restart { id } => write!(f, "restart member {id}"),
+            Self::Resize { id } => write!(f, "resize member {id} in place"),
+            Self::Withdraw { ids } => write!(f, "take {} out of the Services", members(ids)),
             Self::Replace { id, why } => write!(f, "replace member {id}: {why}"),
             Self::GrowVolume { id } => write!(f, "grow the volume of member {id}"),
             Self::Render { ids } => write!(f, "rewrite the configuration of {}", members(ids)),
@@ -328,6 +347,8 @@ impl Reason {
             Self::Stopping(_) => "MemberStopping",
             Self::Failed(_) => "MemberFailed",
             Self::Starting(_) => "MemberStarting",
+            Self::Resizing(_) => "Resizing",
+            Self::NewAddresses(_) | Self::Withdrawing(_) => "Restarting",
             Self::Unsafe {
                 why: crate::plan::safety::Unsafe::NoSpare { .. },
                 ..
@@ -368,6 +389,15 @@ impl fmt::Display for Reason {
             Self::Stopping(ids) => write!(f, "waiting for {} to stop", members(ids)),
             Self::Failed(ids) => write!(f, "{} down; retrying", are(ids)),
             Self::Starting(ids) => write!(f, "waiting for {} to become ready", members(ids)),
+            Self::Resizing(ids) => write!(f, "waiting for the kubelet to resize {}", members(ids)),
+            Self::NewAddresses(ids) => write!(
+                f,
+                "waiting for DNS caches to forget the old address of {}",
+                members(ids)
+            ),
+            Self::Withdrawing(ids) => {
+                write!(f, "waiting for {} to leave the Services", members(ids))
+            }
             Self::Unsafe { step, why } => write!(f, "cannot {step} yet: {why}"),
             Self::NoFreeId => f.write_str("no server id is free: retained data holds all of them"),
             Self::Condemned { id, why, hindrance } => {

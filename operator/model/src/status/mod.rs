@@ -20,9 +20,10 @@ use crate::crd::tls::TlsStatus;
 use crate::membership::{Membership, Role, ServerId};
 use crate::observed::{Instance, Member, Observed, State, UpdateSlot, epoch};
 use crate::plan::copies::copies;
-use crate::plan::{Plan, Reason, Step};
+use crate::plan::{Plan, Reason, Step, is_proven};
 use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::Desired;
+use crate::wanted::working::Working;
 
 pub use conditions::blocked;
 pub use conditions::{INVALID_SPEC, WAITS_FOR_TURN, with_wrong_manifest};
@@ -64,6 +65,8 @@ pub fn compute(
             .map(recorded)
             .or_else(|| previous.membership.clone()),
         accepted_spec: previous.accepted_spec.clone(),
+        working_template: working_template(cluster, desired, observed)
+            .or_else(|| previous.working_template.clone()),
         claims_of: observed.claims_of.clone(),
         config_version: observed
             .committed
@@ -99,6 +102,12 @@ pub fn compute(
     status.conditions = conditions::dated(facts, &status, previous, now);
     status.summary = summary::summary(cluster, observed, &status, &previous.summary);
     status
+}
+
+/// The record of the current template, once pods have proved it.
+fn working_template(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Option<String> {
+    let has_pods = observed.members.values().any(|it| it.pod.name.is_some());
+    (has_pods && is_proven(desired, observed)).then(|| Working::record(cluster))
 }
 
 fn ready(observed: &Observed, role: Role) -> i32 {

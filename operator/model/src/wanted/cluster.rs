@@ -128,21 +128,17 @@ pub struct RoleSpec {
 pub struct Outside {
     /// Further names in the members' certificates: first hosts, then IP addresses.
     pub names: Vec<String>,
-    /// True if the membership must list all client addresses, false if none; `None` if it does not matter.
+    /// True if the membership must list all client addresses, false if none; `None` if either will do.
     pub advertise: Option<bool>,
 }
 
 impl Outside {
     /// A member's address as the membership should have it.
-    pub fn listed(&self, mut address: Address) -> Address {
-        if self.hides_members() {
-            address.client_port = 0;
+    pub fn listed(&self, address: Address) -> Address {
+        match self.advertise {
+            Some(false) => address.for_clients_like(None),
+            Some(true) | None => address,
         }
-        address
-    }
-
-    pub(crate) fn hides_members(&self) -> bool {
-        self.advertise == Some(false)
     }
 
     fn is_unset(&self) -> bool {

@@ -7,12 +7,14 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use k8s_openapi::api::core::v1::ResourceRequirements;
 use serde::Serialize;
 use sha1::{Digest, Sha1};
+use zoo::keys::LOG_LEVEL;
 
 use crate::membership::Role;
 use crate::stage::Stage;
-use crate::wanted::cluster::Cluster;
+use crate::wanted::cluster::{Cluster, RoleSpec};
 
 /// The templates of both roles.
 #[derive(Clone, Debug, PartialEq)]
@@ -34,6 +36,8 @@ pub struct Template {
     pub hash: String,
     /// Changes if a restart is needed because of the manifest. Other restarts come from the operator's release.
     pub manifest_hash: String,
+    /// Like `hash`, but without CPU and memory, which a pod may get in place.
+    pub shape_hash: String,
 }
 
 impl Desired {
@@ -104,48 +108,70 @@ fn template(cluster: &Cluster, role: Role) -> Template {
             keys.entry(key.into()).or_insert("false".into());
         }
     }
-    let (stage, tls_keys) = (cluster.tls.stage, cluster.tls.keys());
+    let tls_keys = cluster.tls.keys();
     keys.extend(
         tls_keys
             .iter()
             .map(|(key, value)| ((*key).into(), (*value).into())),
     );
-    // Labels, annotations and tolerations are updated on running pods.
-    let mut pod = spec.pod.clone();
+    let log_level = keys.remove(LOG_LEVEL);
+    let (hash, manifest_hash) = hashes(cluster, role, &keys, spec.resources.as_ref());
+    let (shape_hash, _) = hashes(cluster, role, &keys, None);
+    keys.extend(log_level.map(|it| (LOG_LEVEL.into(), it)));
+    Template {
+        keys,
+        stage: cluster.tls.stage,
+        hash,
+        manifest_hash,
+        shape_hash,
+    }
+}
+
+/// [`Template::hash`] and [`Template::manifest_hash`].
+fn hashes(
+    cluster: &Cluster,
+    role: Role,
+    keys: &BTreeMap<String, String>,
+    resources: Option<&ResourceRequirements>,
+) -> (String, String) {
+    // Running pods follow the log level, labels, annotations and tolerations.
+    let RoleSpec {
+        mut config,
+        mut pod,
+        overrides,
+        ..
+    } = cluster.role(role).clone();
+    config.remove(LOG_LEVEL);
     pod.labels.clear();
     pod.annotations.clear();
     pod.tolerations = None;
     let manifest = (
-        &spec.config,
+        &config,
         &cluster.image,
         &cluster.restarted_at,
-        &spec.resources,
+        resources,
         &pod,
-        &spec.overrides,
+        &overrides,
     );
     let restart = (
         TEMPLATE_VERSION,
-        &keys,
+        keys,
         cluster.image.as_ref().or(cluster.release_image.as_ref()),
         &cluster.restarted_at,
-        &spec.resources,
+        resources,
         &pod,
-        &spec.overrides,
+        &overrides,
     );
     // Without TLS both hashes are those of releases that had none, so that an upgrade restarts nobody.
+    let stage = cluster.tls.stage;
     let (hash, manifest_hash) = match stage.has_tls() {
         true => (
             hash_of(&(restart, stage)),
-            hash_of(&(manifest, stage, tls_keys)),
+            hash_of(&(manifest, stage, cluster.tls.keys())),
         ),
         false => (hash_of(&restart), hash_of(&manifest)),
     };
-    Template {
-        keys,
-        stage,
-        hash: with_sasl(cluster, hash),
-        manifest_hash: with_sasl(cluster, manifest_hash),
-    }
+    (with_sasl(cluster, hash), with_sasl(cluster, manifest_hash))
 }
 
 /// Another Secret or principal needs a restart, though no key changes.

@@ -11,3 +11,4 @@ pub mod solr;
 pub mod take_over;
 pub mod tls;
 pub mod validate;
+pub mod working;

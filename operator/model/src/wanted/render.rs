@@ -6,6 +6,7 @@ use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use sha1::{Digest, Sha1};
 use zoo::answers::{CLIENT_TLS, QUORUM_TLS};
+use zoo::keys::LOG_LEVEL;
 
 use crate::membership::{Membership, Role};
 use crate::stage::{Clients, Servers, Stage};
@@ -106,6 +107,19 @@ pub fn with_session_secret(zoo_cfg: &str, kept: Option<&str>) -> String {
         Some((own, kept)) => zoo_cfg.replace(&own, kept),
         None => zoo_cfg.to_owned(),
     }
+}
+
+/// An existing `zoo.cfg` with the log level of a template, which its server follows as it runs. `None` if it has that level.
+pub fn with_log_level(zoo_cfg: &str, template: &Template) -> Option<String> {
+    let is_level = |line: &&str| {
+        line.split_once('=')
+            .is_some_and(|(key, _)| key == LOG_LEVEL)
+    };
+    let (own, mut lines): (Vec<&str>, Vec<&str>) = zoo_cfg.lines().partition(is_level);
+    let wanted = template.keys.get(LOG_LEVEL);
+    let wanted = wanted.map(|level| format!("{LOG_LEVEL}={level}"));
+    lines.extend(wanted.as_deref());
+    (own.last().copied() != wanted.as_deref()).then(|| lines.join("\n") + "\n")
 }
 
 /// The lines of an existing `zoo.cfg` that define the membership.

@@ -11,7 +11,7 @@ use super::{names, service_port};
 use crate::crd::GROUP;
 use crate::crd::take_over::{Alias, is_client_port};
 use crate::membership::{Role, ServerId};
-use crate::observed::{Instance, Observed};
+use crate::observed::{Instance, Member, Observed, Withdrawal};
 use crate::wanted::cluster::Cluster;
 
 /// The name of an alias's EndpointSlice, and of the ConfigMap that owns it.
@@ -70,30 +70,47 @@ pub fn hosts(cluster: &Cluster, observed: &Observed) -> BTreeMap<u32, ServerId> 
         .collect()
 }
 
-/// The endpoints with all addresses of their pods. A host name must resolve before its server is ready.
+/// The endpoints, with all addresses of the members' pods. A host name must resolve before its server is ready.
+///
+/// The addresses of a headless Service go straight to clients, which keep them. So a member that has one of these `services` is
+/// listed with the address of that.
 pub(crate) fn endpoints<'a>(
     cluster: &Cluster,
     observed: &Observed,
     alias: &Alias,
     pod_of: impl Fn(ServerId) -> Option<&'a Pod>,
+    services: &[Service],
 ) -> Vec<Endpoint> {
-    let endpoint = |id: ServerId, hostname: Option<String>| {
-        let (pod, member) = (
-            pod_of(id)?,
-            observed.members.get(&id).filter(|it| it.may_run())?,
-        );
-        let serves = member.instance == Instance::Running && member.pod.ready == Some(true);
+    let at_service = |id: ServerId| {
+        let name = Some(names::member(&cluster.name, id));
+        let service = services.iter().find(|it| it.metadata.name == name)?;
+        Some(Endpoint {
+            addresses: service.spec.as_ref()?.cluster_ips.clone()?,
+            ..Endpoint::default()
+        })
+    };
+    let at_pod = |id: ServerId, member: &Member| {
+        let pod = pod_of(id).filter(|_| member.may_run())?;
         let addresses = pod.status.as_ref()?.pod_ips.iter().flatten();
         Some(Endpoint {
             addresses: addresses.map(|it| it.ip.clone()).collect(),
+            node_name: member.pod.node.clone(),
+            target_ref: Some(pod.object_ref(&())),
+            ..Endpoint::default()
+        })
+    };
+    let endpoint = |id: ServerId, hostname: Option<String>| {
+        let member = observed.members.get(&id)?;
+        let serves = member.instance == Instance::Running
+            && member.pod.ready == Some(true)
+            && member.pod.withdrawal == Withdrawal::None;
+        Some(Endpoint {
             conditions: Some(EndpointConditions {
                 ready: Some(serves || hostname.is_some()),
                 ..EndpointConditions::default()
             }),
             hostname,
-            node_name: member.pod.node.clone(),
-            target_ref: Some(pod.object_ref(&())),
-            ..Endpoint::default()
+            ..at_service(id).or_else(|| at_pod(id, member))?
         })
     };
     match &alias.hosts {
@@ -125,7 +142,7 @@ pub(crate) fn slice(
         .flatten()
         .filter_map(client_port)
         .collect();
-    let is_headless = service.cluster_ip.as_deref() == Some("None");
+    let is_headless = is_headless(service);
     if !is_headless && alias.hosts.is_some() {
         return Err("is not headless; remove hosts from its alias");
     }
@@ -156,6 +173,11 @@ pub(crate) fn slice(
         endpoints: Some(endpoints),
         ports: Some(ports),
     })
+}
+
+/// True if DNS answers with the addresses of a Service's endpoints.
+pub(crate) fn is_headless(service: &ServiceSpec) -> bool {
+    service.cluster_ip.as_deref() == Some("None")
 }
 
 /// Leads a port to that of the members' clients, if it is meant for them. Ports are matched by their names.

@@ -38,11 +38,12 @@ pub(super) mod record;
 pub(super) mod requests;
 pub(super) mod sasl;
 pub(super) mod seat;
+mod services;
 pub(super) mod task;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use k8s_openapi::api::core::v1::{ConfigMap, Service, ServicePort, ServiceSpec};
+use k8s_openapi::api::core::v1::{ConfigMap, Service, ServicePort};
 use k8s_openapi::api::networking::v1::{
     NetworkPolicy, NetworkPolicyIngressRule, NetworkPolicyPeer, NetworkPolicyPort,
     NetworkPolicySpec,
@@ -51,13 +52,13 @@ use k8s_openapi::api::policy::v1::{PodDisruptionBudget, PodDisruptionBudgetSpec}
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{LabelSelector, ObjectMeta};
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use kube::Resource;
+use zoo::answers::SHUTDOWN_DELAY;
 
 use crate::certificates::TRUST_FILE;
 use crate::crd::ZooKeeperEnsemble;
-use crate::crd::access::{ServiceKind, ServiceSettings};
 use crate::kubernetes::Settings;
 use crate::kubernetes::objects::monitor::PodMonitor;
-use crate::kubernetes::objects::pod::{DATA, KEY_STORE, LOG, PORTS, SECRETS, TLS};
+use crate::kubernetes::objects::pod::{DATA, KEY_STORE, LOG, SECRETS, TLS, shutdown_delay_ms};
 use crate::membership::{Membership, Role, Server, ServerId};
 use crate::observed::Observed;
 use crate::plan::safety::lacks_third_voter;
@@ -128,25 +129,11 @@ pub fn shared(
     observed: &Observed,
 ) -> Vec<Object> {
     let scope = Scope { ensemble, cluster };
-    let services = &ensemble.spec.services;
-    let mut objects = vec![
-        Object::Service(Box::new(scope.headless())),
-        Object::Service(Box::new(scope.service(
-            names::client_service(&cluster.name),
-            None,
-            &services.client,
-        ))),
-        Object::ConfigMap(Box::new(scope.for_clients(settings, observed))),
-    ];
-    // The Service stays while there are no observers if it has settings: otherwise a load balancer would get a new
-    // address when they return.
-    if wants_observers(cluster, observed) || !services.observers.is_empty() {
-        objects.push(Object::Service(Box::new(scope.service(
-            names::observers(&cluster.name),
-            Some(Role::Observer),
-            &services.observers,
-        ))));
-    }
+    let services = scope.services(observed).into_iter();
+    let mut objects: Vec<Object> = services.map(|it| Object::Service(Box::new(it))).collect();
+    objects.push(Object::ConfigMap(Box::new(
+        scope.for_clients(settings, observed),
+    )));
     objects.extend(
         scope
             .budgets(observed)
@@ -167,7 +154,7 @@ pub fn shared(
     objects
 }
 
-/// The objects that should not exist. Together with [`shared`] this covers all their possible names.
+/// The objects that should not exist. A Service that clients may know is never among them.
 pub fn absent(
     ensemble: &ZooKeeperEnsemble,
     cluster: &Cluster,
@@ -242,6 +229,8 @@ pub fn member_config(
         zoo::network::ID,
     ));
     observed.add_standby_keys(&mut template.keys);
+    let delay = template.keys.entry(SHUTDOWN_DELAY.into());
+    delay.or_insert_with(|| shutdown_delay_ms(cluster, meant).to_string());
     let role = observed.standby().map_or(meant, |_| Role::Observer);
     let text = zoo_cfg(&template, &place, role, &source);
     let text = seat::with_shared_sessions(cluster, &text);
@@ -250,6 +239,7 @@ pub fn member_config(
     metadata.labels = Some(names::member_labels(&cluster.name, id, meant));
     let annotations = metadata.annotations.get_or_insert_default();
     annotations.insert(names::TEMPLATE_HASH.into(), template.hash);
+    annotations.insert(names::SHAPE_HASH.into(), template.shape_hash);
     names::record_stage(annotations, template.stage);
     ConfigMap {
         metadata,
@@ -281,76 +271,6 @@ impl Scope<'_> {
                 .controller_owner_ref(&())
                 .map(|owner| vec![owner]),
             ..ObjectMeta::default()
-        }
-    }
-
-    /// The Service that gives every member its host name. It includes members that are not ready, since they must find
-    /// each other to elect a leader.
-    fn headless(&self) -> Service {
-        Service {
-            metadata: self.metadata(names::headless_service(&self.cluster.name)),
-            spec: Some(ServiceSpec {
-                cluster_ip: Some("None".into()),
-                ports: Some(PORTS.map(|(name, port)| service_port(name, port)).into()),
-                publish_not_ready_addresses: Some(true),
-                selector: Some(names::selector(&self.cluster.name, None)),
-                ..ServiceSpec::default()
-            }),
-            status: None,
-        }
-    }
-
-    fn service(&self, name: String, role: Option<Role>, own: &ServiceSettings) -> Service {
-        let mut metadata = self.metadata(name);
-        let mut labels = own.labels.clone();
-        labels.extend(names::labels(&self.cluster.name));
-        metadata.labels = Some(labels);
-        metadata.annotations = Some(own.annotations.clone()).filter(|it| !it.is_empty());
-        let ranges = own.load_balancer_source_ranges.clone();
-        let policy = own
-            .external_traffic_policy
-            .filter(|_| own.type_ != ServiceKind::ClusterIP);
-        let mut port = service_port("tcp-client", names::CLIENT_PORT);
-        port.node_port = own
-            .node_port
-            .filter(|_| own.type_ != ServiceKind::ClusterIP);
-        port.app_protocol = Some("zookeeper.ensemble.dev/client".into());
-        Service {
-            metadata,
-            spec: Some(ServiceSpec {
-                type_: Some(own.type_.name().into()),
-                external_traffic_policy: policy.map(|policy| policy.name().into()),
-                load_balancer_class: own.load_balancer_class.clone(),
-                load_balancer_source_ranges: Some(ranges).filter(|it| !it.is_empty()),
-                ports: Some(vec![port]),
-                selector: Some(names::selector(&self.cluster.name, role)),
-                ..ServiceSpec::default()
-            }),
-            status: None,
-        }
-    }
-
-    /// The ConfigMap that tells applications how to connect.
-    fn for_clients(&self, settings: &Settings, observed: &Observed) -> ConfigMap {
-        let known = observed.known();
-        let list = |role: Role| -> String {
-            let ids = known.iter().flat_map(|known| known.with_role(role));
-            let hosts = ids.map(|id| settings.address(self.cluster, id).client());
-            hosts.collect::<Vec<_>>().join(",")
-        };
-        let Cluster {
-            name, namespace, ..
-        } = self.cluster;
-        let service = names::client_address(name, namespace, &settings.cluster_domain);
-        let data = [
-            ("connect", list(Role::Voter)),
-            ("observers", list(Role::Observer)),
-            ("service", service),
-        ];
-        ConfigMap {
-            metadata: self.metadata(name.clone()),
-            data: Some(data.map(|(key, value)| (key.to_owned(), value)).into()),
-            ..ConfigMap::default()
         }
     }
 

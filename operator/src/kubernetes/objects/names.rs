@@ -38,6 +38,8 @@ pub const ROLE: &str = "zookeeper.ensemble.dev/role";
 pub const ID: &str = "zookeeper.ensemble.dev/id";
 /// Label of pods: the ensemble has a PodMonitor of its own, so the chart's must not scrape them again.
 pub const OWN_MONITOR: &str = "zookeeper.ensemble.dev/own-monitor";
+/// Label of pods, once the operator has taken one out of the Services: `false` while that lasts, `true` on the others.
+pub(crate) const STAYS: &str = "zookeeper.ensemble.dev/stays";
 /// Annotation of claims: the member was created together with the ensemble.
 pub const FOUNDER: &str = "zookeeper.ensemble.dev/founder";
 /// Annotation of claims: the member has never had a volume. Written when the claim is created, if no other founder has run
@@ -70,6 +72,16 @@ pub const NOT_ARGOS: [(&str, &str); 2] = [
 pub const TEMPLATE_HASH: &str = "zookeeper.ensemble.dev/template-hash";
 /// Annotation of pods: the part of that hash that depends on the manifest alone.
 pub const MANIFEST_HASH: &str = "zookeeper.ensemble.dev/manifest-hash";
+/// Annotation of a member's pod and ConfigMap: that hash without CPU and memory. A pod that cannot be resized loses it.
+pub(crate) const SHAPE_HASH: &str = "zookeeper.ensemble.dev/shape-hash";
+/// Annotation of pods: the operator has resized it in place.
+pub(crate) const RESIZED: &str = "zookeeper.ensemble.dev/resized";
+/// Annotation of pods with the last template that worked: hash of the template that they were spared.
+pub(crate) const SPARED: &str = "zookeeper.ensemble.dev/spared";
+/// Annotation of pods: when [`STAYS`] became `false`.
+pub(crate) const WITHDRAWN_AT: &str = "zookeeper.ensemble.dev/withdrawn-at";
+/// Annotation of pods: changes together with their log level, so that the kubelet looks at their `zoo.cfg`.
+pub(crate) const CONFIG_VERSION: &str = "zookeeper.ensemble.dev/config-version";
 /// Annotation of pods: the labels and annotations that the manifest gave it, as JSON. Of claims: the keys of such annotations.
 pub const GIVEN: &str = "zookeeper.ensemble.dev/given";
 /// Annotation of pods: hash of everything that the pod was created with, including what does not justify a restart.
@@ -88,7 +100,7 @@ pub const ELECTION_PORT: u16 = 3888;
 /// Port for metrics.
 pub const METRICS_PORT: u16 = 7000;
 
-/// Pod of a member.
+/// Pod of a member, and its Service.
 pub fn member(ensemble: &str, id: impl Display) -> String {
     format!("{ensemble}-{id}")
 }
@@ -205,6 +217,11 @@ pub fn host(ensemble: &str, namespace: &str, domain: &str, id: impl Display) -> 
     format!("{pod}.{service}.{namespace}.svc.{domain}")
 }
 
+/// The host name of a member's Service.
+pub(crate) fn service_host(ensemble: &str, namespace: &str, domain: &str, id: ServerId) -> String {
+    format!("{}.{namespace}.svc.{domain}", member(ensemble, id))
+}
+
 /// Finds the cluster's domain in the `resolv.conf` of a pod.
 pub fn domain_in(resolver: &str) -> Option<&str> {
     let search = resolver
@@ -221,6 +238,7 @@ pub fn address(ensemble: &str, namespace: &str, domain: &str, id: ServerId) -> A
         quorum_port: QUORUM_PORT,
         election_port: ELECTION_PORT,
         client_port: CLIENT_PORT,
+        client_host: None,
     }
 }
 

@@ -55,6 +55,7 @@ pub fn pod(
     let annotations = metadata.annotations.get_or_insert_default();
     annotations.insert(names::TEMPLATE_HASH.into(), wanted.hash.clone());
     annotations.insert(names::MANIFEST_HASH.into(), wanted.manifest_hash.clone());
+    annotations.insert(names::SHAPE_HASH.into(), wanted.shape_hash.clone());
     names::record_stage(annotations, wanted.stage);
     metadata.name = Some(names::member(&cluster.name, id));
     metadata.namespace = Some(cluster.namespace.clone());
@@ -73,6 +74,18 @@ pub fn pod(
         pod.spec.get_or_insert_default().tolerations = Some(given.tolerations);
     }
     pod
+}
+
+/// How long a server serves on after its pod was deleted: 4 s until its probe has failed, and 2 s until all nodes know. A member's
+/// own Service has no other endpoint, so it would lead to a terminating pod for as long as that is ready. Most of the grace period
+/// is left for the clients and the handover.
+pub(super) fn shutdown_delay_ms(cluster: &Cluster, role: Role) -> i64 {
+    let overrides = cluster.role(role).overrides.iter().flat_map(|it| &it.spec);
+    let mut own = overrides.filter_map(|it| it.termination_grace_period_seconds);
+    own.next_back()
+        .unwrap_or(GRACE_PERIOD_S)
+        .clamp(0, GRACE_PERIOD_S)
+        * 200
 }
 
 /// Takes away from `tls` what needs a volume that the pod lacks.
@@ -152,7 +165,8 @@ fn server(
         args: Some(args.map(str::to_owned).into()),
         liveness_probe: Some(probe("alive", 10, 6)),
         ports: Some(PORTS.map(|(name, port)| container_port(name, port)).into()),
-        readiness_probe: Some(probe("ready", 5, 2)),
+        // It must fail within `shutdown_delay_ms`.
+        readiness_probe: Some(probe("ready", 2, 2)),
         resources: cluster.role(role).resources.clone(),
         security_context: Some(container_security()),
         // Reading a long history at the start may take minutes.

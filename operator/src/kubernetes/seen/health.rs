@@ -11,10 +11,10 @@ use crate::kubernetes::seen::adoption::role_of;
 use crate::kubernetes::seen::condition;
 use crate::kubernetes::seen::storage::{self, has_volume};
 use crate::kubernetes::seen::trouble;
-use crate::kubernetes::seen::volume;
 use crate::kubernetes::seen::{Parts, Seen, by_name};
+use crate::kubernetes::seen::{updates, volume};
 use crate::membership::Address;
-use crate::observed::{Condemned, Instance, Member, PodFacts, Trouble, TroubleKind};
+use crate::observed::{Condemned, Instance, Member, PodFacts, Resize, Trouble, TroubleKind};
 use crate::status::Now;
 use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::{Desired, Template};
@@ -126,6 +126,8 @@ fn instance(pod: Option<&Pod>, started: bool) -> Instance {
 
 /// Time that a started server may take to find the others, once it may vote.
 const JOINING: Duration = Duration::from_secs(10);
+/// Time for which clients may get the address of a pod that is gone: a little more than CoreDNS caches by default.
+const DNS_CACHED: Duration = Duration::from_secs(35);
 /// Time that a deleted pod may take to end: a little more than the default grace period.
 pub(crate) const ENDING: Duration = Duration::from_secs(40);
 
@@ -154,6 +156,9 @@ fn facts(pod: &Pod, node: Option<&Node>, template: &Template, seen: &Seen, now: 
         server_ready: container.is_some_and(|container| container.ready),
         is_joining: started.is_some_and(|started| recent(started) || back.is_some_and(recent)),
         is_just_deleted: deleted.is_some() && !seen.lasts(deleted, ENDING, now),
+        has_new_address: started.is_some() && !seen.lasts(started, DNS_CACHED, now),
+        withdrawal: updates::withdrawal(pod, now),
+        resize: Resize::Impossible,
     }
 }
 

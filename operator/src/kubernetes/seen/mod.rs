@@ -11,10 +11,12 @@ pub(super) mod seats;
 pub(super) mod stages;
 pub(super) mod storage;
 pub(super) mod task;
+pub(super) mod templates;
 pub(super) mod trouble;
+mod updates;
 pub(super) mod volume;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -26,12 +28,10 @@ use thiserror::Error;
 use crate::crd::status::MembershipStatus;
 use crate::crd::{ZooKeeperEnsemble, ZooKeeperEnsembleStatus};
 use crate::kubernetes::Settings;
-use crate::kubernetes::objects::given::Given;
-use crate::kubernetes::objects::names;
-use crate::kubernetes::objects::{pod, requests};
+use crate::kubernetes::objects::{names, pod};
 use crate::membership::{Membership, Role, Server, ServerId};
 use crate::observed::query::Report;
-use crate::observed::{Disruption, Instance, Member, Observed, State};
+use crate::observed::{Disruption, Instance, Member, Observed, Services, State};
 use crate::plan::safety::healthy_voters;
 use crate::status::Now;
 use crate::wanted::cluster::Cluster;
@@ -51,8 +51,10 @@ pub struct Seen {
     pub volumes: Vec<Arc<PersistentVolume>>,
     /// The members' ConfigMaps.
     pub configs: Vec<Arc<ConfigMap>>,
-    /// When we first saw that a node is ready or not, that a pod finds none or is deleted, or that a server runs, by the
-    /// time that the cluster gives for it.
+    /// The names of the ensemble's own Services.
+    pub services: BTreeSet<String>,
+    /// When we first saw that a node is ready or not, that a pod finds none, is resized or is deleted, or that a server runs, by
+    /// the time that the cluster gives for it.
     pub first_seen: BTreeMap<Now, Now>,
 }
 
@@ -71,7 +73,13 @@ impl Seen {
         let servers = self.pods.iter().filter_map(|pod| health::started_at(pod));
         let deleted = self.pods.iter();
         let deleted = deleted.filter_map(|pod| pod.metadata.deletion_timestamp.as_ref());
-        let all = nodes.chain(pods).chain(servers).chain(deleted);
+        let resizes = self.pods.iter().flat_map(|pod| updates::open_resizes(pod));
+        let resizes = resizes.filter_map(|it| it.last_transition_time.as_ref());
+        let all = nodes
+            .chain(pods)
+            .chain(servers)
+            .chain(deleted)
+            .chain(resizes);
         let first = |since: &Time| (since.0, *self.first_seen.get(&since.0).unwrap_or(&now));
         self.first_seen = all.map(first).collect();
     }
@@ -160,11 +168,15 @@ pub fn observed(
         remembered: status.and_then(|it| it.membership.as_ref()).map(place),
         claims_of,
         bound_storage: storage::bound(cluster, &parts),
+        services: services(cluster, settings, seen, &parts),
         ..Observed::default()
     };
     let finished = |parts: &Parts<'_>| !health::is_unfinished(cluster, parts);
     for (id, parts) in parts.iter().filter(|(_, parts)| finished(parts)) {
-        let address = settings.address(cluster, *id);
+        let mut address = settings.address(cluster, *id);
+        if seen.services.contains(&names::member(&cluster.name, *id)) {
+            address.client_host = observed.services.hosts.get(id).cloned();
+        }
         let mut member = health::member(cluster, desired, parts, seen, address, now);
         member.stages = stages::of_member(&cluster.name, *id, seen);
         let report = parts.pod.and_then(|_| reports.get(id));
@@ -181,7 +193,15 @@ pub fn observed(
         if let Some(pod) = parts.pod {
             let role = member.role;
             let anew = || pod::pod(ensemble, cluster, desired, settings, *id, role);
-            note_outdated_pod(cluster, &mut member, pod, anew);
+            let config = by_name(&seen.configs, &names::member_config(&cluster.name, *id));
+            updates::note_resize(
+                &mut member,
+                (pod, config),
+                desired.template(role),
+                seen,
+                now,
+            );
+            templates::note_outdated_pod(cluster, &mut member, pod, anew);
         }
         if !member.retired {
             health::condemn(cluster, &mut member, parts, seen, now);
@@ -202,44 +222,30 @@ pub fn observed(
     observed.remembered = observed.remembered.take().or_else(voted);
     recall_voters(&mut observed, cluster, &parts, seen, now);
     find_stale_files(&mut observed, cluster, seen);
-    note_outdated_service(&mut observed, desired, status);
+    templates::note_outdated_service(&mut observed, desired, seen, status);
     Ok(observed)
 }
 
-/// Notes if a pod must be replaced although the hash of its template says otherwise. `anew` is the pod that would be created now.
-fn note_outdated_pod(cluster: &Cluster, member: &mut Member, pod: &Pod, anew: impl Fn() -> Pod) {
-    if member.instance == Instance::Failed && !is_made_like(pod, &anew()) {
-        member.template_hash = None;
-    }
-    let may_start = member.instance == Instance::Failed && !member.retired && !member.restored;
-    if may_start && requests::are_in_the_way(pod) {
-        // It has no node, so no quorum relies on it.
-        member.instance = Instance::Stopped;
-    }
-    if Given::of(cluster, member.role).needs_new_pod(pod) {
-        // This comes from the manifest, so it does not wait for an update slot.
-        (member.template_hash, member.manifest_hash) = (None, Some(String::new()));
-    }
-}
-
-/// Notes which pods serve, or have served, though the current template should replace them.
-fn note_outdated_service(
-    observed: &mut Observed,
-    desired: &Desired,
-    status: Option<&ZooKeeperEnsembleStatus>,
-) {
-    for (id, member) in &mut observed.members {
-        let wanted = &desired.template(member.role).hash;
-        if member.template_hash.as_ref() == Some(wanted) {
-            continue;
-        }
-        let recorded = status
-            .and_then(|status| status.members.iter().find(|it| it.id == id.0))
-            .filter(|it| it.pod_uid == member.pod.uid)
-            .and_then(|it| it.pending_update.as_ref())
-            .filter(|it| it.template_hash == *wanted);
-        let now = member.serves().then_some(member.pod.restarts);
-        member.served_outdated_at = recorded.map(|it| it.restarts).or(now);
+/// The Services that the members need, and those that former members have left.
+fn services(
+    cluster: &Cluster,
+    settings: &Settings,
+    seen: &Seen,
+    parts: &BTreeMap<ServerId, Parts<'_>>,
+) -> Services {
+    let (name, domain) = (&cluster.name, &settings.cluster_domain);
+    let existing = seen.services.iter();
+    let existing = existing.filter_map(|it| whose(it, cluster, &[names::member]));
+    let host = |id| {
+        (
+            id,
+            names::service_host(name, &cluster.namespace, domain, id),
+        )
+    };
+    Services {
+        hosts: parts.keys().copied().chain(existing).map(host).collect(),
+        has_observers: seen.services.contains(&names::observers(name)),
+        are_selective: updates::are_marked(parts.values().filter_map(|it| it.pod)),
     }
 }
 
@@ -286,6 +292,7 @@ fn find_stale_files(observed: &mut Observed, cluster: &Cluster, seen: &Seen) {
         let file = config.and_then(|it| it.data.as_ref()?.get(names::CONFIG_KEY));
         // A container that restarts reads the rewritten file, even if the manifest has returned to the pod's template.
         let written = config.and_then(|it| it.annotations().get(names::TEMPLATE_HASH));
+        member.file_hash = written.cloned();
         if written.is_some() && written != member.template_hash.as_ref() {
             member.template_hash = None;
         }
@@ -303,13 +310,6 @@ fn find_stale_files(observed: &mut Observed, cluster: &Cluster, seen: &Seen) {
         // A pod survives the loss of its ConfigMap only until its machine restarts.
         member.stale_file = file.map_or(member.pod.name.is_some(), is_stale);
     }
-}
-
-/// True if a pod is the same as one created now would be. Some changes, such as a new pull secret, do not justify
-/// restarting a running pod, but a failed one may need them.
-fn is_made_like(pod: &Pod, now: &Pod) -> bool {
-    let hash = |pod: &Pod| pod.annotations().get(names::POD_HASH).cloned();
-    hash(pod).is_none_or(|made| Some(made) == hash(now))
 }
 
 /// True if the pod in the status is gone and its node is cordoned, which means that the pod was drained. If the

@@ -1,15 +1,18 @@
 //! Stories that are played once, most of them without crashes. Each checks something that a user sees: an object, the status, an
 //! event or a metric.
 
+mod addresses;
 mod backup;
 mod certificates;
 mod foreign_servers;
+mod in_place;
 mod neighbours;
 mod recovery;
 mod releases;
 mod reports;
 mod running_pods;
 mod settings;
+mod stopped_rollouts;
 mod storage;
 mod summaries;
 mod surroundings;

@@ -69,11 +69,17 @@ fn the_load_balancer_of_the_observers_outlives_the_last_of_them() {
         let mut spec = spec(1, 1);
         spec["services"]["observers"]["type"] = json!("LoadBalancer");
         let mut sim = running(spec).await;
-        let service = sim.object("services", "demo-observers");
+        // It comes to lead to the voters.
+        let service = |sim: &Sim| {
+            let mut it = sim.object("services", "demo-observers");
+            it["spec"]["selector"].take();
+            [it["metadata"]["uid"].take(), it["spec"].take()]
+        };
+        let before = service(&sim);
         observers(&mut sim.world.lock(), 0);
         let is_gone = |sim: &Sim| sim.object("pods", "demo-2").is_null() && sim.is_ready();
         sim.until("the observer is gone", is_gone).await?;
-        assert_eq!(sim.object("services", "demo-observers"), service);
+        assert_eq!(service(&sim), before);
         Ok(())
     });
 }

@@ -3,12 +3,12 @@
 
 mod seats;
 
-use super::{Step, next};
+use super::{Step, next, written_by};
 use crate::crd::spec::Retention;
 use crate::membership::{Address, Membership, Role, Server, ServerId, with_roles};
 use crate::observed::backup::{Bucket, Shipper, Task};
 use crate::observed::certificates::Certificates;
-use crate::observed::{Answer, Instance, Member, Observed, State, epoch};
+use crate::observed::{Answer, Instance, Member, Observed, Resize, State, epoch};
 use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::{Desired, desired};
 
@@ -68,8 +68,12 @@ fn take(cluster: &mut Cluster, templates: &mut Desired, world: &mut Observed, st
     if matches!(step, Step::Recover(_)) {
         cluster.recover_from = None;
     }
+    let own = |id| world.members.get(&id).map(|it| it.address.clone());
+    let lines = written_by(step, cluster, world, |id| own(id).unwrap_or(address(id)));
+    if !lines.is_empty() {
+        reconfigure(world, |servers| servers.extend(lines));
+    }
     after(world, templates, step);
-    super::advertise::forecast(cluster, world, step);
 }
 
 /// Applies what a step changes by itself when it succeeds.
@@ -85,18 +89,15 @@ fn after(world: &mut Observed, desired: &Desired, step: &Step) {
             member.stale_file = false;
             member.old_password = false;
         }),
+        Step::Resize { id } => change(world, &[*id], |member| {
+            member.template_hash = Some(desired.template(member.role).hash.clone());
+        }),
         Step::Create { id, role } => {
             let newcomer = Member::new(*role, false, address(*id));
             world.members.insert(*id, newcomer);
         }
         Step::Return { id } => change(world, &[*id], |it| it.retired = false),
-        Step::Join { ids, .. } => reconfigure(world, |servers| {
-            servers.extend(ids.iter().map(|id| (*id, server(*id, Role::Observer))));
-        }),
-        Step::Promote { ids, .. } => reconfigure(world, |servers| {
-            servers.extend(ids.iter().map(|id| (*id, server(*id, Role::Voter))));
-        }),
-        Step::Rename { .. } => rename(world),
+        Step::Join { .. } | Step::Promote { .. } | Step::Rename { .. } => {}
         Step::Remove { ids, .. } => {
             reconfigure(world, |servers| servers.retain(|id, _| !ids.contains(id)))
         }
@@ -112,7 +113,7 @@ fn after(world: &mut Observed, desired: &Desired, step: &Step) {
         }),
         Step::GrowVolume { id } => change(world, &[*id], |it| it.undersized = false),
         Step::Certify(_) => world.certificates = Certificates::default(),
-        Step::Seat(_) | Step::Shift(_) => {}
+        Step::Seat(_) | Step::Shift(_) | Step::Withdraw { .. } => {}
         Step::PromoteStandby => world.follow = None,
         Step::Recover(record) => {
             let (id, mut alone) = (ServerId(record.member), Membership::default());
@@ -141,7 +142,7 @@ fn bootstrap(world: &mut Observed, voters: &[ServerId], observers: &[ServerId]) 
 pub(super) fn server(id: ServerId, role: Role) -> Server {
     Server {
         role,
-        address: address(id),
+        address: address(id).for_clients_like(None),
     }
 }
 
@@ -196,6 +197,9 @@ fn settle(cluster: &Cluster, world: &mut Observed) {
         };
         member.answer = state.map(answer);
         member.pod.ready = member.pod.ready.map(|_| state.is_some());
+        if member.pod.resize == Resize::Pending {
+            member.pod.resize = Resize::Impossible;
+        }
     }
 }
 
@@ -232,17 +236,6 @@ fn stop(member: &mut Member) {
     (member.instance, member.answer) = (Instance::Stopped, None);
 }
 
-fn rename(world: &mut Observed) {
-    let members = world.members.clone();
-    reconfigure(world, |servers| {
-        for (id, server) in servers {
-            if let Some(member) = members.get(id) {
-                server.address = member.address.clone();
-            }
-        }
-    });
-}
-
 fn reconfigure(
     world: &mut Observed,
     change: impl FnOnce(&mut std::collections::BTreeMap<ServerId, Server>),
@@ -260,6 +253,7 @@ fn address(id: ServerId) -> Address {
         quorum_port: 2888,
         election_port: 3888,
         client_port: 2181,
+        client_host: None,
     }
 }
 

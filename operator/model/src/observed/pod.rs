@@ -1,0 +1,71 @@
+//! The members' pods, and the Services that lead to them. Processes have neither.
+
+use std::collections::BTreeMap;
+
+use crate::membership::ServerId;
+
+/// Facts about a member's pod, as the cluster reports them.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct PodFacts {
+    /// Name of the pod; `None` if there is no pod.
+    pub name: Option<String>,
+    /// UID of the pod, which tells it from earlier and later pods of the same name.
+    pub uid: Option<String>,
+    /// Node that it runs on.
+    pub node: Option<String>,
+    /// Zone of that node.
+    pub zone: Option<String>,
+    /// How often its container has been restarted in place.
+    pub restarts: i32,
+    /// True if the kubelet's readiness probe succeeds; `None` if there is no probe.
+    pub ready: Option<bool>,
+    /// True if the kubelet last reported the server's container as ready. The pod may still be marked not ready,
+    /// because its node is unreachable or because of another container.
+    pub server_ready: bool,
+    /// True if its server has started so recently that it may still be looking for the others, or waiting for its vote. Or
+    /// its node has come back, or its last answer came, so recently that it may serve though nobody says so.
+    pub is_joining: bool,
+    /// True if it was deleted so recently that it may still shut down normally. Later it may be stuck, for example on its volume.
+    pub is_just_deleted: bool,
+    /// True if its server has started so recently that DNS caches may still have the address of its last pod.
+    pub has_new_address: bool,
+    /// How far the operator has taken it out of the Services.
+    pub withdrawal: Withdrawal,
+    /// The state of a change of its CPU and memory.
+    pub resize: Resize,
+}
+
+/// How far a pod was taken out of the Services, because its server cannot leave them by itself.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Withdrawal {
+    /// Services send clients to it while it is ready.
+    #[default]
+    None,
+    /// Some nodes may still send clients to it.
+    Begun,
+    /// It gets no more clients.
+    Done,
+}
+
+/// The state of a change of a pod's CPU and memory in place.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Resize {
+    /// Only a new pod gets another template.
+    #[default]
+    Impossible,
+    /// The pod differs from the current template in nothing else.
+    Possible,
+    /// The pod has the current template, but its kubelet has yet to apply it.
+    Pending,
+}
+
+/// The Services whose addresses clients have been given. They stay, because clients keep an address for as long as they run.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Services {
+    /// The host name of each member's own Service, also of former members.
+    pub hosts: BTreeMap<ServerId, String>,
+    /// True if the observers' Service exists.
+    pub has_observers: bool,
+    /// True while they are to select only the pods that are marked as staying, see [`Withdrawal`].
+    pub are_selective: bool,
+}

@@ -1,0 +1,56 @@
+//! The last template that worked. While a rollout is stopped, pods are made from it instead of from the manifest.
+//!
+//! It holds only what a rollout changes. Numbers of members, volumes and the stage of TLS are always the current ones.
+
+use serde::{Deserialize, Serialize};
+
+use super::cluster::{Cluster, RoleSpec};
+use crate::crd::sasl::SaslSpec;
+
+/// The part of a manifest that members were ready with. The status keeps it as JSON, so new fields need a serde default.
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Working {
+    image: Option<String>,
+    release_image: Option<String>,
+    restarted_at: Option<String>,
+    sasl: Option<SaslSpec>,
+    voters: RoleSpec,
+    observers: RoleSpec,
+}
+
+impl Working {
+    /// The record of a manifest, as text.
+    pub fn record(cluster: &Cluster) -> String {
+        let it = cluster.clone();
+        let working = Self {
+            image: it.image,
+            release_image: it.release_image,
+            restarted_at: it.restarted_at,
+            sasl: it.sasl,
+            voters: it.voters,
+            observers: it.observers,
+        };
+        serde_json::to_string(&working).expect("a manifest is plain data")
+    }
+
+    /// The current manifest, with this in place of its own templates.
+    pub fn within(self, cluster: &Cluster) -> Cluster {
+        let role = |working: RoleSpec, current: &RoleSpec| RoleSpec {
+            config: working.config,
+            resources: working.resources,
+            pod: working.pod,
+            overrides: working.overrides,
+            ..current.clone()
+        };
+        Cluster {
+            image: self.image,
+            release_image: self.release_image,
+            restarted_at: self.restarted_at,
+            sasl: self.sasl,
+            voters: role(self.voters, &cluster.voters),
+            observers: role(self.observers, &cluster.observers),
+            ..cluster.clone()
+        }
+    }
+}

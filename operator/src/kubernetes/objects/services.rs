@@ -1,0 +1,147 @@
+//! The Services of an ensemble, and the ConfigMap with their addresses.
+//!
+//! The address of a pod that is gone answers nothing, and most clients wait there for a whole session timeout. So clients get
+//! only addresses of Services, and those are never deleted:
+//!
+//! | Service | leads to | otherwise |
+//! |---|---|---|
+//! | `NAME-ID` | its member | refuses while the member is away; leads to all members once it is gone for good |
+//! | `NAME-observers` | the observers | leads to all members while the last observers leave, and if none is wanted |
+//! | `NAME-client` | all members | |
+
+use std::collections::BTreeMap;
+
+use k8s_openapi::api::core::v1::{ConfigMap, Service, ServiceSpec};
+
+use super::pod::PORTS;
+use super::{Scope, names, service_port, wants_observers};
+use crate::crd::access::{ServiceKind, ServiceSettings};
+use crate::kubernetes::Settings;
+use crate::membership::{Role, ServerId};
+use crate::observed::{Instance, Member, Observed, Withdrawal};
+use crate::wanted::cluster::Cluster;
+
+type Selector = BTreeMap<String, String>;
+
+impl Scope<'_> {
+    /// All Services. The headless one comes first, since members find each other through it.
+    pub(super) fn services(&self, observed: &Observed) -> Vec<Service> {
+        let (name, own) = (&self.cluster.name, &self.ensemble.spec.services);
+        let select = |role: Option<Role>, id: Option<ServerId>| {
+            let mut selector = names::selector(name, role);
+            selector.extend(id.map(|id| (names::ID.into(), id.to_string())));
+            if observed.services.are_selective {
+                selector.insert(names::STAYS.into(), "true".into());
+            }
+            selector
+        };
+        let client = self.service(names::client_service(name), select(None, None), &own.client);
+        let mut all = vec![self.headless(), client];
+        if observed.services.has_observers
+            || wants_observers(self.cluster, observed)
+            || !own.observers.is_empty()
+        {
+            let role = keeps_observers(self.cluster, observed).then_some(Role::Observer);
+            all.push(self.service(names::observers(name), select(role, None), &own.observers));
+        }
+        for id in observed.services.hosts.keys().copied() {
+            let is_known = observed.known().is_some_and(|it| it.role(id).is_some());
+            let stays = is_known && observed.members.get(&id).is_some_and(|it| !it.retired);
+            let selector = select(None, stays.then_some(id));
+            all.push(self.service(
+                names::member(name, id),
+                selector,
+                &ServiceSettings::default(),
+            ));
+        }
+        all
+    }
+
+    /// The Service that gives every member its host name. It includes members that are not ready, since they must find
+    /// each other to elect a leader.
+    fn headless(&self) -> Service {
+        Service {
+            metadata: self.metadata(names::headless_service(&self.cluster.name)),
+            spec: Some(ServiceSpec {
+                cluster_ip: Some("None".into()),
+                ports: Some(PORTS.map(|(name, port)| service_port(name, port)).into()),
+                publish_not_ready_addresses: Some(true),
+                selector: Some(names::selector(&self.cluster.name, None)),
+                ..ServiceSpec::default()
+            }),
+            status: None,
+        }
+    }
+
+    fn service(&self, name: String, selector: Selector, own: &ServiceSettings) -> Service {
+        let mut metadata = self.metadata(name);
+        let mut labels = own.labels.clone();
+        labels.extend(names::labels(&self.cluster.name));
+        metadata.labels = Some(labels);
+        metadata.annotations = Some(own.annotations.clone()).filter(|it| !it.is_empty());
+        let ranges = own.load_balancer_source_ranges.clone();
+        let policy = own
+            .external_traffic_policy
+            .filter(|_| own.type_ != ServiceKind::ClusterIP);
+        let mut port = service_port("tcp-client", names::CLIENT_PORT);
+        port.node_port = own
+            .node_port
+            .filter(|_| own.type_ != ServiceKind::ClusterIP);
+        port.app_protocol = Some("zookeeper.ensemble.dev/client".into());
+        Service {
+            metadata,
+            spec: Some(ServiceSpec {
+                type_: Some(own.type_.name().into()),
+                external_traffic_policy: policy.map(|policy| policy.name().into()),
+                load_balancer_class: own.load_balancer_class.clone(),
+                load_balancer_source_ranges: Some(ranges).filter(|it| !it.is_empty()),
+                ports: Some(vec![port]),
+                selector: Some(selector),
+                ..ServiceSpec::default()
+            }),
+            status: None,
+        }
+    }
+
+    /// The ConfigMap that tells applications how to connect.
+    pub(super) fn for_clients(&self, settings: &Settings, observed: &Observed) -> ConfigMap {
+        let known = observed.known();
+        let list = |role: Role| -> String {
+            let ids = known.iter().flat_map(|known| known.with_role(role));
+            let hosts = ids.map(|id| match observed.members.get(&id) {
+                Some(member) => member.address.client(),
+                None => settings.address(self.cluster, id).client(),
+            });
+            hosts.collect::<Vec<_>>().join(",")
+        };
+        let Cluster {
+            name, namespace, ..
+        } = self.cluster;
+        let service = names::client_address(name, namespace, &settings.cluster_domain);
+        let data = [
+            ("connect", list(Role::Voter)),
+            ("observers", list(Role::Observer)),
+            ("service", service),
+        ];
+        ConfigMap {
+            metadata: self.metadata(name.clone()),
+            data: Some(data.map(|(key, value)| (key.to_owned(), value)).into()),
+            ..ConfigMap::default()
+        }
+    }
+}
+
+/// False if the observers' clients are about to need other members. Not so while the first observers start: clients stay where they
+/// have landed.
+fn keeps_observers(cluster: &Cluster, observed: &Observed) -> bool {
+    let observers = || {
+        observed
+            .members
+            .values()
+            .filter(|it| it.role == Role::Observer)
+    };
+    let leaves =
+        |it: &Member| it.instance == Instance::Stopping || it.pod.withdrawal != Withdrawal::None;
+    let stays = |it: &Member| it.pod.ready == Some(true) && !leaves(it);
+    cluster.observers.replicas > 0 && (observers().any(stays) || !observers().any(leaves))
+}

@@ -1,0 +1,103 @@
+//! Compares the members' pods and files with the current template. Pure.
+
+use k8s_openapi::api::core::v1::Pod;
+use kube::ResourceExt;
+
+use super::{Seen, by_name};
+use crate::crd::{ZooKeeperEnsemble, ZooKeeperEnsembleStatus};
+use crate::kubernetes::objects::given::Given;
+use crate::kubernetes::objects::{names, requests};
+use crate::observed::{Instance, Member, Observed, Resize};
+use crate::wanted::cluster::Cluster;
+use crate::wanted::desired::{Desired, desired};
+use crate::wanted::working::Working;
+
+/// The manifest with the last template that worked, if a member still has that. The status of an earlier release has no record of
+/// it. Then it can differ only in the default image, which the pods tell.
+pub(crate) fn last_working(
+    ensemble: &ZooKeeperEnsemble,
+    cluster: &Cluster,
+    seen: &Seen,
+    observed: &Observed,
+) -> Option<Cluster> {
+    let record = ensemble.status.iter().flat_map(|it| &it.working_template);
+    let recorded = record.filter_map(|text| serde_json::from_str::<Working>(text).ok());
+    let pods = observed.members.values();
+    let pods = pods.filter_map(|it| by_name(&seen.pods, it.pod.name.as_ref()?));
+    let with_image = |pod: &Pod| Cluster {
+        release_image: pod
+            .spec
+            .iter()
+            .find_map(|it| it.containers.first()?.image.clone()),
+        ..cluster.clone()
+    };
+    let (current, members) = (desired(cluster), observed.members.values());
+    let is_in_use = |it: &Cluster| {
+        let earlier = desired(it);
+        members.clone().any(|member| {
+            let [earlier, current] = [&earlier, &current].map(|it| &it.template(member.role).hash);
+            earlier != current && member.file_hash.as_ref() == Some(earlier)
+        })
+    };
+    let candidates = recorded.map(|it| it.within(cluster));
+    candidates.chain(pods.map(with_image)).find(is_in_use)
+}
+
+/// Notes if a pod must be replaced although the hash of its template says otherwise. `anew` is the pod that would be created now.
+pub(super) fn note_outdated_pod(
+    cluster: &Cluster,
+    member: &mut Member,
+    pod: &Pod,
+    anew: impl Fn() -> Pod,
+) {
+    if member.instance == Instance::Failed && !is_made_like(pod, &anew()) {
+        member.template_hash = None;
+    }
+    let may_start = member.instance == Instance::Failed && !member.retired && !member.restored;
+    if may_start && requests::are_in_the_way(pod) {
+        // It has no node, so no quorum relies on it.
+        member.instance = Instance::Stopped;
+    }
+    if Given::of(cluster, member.role).needs_new_pod(pod) {
+        // This comes from the manifest, so it does not wait for an update slot.
+        (member.template_hash, member.manifest_hash) = (None, Some(String::new()));
+        member.pod.resize = Resize::Impossible;
+    }
+}
+
+/// Notes which pods serve, or have served, though the current template should replace them.
+pub(super) fn note_outdated_service(
+    observed: &mut Observed,
+    desired: &Desired,
+    seen: &Seen,
+    status: Option<&ZooKeeperEnsembleStatus>,
+) {
+    for (id, member) in &mut observed.members {
+        let wanted = &desired.template(member.role).hash;
+        if member.template_hash.as_ref() == Some(wanted) {
+            continue;
+        }
+        let recorded = status
+            .and_then(|status| status.members.iter().find(|it| it.id == id.0))
+            .filter(|it| it.pod_uid == member.pod.uid)
+            .and_then(|it| it.pending_update.as_ref())
+            .filter(|it| it.template_hash == *wanted);
+        let now = member.serves().then_some(member.pod.restarts);
+        // A pod that was made from the last working template is as good as one that has served.
+        let pod = member
+            .pod
+            .name
+            .as_ref()
+            .and_then(|it| by_name(&seen.pods, it));
+        let is_spared = pod.and_then(|it| it.annotations().get(names::SPARED)) == Some(wanted);
+        let now = now.or(is_spared.then_some(0));
+        member.served_outdated_at = recorded.map(|it| it.restarts).or(now);
+    }
+}
+
+/// True if a pod is the same as one created now would be. Some changes, such as a new pull secret, do not justify
+/// restarting a running pod, but a failed one may need them.
+fn is_made_like(pod: &Pod, now: &Pod) -> bool {
+    let hash = |pod: &Pod| pod.annotations().get(names::POD_HASH).cloned();
+    hash(pod).is_none_or(|made| Some(made) == hash(now))
+}

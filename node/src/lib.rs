@@ -1,6 +1,7 @@
 //! The ZooKeeper server process: sockets, disk and timers around `node_core`.
 
 pub mod check;
+mod chores;
 pub mod container;
 mod ports;
 mod promotion;
@@ -13,6 +14,7 @@ pub mod addresses;
 pub mod certificates;
 pub mod shared;
 mod signals;
+mod stopping;
 
 pub mod clients;
 pub mod driver;

@@ -36,7 +36,8 @@ enum Command {
     ///
     /// ZOO_CFG is a configuration file as Apache ZooKeeper reads it. A server of an ensemble needs one line
     /// `server.N=host:2888:3888[:observer]` for each server, and its own number N in the file `myid` in its dataDir.
-    /// Without server lines it runs standalone. A leader that is told to stop first hands over to another server.
+    /// Without server lines it runs standalone. A server that is told to stop serves on for shutdownDelayMs, lets its
+    /// clients go, and hands over if it leads. A second signal skips the delay.
     #[command(after_help = SERVE_HELP)]
     Serve {
         /// The configuration file.
@@ -61,7 +62,7 @@ enum Command {
     },
     /// Ask a server whether it serves clients: exit code 0 if it leads, follows, observes or runs standalone.
     ///
-    /// Sends the word srvr, which every server answers regardless of its whitelist.
+    /// Sends the word srvr, which every server answers regardless of its whitelist. A server that is shutting down is not ready.
     #[command(after_help = PROBE_HELP)]
     Ready {
         /// Its client port.

@@ -17,7 +17,7 @@ const ANSWER_BYTES: usize = 64 * 1024;
 /// Question of a probe.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Question {
-    /// Does it serve clients? It does if it leads, follows, observes or runs standalone.
+    /// Does it serve clients? It does if it leads, follows, observes or runs standalone, and was not told to stop.
     Ready,
     /// Does it answer at all? It need not have a leader.
     Alive,
@@ -32,6 +32,9 @@ pub fn ask(question: Question, address: &str, timeout: Duration) -> Result<Strin
     let text = four_letter_word(address, word, timeout, ANSWER_BYTES)
         .map_err(|error| format!("no answer from {address}: {}", in_words(&error, timeout)))?;
     match question {
+        Question::Ready if Srvr(&text).is_shutting_down() => {
+            Err(format!("{address} is shutting down"))
+        }
         Question::Ready => Srvr(&text).mode().map_or_else(
             || Err(format!("{address} does not serve: {}", in_one_line(&text))),
             |mode| Ok(mode.word().to_owned()),

@@ -5,7 +5,7 @@ use std::hash::{BuildHasher, RandomState};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64};
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::time::{Instant, SystemTime, UNIX_EPOCH};
 
 use node_core::hash::Seed;
 use node_core::member::prep::PrepSettings;
@@ -22,13 +22,14 @@ use node_core::zxid::{Epoch, ServerId, Time, Zxid};
 use parking_lot::{Mutex, RwLock};
 use rustix::process::{Resource, getrlimit, setrlimit};
 use tokio::runtime::Handle;
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use zoo::server_list::Member as ServerEntry;
 
 use crate::addresses::{self, Addresses, Resolver};
 use crate::admin::facts;
 use crate::certificates::Certificates;
+use crate::chores;
 use crate::clients::admission::Admission;
 use crate::clients::memory::Memory;
 use crate::config::home::{self, Home};
@@ -40,8 +41,9 @@ use crate::metrics::Metrics;
 use crate::ports::{Ensemble, open_client_ports, open_quorum_ports};
 use crate::promotion;
 use crate::shared::{Freshness, Shared};
-use crate::signals::{Signals, stop_when};
+use crate::signals::Signals;
 use crate::status::Status;
+use crate::stopping::{self, Order};
 use crate::storage::StorageError;
 use crate::storage::files::{FileSystem, RealFiles};
 use crate::storage::recovery::Effort;
@@ -50,8 +52,6 @@ use node_core::limits;
 
 /// The id of a standalone server.
 const STANDALONE_ID: ServerId = ServerId(1);
-
-const MEASURE_FILES_EVERY: Duration = Duration::from_secs(5);
 
 /// Arguments of a server's start.
 #[derive(Clone, Debug)]
@@ -70,10 +70,19 @@ pub async fn serve(call: Call, workers: Handle) -> anyhow::Result<()> {
     let mut signals = Signals::listen()?;
     raise_open_files();
     let (ordered, promotion) = promotion::watch(call.zoo_cfg.clone());
-    let stop = async move {
-        tokio::select! { () = signals.stop() => {}, () = ordered => {} }
-    };
-    serve_on(call, Arc::new(RealFiles), workers, stop).await?;
+    let (order, orders) = watch::channel(Order::Serve);
+    tokio::spawn(async move {
+        tokio::select! {
+            () = signals.stop() => {
+                order.send_replace(Order::Stop);
+                signals.stop().await;
+            }
+            () = ordered => {}
+        }
+        order.send_replace(Order::StopWithoutDelay);
+    });
+    let resolver = Arc::new(addresses::ask_the_system);
+    run(call, Arc::new(RealFiles), resolver, workers, orders).await?;
     promotion.start_again_if_ordered()
 }
 
@@ -96,15 +105,33 @@ pub async fn serve_with(
     workers: Handle,
     stop: impl Future<Output = ()> + Send + 'static,
 ) -> anyhow::Result<()> {
-    let mut stop = Box::pin(stop);
-    let (driver, acceptors, messages, _home) = tokio::select! {
+    let (order, orders) = watch::channel(Order::Serve);
+    tokio::spawn(async move {
+        stop.await;
+        order.send_replace(Order::Stop);
+    });
+    run(call, files, resolver, workers, orders).await
+}
+
+async fn run(
+    call: Call,
+    files: Arc<dyn FileSystem>,
+    resolver: Resolver,
+    workers: Handle,
+    orders: watch::Receiver<Order>,
+) -> anyhow::Result<()> {
+    let (driver, _acceptors, messages, _home) = tokio::select! {
         started = start(call, files, resolver, &workers) => started?,
-        () = &mut stop => {
+        () = Order::Stop.given(orders.clone()) => {
             tracing::info!("told to stop before the start was complete: stopped");
             return Ok(());
         }
     };
-    let overdue = stop_when(stop, driver.report().clone(), acceptors, END_TIMEOUT);
+    let leave = stopping::leave(driver.shared().clone(), driver.report().clone(), orders);
+    let overdue = tokio::spawn(async move {
+        leave.await;
+        tokio::time::sleep(END_TIMEOUT).await;
+    });
     tokio::select! {
         biased;
         ended = driver.run(messages) => ended,
@@ -478,8 +505,7 @@ impl Loaded {
             false => None,
         };
         open_client_ports(&shared, &report, &mut acceptors, workers).await?;
-        watch_the_clock(&shared, &report);
-        follow_the_stores(&shared);
+        chores::start(&shared, &report);
         let driver = Driver::new(server, shared, disk, election, report, started)?;
         Ok((driver, acceptors, messages, home))
     }
@@ -503,67 +529,6 @@ pub(crate) fn tree_options(config: &Config) -> TreeOptions {
         skip_acl: config.access.skip_acl,
         seed: Seed(chance.hash_one(0), chance.hash_one(1)),
     }
-}
-
-/// Closes connections that have been silent for too long, measures the files, and has old ones removed.
-fn watch_the_clock(shared: &Arc<Shared>, report: &Report) {
-    let idle = shared.clone();
-    tokio::spawn(async move {
-        let mut every = tokio::time::interval(Duration::from_millis(limits::IDLE_CHECK_MS));
-        loop {
-            every.tick().await;
-            idle.count_watches();
-            let grace = u64::from(idle.config.sessions.tick_time_ms);
-            for connection in idle.connections.lock().values() {
-                let timeout = connection
-                    .timeout_ms
-                    .load(std::sync::atomic::Ordering::Relaxed);
-                let allowed = u64::try_from(timeout).unwrap_or(0) + grace;
-                if timeout > 0 && connection.silent_ms() > allowed {
-                    tracing::debug!(peer = %connection.peer, "heard nothing from a client for its session timeout: closed");
-                    connection.close();
-                }
-            }
-        }
-    });
-    let measured = shared.clone();
-    tokio::spawn(async move {
-        loop {
-            tokio::time::sleep(MEASURE_FILES_EVERY).await;
-            let shared = measured.clone();
-            // It fails only if the process ends.
-            let _ = tokio::task::spawn_blocking(move || facts::measure_files(&shared)).await;
-        }
-    });
-    if let Some(interval) = shared.config.storage.purge_interval {
-        let report = report.clone();
-        tokio::spawn(async move {
-            let mut every = tokio::time::interval(interval);
-            loop {
-                every.tick().await;
-                report.send(Message::Purge);
-            }
-        });
-    }
-}
-
-/// Takes up new certificates.
-fn follow_the_stores(shared: &Arc<Shared>) {
-    let shared = shared.clone();
-    tokio::spawn(async move {
-        while shared.certificates.all().next().is_some() {
-            tokio::time::sleep(limits::READ_STORES_EVERY).await;
-            let shared = shared.clone();
-            let reload = move || {
-                shared
-                    .certificates
-                    .all()
-                    .for_each(|(_, watched)| watched.reload())
-            };
-            // A panic is logged, and the old certificates stay.
-            let _ = tokio::task::spawn_blocking(reload).await;
-        }
-    });
 }
 
 #[cfg(test)]

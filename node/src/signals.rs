@@ -1,11 +1,6 @@
 //! The end of the process, as its surroundings ask for it.
 
-use std::time::Duration;
-
 use tokio::signal::unix::{Signal, SignalKind, signal};
-use tokio::task::{JoinHandle, JoinSet};
-
-use crate::inbox::{Message, Report};
 
 /// SIGTERM and SIGINT.
 pub(crate) struct Signals {
@@ -29,20 +24,4 @@ impl Signals {
             _ = self.interrupt.recv() => {}
         }
     }
-}
-
-/// Waits for `stop`, then accepts no more connections and tells the driver to hand over and end. The returned task ends `longest`
-/// later, when the driver should have done so.
-pub(crate) fn stop_when(
-    stop: impl Future<Output = ()> + Send + 'static,
-    report: Report,
-    mut acceptors: JoinSet<()>,
-    longest: Duration,
-) -> JoinHandle<()> {
-    tokio::spawn(async move {
-        stop.await;
-        acceptors.abort_all();
-        report.send(Message::Stop);
-        tokio::time::sleep(longest).await;
-    })
 }

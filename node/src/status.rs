@@ -8,7 +8,7 @@ use node_core::member::HOLD_MS;
 use node_core::proto::election::PeerState;
 use node_core::quorum::config::QuorumConfig;
 use node_core::zxid::{Epoch, ServerId, Zxid};
-use zoo::answers::{DISK, EPOCH, Mode, READ_ONLY, STANDBY_AT, UNCONFIRMED};
+use zoo::answers::{DISK, EPOCH, Mode, READ_ONLY, SHUTTING_DOWN, STANDBY_AT, UNCONFIRMED};
 use zoo::server_list::HostPort;
 
 use crate::storage::log_writer::{DiskState, LogStats};
@@ -31,6 +31,10 @@ pub struct Status {
     pub standalone: bool,
     /// True if it serves under a leader, which may be itself.
     pub serving: bool,
+    /// When it last ceased to serve.
+    pub served_until: Option<Instant>,
+    /// Its progress in stopping.
+    pub stage: Stage,
     /// True if it has no leader, and answers reads all the same.
     pub read_only: bool,
     /// True if it leads, and leaves the clients to the other servers.
@@ -79,6 +83,17 @@ pub struct Status {
     pub secure_client: Option<HostPort>,
 }
 
+/// The stages on a server's way to its end.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Stage {
+    /// Nobody has told it to stop.
+    Running,
+    /// It serves as usual, but is not ready.
+    Announced,
+    /// It takes no new sessions, and lets its clients go.
+    Leaving,
+}
+
 /// A learner, as its leader sees it.
 #[derive(Clone, Copy, Debug)]
 pub struct Learner {
@@ -101,6 +116,8 @@ impl Default for Status {
             state: PeerState::Looking,
             standalone: false,
             serving: false,
+            served_until: None,
+            stage: Stage::Running,
             read_only: false,
             turns_clients_away: false,
             local_sessions: 0,
@@ -168,7 +185,7 @@ impl Status {
     /// The lines at the end of `srvr` that Apache's servers do not have. The epoch is last, and shows that none is missing.
     #[must_use]
     pub fn own_lines(&self) -> String {
-        let mut text = self.history_lines() + &self.disk_line();
+        let mut text = self.history_lines() + &self.disk_line() + &self.stage_line();
         if !self.standalone {
             text += &format!("{EPOCH} {}\n", self.epoch.0);
         }
@@ -181,6 +198,14 @@ impl Status {
             .map(|_| self.history_lines())
             .unwrap_or_default()
             + &self.disk_line()
+            + &self.stage_line()
+    }
+
+    fn stage_line(&self) -> String {
+        match self.stage {
+            Stage::Running => String::new(),
+            Stage::Announced | Stage::Leaving => format!("{SHUTTING_DOWN}\n"),
+        }
     }
 
     fn history_lines(&self) -> String {

@@ -8,8 +8,8 @@ use node_core::proto::election::PeerState;
 use node_core::replica::confinement::Confinement;
 use node_core::replica::watch::WatchCounts;
 use zoo::answers::{
-    CERTIFICATE, LAST_CHANGE, MEMBERSHIP, MODE, NOT_SERVING, PROPOSED_VERSION, SERVER_ID, TRUSTED,
-    ZXID,
+    CERTIFICATE, LAST_CHANGE, MEMBERSHIP, MODE, NOT_SERVING, PROPOSED_VERSION, SERVER_ID,
+    SHUTDOWN_DELAY, TRUSTED, ZXID,
 };
 use zoo::server_list::{HostPort, PeerAddress};
 
@@ -271,6 +271,9 @@ fn conf(shared: &Shared, status: &Status) -> String {
     line("minSessionTimeout", &sessions.min_session_timeout_ms);
     line("maxSessionTimeout", &sessions.max_session_timeout_ms);
     line("clientPortListenBacklog", &"-1");
+    if let Some(delay) = config.shutdown_delay {
+        line(SHUTDOWN_DELAY, &delay.as_millis());
+    }
     fingerprints(shared, &mut line);
     match config.access.confinement {
         Confinement::Off => {}

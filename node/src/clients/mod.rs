@@ -5,6 +5,7 @@ pub(crate) mod answered;
 pub(crate) mod handshakes;
 pub mod memory;
 pub mod outbox;
+pub(crate) mod release;
 pub mod unanswered;
 pub(crate) mod warnings;
 pub mod write_queue;

@@ -35,6 +35,8 @@ pub struct Outbox {
     pub(crate) answered: Answered,
     /// True if the connection closes once everything has been sent.
     pub closing: bool,
+    /// True if no more requests are taken, and the connection closes once the others are answered.
+    pub(crate) is_released: bool,
     /// True if it closes because too much was waiting.
     pub has_overflowed: bool,
     /// True once the client has read ClickHouse's feature flags. Nothing else tells that client from others.
@@ -329,6 +331,12 @@ impl Connection {
     /// Closes the connection at once, and discards everything that it has not read.
     pub fn discard(&self) {
         self.outbox.lock().discard();
+        self.changed.notify_one();
+    }
+
+    /// Lets the client go to another server: takes no more of its requests, answers those that are taken, and then closes.
+    pub(crate) fn release(&self) {
+        self.outbox.lock().is_released = true;
         self.changed.notify_one();
     }
 

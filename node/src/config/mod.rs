@@ -171,6 +171,8 @@ pub struct Config {
     pub admin: Option<Admin>,
     /// The audit log; `None` if it is off.
     pub audit: Option<Audit>,
+    /// How long it serves on after the order to stop; `None` if `zoo.cfg` does not say.
+    pub shutdown_delay: Option<Duration>,
     /// The settings in `zoo.cfg` that this server knows, without the secret ones.
     pub shown: String,
     /// Doubtful entries.

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use node_core::member::{ClientPolicy, SessionKind};
 use node_core::peer::PeerOptions;
+use zoo::answers::SHUTDOWN_DELAY;
 use zoo::server_list::is_member_key;
 
 use super::access::{access, sasl};
@@ -86,6 +87,7 @@ pub(super) fn from_entries(path: &Path, entries: Vec<Entry>) -> Result<Config, C
         counter_names: counter_names(&values),
         admin,
         audit: audit(&values),
+        shutdown_delay: shutdown_delay(&values),
         shown: values.without_secrets(),
         warnings: Vec::new(),
     };
@@ -137,6 +139,11 @@ fn containers(values: &Values) -> Containers {
         max_per_minute: values.count("znode.container.maxPerMinute"),
         max_never_used_ms: millis(values.number("znode.container.maxNeverUsedIntervalMs")),
     }
+}
+
+fn shutdown_delay(values: &Values) -> Option<Duration> {
+    let delay = Duration::from_millis(values.count(SHUTDOWN_DELAY).into());
+    values.line(SHUTDOWN_DELAY).map(|_| delay)
 }
 
 fn millis(n: Option<i64>) -> u64 {

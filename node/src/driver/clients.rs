@@ -56,8 +56,8 @@ impl LocalClients {
         }
     }
 
-    /// Closes the connections of clients that wait for nothing. They can go on with another server.
-    pub(crate) fn release(&self) {
+    /// Closes the connections that wait for nothing, also those without a client's task, such as that of a restore.
+    pub(crate) fn close_answered(&self) {
         for connection in self.shared.connections.lock().values() {
             let has_session = connection.session.load(Ordering::Acquire) != 0;
             let mut outbox = connection.outbox.lock();

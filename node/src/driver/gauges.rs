@@ -242,6 +242,9 @@ impl Driver {
         }
         self.shared.freshness.renew(member.fresh_until());
         let mut status = self.shared.status.lock();
+        if status.serving && !member.is_serving() {
+            status.served_until = Some(Instant::now());
+        }
         status.serving = member.is_serving();
         if member.is_read_only() && !status.read_only {
             tracing::warn!(

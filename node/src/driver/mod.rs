@@ -7,6 +7,7 @@ mod apply;
 mod audit;
 mod clients;
 mod effects;
+mod ending;
 mod fair_queue;
 mod gauges;
 mod links;
@@ -21,7 +22,6 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use anyhow::anyhow;
 use node_core::limits;
-use node_core::member::work::Clients;
 use node_core::member::{Clock, Event as MemberEvent, config_in};
 use node_core::peer::effect::{Effect, Input, LinkId, LogCommand};
 use node_core::proto::data::SessionTimeout;
@@ -44,21 +44,13 @@ use crate::storage::log_writer::DiskState;
 use crate::threads;
 use audit::Audit;
 use clients::LocalClients;
+pub(crate) use ending::END_TIMEOUT;
+use ending::Ending;
 use gauges::Gauges;
 use links::Links;
 use pacing::Pacing;
 use requests::Requests;
 use trace::Trace;
-
-/// How long a leader that is told to stop waits until its last proposals are committed and the others know that.
-const STOP_TIMEOUT: Duration = Duration::from_secs(5);
-
-/// The end of that time, in which it accepts no more proposals even if its own clients still wait for answers.
-const HANDOVER_TIME: Duration = Duration::from_secs(3);
-
-/// How long the driver may go on after it was told to stop. It ends earlier, unless it waits for a disk that hangs.
-pub(crate) const END_TIMEOUT: Duration =
-    STOP_TIMEOUT.saturating_add(Duration::from_millis(limits::FAREWELL_MS));
 
 /// The loop and its surroundings; see the module.
 pub struct Driver {
@@ -81,8 +73,8 @@ pub struct Driver {
     trace: Trace,
     /// `None` if there is no audit log.
     audit: Option<Audit>,
-    /// The latest time to stop, once the process was told to.
-    stopping: Option<Instant>,
+    /// `None` unless the process is about to end.
+    ending: Option<Ending>,
     /// The steps of an event. Kept for its memory.
     output: Output,
     /// Lets the other tasks of this thread run while there is always another message.
@@ -119,7 +111,7 @@ impl Driver {
             pacing: Pacing::default(),
             gauges: Gauges::default(),
             trace: Trace::default(),
-            stopping: None,
+            ending: None,
             output: Output::default(),
             time_slice: threads::TimeSlice::new(limits::BATCH_TIME),
             backlog: (0, Duration::ZERO),
@@ -133,6 +125,10 @@ impl Driver {
     #[must_use]
     pub fn report(&self) -> &Report {
         &self.report
+    }
+
+    pub(crate) fn shared(&self) -> &Arc<Shared> {
+        &self.shared
     }
 
     /// Runs until the process is told to stop, or until an error ends it.
@@ -149,7 +145,7 @@ impl Driver {
         let mut batch = Vec::with_capacity(limits::BATCH_MESSAGES);
         let mut tick = pin!(tokio::time::sleep(Duration::ZERO));
         let mut paced = pin!(tokio::time::sleep(Duration::ZERO));
-        while !self.is_stopped() {
+        while !self.may_end() {
             set_timer(tick.as_mut(), self.deadline());
             let waits = self
                 .pacing
@@ -169,40 +165,9 @@ impl Driver {
                 }
             };
             self.end_batch(begun).await?;
-            if let Some(until) = self.stopping {
-                self.clients.release();
-                self.hand_over_if_due(until).await?;
-            }
+            self.go_on_ending().await?;
         }
-        self.clients.close_all();
-        self.audit.iter_mut().for_each(Audit::stopped);
-        let disk = self.disk.take();
-        // The disk may hang. Meanwhile the connections on this thread send the last packets and answers, and close.
-        let disk = tokio::task::spawn_blocking(move || disk.map(Disk::stop));
-        let until = Instant::now() + Duration::from_millis(limits::FAREWELL_MS);
-        while !disk.is_finished() || self.is_talking() && Instant::now() < until {
-            self.send_away(&mut messages);
-            tokio::time::sleep(Duration::from_millis(1)).await;
-        }
-        disk.await?;
-        Ok(())
-    }
-
-    /// True if the last answers to clients, the last commits of a leader, or lines of the audit log may still be on their way.
-    fn is_talking(&self) -> bool {
-        let is_auditing = self.audit.as_ref().is_some_and(Audit::is_writing);
-        !self.shared.connections.lock().is_empty() || self.links.are_closing() || is_auditing
-    }
-
-    /// Closes the connections of clients that have come too late, and forgets those to other servers that have ended.
-    fn send_away(&mut self, messages: &mut mpsc::UnboundedReceiver<Message>) {
-        while let Ok(message) = messages.try_recv() {
-            match message {
-                Message::Connect(connection, _) => connection.close(),
-                Message::Peer(Input::LinkDown(link)) => self.links.ended(link),
-                _ => {}
-            }
-        }
+        self.end(messages).await
     }
 
     fn deadline(&self) -> Instant {
@@ -214,28 +179,8 @@ impl Driver {
         let due = due.min(Instant::now() + Duration::from_secs(60));
         let disk = self.disk.as_ref().and_then(Disk::look_again_at);
         disk.into_iter()
-            .chain(self.stopping)
+            .chain(self.ending.as_ref().map(|it| it.until))
             .fold(due, Instant::min)
-    }
-
-    /// True if this server was told to stop and owes its clients nothing, or has tried for long enough.
-    fn is_stopped(&self) -> bool {
-        let Some(until) = self.stopping else {
-            return false;
-        };
-        Instant::now() >= until || !self.leads() && !self.owes()
-    }
-
-    /// Steps down if this server leads. Its own clients are answered first, because a leader that steps down forgets what they wait
-    /// for.
-    async fn hand_over_if_due(&mut self, until: Instant) -> anyhow::Result<()> {
-        let now = Instant::now();
-        let may_wait = until.saturating_duration_since(now) > HANDOVER_TIME;
-        if !self.leads() || may_wait && self.owes() {
-            return Ok(());
-        }
-        self.input(Input::Resign).await?;
-        self.end_batch(now).await
     }
 
     fn leads(&self) -> bool {
@@ -251,14 +196,6 @@ impl Driver {
         }
         let config = config_in(tree);
         Input::SnapshotReceived { link, zxid, config }
-    }
-
-    /// True if clients wait for answers that this server may still be able to give.
-    fn owes(&self) -> bool {
-        let member = self.server.member();
-        let waits_for_commits = member.is_serving() && member.outstanding() > 0;
-        // The answers to committed writes may still be among the work.
-        waits_for_commits || !self.server.work().is_empty() || !self.requests.is_empty()
     }
 
     fn has_more_to_do(&self) -> bool {
@@ -315,7 +252,7 @@ impl Driver {
                 self.links.keep_snapshot(link, restored);
                 self.input(input).await?;
             }
-            Message::Connect(connection, _) if self.stopping.is_some() => connection.close(),
+            Message::Connect(connection, _) if self.ending.is_some() => connection.close(),
             Message::Connect(connection, request) => {
                 self.requests.push_handshake(connection.id, request)
             }
@@ -335,12 +272,7 @@ impl Driver {
                     disk.purge();
                 }
             }
-            Message::Stop => {
-                self.stopping = Some(Instant::now() + STOP_TIMEOUT);
-                // Clients get the answers to what this server has taken. Their next requests are for another one.
-                self.clients.hold();
-                tracing::info!("stopping: no more connections are accepted");
-            }
+            Message::Stop => self.begin_ending().await?,
         }
         Ok(())
     }
@@ -396,6 +328,9 @@ impl Driver {
         {
             let sessions = self.heard();
             self.event(MemberEvent::Touched(sessions)).await?;
+        }
+        if let Some(ending) = &mut self.ending {
+            ending.note(&input);
         }
         self.event(input).await
     }

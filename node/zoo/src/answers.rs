@@ -93,6 +93,12 @@ impl Srvr<'_> {
         field(self.0, DISK).is_some()
     }
 
+    /// True if it was told to stop. It may still serve, and even lead.
+    #[must_use]
+    pub fn is_shutting_down(self) -> bool {
+        field(self.0, SHUTTING_DOWN).is_some()
+    }
+
     /// The last leader that it has lost. Apache's servers and our earlier releases do not tell.
     #[must_use]
     pub fn loss(self) -> Option<Loss> {
@@ -236,6 +242,8 @@ const SLOW_WRITE: &str = "Slow write at/queue/flush/quorum/apply:";
 pub const UNCONFIRMED: &str = "History: unconfirmed";
 /// In `srvr`: the start of `Disk is full` and `Disk hangs`. Apache's servers do not have it.
 pub const DISK: &str = "Disk ";
+/// In `srvr`: the line of a server that was told to stop. Apache's servers do not have it.
+pub const SHUTTING_DOWN: &str = "Shutting down";
 /// In `conf`: the key of the server's own id.
 pub const SERVER_ID: &str = "serverId";
 /// In `conf`: the key of the version of a proposed membership. Apache's servers do not have it.

@@ -24,6 +24,7 @@ use node_core::member::prep::ids_len;
 use node_core::proto::data::Id;
 use node_core::replica::acl;
 use node_core::replica::watch::ConnectionId;
+use node_core::zxid::SessionId;
 use tokio::net::TcpListener;
 use tokio::sync::Notify;
 use tokio::time::Sleep;
@@ -130,6 +131,9 @@ pub async fn listen(
             task.shared.watches.lock().end(task.connection.id);
             ended.notify_one();
             Box::pin(task.socket.linger()).await;
+            if task.connection.outbox.lock().is_released {
+                Box::pin(task.socket.see_off()).await;
+            }
         });
     }
 }
@@ -368,6 +372,9 @@ impl Task {
         }
         let (output, waiting) = {
             let mut outbox = self.connection.outbox.lock();
+            if outbox.is_released && outbox.unanswered.is_empty() {
+                outbox.closing |= self.connection.session() != SessionId(0);
+            }
             if unsent.is_empty() {
                 unsent.give_back(&mut outbox);
                 if !outbox.bytes.is_empty() || pause == Pause::Sending {

@@ -20,6 +20,7 @@ use crate::clients::outbox::{Outbox, Unsent};
 use crate::inbox::Message;
 use crate::metrics::tally::Reads;
 use crate::net::request::{OneRequest, TIME_SLICE, while_in_time};
+use crate::status::Stage;
 use crate::threads;
 
 /// The reason why a batch of requests has ended.
@@ -125,6 +126,10 @@ impl Task {
                     .connections
                     .lock()
                     .insert(self.connection.id, self.connection.clone());
+                // Checked only here, so that a server that stops either finds this connection or refuses it.
+                if self.shared.status.lock().stage == Stage::Leaving {
+                    return self.end();
+                }
                 self.report
                     .send(Message::Connect(self.connection.clone(), request));
                 self.state = State::Connecting;
@@ -545,7 +550,8 @@ fn without_locks(op: Option<OpCode>, may_read: bool) -> Option<Batch> {
 
 /// The reason to pause if the outbox has no room for another request.
 fn pause_for(outbox: &Outbox) -> Option<Pause> {
-    if outbox.closing || outbox.unanswered.len() >= limits::CONNECTION_OUTSTANDING {
+    let is_last = outbox.closing || outbox.is_released;
+    if is_last || outbox.unanswered.len() >= limits::CONNECTION_OUTSTANDING {
         return Some(Pause::Outbox);
     }
     (outbox.waiting() >= limits::OUTBOX_PAUSE_BYTES).then_some(Pause::Sending)

@@ -18,7 +18,7 @@ use rustix::net::RecvFlags;
 use rustix::net::sockopt::{set_socket_keepalive, set_socket_send_buffer_size};
 use rustls::pki_types::CertificateDer;
 use rustls::{ServerConfig, ServerConnection};
-use tokio::io::{AsyncRead, AsyncReadExt, ReadBuf};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt, ReadBuf};
 use tokio::net::{TcpListener, TcpStream};
 
 use super::{FAREWELL, LISTEN_PAUSE, after};
@@ -169,6 +169,17 @@ impl Socket {
             tokio::time::sleep(pause).await;
             pause = LISTEN_PAUSE.min(2 * pause);
             self.discard_input();
+        }
+    }
+
+    /// Tells the client that nothing more comes, and waits until it has left or is silent. A request to a closed socket would make
+    /// the client's next one fail, maybe before it has read the answers that have arrived.
+    pub(super) async fn see_off(&mut self) {
+        let (until, mut input) = (after(FAREWELL), [0; 4096]);
+        let mut goes_on = self.stream.shutdown().await.is_ok();
+        while goes_on && tokio::time::Instant::now() < until {
+            let read = tokio::time::timeout(LISTEN_PAUSE, self.stream.read(&mut input));
+            goes_on = matches!(read.await, Ok(Ok(1..)));
         }
     }
 

@@ -3,6 +3,7 @@
 pub mod check;
 mod chores;
 pub mod container;
+pub mod logging;
 mod ports;
 mod promotion;
 pub mod serve;

@@ -11,10 +11,9 @@ use node::config::ConfigError;
 use node::probe::{self, Question};
 use node::serve::Call;
 use node::storage::StorageError;
-use node::{container, threads};
+use node::{container, logging, threads};
 use node_core::peer::standing::Standing;
 use tikv_jemallocator::Jemalloc;
-use tracing_subscriber::EnvFilter;
 
 /// A server allocates many small objects that live briefly. In the benchmark of `create`, the system's allocator took clearly
 /// more CPU time. A thread of its own gives free memory back to the system, which can take longer than a batch of the driver may.
@@ -117,13 +116,8 @@ fn main() -> ExitCode {
 }
 
 fn serve(call: Call) -> ExitCode {
-    let filter = EnvFilter::try_from_default_env().unwrap_or_else(|_| EnvFilter::new("info"));
-    tracing_subscriber::fmt()
-        .with_env_filter(filter)
-        .with_writer(std::io::stderr)
-        .with_ansi(false)
-        .init();
     match threads::run(threads::processors(), |workers| async {
+        logging::start(&call.zoo_cfg)?;
         container::close_root(&call.zoo_cfg)?;
         node::serve::serve(call, workers).await
     }) {
@@ -281,7 +275,8 @@ server and ZOO_CFG does not say peerType=observer; otherwise it comes from ZOO_C
 has removed goes on as an observer of the remaining ones.
 The quorum ports listen on every address unless ZOO_CFG sets quorumListenOnAllIPs.
 
-The log goes to standard error. The environment variable RUST_LOG sets its level (error, warn, info, debug; default info).
+The log goes to standard error. The key logLevel in ZOO_CFG sets its level (error, warn, info, debug, trace), also while
+the server runs. Without that key, the environment variable RUST_LOG does; the default is info.
 Exit code: 0 after a signal; 1 if something failed; 2 if the command line or the configuration is wrong; 3 if the storage
 is damaged: the log, a snapshot, an epoch or the membership cannot be read back, so another start will not help.";
 

@@ -12,6 +12,7 @@ use node_core::member::ClientPolicy;
 use node_core::member::ProposalOptions;
 use node_core::peer::PeerOptions;
 use node_core::zxid::{ServerId, Zxid};
+use zoo::keys::{self, LOG_LEVEL};
 use zoo::network::Origins;
 
 use self::tls::{Accepts, Tls};
@@ -408,6 +409,23 @@ impl Membership {
     pub fn server(&self, id: ServerId) -> Option<&ServerSpec> {
         self.servers.iter().find(|server| server.id == id)
     }
+}
+
+/// Reads only `logLevel` from a `zoo.cfg`; `None` if that does not set it.
+pub(crate) fn log_level(path: &Path) -> Result<Option<tracing::Level>, ConfigError> {
+    let entries = values::read_file(path)?;
+    let Some(entry) = entries
+        .iter()
+        .rfind(|it| dynamic::bare_key(it) == LOG_LEVEL)
+    else {
+        return Ok(None);
+    };
+    let key = keys::find(LOG_LEVEL).expect("the key is in the table");
+    let Some(complaint) = key.complaint(&entry.value) else {
+        return Ok(entry.value.parse().ok());
+    };
+    let problem = Problem::at(path, Some(entry.line), format!("{LOG_LEVEL} {complaint}"));
+    Err(ConfigError::Problems(vec![problem]))
 }
 
 impl Config {

@@ -12,10 +12,34 @@ use crate::shared::Shared;
 /// Starts the tasks. They end with the runtime.
 pub(crate) fn start(shared: &Arc<Shared>, report: &Report) {
     watch_the_clock(shared, report);
-    follow_the_stores(shared);
+    repeat(shared, MEASURE_FILES_EVERY, facts::measure_files);
+    if shared.certificates.all().next().is_some() {
+        repeat(shared, limits::READ_STORES_EVERY, |shared| {
+            let stores = shared.certificates.all();
+            stores.for_each(|(_, watched)| watched.reload());
+        });
+    }
+    if shared.config.sessions.client_memory.is_none() {
+        repeat(shared, READ_MEMORY_LIMIT_EVERY, |shared| {
+            shared.memory.follow_the_system(&*shared.files);
+        });
+    }
 }
 
-/// Closes connections that have been silent for too long, measures the files, and has old ones removed.
+/// Does work that blocks, again and again. The runtime keeps its thread over such short pauses.
+fn repeat(shared: &Arc<Shared>, pause: Duration, work: fn(&Shared)) {
+    let shared = shared.clone();
+    tokio::spawn(async move {
+        loop {
+            tokio::time::sleep(pause).await;
+            let shared = shared.clone();
+            // A panic is logged, and the next time may go better.
+            let _ = tokio::task::spawn_blocking(move || work(&shared)).await;
+        }
+    });
+}
+
+/// Closes connections that have been silent for too long, and has old files removed.
 fn watch_the_clock(shared: &Arc<Shared>, report: &Report) {
     let idle = shared.clone();
     tokio::spawn(async move {
@@ -36,15 +60,6 @@ fn watch_the_clock(shared: &Arc<Shared>, report: &Report) {
             }
         }
     });
-    let measured = shared.clone();
-    tokio::spawn(async move {
-        loop {
-            tokio::time::sleep(MEASURE_FILES_EVERY).await;
-            let shared = measured.clone();
-            // It fails only if the process ends.
-            let _ = tokio::task::spawn_blocking(move || facts::measure_files(&shared)).await;
-        }
-    });
     if let Some(interval) = shared.config.storage.purge_interval {
         let report = report.clone();
         tokio::spawn(async move {
@@ -57,23 +72,5 @@ fn watch_the_clock(shared: &Arc<Shared>, report: &Report) {
     }
 }
 
-/// Takes up new certificates.
-fn follow_the_stores(shared: &Arc<Shared>) {
-    let shared = shared.clone();
-    tokio::spawn(async move {
-        while shared.certificates.all().next().is_some() {
-            tokio::time::sleep(limits::READ_STORES_EVERY).await;
-            let shared = shared.clone();
-            let reload = move || {
-                shared
-                    .certificates
-                    .all()
-                    .for_each(|(_, watched)| watched.reload())
-            };
-            // A panic is logged, and the old certificates stay.
-            let _ = tokio::task::spawn_blocking(reload).await;
-        }
-    });
-}
-
 const MEASURE_FILES_EVERY: Duration = Duration::from_secs(5);
+const READ_MEMORY_LIMIT_EVERY: Duration = Duration::from_secs(1);

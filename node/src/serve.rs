@@ -240,7 +240,7 @@ fn load(
         addresses: Addresses::new(resolver),
         metrics: metrics(started, start.effort),
         admission: Admission::new(&config.sessions),
-        memory: Memory::new(config.sessions.client_memory),
+        memory: Memory::on(&**files, config.sessions.client_memory),
         tree_options,
         config,
         certificates,

@@ -3,11 +3,13 @@
 //! It counts, for each connection, answers and events that the client has not read, a partly received request,
 //! identities and watches. If they take up too much together, those that hold the most are closed at once.
 
-use std::fs;
+use std::io::{self, ErrorKind};
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering, fence};
 
 use node_core::limits;
+
+use crate::storage::files::{FileSystem, RealFiles};
 
 /// Kind of memory that a connection holds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -50,25 +52,30 @@ impl Held {
 /// Memory that all connections hold together.
 #[derive(Debug)]
 pub struct Memory {
-    limit: usize,
+    limit: AtomicUsize,
     held: AtomicUsize,
 }
 
-/// Memory that this process may use: that of the machine, or the limit of its control group.
-fn of_system() -> u64 {
+/// The clients' share of the memory that this process may use: that of the machine, or the limit of its control group.
+fn share_of_system(files: &dyn FileSystem) -> io::Result<u64> {
     // Without this file, only the top is looked at.
-    let groups = fs::read_to_string("/proc/self/cgroup").unwrap_or_default();
-    let limit = of_groups(Path::new("/sys/fs/cgroup"), &groups);
+    let groups = read(files, Path::new("/proc/self/cgroup"))?;
+    let limit = of_groups(files, Path::new("/sys/fs/cgroup"), &groups)?;
+    Ok(share_of(limit))
+}
+
+fn share_of(limit: Option<u64>) -> u64 {
     let system = rustix::system::sysinfo();
     // The width of these numbers depends on the machine.
     let machine = system.totalram as u64 * u64::from(system.mem_unit);
-    limit.map_or(machine, |limit| limit.min(machine))
+    limit.map_or(machine, |limit| limit.min(machine)) / limits::CLIENT_MEMORY_PART
 }
 
 /// The lowest limit of a process's control group and of those above it, in either version. `groups` has lines of the
 /// form `ID:CONTROLLERS:PATH`. A container may see its own group at the top, whatever the path says.
-fn of_groups(mount: &Path, groups: &str) -> Option<u64> {
-    let lowest = |controller: &str, file: &str| {
+fn of_groups(files: &dyn FileSystem, mount: &Path, groups: &str) -> io::Result<Option<u64>> {
+    let mut limits = Vec::new();
+    for (controller, file) in [("", "memory.max"), ("memory", "memory.limit_in_bytes")] {
         let own = groups.lines().find_map(|line| {
             let (controllers, path) = line.split_once(':')?.1.split_once(":/")?;
             controllers
@@ -76,31 +83,65 @@ fn of_groups(mount: &Path, groups: &str) -> Option<u64> {
                 .any(|it| it == controller)
                 .then_some(path)
         });
-        let limits = Path::new(own.unwrap_or_default())
-            .ancestors()
-            .filter_map(|group| {
-                let text =
-                    fs::read_to_string(mount.join(controller).join(group).join(file)).ok()?;
-                text.trim().parse::<u64>().ok()
-            });
-        limits.min()
-    };
-    lowest("", "memory.max").or_else(|| lowest("memory", "memory.limit_in_bytes"))
+        for group in Path::new(own.unwrap_or_default()).ancestors() {
+            let text = read(files, &mount.join(controller).join(group).join(file))?;
+            limits.extend(text.trim().parse::<u64>());
+        }
+    }
+    Ok(limits.into_iter().min())
+}
+
+/// A short file of the kernel; empty if this process has none. Other errors, such as too many open files, must not lift a limit.
+fn read(files: &dyn FileSystem, path: &Path) -> io::Result<String> {
+    let mut bytes = [0; 16 * 1024];
+    let read = files
+        .open_read(path)
+        .and_then(|it| it.read_at(&mut bytes, 0));
+    match read.map_err(|error| (error.kind(), error)) {
+        Ok(len) => Ok(String::from_utf8_lossy(&bytes[..len]).into_owned()),
+        Err((ErrorKind::NotFound | ErrorKind::PermissionDenied, _)) => Ok(String::new()),
+        Err((_, error)) => Err(error),
+    }
+}
+
+fn saturated(bytes: u64) -> usize {
+    usize::try_from(bytes).unwrap_or(usize::MAX)
 }
 
 impl Memory {
     /// Allows this number of bytes, or by default a share of the system's memory.
     #[must_use]
     pub fn new(limit: Option<u64>) -> Self {
-        let limit = limit.unwrap_or_else(|| of_system() / limits::CLIENT_MEMORY_PART);
+        Self::on(&RealFiles, limit)
+    }
+
+    /// Like [`new`](Self::new), with the control groups in any file system.
+    pub(crate) fn on(files: &dyn FileSystem, limit: Option<u64>) -> Self {
+        let of_system = || share_of_system(files).unwrap_or_else(|_| share_of(None));
         Self {
-            limit: usize::try_from(limit).unwrap_or(usize::MAX),
+            limit: saturated(limit.unwrap_or_else(of_system)).into(),
             held: AtomicUsize::new(0),
         }
     }
 
+    /// Takes the share of the system's memory anew, because a container can be resized while it runs. This blocks.
+    pub(crate) fn follow_the_system(&self, files: &dyn FileSystem) {
+        let bytes = match share_of_system(files) {
+            Ok(bytes) => saturated(bytes),
+            Err(error) => return tracing::debug!(%error, "cannot read the memory limit: it stays"),
+        };
+        let before = self.limit.swap(bytes, Ordering::Relaxed);
+        if bytes != before {
+            tracing::info!(
+                bytes,
+                before,
+                "this server's memory limit has changed, and the memory for clients with it"
+            );
+        }
+    }
+
     pub(crate) fn limit(&self) -> usize {
-        self.limit
+        self.limit.load(Ordering::Relaxed)
     }
 
     /// Number of bytes that are held now.
@@ -124,20 +165,20 @@ impl Memory {
                 self.forget(connection);
             }
         }
-        self.held() <= self.limit
+        self.held() <= self.limit()
     }
 
     /// Gives up the connections that hold the most, and returns them; none if the total is below the limit by now. Makes
     /// [some room](limits::CLIENT_MEMORY_SLACK), so that not every further event needs another look at all connections.
     pub fn give_up<'a, T>(&self, connections: impl Iterator<Item = (&'a Held, T)>) -> Vec<T> {
-        let mut given_up = Vec::new();
-        if self.held() <= self.limit {
+        let (mut given_up, limit) = (Vec::new(), self.limit());
+        if self.held() <= limit {
             return given_up;
         }
         let sums = connections.map(|(held, connection)| (held.sum(), held, connection));
         let mut holding: Vec<_> = sums.filter(|(sum, ..)| *sum > 0).collect();
         holding.sort_unstable_by_key(|(sum, ..)| *sum);
-        while self.held() > self.limit - self.limit / limits::CLIENT_MEMORY_SLACK
+        while self.held() > limit - limit / limits::CLIENT_MEMORY_SLACK
             && let Some((_, most, connection)) = holding.pop()
         {
             most.is_given_up.store(true, Ordering::Release);
@@ -159,6 +200,8 @@ impl Memory {
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use super::*;
 
     #[test]
@@ -173,8 +216,10 @@ mod tests {
             ),
         ] {
             let mount = tempfile::tempdir().unwrap();
-            let limit =
-                |path: &str| of_groups(mount.path(), &format!("1:cpu:/a/low\n{start}{path}\n"));
+            let limit = |path: &str| {
+                let groups = format!("1:cpu:/a/low\n{start}{path}\n");
+                of_groups(&RealFiles, mount.path(), &groups).unwrap()
+            };
             assert_eq!(limit("/a"), None);
             for (group, text) in [
                 ("", "900"),

@@ -8,6 +8,9 @@
 //! | no answer | stay |
 //! | "no such name" | count only while the server is connected there: a stranger may get the address of a deleted pod |
 //!
+//! DNS can be half a minute behind a pod's new address. So a call with TLS also goes to where the server [was seen](Addresses::seen_at).
+//! That lets nobody in, and proves nothing: the certificate does.
+//!
 //! Nothing is kept on disk.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -63,6 +66,8 @@ struct Name {
     doubted_at: Option<Instant>,
     /// The other ends of the election connections to this host.
     connections: Vec<Weak<IpAddr>>,
+    /// The address from which its server has called, or at which another one sees it.
+    sighting: Weak<IpAddr>,
 }
 
 impl Addresses {
@@ -184,6 +189,22 @@ impl Addresses {
         });
     }
 
+    /// Notes that the server of a host may be at this address, for as long as the `Arc` lives.
+    pub(crate) fn note_sighting(&self, host: &str, address: &Arc<IpAddr>) {
+        self.names.send_modify(|names| {
+            names.entry(host.to_owned()).or_default().sighting = Arc::downgrade(address);
+        });
+    }
+
+    /// An address at which the server of a host was seen, and which DNS does not have.
+    pub(crate) fn seen_at(&self, host: &str) -> Option<IpAddr> {
+        let names = self.names.borrow();
+        names
+            .get(host)
+            .filter(|_| literal(host).is_none())?
+            .seen_at()
+    }
+
     fn look_up_if(self: &Arc<Self>, host: &str, is_due: impl FnOnce(&mut Name) -> bool) {
         if literal(host).is_some() {
             return;
@@ -236,6 +257,14 @@ impl Name {
             is_pending: self.is_pending,
             failure: self.failure.clone(),
         }
+    }
+
+    fn seen_at(&self) -> Option<IpAddr> {
+        let mut seen = self.connections.iter().chain([&self.sighting]);
+        let address = *seen.find_map(Weak::upgrade)?;
+        // Calls through a sidecar come from this machine, and a call back would reach this server itself.
+        let is_proxy = address.is_loopback() && !self.found.iter().any(|it| it.ip().is_loopback());
+        (!is_proxy && !self.known().has(address)).then_some(address)
     }
 
     fn take(&mut self, host: &str, answer: io::Result<Vec<SocketAddr>>) {
@@ -331,6 +360,19 @@ mod tests {
         assert_eq!(name.known().addresses, [at(2)]);
         drop(connection);
         assert_eq!(name.known().addresses, []);
+    }
+
+    #[test]
+    fn a_sighting_is_no_address_of_the_name_and_never_a_sidecar() {
+        let pod = |n| IpAddr::from([10, 0, 0, n]);
+        let mut name = Name::default();
+        name.take("zk", Ok(vec![SocketAddr::new(pod(1), 0)]));
+        for (seen, called) in [(pod(2), Some(pod(2))), (pod(1), None), (at(6).ip(), None)] {
+            let seen = Arc::new(seen);
+            name.sighting = Arc::downgrade(&seen);
+            assert_eq!(name.seen_at(), called);
+            assert_eq!(name.known().addresses.len(), 1);
+        }
     }
 
     #[tokio::test]

@@ -73,6 +73,8 @@ pub struct Status {
     pub config: String,
     /// Number of voters in it.
     pub quorum_size: usize,
+    /// On a voter: the number of other voters to which it has no election connection.
+    pub unreached_servers: Option<usize>,
     /// The committed and the last seen configuration. Their members may call this server.
     pub configs: Vec<Arc<QuorumConfig>>,
     /// Its address in the configuration, if it has only one and knows it without a lookup.
@@ -137,6 +139,7 @@ impl Default for Status {
             log: None,
             config: String::new(),
             quorum_size: 0,
+            unreached_servers: None,
             configs: Vec::new(),
             own_address: None,
             client: None,

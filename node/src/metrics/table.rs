@@ -185,6 +185,7 @@ table! {
         Gauge, "zookeeper_node_last_write_gap_seconds", "How long writes stood still then.", |s| s.leadership.last.map(|last| last.gap).unwrap_or_default();
         Histogram, "zookeeper_node_election_seconds", "As `election_time`.", |s| &s.metrics.counted.election_time;
         Gauge, "quorum_size", "Voters of the ensemble.", |s| (!s.status.standalone).then_some(s.status.quorum_size);
+        Gauge, "zookeeper_node_unreached_servers", "On a voter: the other voters to which it has no election connection. It could not elect a leader with them.", |s| s.status.unreached_servers;
         Gauge, "leader_uptime", "On the leader: milliseconds since it began to lead.", |s| s.on_leader(s.ms_since(s.leadership.serving_since));
         Gauge, "learners", "On the leader: followers and observers in sync.", |s| s.on_leader(s.status.learners.len());
         Gauge, "followers", "The same, under its name until 3.5. Solr still looks for it.", |s| s.on_leader(s.status.learners.len());

@@ -11,6 +11,7 @@ pub mod quorum;
 mod request;
 mod restore;
 mod shipping;
+mod sightings;
 mod wire;
 
 use std::io::{self, ErrorKind};

@@ -62,18 +62,25 @@ impl Wire {
     }
 
     /// Connects to another server at the first of its hosts that answers, and returns that host, too. The `timeout` is for TCP alone.
+    /// With TLS, the addresses at which it was seen come after those.
     pub(super) async fn dial(
         shared: &Arc<Shared>,
         hosts: &[(String, u16)],
         timeout: Duration,
     ) -> io::Result<(String, Self)> {
-        let mut calls = JoinSet::new();
-        let (mut hosts, mut failure) = (hosts.iter(), io::ErrorKind::NotFound.into());
+        let listed = hosts.iter().map(|it| (it, it.0.clone(), timeout));
+        // Behind NAT such an address is silent, and must not hold up the next try for long.
+        let brief = timeout.min(Duration::from_millis(limits::LEADER_DIAL_MS));
+        let seen = hosts.iter().filter(|_| shared.config.tls.dials);
+        let seen =
+            seen.filter_map(|it| Some((it, shared.addresses.seen_at(&it.0)?.to_string(), brief)));
+        let mut places = Vec::from_iter(listed.chain(seen)).into_iter();
+        let (mut calls, mut failure) = (JoinSet::new(), io::ErrorKind::NotFound.into());
         loop {
-            if let Some((host, port)) = hosts.next().cloned() {
-                let shared = shared.clone();
+            if let Some(((host, port), place, timeout)) = places.next() {
+                let (shared, host, port) = (shared.clone(), host.clone(), *port);
                 calls.spawn(async move {
-                    let wire = Self::dial_host(&shared, &host, port, timeout).await;
+                    let wire = Self::dial_host(&shared, &host, &place, port, timeout).await;
                     wire.map(|wire| (host, wire))
                 });
             }
@@ -88,15 +95,16 @@ impl Wire {
         }
     }
 
-    /// With TLS, the server's certificate must name `host`.
+    /// Calls a name or an address, the `place`. With TLS, the server's certificate must name `host`.
     async fn dial_host(
         shared: &Shared,
         host: &str,
+        place: &str,
         port: u16,
         timeout: Duration,
     ) -> io::Result<Self> {
         let own = shared.status.lock().own_address;
-        let call = super::call(&shared.addresses, own, host, port);
+        let call = super::call(&shared.addresses, own, place, port);
         let stream = tokio::time::timeout(timeout, call).await??;
         stream.set_nodelay(true)?;
         if !shared.config.tls.dials {

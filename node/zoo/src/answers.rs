@@ -1,4 +1,4 @@
-//! The parts of the answers to `srvr` and `conf` that the server writes, and that probes and the operator read
+//! The parts of the answers to `srvr`, `conf` and `mntr` that the server writes, and that probes and the operator read
 //! (docs/reference/protocol.md §8.1). Lines that none of them reads are known only to the server.
 
 /// The mode of a server that serves clients.
@@ -200,6 +200,20 @@ impl<'a> Conf<'a> {
 
     fn value(self, key: &str) -> Option<&'a str> {
         field(self.0, &format!("{key}="))
+    }
+}
+
+/// An answer to `mntr`. It may have been cut short.
+#[derive(Clone, Copy, Debug)]
+pub struct Mntr<'a>(pub &'a str);
+
+impl Mntr<'_> {
+    /// The number of other voters to which a voter has no election connection. `None` for an observer, a server that does not
+    /// serve, Apache's servers and our earlier releases.
+    #[must_use]
+    pub fn unreached_servers(self) -> Option<u32> {
+        let (whole_lines, _) = self.0.rsplit_once('\n')?;
+        field(whole_lines, "zk_unreached_servers\t")?.parse().ok()
     }
 }
 

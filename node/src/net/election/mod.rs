@@ -5,6 +5,9 @@
 //! still waits. Without a connection nothing waits: the core sends its vote when a connection comes up, and an older
 //! message would describe the past. If it said that this server had no history, for example, an emptied peer would
 //! take that for news.
+//!
+//! With TLS, a server that has no connection to a peer also calls it where it was last seen: at the address from which it has
+//! called, or at the one that a third server [tells](super::sightings).
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -28,6 +31,7 @@ use zoo::network::is_wildcard;
 use super::gate::{Admitted, Gate, Greeting};
 use super::listeners::{Listeners, Port};
 use super::login;
+use super::sightings::{self, Sighting};
 use super::wire::{Reading, Wire, Writing};
 use crate::addresses;
 use crate::inbox::Report;
@@ -51,6 +55,7 @@ enum Event {
     Introduced(Admitted<Introduction>),
     Dialled(ServerId, Dialled),
     Lost(ServerId, u64),
+    Told(Vec<Sighting>),
 }
 
 /// Calls a server at one of its addresses with an introduction. Returns the connection, and what has arrived on it.
@@ -69,7 +74,7 @@ struct Connection {
     slot: Arc<Slot>,
     tasks: [JoinHandle<()>; 2],
     /// The other end. While this lives, the peer is known to be there.
-    _address: Arc<IpAddr>,
+    address: Arc<IpAddr>,
 }
 
 impl Drop for Connection {
@@ -89,7 +94,9 @@ struct Peer {
     /// True if the log says that it cannot be reached.
     is_missed: bool,
     connection: Option<Connection>,
-    dialling: bool,
+    dialling: Option<JoinHandle<()>>,
+    /// The address at which it was seen, until a call ends with a connection or fails.
+    sighting: Option<Arc<IpAddr>>,
 }
 
 struct ElectionPort {
@@ -98,8 +105,9 @@ struct ElectionPort {
     dial: Dial,
     own_addresses: Addresses,
     peers: BTreeMap<ServerId, Peer>,
-    /// Voters that this server dials while it has no connection to them.
-    called: Vec<ServerId>,
+    voters: Vec<ServerId>,
+    /// True if this server calls with TLS. Otherwise it could not tell who answers at an address.
+    uses_sightings: bool,
     report: Report,
     events: mpsc::UnboundedSender<Event>,
     connections: u64,
@@ -125,13 +133,15 @@ pub async fn run(
     };
     let listeners = Listeners::new(shared.clone(), Port::Election, listeners, serve);
     let acceptor = tokio::spawn(listeners.follow());
+    let caller = shared.clone();
     let mut election = ElectionPort {
         my_id,
         known: shared.addresses.clone(),
-        dial: Box::new(move |to, introduction| Box::pin(dial(shared.clone(), to, introduction))),
+        dial: Box::new(move |to, introduction| Box::pin(dial(caller.clone(), to, introduction))),
         own_addresses: vec![],
         peers: BTreeMap::new(),
-        called: vec![],
+        voters: vec![],
+        uses_sightings: shared.config.tls.dials,
         report,
         events,
         connections: 0,
@@ -140,6 +150,7 @@ pub async fn run(
     let mut recall = tokio::time::interval(Duration::from_millis(limits::ELECTION_RECALL_MS));
     recall.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
+        shared.status.lock().unreached_servers = election.unreached();
         tokio::select! {
             command = commands.recv() => match command {
                 Some(ElectionCommand::Send(to, notification)) => election.send(to, &notification),
@@ -151,6 +162,7 @@ pub async fn run(
                 Event::Introduced(caller) => election.introduced(caller),
                 Event::Dialled(to, result) => election.dialled(to, result),
                 Event::Lost(from, number) => election.lost(from, number),
+                Event::Told(sightings) => election.told(sightings),
             },
         }
     }
@@ -171,27 +183,39 @@ impl ElectionPort {
                 self.peers.entry(id).or_default().addresses = addresses;
             }
         }
-        let my_id = self.my_id;
-        self.called = if config.is_voter(my_id) {
-            config.voters().filter(|id| *id < my_id).collect()
-        } else {
-            vec![]
-        };
+        self.voters = config.voters().collect();
+    }
+
+    fn votes(&self) -> bool {
+        self.voters.contains(&self.my_id)
+    }
+
+    /// On a voter: the number of other voters without a connection. An observer connects only when it looks for a leader.
+    fn unreached(&self) -> Option<usize> {
+        let peers = self.voters.iter().filter(|id| **id != self.my_id);
+        let unreached = peers.filter(|id| self.peers[id].connection.is_none());
+        self.votes().then(|| unreached.count())
     }
 
     /// Connects to the voters in advance, because a server votes only for servers that it can reach.
     fn call_all(&mut self) {
-        for id in self.called.clone() {
-            self.dial_if_needed(id);
+        for id in self.voters.clone() {
+            if self.votes() && id < self.my_id {
+                self.dial_if_needed(id);
+            }
         }
     }
 
     fn send(&mut self, to: ServerId, notification: &Notification) {
-        let peer = self.peers.entry(to).or_default();
-        let Some(connection) = &peer.connection else {
+        let Some(connection) = self.peers.get(&to).and_then(|it| it.connection.as_ref()) else {
             return self.dial_if_needed(to);
         };
-        let body = notification.encode();
+        let mut body = BytesMut::from(notification.encode());
+        if self.uses_sightings {
+            let others = self.peers.iter().filter(|(id, _)| **id != to);
+            let seen = others.filter_map(|(id, it)| Some((*id, *it.connection.as_ref()?.address)));
+            body.put_slice(sightings::encode(seen).as_bytes());
+        }
         let mut frame = BytesMut::with_capacity(4 + body.len());
         frame.put_u32(u32::try_from(body.len()).expect("a notification is shorter than its limit"));
         frame.put_slice(&body);
@@ -202,14 +226,13 @@ impl ElectionPort {
         let Some(peer) = self.peers.get_mut(&to) else {
             return;
         };
-        if peer.connection.is_some() || peer.dialling {
+        if peer.connection.is_some() || peer.dialling.is_some() {
             return;
         }
         let addresses = peer.next_addresses();
         if addresses.is_empty() {
             return;
         }
-        peer.dialling = true;
         let introduction = Introduction {
             id: Some(self.my_id),
             addresses: self.own_addresses.clone(),
@@ -217,23 +240,53 @@ impl ElectionPort {
         .encode();
         let dial = (self.dial)(addresses, introduction);
         let events = self.events.clone();
-        tokio::spawn(async move {
+        peer.dialling = Some(tokio::spawn(async move {
             // The owner lives until the server stops.
             let _ = events.send(Event::Dialled(to, dial.await));
-        });
+        }));
+    }
+
+    /// Calls the servers that another one has seen, unless this one has an address to try. Observers do not call each other.
+    fn told(&mut self, sightings: Vec<Sighting>) {
+        for (id, address) in sightings {
+            let is_lost = |peer: &Peer| peer.connection.is_none() && peer.sighting.is_none();
+            let is_needed = self.uses_sightings && (self.votes() || self.voters.contains(&id));
+            if is_needed && self.peers.get(&id).is_some_and(is_lost) {
+                self.sighted(id, address);
+                self.dial_if_needed(id);
+            }
+        }
+    }
+
+    /// Notes where a peer was seen. If that is news, gives up the call that is under way: it may wait for seconds at a dead address.
+    fn sighted(&mut self, id: ServerId, address: IpAddr) {
+        let peer = self.peers.entry(id).or_default();
+        if !self.uses_sightings || peer.sighting.as_deref() == Some(&address) {
+            return;
+        }
+        let sighting = peer.sighting.insert(Arc::new(address));
+        let mut is_news = false;
+        for (host, _) in peer.addresses.iter().chain(&peer.announced) {
+            self.known.note_sighting(host, sighting);
+            is_news |= self.known.seen_at(host).is_some();
+        }
+        if let Some(call) = peer.dialling.take_if(|_| is_news) {
+            call.abort();
+        }
     }
 
     fn dialled(&mut self, to: ServerId, result: Dialled) {
         let Some(peer) = self.peers.get_mut(&to) else {
             return;
         };
-        peer.dialling = false;
+        peer.dialling = None;
         peer.is_missed &= result.is_err();
         match result {
             // The smaller id hangs up. It has introduced itself, and the other server calls back.
             Ok((wire, _)) if self.my_id < to => drop(tokio::spawn(wire.hang_up())),
             Ok((wire, rest)) => self.keep(to, wire, rest),
             Err(error) => {
+                peer.sighting = None;
                 tracing::debug!(peer = %to, %error, "cannot reach the election port of a peer");
                 // The peer may have called in the meantime.
                 if peer.connection.is_none() {
@@ -254,11 +307,15 @@ impl ElectionPort {
         if from > self.my_id {
             return self.keep(from, caller.wire, caller.rest);
         }
+        let source = caller.wire.socket().peer_addr();
         drop(caller.wire);
         let peer = self.peers.entry(from).or_default();
         peer.connection = None;
         peer.announced = caller.greeting.addresses;
         peer.announced.retain(|(host, _)| !is_wildcard(host));
+        if let Ok(source) = source {
+            self.sighted(from, source.ip().to_canonical());
+        }
         self.dial_if_needed(from);
     }
 
@@ -301,12 +358,12 @@ impl ElectionPort {
         for (host, _) in peer.addresses.iter().chain(&peer.announced) {
             self.known.note_connection(host, &address);
         }
-        peer.is_missed = false;
+        (peer.is_missed, peer.sighting) = (false, None);
         peer.connection = Some(Connection {
             number,
             slot,
             tasks: [reader, writer],
-            _address: address,
+            address,
         });
     }
 
@@ -387,6 +444,11 @@ async fn receive(
     loop {
         match decode_frame(&mut input) {
             Ok(Some(message)) => {
+                let told = sightings::decode(&message);
+                if !told.is_empty() {
+                    // The owner lives until the server stops.
+                    let _ = events.send(Event::Told(told));
+                }
                 match Notification::decode(message) {
                     Ok(notification) => report.notification(from, notification),
                     Err(error) => {
@@ -432,138 +494,4 @@ async fn transmit(
 }
 
 #[cfg(test)]
-mod tests {
-    use node_core::peer::effect::Input;
-    use node_core::proto::election::PeerState;
-    use node_core::zxid::{Epoch, Zxid};
-
-    use tokio::net::TcpStream;
-
-    use super::*;
-    use crate::inbox::Message;
-
-    const TWO: ServerId = ServerId(2);
-
-    fn election() -> (ElectionPort, mpsc::UnboundedReceiver<Message>) {
-        let (driver, reports) = mpsc::unbounded_channel();
-        let (events, _) = mpsc::unbounded_channel();
-        let election = ElectionPort {
-            my_id: ServerId(1),
-            known: addresses::Addresses::new(Arc::new(|_| Ok(vec![]))),
-            dial: Box::new(|_, _| Box::pin(std::future::pending())),
-            own_addresses: vec![],
-            peers: BTreeMap::new(),
-            called: vec![],
-            report: Report::new(driver),
-            events,
-            connections: 0,
-        };
-        (election, reports)
-    }
-
-    /// The caller's end of a connection, and ours.
-    async fn connection() -> (TcpStream, TcpStream) {
-        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let caller = TcpStream::connect(listener.local_addr().unwrap());
-        let (caller, accepted) = tokio::join!(caller, listener.accept());
-        (caller.unwrap(), accepted.unwrap().0)
-    }
-
-    /// Lets server 2 call. Returns its end of the connection.
-    async fn call(election: &mut ElectionPort) -> TcpStream {
-        let (caller, accepted) = connection().await;
-        election.keep(TWO, Wire::Plain(accepted), BytesMut::new());
-        caller
-    }
-
-    fn links(reports: &mut mpsc::UnboundedReceiver<Message>) -> Vec<bool> {
-        let mut links = Vec::new();
-        while let Ok(message) = reports.try_recv() {
-            if let Message::Peer(Input::ElectionLink { up, .. }) = message {
-                links.push(up);
-            }
-        }
-        links
-    }
-
-    /// Found by random faults on real processes: a server that had been cut off for a while dialled in vain and was
-    /// called in the meantime. It then took the caller for unreachable for ever.
-    #[tokio::test]
-    async fn a_call_in_vain_says_nothing_of_a_connection_that_came_meanwhile() {
-        let (mut election, mut reports) = election();
-        election.peers.entry(TWO).or_default().dialling = true;
-        let _caller = call(&mut election).await;
-        election.dialled(TWO, Err(std::io::ErrorKind::TimedOut.into()));
-        assert_eq!(links(&mut reports), [true]);
-
-        // Without a connection the peer is unreachable.
-        election.lost(TWO, 1);
-        election.dialled(TWO, Err(std::io::ErrorKind::TimedOut.into()));
-        assert_eq!(links(&mut reports), [false, false]);
-    }
-
-    #[tokio::test]
-    async fn a_call_that_was_given_up_is_no_link_and_replaces_none() {
-        let (mut election, mut reports) = election();
-        let mut live = call(&mut election).await;
-        let (caller, mut accepted) = connection().await;
-        drop(caller);
-        assert_eq!(accepted.read(&mut [0]).await.unwrap(), 0);
-        election.keep(TWO, Wire::Plain(accepted), BytesMut::new());
-        assert_eq!(links(&mut reports), [true]);
-        election.send(TWO, &vote(1));
-        assert_eq!(heard(&mut live).await, vote(1));
-    }
-
-    #[test]
-    fn an_announced_address_gets_one_try_unless_there_is_no_other() {
-        let at = |host: &str| (host.to_owned(), 3888);
-        let mut peer = Peer {
-            announced: vec![at("inside")],
-            ..Peer::default()
-        };
-        assert_eq!(peer.next_addresses(), [at("inside")]);
-        peer.addresses = vec![at("outside")];
-        assert_eq!(peer.next_addresses(), [at("outside"), at("inside")]);
-        assert_eq!(peer.next_addresses(), [at("outside")]);
-    }
-
-    fn vote(round: i64) -> Notification {
-        Notification {
-            state: PeerState::Looking,
-            leader: ServerId(1),
-            zxid: Zxid::ZERO,
-            round,
-            peer_epoch: Epoch(0),
-            version: Notification::VERSION,
-            config: String::new(),
-        }
-    }
-
-    async fn heard(stream: &mut TcpStream) -> Notification {
-        let mut input = BytesMut::new();
-        loop {
-            if let Some(message) = decode_frame(&mut input).unwrap() {
-                return Notification::decode(message).unwrap();
-            }
-            assert_ne!(stream.read_buf(&mut input).await.unwrap(), 0);
-        }
-    }
-
-    /// An emptied server 2 took an old vote of server 1, from its very first election, for its present state.
-    #[tokio::test]
-    async fn a_new_connection_says_nothing_of_the_past() {
-        let (mut election, _reports) = election();
-        let mut first = call(&mut election).await;
-        election.send(TWO, &vote(1));
-        assert_eq!(heard(&mut first).await, vote(1));
-        election.lost(TWO, 1);
-        election.send(TWO, &vote(2));
-
-        let mut second = call(&mut election).await;
-        // A message that waits would be sent now.
-        tokio::task::yield_now().await;
-        election.send(TWO, &vote(3));
-        assert_eq!(heard(&mut second).await, vote(3));
-    }
-}
+mod tests;

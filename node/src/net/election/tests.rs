@@ -1,0 +1,137 @@
+//! The owner of the election port, with connections on loopback.
+
+use node_core::peer::effect::Input;
+use node_core::proto::election::PeerState;
+use node_core::zxid::{Epoch, Zxid};
+
+use tokio::net::TcpStream;
+
+use super::*;
+use crate::inbox::Message;
+
+const TWO: ServerId = ServerId(2);
+
+fn election() -> (ElectionPort, mpsc::UnboundedReceiver<Message>) {
+    let (driver, reports) = mpsc::unbounded_channel();
+    let (events, _) = mpsc::unbounded_channel();
+    let election = ElectionPort {
+        my_id: ServerId(1),
+        known: addresses::Addresses::new(Arc::new(|_| Ok(vec![]))),
+        dial: Box::new(|_, _| Box::pin(std::future::pending())),
+        own_addresses: vec![],
+        peers: BTreeMap::new(),
+        voters: vec![],
+        uses_sightings: false,
+        report: Report::new(driver),
+        events,
+        connections: 0,
+    };
+    (election, reports)
+}
+
+/// The caller's end of a connection, and ours.
+async fn connection() -> (TcpStream, TcpStream) {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let caller = TcpStream::connect(listener.local_addr().unwrap());
+    let (caller, accepted) = tokio::join!(caller, listener.accept());
+    (caller.unwrap(), accepted.unwrap().0)
+}
+
+/// Lets server 2 call. Returns its end of the connection.
+async fn call(election: &mut ElectionPort) -> TcpStream {
+    let (caller, accepted) = connection().await;
+    election.keep(TWO, Wire::Plain(accepted), BytesMut::new());
+    caller
+}
+
+fn links(reports: &mut mpsc::UnboundedReceiver<Message>) -> Vec<bool> {
+    let mut links = Vec::new();
+    while let Ok(message) = reports.try_recv() {
+        if let Message::Peer(Input::ElectionLink { up, .. }) = message {
+            links.push(up);
+        }
+    }
+    links
+}
+
+/// Found by random faults on real processes: a server that had been cut off for a while dialled in vain and was
+/// called in the meantime. It then took the caller for unreachable for ever.
+#[tokio::test]
+async fn a_call_in_vain_says_nothing_of_a_connection_that_came_meanwhile() {
+    let (mut election, mut reports) = election();
+    let dial = tokio::spawn(std::future::pending());
+    election.peers.entry(TWO).or_default().dialling = Some(dial);
+    let _caller = call(&mut election).await;
+    election.dialled(TWO, Err(std::io::ErrorKind::TimedOut.into()));
+    assert_eq!(links(&mut reports), [true]);
+
+    // Without a connection the peer is unreachable.
+    election.lost(TWO, 1);
+    election.dialled(TWO, Err(std::io::ErrorKind::TimedOut.into()));
+    assert_eq!(links(&mut reports), [false, false]);
+}
+
+#[tokio::test]
+async fn a_call_that_was_given_up_is_no_link_and_replaces_none() {
+    let (mut election, mut reports) = election();
+    let mut live = call(&mut election).await;
+    let (caller, mut accepted) = connection().await;
+    drop(caller);
+    assert_eq!(accepted.read(&mut [0]).await.unwrap(), 0);
+    election.keep(TWO, Wire::Plain(accepted), BytesMut::new());
+    assert_eq!(links(&mut reports), [true]);
+    election.send(TWO, &vote(1));
+    assert_eq!(heard(&mut live).await, vote(1));
+}
+
+#[test]
+fn an_announced_address_gets_one_try_unless_there_is_no_other() {
+    let at = |host: &str| (host.to_owned(), 3888);
+    let mut peer = Peer {
+        announced: vec![at("inside")],
+        ..Peer::default()
+    };
+    assert_eq!(peer.next_addresses(), [at("inside")]);
+    peer.addresses = vec![at("outside")];
+    assert_eq!(peer.next_addresses(), [at("outside"), at("inside")]);
+    assert_eq!(peer.next_addresses(), [at("outside")]);
+}
+
+fn vote(round: i64) -> Notification {
+    Notification {
+        state: PeerState::Looking,
+        leader: ServerId(1),
+        zxid: Zxid::ZERO,
+        round,
+        peer_epoch: Epoch(0),
+        version: Notification::VERSION,
+        config: String::new(),
+    }
+}
+
+async fn heard(stream: &mut TcpStream) -> Notification {
+    let mut input = BytesMut::new();
+    loop {
+        if let Some(message) = decode_frame(&mut input).unwrap() {
+            return Notification::decode(message).unwrap();
+        }
+        assert_ne!(stream.read_buf(&mut input).await.unwrap(), 0);
+    }
+}
+
+/// An emptied server 2 took an old vote of server 1, from its very first election, for its present state.
+#[tokio::test]
+async fn a_new_connection_says_nothing_of_the_past() {
+    let (mut election, _reports) = election();
+    let mut first = call(&mut election).await;
+    election.send(TWO, &vote(1));
+    assert_eq!(heard(&mut first).await, vote(1));
+    election.lost(TWO, 1);
+    election.send(TWO, &vote(2));
+
+    let mut second = call(&mut election).await;
+    // A message that waits would be sent now.
+    tokio::task::yield_now().await;
+    election.send(TWO, &vote(3));
+    assert_eq!(heard(&mut second).await, vote(3));
+}

@@ -1,11 +1,13 @@
 //! The last answers of a server that stops.
 
-use std::io::Read;
+use std::fs::File;
+use std::io::{Read, Write};
 use std::net::TcpListener;
 use std::thread;
 use std::time::{Duration, Instant};
 
 use node_core::proto::client::Request;
+use zoo::answers::Srvr;
 
 use crate::ensemble::{Client, Ensemble, Session, wait};
 use crate::turns::create;
@@ -21,6 +23,22 @@ fn wait_for_writes_of(ensemble: &Ensemble, id: usize, number: usize) {
     });
 }
 
+pub(crate) fn wait_until_told(ensemble: &Ensemble, id: usize) {
+    wait("it shuts down", || {
+        Srvr(&ensemble.ask(id, "srvr")).is_shutting_down()
+    });
+}
+
+/// Waits until server 1 has begun to send an answer, and has closed its connections.
+fn wait_for_last_answer(ensemble: &Ensemble, client: &Client) {
+    wait("it ends", || {
+        client.unread_bytes() > 0 && !ensemble.serves(1)
+    });
+}
+
+/// Longer than a server takes to release a few clients.
+const RELEASED: Duration = Duration::from_millis(200);
+
 /// All writes are committed by one flush, so all clients are answered just before the server ends.
 #[test]
 fn a_server_that_stops_sends_its_last_answers_to_all_clients() {
@@ -33,6 +51,8 @@ fn a_server_that_stops_sends_its_last_answers_to_all_clients() {
     }
     wait_for_writes(ensemble, CLIENTS);
     let stopping = ensemble.tell_to_stop(1);
+    // By then all groups are released.
+    assert!(clients[0].hears_nothing_for(Duration::from_millis(2_600)));
     ensemble.disk(1).set_faults(|faults| faults.hangs = false);
     let answers = clients.iter_mut().map(|client| client.answer().ok());
     let answered: Vec<bool> = answers.map(|answer| answer == Some(0)).collect();
@@ -63,7 +83,7 @@ fn the_last_answer_arrives_though_the_client_has_sent_pings_behind_its_request()
         thread::sleep(Duration::from_millis(20));
     }
     ensemble.disk(1).set_faults(|faults| faults.hangs = false);
-    thread::sleep(Duration::from_millis(300));
+    wait_for_last_answer(ensemble, &client);
     assert_eq!(client.answer().unwrap(), 0);
     stopping.join().unwrap().unwrap();
 }
@@ -88,7 +108,8 @@ fn a_follower_that_stops_answers_the_writes_that_its_leader_has() {
         answer.contains("zk_last_proposal_size\t10")
     });
     let stopping = ensemble.tell_to_stop(follower);
-    thread::sleep(Duration::from_millis(100));
+    wait_until_told(ensemble, follower);
+    assert!(client.hears_nothing_for(RELEASED));
     hang(false);
     let answer = client.answer();
     stopping.join().unwrap().unwrap();
@@ -145,7 +166,7 @@ fn the_last_answer_arrives_though_the_client_sends_a_ping_before_it_has_read_it(
     wait_for_writes(ensemble, 1);
     let stopping = ensemble.tell_to_stop(1);
     ensemble.disk(1).set_faults(|faults| faults.hangs = false);
-    thread::sleep(Duration::from_millis(300));
+    wait_for_last_answer(ensemble, &client);
     client.ping().unwrap();
     thread::sleep(Duration::from_millis(100));
     assert_eq!(client.answer().unwrap(), 0);
@@ -158,7 +179,6 @@ fn a_client_that_connects_after_the_others_were_sent_away_does_not_wait() {
     ensemble.disk(1).set_faults(|faults| faults.hangs = true);
     // The system holds the handshake back for 200 ms.
     let mut call = ensemble.call_back(1, &Session::NEW, true);
-    thread::sleep(Duration::from_millis(50));
     let stopping = ensemble.tell_to_stop(1);
     let begun = Instant::now();
     // A closed connection is an answer, too.
@@ -175,6 +195,7 @@ fn a_server_that_waits_for_its_port_while_its_disk_hangs_ends_when_it_is_told_to
     let ensemble = &mut Ensemble::prepared(3);
     let _other = TcpListener::bind(ensemble.quorum_address(1)).unwrap();
     ensemble.run(1);
+    // Nothing shows from outside that it has come to its ports.
     thread::sleep(Duration::from_millis(500));
     ensemble.disk(1).set_faults(|faults| faults.hangs = true);
     ends_in_time(ensemble, 1);
@@ -189,13 +210,18 @@ fn a_leader_that_stops_answers_the_syncs_that_it_has_taken() {
     let others = (1..=3).filter(|id| *id != leader);
     let files: Vec<_> = others.map(|id| ensemble.hang_configuration(id)).collect();
     assert_eq!(ensemble.reconfigure(leader).unwrap(), 0);
-    thread::sleep(Duration::from_millis(100));
+    // Each open succeeds once a follower reads the file, so from then on that follower waits.
+    let open = |(path, text)| (File::options().write(true).open(path).unwrap(), text);
+    let files: Vec<_> = files.into_iter().map(open).collect();
     client.send(&Request::Sync { path: "/".into() }).unwrap();
-    thread::sleep(Duration::from_millis(100));
+    wait("the sync is taken", || {
+        ensemble.ask(leader, "cons").contains("queued=1")
+    });
     let stopping = ensemble.tell_to_stop(leader);
-    thread::sleep(Duration::from_millis(100));
-    for (path, text) in files {
-        std::fs::write(path, text).unwrap();
+    wait_until_told(ensemble, leader);
+    assert!(client.hears_nothing_for(RELEASED));
+    for (mut file, text) in files {
+        file.write_all(&text).unwrap();
     }
     assert_eq!(client.answer().unwrap(), 0);
     stopping.join().unwrap().unwrap();
@@ -215,8 +241,8 @@ fn clients_of_a_server_that_stops_do_not_wait_for_the_write_of_another_one() {
     wait_for_writes_of(ensemble, follower, 1);
     // The system holds the handshake back for 200 ms.
     let mut late = ensemble.call_back(follower, &Session::NEW, true);
-    thread::sleep(Duration::from_millis(50));
     let stopping = ensemble.tell_to_stop(follower);
+    wait_until_told(ensemble, follower);
     let begun = Instant::now();
     // A closed connection is an answer, too.
     let _ = reader.exists("/a");
@@ -245,9 +271,13 @@ fn a_follower_that_stops_together_with_its_leader_answers_what_that_has_committe
         client.ask_for(&format!("/{n}")).unwrap();
     }
     wait_for_writes_of(ensemble, follower, CLIENTS);
-    thread::sleep(Duration::from_millis(100));
+    wait("the leader has proposed them", || {
+        let logged = format!("zk_learner_proposal_received_count\t{}\n", 2 * CLIENTS);
+        ensemble.ask(follower, "mntr").contains(&logged)
+    });
     let stopping = [follower, leader].map(|id| ensemble.tell_to_stop(id));
-    thread::sleep(Duration::from_millis(100));
+    wait_until_told(ensemble, follower);
+    assert!(clients[0].hears_nothing_for(2 * RELEASED));
     hang(false);
     let answers = clients.iter_mut().map(|client| client.answer().ok());
     let answered = answers.filter(|answer| *answer == Some(0)).count();

@@ -48,6 +48,12 @@ impl Ensemble {
         self.servers[id - 1].running = Some(Running { stop, kill, thread });
     }
 
+    /// Tells a server to stop, and keeps the means to kill it.
+    pub(crate) fn announce(&mut self, id: usize) {
+        let running = self.servers[id - 1].running.as_mut().unwrap();
+        running.stop = oneshot::channel().0;
+    }
+
     /// Ends a server without a word to the others.
     pub(crate) fn kill(&mut self, id: usize) {
         let running = self.servers[id - 1].running.take().unwrap();

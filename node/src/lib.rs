@@ -1,7 +1,9 @@
 //! The ZooKeeper server process: sockets, disk and timers around `node_core`.
 
 pub mod check;
+mod chores;
 pub mod container;
+pub mod logging;
 mod ports;
 mod promotion;
 pub mod serve;
@@ -13,6 +15,7 @@ pub mod addresses;
 pub mod certificates;
 pub mod shared;
 mod signals;
+mod stopping;
 
 pub mod clients;
 pub mod driver;

@@ -12,6 +12,7 @@ use node_core::member::ClientPolicy;
 use node_core::member::ProposalOptions;
 use node_core::peer::PeerOptions;
 use node_core::zxid::{ServerId, Zxid};
+use zoo::keys::{self, LOG_LEVEL};
 use zoo::network::Origins;
 
 use self::tls::{Accepts, Tls};
@@ -171,6 +172,8 @@ pub struct Config {
     pub admin: Option<Admin>,
     /// The audit log; `None` if it is off.
     pub audit: Option<Audit>,
+    /// How long it serves on after the order to stop; `None` if `zoo.cfg` does not say.
+    pub shutdown_delay: Option<Duration>,
     /// The settings in `zoo.cfg` that this server knows, without the secret ones.
     pub shown: String,
     /// Doubtful entries.
@@ -406,6 +409,23 @@ impl Membership {
     pub fn server(&self, id: ServerId) -> Option<&ServerSpec> {
         self.servers.iter().find(|server| server.id == id)
     }
+}
+
+/// Reads only `logLevel` from a `zoo.cfg`; `None` if that does not set it.
+pub(crate) fn log_level(path: &Path) -> Result<Option<tracing::Level>, ConfigError> {
+    let entries = values::read_file(path)?;
+    let Some(entry) = entries
+        .iter()
+        .rfind(|it| dynamic::bare_key(it) == LOG_LEVEL)
+    else {
+        return Ok(None);
+    };
+    let key = keys::find(LOG_LEVEL).expect("the key is in the table");
+    let Some(complaint) = key.complaint(&entry.value) else {
+        return Ok(entry.value.parse().ok());
+    };
+    let problem = Problem::at(path, Some(entry.line), format!("{LOG_LEVEL} {complaint}"));
+    Err(ConfigError::Problems(vec![problem]))
 }
 
 impl Config {

@@ -1,4 +1,4 @@
-//! The parts of the answers to `srvr` and `conf` that the server writes, and that probes and the operator read
+//! The parts of the answers to `srvr`, `conf` and `mntr` that the server writes, and that probes and the operator read
 //! (docs/reference/protocol.md §8.1). Lines that none of them reads are known only to the server.
 
 /// The mode of a server that serves clients.
@@ -91,6 +91,12 @@ impl Srvr<'_> {
     #[must_use]
     pub fn is_disk_blocked(self) -> bool {
         field(self.0, DISK).is_some()
+    }
+
+    /// True if it was told to stop. It may still serve, and even lead.
+    #[must_use]
+    pub fn is_shutting_down(self) -> bool {
+        field(self.0, SHUTTING_DOWN).is_some()
     }
 
     /// The last leader that it has lost. Apache's servers and our earlier releases do not tell.
@@ -197,6 +203,20 @@ impl<'a> Conf<'a> {
     }
 }
 
+/// An answer to `mntr`. It may have been cut short.
+#[derive(Clone, Copy, Debug)]
+pub struct Mntr<'a>(pub &'a str);
+
+impl Mntr<'_> {
+    /// The number of other voters to which a voter has no election connection. `None` for an observer, a server that does not
+    /// serve, Apache's servers and our earlier releases.
+    #[must_use]
+    pub fn unreached_servers(self) -> Option<u32> {
+        let (whole_lines, _) = self.0.rsplit_once('\n')?;
+        field(whole_lines, "zk_unreached_servers\t")?.parse().ok()
+    }
+}
+
 /// Certificates by their fingerprints: the SHA-256 of their DER form, in lowercase hex.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Certificates<'a> {
@@ -236,6 +256,8 @@ const SLOW_WRITE: &str = "Slow write at/queue/flush/quorum/apply:";
 pub const UNCONFIRMED: &str = "History: unconfirmed";
 /// In `srvr`: the start of `Disk is full` and `Disk hangs`. Apache's servers do not have it.
 pub const DISK: &str = "Disk ";
+/// In `srvr`: the line of a server that was told to stop. Apache's servers do not have it.
+pub const SHUTTING_DOWN: &str = "Shutting down";
 /// In `conf`: the key of the server's own id.
 pub const SERVER_ID: &str = "serverId";
 /// In `conf`: the key of the version of a proposed membership. Apache's servers do not have it.

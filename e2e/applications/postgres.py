@@ -5,7 +5,8 @@ import socket
 import subprocess
 import sys
 import time
-from contextlib import ExitStack
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
 import application
@@ -19,13 +20,13 @@ def free_address() -> str:
         return f"127.0.0.1:{free.getsockname()[1]}"
 
 
-def start(name: str) -> subprocess.Popen[bytes]:
+def start(name: str, timeouts: dict[str, int]) -> subprocess.Popen[bytes]:
     api, database = free_address(), free_address()
     config = {
         "scope": "shop",
         "name": name,
         "restapi": {"listen": api, "connect_address": api},
-        "bootstrap": {"dcs": {"loop_wait": 1}, "initdb": ["no-sync"]},
+        "bootstrap": {"dcs": timeouts, "initdb": ["no-sync"]},
         "watchdog": {"mode": "off"},
         "postgresql": {
             "listen": database,
@@ -41,6 +42,14 @@ def start(name: str) -> subprocess.Popen[bytes]:
     own = "".join(f"{key}: {json.dumps(value)}\n" for key, value in config.items())
     Path(f"{name}.yaml").write_text(own + Path("settings").read_text())
     return subprocess.Popen([PATRONI / "patroni", f"{name}.yaml"])
+
+
+@contextmanager
+def servers(timeouts: dict[str, int]) -> Iterator[None]:
+    with ExitStack() as running:
+        for name in ("one", "two"):
+            running.callback(running.enter_context(start(name, timeouts)).terminate)
+        yield
 
 
 def patronictl(*arguments: str) -> str:
@@ -69,7 +78,6 @@ def work(number: int) -> None:
         raise subprocess.SubprocessError(answer)
 
 
-with ExitStack() as running:
-    for server in ("one", "two"):
-        running.callback(running.enter_context(start(server)).terminate)
-    application.run(work, lambda: query(primary(), "SELECT n FROM rounds"), subprocess.SubprocessError)
+if __name__ == "__main__":
+    with servers({"loop_wait": 1}):
+        application.run(work, lambda: query(primary(), "SELECT n FROM rounds"), subprocess.SubprocessError)

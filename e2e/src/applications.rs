@@ -29,29 +29,22 @@ pub enum Application {
     BookKeeper,
     /// Two PostgreSQL servers.
     Patroni,
+    /// The same with default timeouts. It fails in the end if its primary has changed or was demoted.
+    PatroniPrimary,
     /// ClickHouse's engine as a library.
     ClickHouse,
 }
 
 impl Application {
     /// Fetches and compiles what is missing, and returns the command to run in `folder`.
-    pub fn command(self, folder: &Path) -> Result<Command> {
+    fn command(self, folder: &Path) -> Result<Command> {
         match self {
             Self::Solr => java(folder, "Solr", SOLR),
             Self::HBase => java(folder, "HBase", HBASE),
             Self::Helix => java(folder, "Helix", HELIX),
             Self::BookKeeper => java(folder, "Bookies", BOOKKEEPER),
-            Self::Patroni => {
-                // PostgreSQL refuses to run as root. Its processes detach, and end with their namespace.
-                let mut command = Command::new("unshare");
-                command
-                    .args(["--map-user=nobody", "--pid", "--mount-proc", "--kill-child"])
-                    .args([tools::packaged("tini")?, "--".into()])
-                    .arg(tools::environment("patroni-cluster", &[PATRONI])?)
-                    .args(["-B", &format!("{SOURCES}/postgres.py")])
-                    .arg(tools::packaged("postgres")?);
-                Ok(command)
-            }
+            Self::Patroni => patroni("postgres.py"),
+            Self::PatroniPrimary => patroni("primary.py"),
             Self::ClickHouse => {
                 let mut command = Command::new(tools::environment("chdb", &[CLICKHOUSE])?);
                 command.args(["-B", &format!("{SOURCES}/clickhouse.py")]);
@@ -65,6 +58,14 @@ impl Application {
         let folder = TempDir::new_in(tools::work_dir()?)?;
         Running::start(self.command(folder.path())?, folder, settings)
     }
+
+    /// Starts it through a program that takes a command as its arguments.
+    pub fn start_through(self, wrapper: &Path, settings: &str) -> Result<Running> {
+        let folder = TempDir::new_in(tools::work_dir()?)?;
+        let (inner, mut command) = (self.command(folder.path())?, Command::new(wrapper));
+        command.arg(inner.get_program()).args(inner.get_args());
+        Running::start(command, folder, settings)
+    }
 }
 
 /// An application at work. Dropping it kills the application.
@@ -75,8 +76,7 @@ pub struct Running {
 }
 
 impl Running {
-    /// Runs [`Application::command`], or a command that wraps it.
-    pub fn start(mut command: Command, folder: TempDir, settings: &str) -> Result<Self> {
+    fn start(mut command: Command, folder: TempDir, settings: &str) -> Result<Self> {
         fs::write(folder.path().join("settings"), settings)?;
         let log = File::create(folder.path().join("log"))?;
         let child = command
@@ -129,6 +129,18 @@ impl Drop for Running {
         let _ = self.child.kill();
         let _ = self.child.wait();
     }
+}
+
+fn patroni(script: &str) -> Result<Command> {
+    // PostgreSQL refuses to run as root. Its processes detach, and end with their namespace.
+    let mut command = Command::new("unshare");
+    command
+        .args(["--map-user=nobody", "--pid", "--mount-proc", "--kill-child"])
+        .args([tools::packaged("tini")?, "--".into()])
+        .arg(tools::environment("patroni-cluster", &[PATRONI])?)
+        .args(["-B", &format!("{SOURCES}/{script}")])
+        .arg(tools::packaged("postgres")?);
+    Ok(command)
 }
 
 fn java(folder: &Path, class: &str, jar: [&str; 3]) -> Result<Command> {

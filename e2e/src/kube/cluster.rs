@@ -21,6 +21,8 @@ const API_PAUSE: Duration = Duration::from_secs(60);
 /// An image that the tests need.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Image {
+    /// The real clients of `e2e/bed`.
+    Bed,
     /// A shell with the usual tools.
     Busybox,
     /// Python with kazoo, and `e2e/kazoo` in `/kazoo`.
@@ -40,6 +42,7 @@ impl Image {
     /// contains its name on other clusters.
     fn names(self) -> [&'static str; 3] {
         match self {
+            Self::Bed => ["bed", "localhost/zk-bed:e2e", "ZK_E2E_IMAGE_BED"],
             Self::Busybox => ["busybox", "localhost/busybox:e2e", "ZK_E2E_IMAGE_BUSYBOX"],
             Self::Kazoo => ["kazoo", "localhost/kazoo:e2e", "ZK_E2E_IMAGE_KAZOO"],
             Self::Load => ["load", "localhost/zk-load:e2e", "ZK_E2E_IMAGE_LOAD"],

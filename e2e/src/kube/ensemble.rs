@@ -209,7 +209,7 @@ impl<'a> Ensemble<'a> {
         format!("{}-{id}", self.name)
     }
 
-    /// `host:port` of a member, for clients in the cluster.
+    /// `host:port` of a member, by its pod's own host name.
     #[must_use]
     pub fn address(&self, id: u32) -> String {
         let (name, namespace) = (&self.name, &self.namespace.name);
@@ -222,23 +222,32 @@ impl<'a> Ensemble<'a> {
         Ok(members.iter().map(|m| self.address(m.id)).collect())
     }
 
-    /// `host:port` of the Service for clients.
+    /// `host:port` of the voters in the status, by their pods' own host names.
+    pub fn voters(&self) -> Result<Vec<String>> {
+        let members = self.see()?.members();
+        let voters = members.iter().filter(|m| m.role == "voter");
+        Ok(voters.map(|m| self.address(m.id)).collect())
+    }
+
+    /// The connect string in the ensemble's ConfigMap.
+    pub fn connect(&self) -> Result<String> {
+        let config = self.namespace.get("configmap", &self.name)?;
+        let connect = config.and_then(|it| Some(it["data"]["connect"].as_str()?.to_owned()));
+        connect.with_context(|| format!("ConfigMap {} has no connect string", self.name))
+    }
+
+    /// `host:port` of one of the ensemble's Services: `client`, `observers`, or a member's id.
     #[must_use]
-    pub fn client_service(&self) -> String {
-        format!(
-            "{}-client.{}.svc.cluster.local:{CLIENT_PORT}",
-            self.name, self.namespace.name
-        )
+    pub fn service(&self, suffix: &str) -> String {
+        let (name, namespace) = (&self.name, &self.namespace.name);
+        format!("{name}-{suffix}.{namespace}.svc.cluster.local:{CLIENT_PORT}")
     }
 
     /// `host:port` of the headless Service, whose name resolves to all members, ready or not. It is best for a load,
     /// which finds out by itself which members serve.
     #[must_use]
     pub fn headless_service(&self) -> String {
-        format!(
-            "{}-headless.{}.svc.cluster.local:{CLIENT_PORT}",
-            self.name, self.namespace.name
-        )
+        self.service("headless")
     }
 }
 

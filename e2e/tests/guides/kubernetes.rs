@@ -36,7 +36,10 @@ fn on_the_cluster_an_ensemble_is_created_changed_and_deleted() -> Result<()> {
         Operator::find()?;
     }
     create(&mut terminal)?;
-    shows(&terminal.run("get configmap")?, &[&stage.demo().address(3)])?;
+    shows(
+        &terminal.run("get configmap")?,
+        &[&stage.demo().service("3")],
+    )?;
     let forward = |target| Forward::start(&stage.namespace, target, 2181);
     znodes::create(forward("service/demo-client")?.address, "/kept")?;
     monitoring::open_the_page(&mut terminal)?;

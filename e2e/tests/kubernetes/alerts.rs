@@ -37,7 +37,7 @@ fn a_killed_leader_is_counted_once_and_a_rolling_restart_never() -> Result<()> {
     };
     let ensemble = stage.ensemble(3, 0)?;
     let namespace = &stage.namespace().name;
-    let mut served = Served::start(&stage, &ensemble)?;
+    let mut served = Served::start(&stage, &ensemble)?.with_bed(None)?;
     let before = counted(&stage)?;
     let leader = ensemble.see()?.leader().context("there is no leader")?;
     served.through("kill -9 of the leader", LOST_LEADER, || {

@@ -67,8 +67,8 @@ fn check_objects(ensemble: &Ensemble<'_>) -> Result<()> {
         headless["spec"]["publishNotReadyAddresses"] == true,
         "{headless:#}"
     );
-    for service in ["demo-client", "demo-observers"] {
-        there("service", service)?;
+    for service in ["client", "observers", "1", "2", "3", "4", "5"] {
+        there("service", &format!("demo-{service}"))?;
     }
     let voters = there("pdb", "demo-voters")?;
     ensure!(voters["spec"]["minAvailable"] == 2, "{voters:#}");
@@ -78,9 +78,9 @@ fn check_objects(ensemble: &Ensemble<'_>) -> Result<()> {
     there("secret", "demo-super")?;
     let config = there("configmap", "demo")?;
     let connect = config["data"]["connect"].as_str().unwrap_or_default();
-    let voters: Vec<String> = (1..=3).map(|id| ensemble.address(id)).collect();
+    let voters = ["1", "2", "3"].map(|id| ensemble.service(id));
     ensure!(connect == voters.join(","), "connect is {connect:?}");
-    let client_service = ensemble.client_service();
+    let client_service = ensemble.service("client");
     let service = config["data"]["service"].as_str().unwrap_or_default();
     ensure!(
         client_service.starts_with(service.split(':').next().unwrap_or("-")),
@@ -201,7 +201,7 @@ fn no_operator_in_the_way(ensemble: &Ensemble<'_>) -> Result<()> {
     let image = ensemble.namespace.cluster.image(Image::Kazoo)?;
     let program = "import sys; from kazoo.client import KazooClient as C; z = C(hosts=sys.argv[1]); z.start(timeout=20); \
                    print(z.get_children('/zookeeper')); z.stop()";
-    let service = ensemble.client_service();
+    let service = ensemble.service("client");
     let client = pod("by-service", &image, &["-c", program, &service]);
     let log = ensemble
         .namespace

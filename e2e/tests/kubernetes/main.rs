@@ -13,6 +13,7 @@ mod admission;
 mod alerts;
 mod backup;
 mod cert_manager;
+mod clients;
 mod crash;
 mod drain;
 mod images;

@@ -33,7 +33,7 @@ fn a_power_cut_and_an_unplugged_cable_of_the_leaders_node() -> Result<()> {
     );
     // The load needs a node that is not disturbed, so the member on that node must not lead when a fault begins.
     let load_on = spread.last().context("the members are on no node")?;
-    let mut served = Served::start_on(&stage, &ensemble, load_on)?;
+    let mut served = Served::start_on(&stage, &ensemble, load_on)?.with_bed(Some(load_on))?;
     for unplug in [false, true] {
         lead_elsewhere_than(&stage, &ensemble, load_on)?;
         let leader = ensemble.see()?.leader().context("there is no leader")?;
@@ -77,7 +77,7 @@ fn nodes_of(ensemble: &Ensemble<'_>) -> Result<Vec<String>> {
     Ok(nodes)
 }
 
-fn node_of(ensemble: &Ensemble<'_>, id: u32) -> Result<String> {
+pub(crate) fn node_of(ensemble: &Ensemble<'_>, id: u32) -> Result<String> {
     let pod = ensemble.namespace.get("pod", &ensemble.pod(id))?;
     let pod = pod.with_context(|| format!("member {id} has no pod"))?;
     Ok(pod["spec"]["nodeName"]

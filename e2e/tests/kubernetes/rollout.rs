@@ -5,12 +5,14 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use e2e::kube::cluster::Image;
+use e2e::kube::dns::SlowDns;
 use e2e::kube::ensemble::{Ensemble, Seen};
 use e2e::kube::load::{Load, Plan};
 use e2e::kube::pods::{self, Sight, Watch};
 use e2e::report::{millis, say};
 use serde_json::{Value, json};
 
+use crate::clients::{self, Trial};
 use crate::{AT_REST, Stage};
 
 /// Longest acceptable time without a write. A planned leader change takes less.
@@ -22,9 +24,16 @@ fn a_changed_configuration_restarts_the_leader_last() -> Result<()> {
         return Ok(());
     };
     let ensemble = stage.ensemble(3, 2)?;
+    let dns = SlowDns::begin(stage.operator.cluster)?;
     let load = load(&stage, &ensemble)?;
+    let mut trial = Trial::begin(&ensemble, &clients::on_connect(&ensemble, clients::FEW)?)?;
     let change = json!({"config": {"snapCount": 50_000}});
-    roll(&stage, &ensemble, &load, "config", &change)?;
+    trial.phase("real clients", || {
+        roll(&stage, &ensemble, &load, "config", &change)
+    })?;
+    clients::verdict(&trial.end_all_moved()?)?;
+    // The final check needs the pods' new addresses.
+    drop(dns);
     end(load, &ensemble)?;
     stage.passed()
 }
@@ -54,9 +63,10 @@ fn so_do_restarted_at_and_another_image() -> Result<()> {
     {
         ensure!(pod["spec"]["containers"][0]["image"] == *image, "{pod:#}");
     }
+    // This removes the default request for CPU, which is impossible without a restart.
     let memory = json!({"requests": {"memory": "64Mi"}});
     roll(
-        "more memory for observers only",
+        "other resources for observers only",
         json!({"observers": {"resources": memory}}),
     )?;
     end(load, &ensemble)?;
@@ -64,7 +74,10 @@ fn so_do_restarted_at_and_another_image() -> Result<()> {
 }
 
 fn load<'a>(stage: &'a Stage, ensemble: &Ensemble<'_>) -> Result<Load<'a>> {
-    let plan = Plan::steady(&ensemble.headless_service());
+    let plan = Plan {
+        connect: ensemble.connect()?.split(',').map(str::to_owned).collect(),
+        ..Plan::steady("")
+    };
     Load::start(stage.namespace(), "load", &plan)
 }
 

@@ -1,13 +1,14 @@
 //! The common part of most tests: clients write while something happens, and afterwards no write may be lost.
 
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, SystemTime};
 
 use anyhow::{Context, Result, ensure};
+use e2e::kube::bed::Bed;
 use e2e::kube::ensemble::Ensemble;
 use e2e::kube::load::{Load, Plan};
 use e2e::report::{millis, say};
 
-use crate::{AT_REST, Stage};
+use crate::{AT_REST, Stage, clients};
 
 /// Longest time without a write after the leader disappears without notice: two failed rounds of pings and an election.
 pub(crate) const LOST_LEADER: Duration = Duration::from_secs(30);
@@ -18,6 +19,7 @@ pub(crate) const HAND_OVER: Duration = Duration::from_secs(5);
 pub(crate) struct Served<'a> {
     ensemble: &'a Ensemble<'a>,
     load: Load<'a>,
+    bed: Option<Bed<'a>>,
     longest: Duration,
 }
 
@@ -42,8 +44,17 @@ impl<'a> Served<'a> {
         Ok(Self {
             ensemble,
             load,
+            bed: None,
             longest: Duration::ZERO,
         })
+    }
+
+    /// Adds real clients on `connect`, whose figures are reported. The test must not disturb their `node`.
+    pub(crate) fn with_bed(mut self, node: Option<&str>) -> Result<Self> {
+        let mut plan = clients::on_connect(self.ensemble, clients::CLIENTS)?;
+        plan.node = node.map(str::to_owned);
+        self.bed = Some(Bed::start(self.ensemble, &plan)?);
+        Ok(self)
     }
 
     /// Runs `act`, and waits until the ensemble is at rest and writes continue. Fails if writes paused for `bound` or longer.
@@ -54,6 +65,7 @@ impl<'a> Served<'a> {
         act: impl FnOnce() -> Result<()>,
     ) -> Result<()> {
         let (from, begin) = (self.load.now_ms()?, Instant::now());
+        let began = SystemTime::now();
         act().with_context(|| what.to_owned())?;
         let acted = begin.elapsed();
         self.ensemble
@@ -69,12 +81,20 @@ impl<'a> Served<'a> {
             took.as_secs_f64(),
             millis(gap)
         ));
+        if let Some(bed) = &self.bed {
+            say(format!("real clients:{}", bed.since(began)?));
+        }
         ensure!(gap < bound, "{what}: no writes for {gap:?}");
         Ok(())
     }
 
     /// Ends the load. Checks that every member has all acknowledged writes, and that no session has expired.
     pub(crate) fn end(self) -> Result<()> {
+        if let Some(bed) = self.bed {
+            let reconnects = bed.since(bed.started)?.total().reconnects;
+            ensure!(reconnects > 0, "no real client had to reconnect");
+            bed.finish()?;
+        }
         let verdict = self.load.finish(&self.ensemble.addresses()?)?;
         say(format!(
             "longest time without a write in the whole test: {}",

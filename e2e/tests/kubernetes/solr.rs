@@ -3,14 +3,14 @@
 use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
-use e2e::applications::{Application, Running};
+use e2e::applications::Application;
 use e2e::kube::ensemble::{Ensemble, KIND};
+use e2e::kube::fault::script;
 use e2e::kube::namespace::{Namespace, condition};
 use e2e::kube::operator::{self, Operator};
 use e2e::kube::program::run;
 use e2e::tools;
 use serde_json::json;
-use tempfile::TempDir;
 
 use crate::{AT_REST, Stage};
 
@@ -39,15 +39,16 @@ fn solr_indexes_and_searches_by_its_own_names_while_a_member_is_replaced() -> Re
             namespace.name
         )
     });
-    let folder = TempDir::new_in(tools::work_dir()?)?;
-    let command = inside(&Application::Solr.command(folder.path())?);
-    let mut solr = Running::start(command, folder, &format!("zkHost={}/\n", hosts.join(",")))?;
+    let (inside, settings) = (script("inside"), format!("zkHost={}/\n", hosts.join(",")));
+    let mut solr = Application::Solr.start_through(&inside, &settings)?;
     solr.wait_round()?;
 
     replace_leader(namespace)?;
     for host in &hosts {
         let nodes = run(
-            &mut inside(Command::new(tools::zke()?).args(["-s", host, "ls", "/live_nodes"])),
+            Command::new(&inside)
+                .arg(tools::zke()?)
+                .args(["-s", host, "ls", "/live_nodes"]),
             "",
         )?;
         ensure!(nodes.lines().count() == 2, "{host}: {nodes}");
@@ -136,21 +137,4 @@ fn serve_solr(operator: Operator, on: bool) -> Result<()> {
         &values,
     ])?;
     operator.wait_acting().map(drop)
-}
-
-/// The same command with the cluster's network and DNS.
-fn inside(command: &Command) -> Command {
-    let script = r#"set -e; file=$(mktemp); echo nameserver 10.96.0.10 > "$file"; mount --bind "$file" /etc/resolv.conf; rm "$file"; exec "$@""#;
-    let mut wrapped = Command::new("nsenter");
-    wrapped.args([
-        "--net=/run/netns/zke2e",
-        "unshare",
-        "--mount",
-        "sh",
-        "-c",
-        script,
-        "sh",
-    ]);
-    wrapped.arg(command.get_program()).args(command.get_args());
-    wrapped
 }

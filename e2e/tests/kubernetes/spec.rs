@@ -4,13 +4,17 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
+use e2e::kube::bed::Bed;
+use e2e::kube::cluster::Image;
+use e2e::kube::dns::SlowDns;
 use e2e::kube::ensemble::{Ensemble, Seen, Wanted};
+use e2e::kube::load::{Load, Plan};
 use e2e::kube::pods;
 use e2e::report::say;
 use serde_json::{Value, json};
 
 use crate::served::{HAND_OVER, Served};
-use crate::{AT_REST, Stage};
+use crate::{AT_REST, Stage, clients};
 
 /// Time limit until the status says what is wrong with a spec.
 const STATUS_TIMEOUT: Duration = Duration::from_secs(90);
@@ -92,6 +96,66 @@ fn a_wrong_spec_costs_a_running_ensemble_one_member_and_the_right_one_gives_it_b
     })?;
     add_toleration(&stage, &ensemble)?;
     served.end()?;
+    stage.passed()
+}
+
+#[test]
+fn a_pod_that_is_deleted_during_a_stopped_rollout_gets_the_image_that_worked() -> Result<()> {
+    let title = "a wrong image, and a second pod deleted";
+    let Some(stage) = Stage::set_for_all(title, "spec-stopped")? else {
+        return Ok(());
+    };
+    let (cluster, namespace) = (stage.operator.cluster, stage.namespace());
+    let old = cluster.image(Image::Node)?;
+    let next = cluster.retag(&old, "localhost/zookeeper-node:next")?;
+    let ensemble = stage.ensemble(3, 0)?;
+    let dns = SlowDns::begin(cluster)?;
+    let load = Load::start(
+        namespace,
+        "load",
+        &Plan::steady(&ensemble.service("client")),
+    )?;
+    let bed = Bed::start(&ensemble, &clients::on_connect(&ensemble, clients::FEW)?)?;
+    let image_of = |pod: &str| {
+        namespace.kubectl(&["get", "pod", pod, "-o=jsonpath={.spec.containers[0].image}"])
+    };
+
+    let [case, _] = wrongs();
+    let before = pods::look(namespace, "demo")?;
+    ensemble.patch(&case.wrong)?;
+    let stopped = wait_until_stalled(&ensemble, &case)?;
+    let touched = pods::reborn(&before, &pods::look(namespace, "demo")?);
+    ensure!(
+        touched.len() == 1,
+        "members {touched:?} have the wrong image"
+    );
+    let second = (1..=3).find(|id| *id != touched[0] && Some(*id) != stopped.leader());
+    let second = ensemble.pod(second.context("there is no other follower")?);
+    namespace.kubectl(&["delete", "pod", &second])?;
+    namespace.wait_pod_ready(&second)?;
+    let image = image_of(&second)?;
+    ensure!(image == old, "{second} has come back with {image}");
+    load.wait_progress(20, AT_REST)?;
+    let seen = wait_until_stalled(&ensemble, &case)?;
+    ensure!(
+        seen.0["spec"] == stopped.0["spec"],
+        "the spec was rewritten: {:#}",
+        seen.0["spec"]
+    );
+    let table = bed.since(bed.started)?;
+    say(format!("two of three voters were away:{table}"));
+    ensure!(table.total().reconnects > 0, "no client had to reconnect");
+
+    ensemble.patch(&json!({"image": next, "imagePullPolicy": null}))?;
+    ensemble.wait_at_rest(AT_REST)?;
+    for pod in &before {
+        let image = image_of(&pod.name)?;
+        ensure!(image == next, "{} still has {image}", pod.name);
+    }
+    say(format!("the corrected spec:{}", bed.since(table.to)?));
+    bed.finish()?;
+    drop(dns);
+    load.finish(&ensemble.addresses()?)?;
     stage.passed()
 }
 

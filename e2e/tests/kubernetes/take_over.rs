@@ -2,8 +2,8 @@
 
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, ensure};
-use e2e::kube::cluster::Cluster;
+use anyhow::{Result, ensure};
+use e2e::kube::dns::SlowDns;
 use e2e::kube::ensemble::{Ensemble, Wanted};
 use e2e::kube::load::{Load, Plan};
 use e2e::kube::operator::Operator;
@@ -209,57 +209,6 @@ impl<'a> Journey<'a> {
     }
 }
 
-/// Lets CoreDNS keep its answers for 30 s, also the negative ones, until it is dropped.
-struct SlowDns<'a> {
-    cluster: &'a Cluster,
-    before: String,
-}
-
-impl<'a> SlowDns<'a> {
-    fn begin(cluster: &'a Cluster) -> Result<Self> {
-        let config = cluster
-            .get(&[SYSTEM, "configmap", "coredns"])?
-            .unwrap_or_default();
-        let before = config["data"]["Corefile"]
-            .as_str()
-            .context("there is no Corefile")?
-            .to_owned();
-        let slow = before.replace(" 1\n", " 30\n");
-        ensure!(
-            slow.contains("ttl 30") && slow.contains("success 1024 30"),
-            "{slow}"
-        );
-        let dns = Self { cluster, before };
-        dns.set(&slow).map(|()| dns)
-    }
-
-    fn set(&self, corefile: &str) -> Result<()> {
-        let patch = json!({"data": {"Corefile": corefile}}).to_string();
-        self.cluster
-            .kubectl(&[SYSTEM, "patch", "configmap/coredns", "--patch", &patch])?;
-        self.cluster
-            .kubectl(&[SYSTEM, "rollout", "restart", "deployment/coredns"])?;
-        self.cluster
-            .kubectl(&[
-                SYSTEM,
-                "rollout",
-                "status",
-                "deployment/coredns",
-                "--timeout=120s",
-            ])
-            .map(drop)
-    }
-}
-
-impl Drop for SlowDns<'_> {
-    fn drop(&mut self) {
-        if let Err(error) = self.set(&self.before) {
-            say(format!("--- DNS stays slow: {error:#}"));
-        }
-    }
-}
-
-const SYSTEM: &str = "--namespace=kube-system";
 const VOTERS: &str = "zookeeper.ensemble.dev/role=voter";
 /// All operators have one name, so that none waits for its predecessor to answer.
 const OPERATOR: &str = "crashing";

@@ -3,7 +3,9 @@
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
+use e2e::kube::bed::{self, Bed};
 use e2e::kube::cluster::Image;
+use e2e::kube::dns::SlowDns;
 use e2e::kube::ensemble::{Ensemble, KIND, Wanted};
 use e2e::kube::load::{Load, Plan};
 use e2e::kube::namespace::condition;
@@ -12,15 +14,19 @@ use e2e::releases;
 use e2e::report::{millis, say};
 use serde_json::json;
 
-use crate::{AT_REST, Stage};
+use crate::{Stage, clients};
+
+/// Time limit for a rollout. The operator waits about 40 s for the clients of each old member.
+const AT_REST: Duration = Duration::from_secs(600);
 
 /// A chart value and a part of a spec that only the first release would take as they are meant.
 const OF_FIRST: [&str; 2] = [
     "monitoring.prometheusRule.withoutLeader.seconds=30",
     "  config: {quorum.auth.enableSasl: 'false'}\n  pod: {overrides: {spec: {serviceAccountName: default}}}\n",
 ];
-/// The same for later releases.
-const OF_LATER: [&str; 2] = ["updatesAtOnce=2", "  config: {audit.enabled: 'true'}\n"];
+/// The same for the second release.
+const OF_SECOND: [&str; 2] = ["updatesAtOnce=2", "  config: {audit.enabled: 'true'}\n"];
+const OF_LATER: [&str; 2] = ["updatesAtOnce=2", ""];
 
 #[test]
 fn helm_upgrades_a_running_ensemble_and_can_take_that_back() -> Result<()> {
@@ -59,7 +65,7 @@ fn upgrade(stage: &Stage, release: &str) -> Result<()> {
     let (claims_before, before) = (claims()?, ensemble.see()?.leader_changes());
     let plan = Plan::steady(&ensemble.headless_service());
     let load = Load::start(stage.namespace(), "load", &plan)?;
-    let began = load.now_ms()?;
+    let (began, connect) = (load.now_ms()?, ensemble.connect()?);
 
     let chart = concat!(env!("CARGO_MANIFEST_DIR"), "/../charts/zookeeper-operator");
     let images = operator.settings()?;
@@ -75,9 +81,16 @@ fn upgrade(stage: &Stage, release: &str) -> Result<()> {
     ensemble.wait_at_rest(AT_REST)?;
     say("half of the rollout is taken back");
 
-    helm(operator, &upgrade)?;
-    wait_for_members(&ensemble, &new, 4)?;
-    let after = ensemble.wait_at_rest(AT_REST)?.leader_changes();
+    let finish = || {
+        helm(operator, &upgrade)?;
+        wait_for_members(&ensemble, &new, 4)?;
+        ensemble.wait_at_rest(AT_REST).map(drop)
+    };
+    match release {
+        releases::FIRST | releases::SECOND => finish()?,
+        _ => under_real_clients(&ensemble, connect, finish)?,
+    }
+    let after = ensemble.see()?.leader_changes();
     load.wait_progress(20, Duration::from_secs(60))?;
     say(format!(
         "the longest pause took {}",
@@ -99,12 +112,34 @@ fn upgrade(stage: &Stage, release: &str) -> Result<()> {
     wait_for_members(&ensemble, &new, 5)
 }
 
+/// Reports what clients with the earlier release's `connect` notice of an upgrade. All must be at work afterwards.
+fn under_real_clients(
+    ensemble: &Ensemble<'_>,
+    connect: String,
+    upgrade: impl FnOnce() -> Result<()>,
+) -> Result<()> {
+    let _dns = SlowDns::begin(ensemble.namespace.cluster)?;
+    let plan = bed::Plan {
+        groups: clients::recommended(ensemble, connect),
+        ..bed::Plan::default()
+    };
+    let bed = Bed::start(ensemble, &plan)?;
+    upgrade()?;
+    let table = bed.since(bed.started)?;
+    say(format!(
+        "the upgrade: {:.0?}{table}",
+        bed.started.elapsed()?
+    ));
+    ensure!(table.total().reconnects > 0, "no client had to reconnect");
+    bed.finish()
+}
+
 /// Puts an earlier release in place of the usual operator, and starts three voters and an observer with it.
 fn install<'a>(stage: &'a Stage, release: &str, image: &str) -> Result<Ensemble<'a>> {
-    let [value, spec] = if release == releases::FIRST {
-        OF_FIRST
-    } else {
-        OF_LATER
+    let [value, spec] = match release {
+        releases::FIRST => OF_FIRST,
+        releases::SECOND => OF_SECOND,
+        _ => OF_LATER,
     };
     let chart = releases::chart_with_images(release)?;
     helm(stage.operator, &["uninstall", NAME, "--wait"])?;

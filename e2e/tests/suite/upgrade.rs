@@ -53,11 +53,11 @@ fn servers_are_upgraded_one_by_one_and_can_go_back() -> Result<()> {
 fn a_folder_of_local_goes_on_with_its_data_its_sessions_and_its_manifest() -> Result<()> {
     let _alone = crate::alone("upgrades of a folder of `local`");
     for release in releases::earlier() {
-        // A new ensemble may have neither key.
-        let key = if *release == releases::FIRST {
-            "quorum.auth.enableSasl"
-        } else {
-            "audit.enabled"
+        // A new ensemble may have neither of the first two keys.
+        let key = match release {
+            releases::FIRST => "quorum.auth.enableSasl",
+            releases::SECOND => "audit.enabled",
+            _ => "audit.enable",
         };
         let mut operator = Operator::prepare(&format!(
             "apiVersion: zookeeper.ensemble.dev/v1alpha1\nkind: ZooKeeperEnsemble\nmetadata: {{name: old}}\n\

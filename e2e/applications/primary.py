@@ -23,7 +23,8 @@ def stored() -> str:
     return postgres.query(last, "SELECT n FROM rounds")
 
 
-with postgres.servers({}):
+# The defaults are written out, because Patroni stores an empty configuration again and again.
+with postgres.servers({"ttl": 30, "loop_wait": 10, "retry_timeout": 10}):
     first = postgres.primary()
     reign = postgres.query(first, REIGN)
     postgres.query(first, "CREATE TABLE rounds (n int)")

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant, SystemTime};
 
 use anyhow::{Context, Result, ensure};
 use e2e::applications::{Application, Running};
-use e2e::kube::bed::table::Table;
+use e2e::kube::bed::table::{Row, Table};
 use e2e::kube::bed::{Bed, Group, Plan};
 use e2e::kube::cluster::Image;
 use e2e::kube::dns::SlowDns;
@@ -216,23 +216,19 @@ impl<'a> Trial<'a> {
         let table = self.bed.since(self.judged)?;
         self.judged = table.to;
         say(format!("{what}: {took:.1?}{table}"));
-        for row in table.rows.iter().filter(|row| row.address != OLD_NAMES) {
-            // With a single address, the libraries sleep by themselves: Java's for up to 2.1 s.
-            let wait_max = Duration::from_secs(if row.address == CONNECT { 2 } else { 3 });
-            if !row.figures.lost_nothing() || row.figures.longest_wait > wait_max {
-                self.problems.push(format!("{what}: {row:?}"));
-            }
-        }
+        self.problems.extend(excesses(what, &table));
         Ok(())
     }
 
     /// Ends the clients. Returns the figures of all phases together, and the problems.
     fn end(mut self) -> Result<(Table, Vec<String>)> {
-        let table = self.bed.between(self.bed.started, self.judged)?;
-        say(format!("all phases together:{table}"));
-        if let Err(error) = self.bed.finish() {
+        let table = self.bed.all_along().or_else(|error| {
             self.problems.push(format!("{error:#}"));
-        }
+            self.bed.since(self.bed.started)
+        })?;
+        say(format!("all phases together:{table}"));
+        self.problems.extend(excesses("all phases", &table));
+        self.bed.finish()?;
         Ok((table, self.problems))
     }
 
@@ -246,6 +242,18 @@ impl<'a> Trial<'a> {
         problems.extend(unmoved.map(|row| format!("not all had to reconnect: {row:?}")));
         Ok(problems)
     }
+}
+
+/// A line for each row whose clients have lost something, or have waited too long.
+fn excesses(what: &str, table: &Table) -> Vec<String> {
+    let is_bad = |row: &&Row| {
+        // With a single address, the libraries sleep by themselves: Java's for up to 2.1 s.
+        let wait_max = Duration::from_secs(if row.address == CONNECT { 2 } else { 3 });
+        let is_good = row.figures.lost_nothing() && row.figures.longest_wait <= wait_max;
+        !is_good && row.address != OLD_NAMES
+    };
+    let bad = table.rows.iter().filter(is_bad);
+    bad.map(|row| format!("{what}: {row:?}")).collect()
 }
 
 pub(crate) fn verdict(problems: &[String]) -> Result<()> {

@@ -91,7 +91,7 @@ impl<'a> Served<'a> {
     /// Ends the load. Checks that every member has all acknowledged writes, and that no session has expired.
     pub(crate) fn end(self) -> Result<()> {
         if let Some(bed) = self.bed {
-            let reconnects = bed.since(bed.started)?.total().reconnects;
+            let reconnects = bed.all_along()?.total().reconnects;
             ensure!(reconnects > 0, "no real client had to reconnect");
             bed.finish()?;
         }

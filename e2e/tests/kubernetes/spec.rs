@@ -152,7 +152,10 @@ fn a_pod_that_is_deleted_during_a_stopped_rollout_gets_the_image_that_worked() -
         let image = image_of(&pod.name)?;
         ensure!(image == next, "{} still has {image}", pod.name);
     }
-    say(format!("the corrected spec:{}", bed.since(table.to)?));
+    say(format!(
+        "until the end of the corrected rollout:{}",
+        bed.all_along()?
+    ));
     bed.finish()?;
     drop(dns);
     load.finish(&ensemble.addresses()?)?;

@@ -125,11 +125,8 @@ fn under_real_clients(
     };
     let bed = Bed::start(ensemble, &plan)?;
     upgrade()?;
-    let table = bed.since(bed.started)?;
-    say(format!(
-        "the upgrade: {:.0?}{table}",
-        bed.started.elapsed()?
-    ));
+    let (took, table) = (bed.started.elapsed()?, bed.all_along()?);
+    say(format!("the upgrade: {took:.0?}{table}"));
     ensure!(table.total().reconnects > 0, "no client had to reconnect");
     bed.finish()
 }

@@ -105,9 +105,15 @@ impl<'a> Bed<'a> {
         Ok(Table { rows, to })
     }
 
-    /// Fails unless every client is at work. Then ends them, and waits until the tree has lost their ephemeral nodes.
-    pub fn finish(self) -> Result<()> {
+    /// Waits until every client is at work, and returns the figures since the start. They are the only complete ones,
+    /// because a client learns of its session's end when it is back.
+    pub fn all_along(&self) -> Result<Table> {
         self.wait_at_work()?;
+        self.between(self.started, SystemTime::now())
+    }
+
+    /// Ends the clients, and waits until their ephemeral nodes are gone. From then on, the members' trees can be compared.
+    pub fn finish(self) -> Result<()> {
         let namespace = self.ensemble.namespace;
         namespace.kubectl(&["delete", "pods", &self.selector(), "--grace-period=1"])?;
         let leader = self

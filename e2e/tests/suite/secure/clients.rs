@@ -9,6 +9,7 @@ use anyhow::{Result, ensure};
 use e2e::client::{Client, ConnectError, Request, Session, flags};
 use e2e::config::{free_port, loopback};
 use e2e::pki::{self, Authority};
+use e2e::python::Program;
 use e2e::secure::Credentials;
 use e2e::servers::{Ensemble, Kind, MAX_WAIT, Server, Spec, four_letter_word, wait_for};
 use e2e::stream::Stream;
@@ -48,6 +49,16 @@ fn open(
         Duration::from_secs(30),
         session,
     )
+}
+
+#[test]
+fn kazoo_gets_an_answer_that_follows_an_event_without_waiting_for_its_next_ping() -> Result<()> {
+    let _alone = crate::alone("kazoo with TLS");
+    let ensemble = start(&Authority::new("ca")?, "ssl.clientAuth=none\n")?;
+    let program = "../tests/suite/secure/kazoo_watcher.py";
+    Program::start(program, &[ensemble.servers[0].address()])?
+        .finish()
+        .map(drop)
 }
 
 #[test]

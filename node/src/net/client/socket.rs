@@ -40,6 +40,8 @@ struct Tls {
     connection: ServerConnection,
     /// The plain bytes that are encrypted, but not yet taken by the socket.
     sealed: usize,
+    /// True if the last write took only a part of its bytes, so that the next may begin within a frame.
+    has_rest: bool,
     /// The bytes that have arrived since the last one that carried data.
     undigested: usize,
     /// True if the client has said that it sends nothing more, or has broken the protocol.
@@ -66,6 +68,7 @@ impl Socket {
         let tls = self.tls.insert(Box::new(Tls {
             connection,
             sealed: 0,
+            has_rest: false,
             undigested: 0,
             has_ended: false,
         }));
@@ -136,7 +139,7 @@ impl Socket {
             return Eager(&self.stream).write(bytes);
         };
         if tls.sealed == 0 {
-            tls.sealed = tls.connection.writer().write(bytes)?;
+            tls.seal(bytes)?;
         }
         tls.flush(&self.stream)
             .map(|()| std::mem::take(&mut tls.sealed))
@@ -200,6 +203,19 @@ impl Socket {
 }
 
 impl Tls {
+    /// Encrypts as much as there is room for. The last byte of several frames gets a record of its own: kazoo reads one frame each
+    /// time that its socket is readable, and would leave the others in its TLS library until the next ping.
+    fn seal(&mut self, bytes: &[u8]) -> io::Result<()> {
+        let apart = usize::from(self.has_rest || has_several_frames(bytes));
+        let (most, last) = bytes.split_at(bytes.len().saturating_sub(apart));
+        self.sealed = self.connection.writer().write(most)?;
+        if self.sealed == most.len() {
+            self.sealed += self.connection.writer().write(last)?;
+        }
+        self.has_rest = self.sealed < bytes.len();
+        Ok(())
+    }
+
     /// Reads the socket once. If the end of the connection comes with data, only the next call reports it.
     fn receive(&mut self, stream: &mut TcpStream, input: &mut BytesMut) -> io::Result<usize> {
         if self.has_ended {
@@ -304,4 +320,10 @@ impl Write for Eager<'_> {
     fn flush(&mut self) -> io::Result<()> {
         Ok(())
     }
+}
+
+/// True if more follows the first frame. The answer to a four-letter word reads as the start of a huge one.
+fn has_several_frames(bytes: &[u8]) -> bool {
+    let first = bytes.split_first_chunk();
+    first.is_some_and(|(len, rest)| (u32::from_be_bytes(*len) as usize) < rest.len())
 }

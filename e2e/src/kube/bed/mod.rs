@@ -219,6 +219,8 @@ impl Program {
         // The C library resolves all its hosts for every request. This makes each of them one query instead of eight.
         spec["dnsConfig"] =
             json!({"options": [{"name": "ndots", "value": "2"}, {"name": "no-aaaa"}]});
+        // A pod without a request gets only the processor time that is left over, and would measure that.
+        spec["containers"][0]["resources"] = json!({"requests": {"cpu": "30m"}});
         if let Some(node) = &plan.node {
             spec["nodeSelector"] = json!({"kubernetes.io/hostname": node});
         }

@@ -8,7 +8,7 @@ use node_core::member::HOLD_MS;
 use node_core::proto::election::PeerState;
 use node_core::quorum::config::QuorumConfig;
 use node_core::zxid::{Epoch, ServerId, Zxid};
-use zoo::answers::{DISK, EPOCH, Mode, READ_ONLY, STANDBY_AT, UNCONFIRMED};
+use zoo::answers::{DISK, EPOCH, Mode, READ_ONLY, SHUTTING_DOWN, STANDBY_AT, UNCONFIRMED};
 use zoo::server_list::HostPort;
 
 use crate::storage::log_writer::{DiskState, LogStats};
@@ -31,6 +31,10 @@ pub struct Status {
     pub standalone: bool,
     /// True if it serves under a leader, which may be itself.
     pub serving: bool,
+    /// When it last ceased to serve.
+    pub served_until: Option<Instant>,
+    /// Its progress in stopping.
+    pub stage: Stage,
     /// True if it has no leader, and answers reads all the same.
     pub read_only: bool,
     /// True if it leads, and leaves the clients to the other servers.
@@ -69,6 +73,8 @@ pub struct Status {
     pub config: String,
     /// Number of voters in it.
     pub quorum_size: usize,
+    /// On a voter: the number of other voters to which it has no election connection.
+    pub unreached_servers: Option<usize>,
     /// The committed and the last seen configuration. Their members may call this server.
     pub configs: Vec<Arc<QuorumConfig>>,
     /// Its address in the configuration, if it has only one and knows it without a lookup.
@@ -77,6 +83,17 @@ pub struct Status {
     pub client: Option<HostPort>,
     /// The same for the port that takes only TLS.
     pub secure_client: Option<HostPort>,
+}
+
+/// The stages on a server's way to its end.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Stage {
+    /// Nobody has told it to stop.
+    Running,
+    /// It serves as usual, but is not ready.
+    Announced,
+    /// It takes no new sessions, and lets its clients go.
+    Leaving,
 }
 
 /// A learner, as its leader sees it.
@@ -101,6 +118,8 @@ impl Default for Status {
             state: PeerState::Looking,
             standalone: false,
             serving: false,
+            served_until: None,
+            stage: Stage::Running,
             read_only: false,
             turns_clients_away: false,
             local_sessions: 0,
@@ -120,6 +139,7 @@ impl Default for Status {
             log: None,
             config: String::new(),
             quorum_size: 0,
+            unreached_servers: None,
             configs: Vec::new(),
             own_address: None,
             client: None,
@@ -168,7 +188,7 @@ impl Status {
     /// The lines at the end of `srvr` that Apache's servers do not have. The epoch is last, and shows that none is missing.
     #[must_use]
     pub fn own_lines(&self) -> String {
-        let mut text = self.history_lines() + &self.disk_line();
+        let mut text = self.history_lines() + &self.disk_line() + &self.stage_line();
         if !self.standalone {
             text += &format!("{EPOCH} {}\n", self.epoch.0);
         }
@@ -181,6 +201,14 @@ impl Status {
             .map(|_| self.history_lines())
             .unwrap_or_default()
             + &self.disk_line()
+            + &self.stage_line()
+    }
+
+    fn stage_line(&self) -> String {
+        match self.stage {
+            Stage::Running => String::new(),
+            Stage::Announced | Stage::Leaving => format!("{SHUTTING_DOWN}\n"),
+        }
     }
 
     fn history_lines(&self) -> String {

@@ -3,8 +3,8 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use p12_keystore::Pkcs12Archive;
-use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer};
+use x509_parser::asn1_rs::{Any, FromDer};
 
 use crate::{Error, jks, keys};
 
@@ -26,9 +26,30 @@ impl Store {
         let text = String::from_utf8_lossy(bytes);
         match bytes {
             [keys::SEQUENCE, 0x80..=0x84, ..] => pkcs12(bytes, password),
-            _ if text.contains("-----BEGIN ") => pem(text.trim_start_matches('\u{feff}'), password),
+            _ if text.contains("-----BEGIN ") => Self::from_pem(&text, password),
             _ => Err(Error::Malformed("it is neither PEM, PKCS12 nor JKS".into())),
         }
+    }
+
+    /// Reads the keys and certificates in PEM. Line ends do not matter, and neither does text between the sections.
+    pub fn from_pem(text: &str, password: &str) -> Result<Self, Error> {
+        if text.contains("Proc-Type:") {
+            let cure =
+                "its key is encrypted in OpenSSL's old way; convert it with `openssl pkcs8 -topk8`";
+            return Err(Error::Malformed(cure.into()));
+        }
+        let lines = text.lines().filter(|line| !line.trim().starts_with('#'));
+        let (text, mut store) = (lines.collect::<Vec<_>>().join("\n"), Self::default());
+        for section in text.split("-----BEGIN ").skip(1) {
+            store.add_section(section, password)?;
+        }
+        Ok(store)
+    }
+
+    /// The certificates and the keys.
+    #[must_use]
+    pub fn into_parts(self) -> (Vec<CertificateDer<'static>>, Vec<PrivateKeyDer<'static>>) {
+        (self.certificates, self.keys)
     }
 
     /// Takes the keys of another store instead of its own.
@@ -47,6 +68,43 @@ impl Store {
 
     pub(crate) fn add_key(&mut self, pkcs8: Vec<u8>) {
         self.keys.push(PrivatePkcs8KeyDer::from(pkcs8).into());
+    }
+
+    /// Takes a section of PEM, from its label on.
+    fn add_section(&mut self, section: &str, password: &str) -> Result<(), Error> {
+        // The decoder's own message may quote a part of the key.
+        let broken = || Error::Malformed("one of its PEM sections is damaged or cut short".into());
+        let (label, rest) = section.split_once("-----").ok_or_else(broken)?;
+        let der = || {
+            let (body, _) = rest.split_once("-----END ").ok_or_else(broken)?;
+            let body: String = body.split_whitespace().collect();
+            BASE64.decode(body).map_err(|_| broken())
+        };
+        match label {
+            "CERTIFICATE" | "X509 CERTIFICATE" => self.add_certificate(&der()?, true),
+            // OpenSSL's settings of trust follow the certificate. Java ignores them, too.
+            "TRUSTED CERTIFICATE" => {
+                let both = der()?;
+                let (settings, _) = Any::from_der(&both).map_err(|_| broken())?;
+                self.add_certificate(&both[..both.len() - settings.len()], true);
+            }
+            "PRIVATE KEY" => self.add_key(der()?),
+            "RSA PRIVATE KEY" => self.keys.push(PrivateKeyDer::Pkcs1(der()?.into())),
+            "EC PRIVATE KEY" => self.keys.push(PrivateKeyDer::Sec1(der()?.into())),
+            // There is no checksum that tells a wrong password from damage.
+            "ENCRYPTED PRIVATE KEY" => {
+                let opened = pkcs12(&keys::as_pkcs12(&der()?), password);
+                self.keys.extend(opened.map_err(|_| Error::Password)?.keys);
+            }
+            // Otherwise a CA could be missing, and nobody would know.
+            _ if label.ends_with("CERTIFICATE") => {
+                let cure =
+                    "one of its certificates does not begin with -----BEGIN CERTIFICATE-----";
+                return Err(Error::Malformed(cure.into()));
+            }
+            _ => {}
+        }
+        Ok(())
     }
 }
 
@@ -68,46 +126,6 @@ fn pkcs12(bytes: &[u8], password: &str) -> Result<Store, Error> {
         // OpenSSL marks no certificate as trusted.
         let is_trusted = bag.trusted || bag.local_key_id.is_some() || archive.keys.is_empty();
         store.add_certificate(bag.cert.as_der(), is_trusted);
-    }
-    Ok(store)
-}
-
-fn pem(text: &str, password: &str) -> Result<Store, Error> {
-    if text.contains("Proc-Type:") {
-        let cure =
-            "its key is encrypted in OpenSSL's old way; convert it with `openssl pkcs8 -topk8`";
-        return Err(Error::Malformed(cure.into()));
-    }
-    // The parser's own message may quote a line of the key.
-    let broken = |_| Error::Malformed("one of its PEM sections is damaged or cut short".into());
-    let mut store = Store::default();
-    for key in PrivateKeyDer::pem_slice_iter(text.as_bytes()) {
-        store.keys.push(key.map_err(broken)?);
-    }
-    for certificate in CertificateDer::pem_slice_iter(text.as_bytes()) {
-        store.add_certificate(&certificate.map_err(broken)?, true);
-    }
-    // The parser skips what it does not recognize. So a CA could be missing, and nobody would know.
-    let begins = |line: &&str| line.contains("-----BEGIN ") && line.contains("CERTIFICATE-----");
-    let lines = text.lines().filter(|line| !line.trim().starts_with('#'));
-    if lines.filter(begins).count() > store.certificates.len() {
-        let cure = "one of its certificates does not begin with -----BEGIN CERTIFICATE----- on a line of its own";
-        return Err(Error::Malformed(cure.into()));
-    }
-    if let Some((_, rest)) = text.split_once("-----BEGIN ENCRYPTED PRIVATE KEY-----") {
-        let section: String = rest
-            .split('-')
-            .next()
-            .unwrap_or_default()
-            .split_whitespace()
-            .collect();
-        let encrypted = BASE64.decode(section).map_err(|_| Error::Password)?;
-        // There is no checksum that tells a wrong password from damage.
-        store.keys.extend(
-            pkcs12(&keys::as_pkcs12(&encrypted), password)
-                .map_err(|_| Error::Password)?
-                .keys,
-        );
     }
     Ok(store)
 }
@@ -138,8 +156,23 @@ mod tests {
         let count = |text: String| Some(Store::read(text.as_bytes(), "").ok()?.trusted.len());
         assert_eq!(count(format!("\u{feff}{ca}{ca}")), Some(2));
         assert_eq!(count(format!("{ca}# {ca}")), Some(1));
-        assert_eq!(count(format!("{}{ca}", ca.trim())), None);
-        assert_eq!(count(format!("{ca}  {ca}")), None);
+        assert_eq!(count(format!("{}{ca}", ca.trim())), Some(2));
+        assert_eq!(count(format!("{ca}\u{feff}  {ca}")), Some(2));
+        assert_eq!(count(ca.replace('\n', " ")), Some(1));
+        assert_eq!(count(format!("{}{ca}", &ca[..100])), None);
+        assert_eq!(count(ca.replace("BEGIN ", "BEGIN ODD ")), None);
+    }
+
+    #[test]
+    fn a_trusted_certificate_loses_its_settings() {
+        let made = rcgen::generate_simple_self_signed(["ca".into()]).unwrap();
+        let for_servers = b"\x30\x0c\x30\x0a\x06\x08\x2b\x06\x01\x05\x05\x07\x03\x01";
+        let body = BASE64.encode([&made.cert.der()[..], for_servers].concat());
+        let text = format!(
+            "-----BEGIN TRUSTED CERTIFICATE-----\n{body}\n-----END TRUSTED CERTIFICATE-----\n"
+        );
+        let store = Store::read(text.as_bytes(), "").unwrap();
+        assert_eq!(store.trusted, [made.cert.der().clone()]);
     }
 
     #[test]

@@ -35,6 +35,7 @@ pub struct Builder {
     connect_timeout: Duration,
     max_reply_bytes: usize,
     retries: bool,
+    read_only: bool,
     tls: Option<Tls>,
     sasl: Option<Initiator>,
     identities: Vec<Request>,
@@ -54,6 +55,7 @@ impl Client {
             connect_timeout: Duration::from_secs(10),
             max_reply_bytes: 256 << 20,
             retries: true,
+            read_only: false,
             tls: None,
             sasl: None,
             identities: Vec::new(),
@@ -84,6 +86,12 @@ impl Builder {
     /// Tries each server only once, and gives the session up with its first connection.
     pub fn single_connection(mut self) -> Self {
         self.retries = false;
+        self
+    }
+
+    /// Also accepts a server that has no quorum. Its data may be old, and it refuses writes and `sync` with `NOT_READ_ONLY`.
+    pub fn read_only(mut self) -> Self {
+        self.read_only = true;
         self
     }
 
@@ -152,6 +160,7 @@ impl Builder {
                 sasl: self.sasl,
                 max_reply_bytes: self.max_reply_bytes,
                 retries: self.retries,
+                read_only: self.read_only,
                 attempts: 0,
                 pause: Duration::ZERO,
             },

@@ -36,13 +36,23 @@ impl Ticket {
     /// The first frame of a connection. A server that is behind `last_zxid_seen` refuses it.
     #[must_use]
     pub fn handshake(&self, last_zxid_seen: Zxid, timeout: Duration) -> BytesMut {
+        self.handshake_for(last_zxid_seen, timeout, false)
+    }
+
+    /// The same for a client that may accept a read-only server.
+    pub(crate) fn handshake_for(
+        &self,
+        last_zxid_seen: Zxid,
+        timeout: Duration,
+        read_only: bool,
+    ) -> BytesMut {
         let request = ConnectRequest {
             protocol_version: 0,
             last_zxid_seen,
             timeout_ms: timeout.as_millis().try_into().unwrap_or(i32::MAX),
             session: self.id,
             password: Some(self.password.clone()),
-            read_only: Some(false),
+            read_only: Some(read_only),
         };
         let mut out = BytesMut::new();
         write_frame(&mut out, |out| request.encode(out));

@@ -30,7 +30,11 @@ impl Task {
     pub(crate) async fn connect(&mut self, until: Instant) -> Result<Link, Stop> {
         let session = &mut self.session;
         let greeting = Greeting {
-            handshake: session.ticket.handshake(session.last_zxid, session.timeout),
+            handshake: session.ticket.handshake_for(
+                session.last_zxid,
+                session.timeout,
+                self.dialer.read_only,
+            ),
             identities: session.identities.clone(),
             timeout: session.timeout,
         };
@@ -124,6 +128,7 @@ pub(crate) struct Dialer {
     pub(crate) sasl: Option<Initiator>,
     pub(crate) max_reply_bytes: usize,
     pub(crate) retries: bool,
+    pub(crate) read_only: bool,
     pub(crate) attempts: usize,
     /// The last pause between two rounds.
     pub(crate) pause: Duration,

@@ -143,6 +143,9 @@ pub(crate) fn replay(
         (Point::Time(time), Some(until)) if time > until => {
             format!("it ends with {last}, and is complete only until {until}")
         }
+        (Point::Time(time), None) if time > Timestamp::now() => {
+            "that is in the future, perhaps because of the time zone".to_owned()
+        }
         (Point::Latest | Point::Time(_), _) => return Ok(()),
         (Point::Zxid(_) | Point::Before(_), _) => format!("it ends with {last}"),
     };
@@ -276,7 +279,7 @@ impl<I: Iterator<Item = Result<Bytes>>> Read for Download<I> {
 
 /// The last transaction of which a snapshot may hold a part. Apache's are written while the tree changes. Before 3.6, only the
 /// nodes tell.
-fn exact_from(tree: &DataTree, trailer: SnapshotTrailer) -> Zxid {
+pub(crate) fn exact_from(tree: &DataTree, trailer: SnapshotTrailer) -> Zxid {
     let told = trailer.last_zxid.or(trailer.digest.map(|(zxid, _)| zxid));
     told.unwrap_or_else(|| {
         let stats = nodes(tree)

@@ -222,10 +222,25 @@ impl Bucket {
             Error::Bucket {
                 act,
                 place: place.clone(),
-                reason,
+                reason: gist(&reason).unwrap_or(reason),
             }
         }
     }
+}
+
+/// The code and the first sentence of a store's answer in XML. The rest is long, and may quote the keys' id and the request.
+fn gist(answer: &str) -> Option<String> {
+    let field = |name: &str| {
+        answer
+            .split_once(&format!("<{name}>"))?
+            .1
+            .split(['<', '\n'])
+            .next()
+    };
+    let message = field("Message").unwrap_or_default();
+    let sentence = message.split(". ").next()?.trim_end_matches(['.', '\r']);
+    let text = format!("the store has answered {}: {sentence}", field("Code")?);
+    Some(text.trim_end_matches([':', ' ']).to_owned())
 }
 
 /// The folder that a path or a `file:` URL names.

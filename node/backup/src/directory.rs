@@ -1,6 +1,7 @@
 //! A server's data directory as a source: ours or Apache's. It writes nothing and takes no lock, so the server may be running.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Display;
 use std::path::{Path, PathBuf};
 
 use jiff::Timestamp;
@@ -27,6 +28,16 @@ pub struct Directory {
 impl Directory {
     pub(crate) fn both(&self) -> [&Path; 2] {
         [&self.data, self.log.as_ref().unwrap_or(&self.data)]
+    }
+
+    /// An error if there is no log, unless our server's marks or a seed show that there need be none.
+    pub(crate) fn missing_log(&self) -> Result<Option<Error>> {
+        let log_dir = files_in(self.both()[1]);
+        let names = Dir::real(&self.data).names()?;
+        let is_whole = !dirs::log_files(&log_dir)?.is_empty()
+            || marks::read(&log_dir)?.is_some()
+            || names.iter().any(|name| name.starts_with("seed."));
+        Ok((!is_whole).then(|| no_log(self.data.display())))
     }
 
     /// The highest epoch that the server has seen or promised. Damaged notes are passed over: the names of files remain.
@@ -92,9 +103,7 @@ impl Files {
             && snap_dir.join(LOG_PLACE).exists()
             && dirs::log_files(&log_dir)?.is_empty()
         {
-            return Err(Error::Missing {
-                place: format!("the log of {place}, which may be in a dataLogDir of its own,"),
-            });
+            return Err(no_log(place));
         }
         let known = known.unwrap_or_default();
         let ends = log_ends::read(&log_dir)?.into_iter().map(|end| end.last);
@@ -231,6 +240,12 @@ impl Archive for Files {
 
     fn until(&self) -> Option<Timestamp> {
         None
+    }
+}
+
+fn no_log(place: impl Display) -> Error {
+    Error::Missing {
+        place: format!("the log of {place}, which may be in a dataLogDir of its own (--log-dir),"),
     }
 }
 

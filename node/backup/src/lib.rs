@@ -15,6 +15,7 @@ mod work;
 mod archive;
 mod directory;
 mod member;
+mod single;
 
 mod bucket;
 mod folder;

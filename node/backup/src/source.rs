@@ -18,13 +18,14 @@ use crate::folder::Folder;
 use crate::format::{self, Beginning, Head, Object, Origin};
 use crate::member::{Live, Member};
 use crate::record::Point;
+use crate::single::Single;
 use crate::stored::Stored;
 use crate::work::{Progress, Step, Work, wait};
 
 /// A place that has snapshots and transactions.
 #[derive(Clone)]
 pub enum Source {
-    /// The files of a server. The end of its log may not be committed.
+    /// The files of a server, or one snapshot file. The end of its log may not be committed.
     Directory(Directory),
     /// A backup. Without the number of a history, a point belongs to the newest one that began before it.
     Backup(Bucket, Option<u32>),
@@ -81,7 +82,14 @@ impl Source {
         let history = format::folder_number(name);
         if let Some(data) = bucket::folder_of(place).filter(|_| history.is_none()) {
             data.metadata().map_err(StorageError::io("open", &data))?;
-            if data.join(VERSION_DIR).is_dir()
+            if data.is_file() && log_dir.is_some() {
+                return Err(Error::invalid(
+                    place,
+                    "one snapshot has no log. Name its folder",
+                ));
+            }
+            if data.is_file()
+                || data.join(VERSION_DIR).is_dir()
                 || !dirs::snapshot_files(&files_in(&data))?.is_empty()
             {
                 return Ok(Self::Directory(Directory {
@@ -106,7 +114,11 @@ impl Source {
     pub async fn histories(&self) -> Result<Vec<Result<History>>> {
         let source = self.clone();
         Work::run(&Progress::default(), move |cx| {
-            Ok(source.parts()?.iter().map(|part| part.range(cx)).collect())
+            Ok(source
+                .parts(cx)?
+                .iter()
+                .map(|part| part.range(cx))
+                .collect())
         })
         .await
     }
@@ -132,7 +144,7 @@ impl Source {
                 }
                 Ok(())
             };
-            let read = source.parts_from(after).and_then(|parts| {
+            let read = source.parts_from(cx, after).and_then(|parts| {
                 let points = [after]
                     .into_iter()
                     .chain(std::iter::repeat(Point::Zxid(Zxid::ZERO)));
@@ -157,18 +169,55 @@ impl Source {
     pub async fn check(&self, progress: &Progress) -> Result<Vec<Checked>> {
         let source = self.clone();
         Work::run(progress, move |cx| {
-            source.parts()?.iter().map(|part| part.check(cx)).collect()
+            source
+                .parts(cx)?
+                .iter()
+                .map(|part| part.check(cx))
+                .collect()
         })
         .await
     }
 
     pub(crate) fn tree_at(&self, cx: &Work, point: Point) -> Result<Tree> {
-        self.parts_from(point)?[0].tree_at(cx, point)
+        self.part_at(cx, point)?.tree_at(cx, point)
+    }
+
+    /// The history to which a point belongs. A time in an abandoned one is ambiguous: two ensembles may have run then.
+    pub(crate) fn part_at(&self, cx: &Work, point: Point) -> Result<Part> {
+        let mut parts = self.parts_from(cx, point)?;
+        let part = parts.remove(0);
+        let (Part::Backup(own), Point::Time(_), false) = (part.clone(), point, parts.is_empty())
+        else {
+            return Ok(part);
+        };
+        let stored = wait(Stored::open(own))?;
+        let last = stored.head().map_or(stored.oldest(), |head| head.last.zxid);
+        for later in parts {
+            // An heir never begins below the end of its forerunner.
+            if let Part::Backup(folder) = &later
+                && let Some(begun) = Error::sift(beginning(folder), &mut Vec::new())?
+                && begun.origin == Origin::Fork
+                && begun.first.zxid < last
+            {
+                return Err(Error::OutOfRange {
+                    place: later.place(),
+                    point: point.to_string(),
+                    what: format!(
+                        "that time lies in {}, which was abandoned and may hold another ensemble's data. To read it, name that folder",
+                        part.place()
+                    ),
+                });
+            }
+        }
+        Ok(part)
     }
 
     /// The histories, oldest first. There is at least one.
-    pub(crate) fn parts(&self) -> Result<Vec<Part>> {
+    pub(crate) fn parts(&self, cx: &Work) -> Result<Vec<Part>> {
         Ok(match self.clone() {
+            Self::Directory(Directory { data, .. }) if data.is_file() => {
+                vec![Part::Single(Single::open(cx, &data)?)]
+            }
             Self::Directory(directory) => vec![Part::Directory(directory)],
             Self::Ensemble(member) => vec![Part::Ensemble(member)],
             Self::Backup(bucket, Some(number)) => vec![Part::Backup(Folder::new(&bucket, number))],
@@ -184,15 +233,14 @@ impl Source {
     }
 
     /// The history to which a point belongs, and the later ones.
-    pub(crate) fn parts_from(&self, point: Point) -> Result<Vec<Part>> {
-        let mut parts = self.parts()?;
+    pub(crate) fn parts_from(&self, cx: &Work, point: Point) -> Result<Vec<Part>> {
+        let mut parts = self.parts(cx)?;
         if point == Point::Latest {
             return Ok(parts.split_off(parts.len() - 1));
         }
         for index in (1..parts.len()).rev() {
-            if let Part::Backup(folder) = parts[index].clone() {
-                let Beginning { first, .. } =
-                    wait(async move { folder.note(Object::Beginning).await })?;
+            if let Part::Backup(folder) = &parts[index] {
+                let Beginning { first, .. } = beginning(folder)?;
                 if point.includes(first.zxid, first.time) {
                     return Ok(parts.split_off(index));
                 }
@@ -206,6 +254,7 @@ impl Source {
 #[derive(Clone)]
 pub(crate) enum Part {
     Directory(Directory),
+    Single(Single),
     Backup(Folder),
     Ensemble(Member),
 }
@@ -214,6 +263,7 @@ impl Part {
     pub(crate) fn open(&self) -> Result<Box<dyn Archive>> {
         Ok(match self {
             Self::Directory(directory) => Box::new(Files::open(directory)?),
+            Self::Single(single) => Box::new(single.clone()),
             Self::Backup(folder) => Box::new(wait(Stored::open(folder.clone()))?),
             Self::Ensemble(member) => Box::new(wait(Live::open(member.clone()))?),
         })
@@ -222,6 +272,7 @@ impl Part {
     pub(crate) fn place(&self) -> String {
         match self {
             Self::Directory(directory) => directory.data.display().to_string(),
+            Self::Single(single) => single.place().to_owned(),
             Self::Backup(folder) => folder.bucket.url().to_owned(),
             Self::Ensemble(_) => crate::member::PLACE.to_owned(),
         }
@@ -233,7 +284,9 @@ impl Part {
                 replica: member.clone().tree_now(cx)?,
                 warnings: Vec::new(),
             }),
-            Self::Ensemble(_) | Self::Backup(_) => archive::tree_at(cx, &*self.open()?, point),
+            Self::Ensemble(_) | Self::Backup(_) | Self::Single(_) => {
+                archive::tree_at(cx, &*self.open()?, point)
+            }
             Self::Directory(directory) => {
                 let files = Files::open(directory)?;
                 let mut tree = archive::tree_at(cx, &files, point)?;
@@ -269,6 +322,7 @@ impl Part {
     pub(crate) fn highest_epoch(&self) -> Result<Epoch> {
         match self.clone() {
             Self::Directory(directory) => directory.highest_epoch(),
+            Self::Single(single) => Ok(single.oldest().epoch()),
             Self::Ensemble(member) => Ok(wait(Live::open(member))?.newest.epoch()),
             Self::Backup(folder) => wait(async move {
                 match folder.note::<Head>(Object::Head).await {
@@ -313,6 +367,7 @@ impl Part {
                     ..range(&stored, stored.head()?.last.zxid, stored.until())?
                 })
             }
+            Self::Single(single) => range(single, single.oldest(), None),
             Self::Ensemble(member) => {
                 let live = wait(Live::open(member.clone()))?;
                 range(&live, live.newest, live.time_of(live.newest)?)
@@ -337,11 +392,8 @@ impl Part {
         let Some(archive) = Error::sift(self.open(), &mut checked.damage)? else {
             return Ok(checked);
         };
-        if let Self::Backup(folder) = self.clone() {
-            Error::sift(
-                wait(async move { folder.note::<Beginning>(Object::Beginning).await }),
-                &mut checked.damage,
-            )?;
+        if let Self::Backup(folder) = self {
+            Error::sift(beginning(folder), &mut checked.damage)?;
         }
         let mut last = archive.oldest();
         let read = archive.log(last).and_then(|mut log| {
@@ -360,8 +412,20 @@ impl Part {
             }
             not_after = Point::Before(snapshot).limit();
         }
+        if let Self::Directory(directory) = self
+            && let Some(missing) = directory.missing_log()?
+        {
+            // The log is probably elsewhere, so nobody should settle for the snapshot.
+            checked.good_until = None;
+            checked.damage.push(missing);
+        }
         Ok(checked)
     }
+}
+
+fn beginning(folder: &Folder) -> Result<Beginning> {
+    let folder = folder.clone();
+    wait(async move { folder.note(Object::Beginning).await })
 }
 
 /// Transactions cross from the reading thread to the caller in batches of this size.

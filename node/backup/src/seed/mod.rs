@@ -185,13 +185,13 @@ impl Seed {
         point: Point,
         own: Option<Part>,
     ) -> Result<(Replica, Seeded)> {
-        let part = source.parts_from(point)?.swap_remove(0);
+        let part = source.part_at(cx, point)?;
         let Tree {
             mut replica,
             mut warnings,
         } = part.tree_at(cx, point)?;
         let mut known = match source {
-            Source::Backup(bucket, _) => Source::Backup(bucket.clone(), None).parts()?,
+            Source::Backup(bucket, _) => Source::Backup(bucket.clone(), None).parts(cx)?,
             Source::Directory(_) | Source::Ensemble(_) => vec![part.clone()],
         };
         known.extend(own.filter(|own| own.place() != part.place()));

@@ -1,9 +1,48 @@
-//! An entry of an ACL as text, as zkCli writes it: `scheme:id:cdrwa`.
+//! An ACL as text, as zkCli writes it: `scheme:id:cdrwa,scheme:id:r`.
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result, bail, ensure};
 use node_client::{Acl, Id, perms};
+use node_core::proto::data::AclList;
 
-pub(crate) fn parse(text: &str) -> Result<Acl> {
+/// Reads the entries of an argument.
+pub(crate) fn typed(text: &str) -> Result<AclList> {
+    let entries = parse(text)?;
+    ensure!(
+        !entries.is_empty(),
+        "it is empty. Write entries like world:anyone:r"
+    );
+    if let Some(entry) = entries.iter().find(|entry| has_password(entry)) {
+        bail!(
+            "a digest is USER:HASH, not a password. Log in with --digest, and write auth::{}",
+            letters(entry)
+        );
+    }
+    Ok(entries.into())
+}
+
+/// Joins the entries of several arguments.
+pub(crate) fn joined(lists: &[AclList]) -> AclList {
+    lists.iter().flat_map(|it| it.iter().cloned()).collect()
+}
+
+/// Reads a list of entries. An id may hold commas and spaces, as in `x509:CN=a,O=b:r`. So these only separate before a known
+/// scheme, or after an entry's rights.
+pub(crate) fn parse(text: &str) -> Result<Vec<Acl>> {
+    let (mut parts, mut start) = (Vec::new(), 0);
+    for (at, _) in text.match_indices(SEPARATORS) {
+        let next = text[at + 1..].split(':').next().unwrap_or_default();
+        let is_scheme = text[at + 1..].contains(':') && SCHEMES.contains(&next);
+        if is_scheme || !next.contains('=') && entry(&text[start..at]).is_ok() {
+            parts.push(&text[start..at]);
+            start = at + 1;
+        }
+    }
+    parts.push(&text[start..]);
+    let parts = parts.iter().map(|part| part.trim_matches(SEPARATORS));
+    parts.filter(|part| !part.is_empty()).map(entry).collect()
+}
+
+fn entry(text: &str) -> Result<Acl> {
     let parts = text
         .split_once(':')
         .and_then(|(scheme, rest)| Some((scheme, rest.rsplit_once(':')?)));
@@ -25,18 +64,23 @@ pub(crate) fn parse(text: &str) -> Result<Acl> {
         !is_masked(&entry),
         "the server has masked this digest, so nobody could log in. Read it with the right `a`"
     );
-    // Servers take a password in place of its hash, and then nobody can log in.
-    ensure!(
-        scheme != "digest" || id.ends_with('='),
-        "a digest is USER:HASH, not a password. Log in with --digest, and write auth::{letters}"
-    );
     Ok(entry)
 }
 
-pub(crate) fn show(entry: &Acl) -> String {
+/// True if a digest has a password in place of its hash. Servers take that, and then nobody can log in.
+pub(crate) fn has_password(entry: &Acl) -> bool {
+    let hash = entry.id.id.rsplit(':').next().unwrap_or_default();
+    // Only hashes of 384 bits have no padding.
+    entry.id.scheme == "digest" && !hash.ends_with('=') && hash.len() != 64
+}
+
+fn show(entry: &Acl) -> String {
+    format!("{}:{}:{}", entry.id.scheme, entry.id.id, letters(entry))
+}
+
+fn letters(entry: &Acl) -> String {
     let rights = RIGHTS.iter().filter(|(_, bit)| entry.perms & bit != 0);
-    let letters: String = rights.map(|(letter, _)| letter).collect();
-    format!("{}:{}:{letters}", entry.id.scheme, entry.id.id)
+    rights.map(|(letter, _)| letter).collect()
 }
 
 pub(crate) fn show_all(acl: &[Acl]) -> Vec<String> {
@@ -47,6 +91,9 @@ pub(crate) fn show_all(acl: &[Acl]) -> Vec<String> {
 pub(crate) fn is_masked(entry: &Acl) -> bool {
     entry.id.scheme == "digest" && entry.id.id.ends_with(":x")
 }
+
+const SCHEMES: [&str; 6] = ["world", "auth", "digest", "sasl", "x509", "ip"];
+const SEPARATORS: [char; 6] = [',', ';', ' ', '\t', '\r', '\n'];
 
 const RIGHTS: [(char, i32); 5] = [
     ('c', perms::CREATE),

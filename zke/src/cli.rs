@@ -11,7 +11,7 @@ use crate::context::{Context, Place};
 use crate::output::{self, Output};
 use crate::servers::Login;
 use crate::time::When;
-use crate::{backups, data, ensemble, exit, shell};
+use crate::{backups, data, ensemble, exit, shell, zk_cli};
 
 /// Read, change, back up and restore ZooKeeper's data, and look after its ensembles
 #[derive(Parser)]
@@ -52,11 +52,13 @@ enum Command {
 /// Runs the program with the arguments of this process.
 #[must_use]
 pub fn main() -> ExitCode {
-    let program = std::env::args_os().next().unwrap_or_default();
+    let mut arguments = std::env::args_os();
+    let (program, words) = (
+        arguments.next().unwrap_or_default(),
+        Vec::from_iter(arguments),
+    );
     if Path::new(&program).ends_with("kubectl_complete-zke") {
-        let words = std::env::args_os()
-            .skip(1)
-            .map(|it| it.to_string_lossy().into_owned());
+        let words = words.iter().map(|it| it.to_string_lossy().into_owned());
         return exit_code(ensemble::complete(Cli::command(), &Vec::from_iter(words)));
     }
     let name = if Path::new(&program).ends_with("kubectl-zke") {
@@ -65,28 +67,34 @@ pub fn main() -> ExitCode {
         "zke"
     };
     let examples = EXAMPLES.replace("  zke", &format!("  {name}"));
-    let matches = Cli::command()
+    let command = Cli::command()
         .bin_name(name)
-        .after_help(format!("{examples}\n\n{}", exit::HELP))
-        .try_get_matches();
-    let cli = match matches.and_then(|it| Cli::from_arg_matches(&it)) {
-        Ok(cli) => cli,
-        Err(error) => return exit_code(output::usage(&error)),
-    };
+        .no_binary_name(true)
+        .after_help(format!("{examples}\n\n{}", exit::HELP));
+    let result = ensemble::tidy_no_proxy(&program, &words)
+        .and_then(|()| zk_cli::parse(command, &words))
+        .and_then(|matches| matches.map_or(Ok(()), |it| start(Cli::from_arg_matches(&it)?)));
+    let has_failed = result.is_err();
+    let code = exit_code(result);
+    if has_failed {
+        zk_cli::explain(&words);
+    }
+    code
+}
+
+fn start(cli: Cli) -> Result<()> {
     rustls::crypto::ring::default_provider()
         .install_default()
         .expect("nothing has used TLS yet");
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(2)
         .enable_all()
-        .build();
-    let result = runtime.context("cannot start threads").and_then(|runtime| {
-        let result = run(&runtime, cli);
-        // A lookup of a name must not hold up the exit.
-        runtime.shutdown_background();
-        result
-    });
-    exit_code(result)
+        .build()
+        .context("cannot start threads")?;
+    let result = run(&runtime, cli);
+    // A lookup of a name must not hold up the exit.
+    runtime.shutdown_background();
+    result
 }
 
 fn exit_code(result: Result<()>) -> ExitCode {

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use anyhow::{Result, bail, ensure};
 use node_backup::{Point, Source, tree_at};
-use node_client::{Client, State};
+use node_client::{Client, ErrorCode, State};
 use node_core::replica::{Replica, path};
 
 use crate::ensemble::{Kube, Reach, reach};
@@ -18,7 +18,7 @@ use crate::view::{Root, View};
 #[derive(Default, clap::Args)]
 #[command(next_help_heading = "Source")]
 pub(crate) struct Place {
-    /// Servers (HOST:PORT,HOST:PORT/CHROOT), a data directory, or a backup's URL or folder [default: ZKE_SOURCE]
+    /// Servers (HOST:PORT,HOST:PORT/CHROOT), a data directory, a snapshot, or a backup's URL or folder [default: ZKE_SOURCE]
     #[arg(short, long, global = true)]
     pub(crate) source: Option<String>,
     /// The dataLogDir of a data directory, if it has one
@@ -115,13 +115,26 @@ impl Context {
     }
 
     pub(crate) async fn view_at(&mut self, point: Option<Point>) -> Result<View> {
+        Ok(match self.whole_view(point).await? {
+            View::Live(client) => View::Live(client.chroot(&self.root.enter("/"))?),
+            View::Stored(replica, _) => View::Stored(replica, self.root.clone()),
+        })
+    }
+
+    /// The tree without the chroot.
+    pub(crate) async fn whole_view(&mut self, point: Option<Point>) -> Result<View> {
         if point.is_none() && self.is_live().await? {
             let client = self.session().await?;
-            client.sync("/").await?;
-            return Ok(View::Live(client.chroot(&self.root.enter("/"))?));
+            match client.sync("/").await {
+                Err(error) if error.code() == Some(ErrorCode::NOT_READ_ONLY) => output::warn(
+                    "the server has no quorum and is read-only, so its data may be old",
+                ),
+                synced => synced?,
+            }
+            return Ok(View::Live(client));
         }
         let replica = self.replica(point.unwrap_or(Point::Latest)).await?;
-        Ok(View::Stored(replica, self.root.clone()))
+        Ok(View::Stored(replica, Root::default()))
     }
 
     /// The whole tree in memory. The last one is kept, unless it is the present of running servers.
@@ -155,16 +168,21 @@ impl Context {
     pub(crate) async fn source(&mut self) -> Result<Source> {
         match self.open().await? {
             Opened::Files(source) => Ok(source),
-            Opened::Servers(_) => Ok(Source::Ensemble(self.session().await?.into())),
+            Opened::Servers(_) => Ok(Source::Ensemble(self.synced().await?.into())),
         }
     }
 
     /// A session for a command that works only in the present.
     pub(crate) async fn client(&mut self) -> Result<Client> {
         self.refuse_point()?;
+        Ok(self.synced().await?.chroot(&self.root.enter("/"))?)
+    }
+
+    /// The session without the chroot, once its server has all that was acknowledged.
+    pub(crate) async fn synced(&mut self) -> Result<Client> {
         let client = self.session().await?;
         client.sync("/").await?;
-        Ok(client.chroot(&self.root.enter("/"))?)
+        Ok(client)
     }
 
     pub(crate) async fn servers(&mut self) -> Result<Servers> {
@@ -263,13 +281,13 @@ impl Context {
                     .because("name a source: -s HOST:PORT, -s DIRECTORY, -s BACKUP or -e ENSEMBLE")
             );
         };
+        ensure!(
+            self.place.source.is_some() || self.place.kube == Kube::default(),
+            Exit::Usage.because(
+                "the flags for Kubernetes do not apply to ZKE_SOURCE. Name the ensemble with -e"
+            )
+        );
         if given.contains("://") || given.starts_with(['/', '.']) || Path::new(&given).exists() {
-            ensure!(
-                !Path::new(&given).is_file(),
-                Exit::Usage.because(format!(
-                    "{given} is a file. Name the folder that holds the snapshots"
-                ))
-            );
             return Ok(Opened::Files(Source::open(
                 &given,
                 self.place.log_dir.as_deref(),

@@ -1,7 +1,7 @@
 //! Turns an error into its message and its exit code.
 
 use node_backup::in_place;
-use node_client::{End, ErrorCode};
+use node_client::{End, ErrorCode, OpCode};
 
 use crate::output::{self, Exit, Failure};
 
@@ -55,6 +55,22 @@ fn of_client(error: &node_client::Error) -> (Exit, &'static str) {
         (_, Some(ErrorCode::NODE_EXISTS | ErrorCode::BAD_VERSION | ErrorCode::NOT_EMPTY)) => {
             (Exit::Conflict, "")
         }
+        (_, Some(ErrorCode::NOT_READ_ONLY)) => (
+            Exit::Failed,
+            ". It has no quorum, and only serves reads of the present. Start the other servers",
+        ),
+        (_, Some(ErrorCode::QUOTA_EXCEEDED)) => (Exit::Failed, ". `quota` shows the limits"),
+        (_, Some(ErrorCode::INVALID_ACL)) => (
+            Exit::Failed,
+            ". Check each scheme and id; `auth` needs a login",
+        ),
+        (
+            Error::Refused {
+                op: OpCode::CreateTtl,
+                ..
+            },
+            Some(ErrorCode::UNIMPLEMENTED),
+        ) => (Exit::Failed, ". A TTL needs extendedTypesEnabled=true"),
         _ => (Exit::Failed, ""),
     }
 }
@@ -84,6 +100,6 @@ pub(crate) const HELP: &str = "Exit codes:
   4    no permission, also for a part of the result
   5    a conflict: the node exists, has children, or has another version
   6    a question was not answered with yes
-  7    diff has found a difference, or check has found damage
+  7    diff has found a difference, check has found damage, or backup has left a gap
   130  interrupted
   141  the reader has closed the pipe";

@@ -10,7 +10,9 @@ mod exit;
 mod output;
 
 mod acl;
+mod text;
 mod time;
+mod zk_cli;
 
 pub mod ensemble;
 

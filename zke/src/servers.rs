@@ -5,20 +5,20 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result, bail, ensure};
 use futures::FutureExt;
 use futures::future::{BoxFuture, join_all};
 use node_backup::{Ensemble, Member};
 use node_client::{Builder, Client, Endpoint, Initiator, Password, Tls};
 use node_core::replica::acl::SUPER;
-use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use rustls::pki_types::CertificateDer;
 use rustls::{ClientConfig, RootCertStore};
+use tls::Store;
 use tokio::net::lookup_host;
 use tokio::time::timeout;
 
-use crate::output::{Exit, Progress};
-use crate::time;
+use crate::output::{self, Exit, Progress};
+use crate::{text, time};
 
 /// The flags for TLS and identities. None takes a password, which other users could see.
 #[derive(Clone, clap::Args)]
@@ -63,12 +63,22 @@ impl Login {
             };
             return Ok(std::env::var("ZKE_PASSWORD").map_err(missing)?);
         };
-        let text = fs::read_to_string(file)
-            .with_context(|| format!("cannot read the password in {}", file.display()))?;
-        Ok(text
-            .trim_start_matches('\u{feff}')
-            .trim_end_matches(['\r', '\n'])
-            .to_owned())
+        let text = text::read(file)?;
+        let lines = Vec::from_iter(text.split(['\r', '\n']).filter(|it| !it.trim().is_empty()));
+        // With `digest`, a misread password would be another identity, and no error.
+        let [password] = lines[..] else {
+            bail!(Exit::Usage.because(format!(
+                "{} must hold one line, with only the password",
+                file.display()
+            )));
+        };
+        if password != password.trim() {
+            output::warn(format!(
+                "the spaces around the password in {} count",
+                file.display()
+            ));
+        }
+        Ok(password.to_owned())
     }
 
     fn tls(&self) -> Result<Option<Arc<ClientConfig>>> {
@@ -94,9 +104,10 @@ impl Login {
             return Ok(Some(Arc::new(config.with_no_client_auth())));
         };
         let file = self.key.as_ref().unwrap_or(cert);
-        let key = PrivateKeyDer::from_pem_file(file).with_context(|| {
+        let key = pem(file)?.into_parts().1.into_iter().next();
+        let key = key.with_context(|| {
             format!(
-                "cannot read an unencrypted PEM key (--key) in {}",
+                "{} has no key in the format PEM. Name one with --key",
                 file.display()
             )
         })?;
@@ -150,10 +161,17 @@ impl Servers {
         })
     }
 
-    /// Opens a session that moves on if its server fails.
+    /// Opens a session that moves on if its server fails. A read-only server is the last resort.
     pub(crate) async fn session(&self) -> Result<Client> {
         let _progress = Progress::start("looking for a server");
-        Ok(self.builder()?.connect_to(self.secured()?).await?)
+        let (builder, endpoints) = (self.builder()?, self.secured()?);
+        match builder.clone().connect_to(endpoints.clone()).await {
+            Err(error @ node_client::Error::Connect { .. }) => {
+                let reader = builder.read_only().single_connection();
+                Ok(reader.connect_to(endpoints).await.map_err(|_| error)?)
+            }
+            connected => Ok(connected?),
+        }
     }
 
     /// The endpoints with TLS as the flags ask for it, and the name that each must prove.
@@ -255,15 +273,25 @@ async fn members(name: &str, patience: Duration) -> Vec<String> {
 }
 
 fn certificates(file: &Path) -> Result<Vec<CertificateDer<'static>>> {
-    let read = CertificateDer::pem_file_iter(file).and_then(Iterator::collect);
-    let all: Vec<_> =
-        read.with_context(|| format!("cannot read the certificates in {}", file.display()))?;
+    let (all, _) = pem(file)?.into_parts();
     ensure!(
         !all.is_empty(),
         "{} has no certificate in the format PEM",
         file.display()
     );
     Ok(all)
+}
+
+fn pem(file: &Path) -> Result<Store> {
+    // Comments between the sections may have any encoding.
+    let bytes = fs::read(file).with_context(|| format!("cannot read {}", file.display()))?;
+    match Store::from_pem(&encoding_rs::UTF_8.decode(&bytes).0, "") {
+        Err(tls::Error::Password) => bail!(
+            "the key in {} is encrypted. Decrypt it with `openssl pkey`",
+            file.display()
+        ),
+        read => read.with_context(|| format!("cannot use {}", file.display())),
+    }
 }
 
 const AT: &str = " at ";

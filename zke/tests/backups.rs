@@ -10,6 +10,7 @@ use operator_model::observed::backup::{Bucket, Shipper};
 use crate::reading::with_nodes;
 use crate::running::{PATIENCE, Running};
 use crate::stage::Stage;
+use crate::web::Web;
 
 pub(crate) struct Shipping {
     process: Running,
@@ -119,4 +120,112 @@ fn the_shipper_ships_a_last_piece() {
     stage.ok("zke create /last word");
     assert_eq!(ship.process.terminate(), 0);
     assert_eq!(stage.ok("zke -s backup get /last"), "word");
+}
+
+#[test]
+fn only_its_owner_can_read_a_backup_in_a_folder() {
+    let stage = with_nodes();
+    let backup = "umask 022; zke --super backup --to backup > said";
+    assert_eq!(stage.ok(&format!("{backup}; find backup -perm /077")), "");
+    stage.ok("chmod -R go+rX backup");
+    assert_eq!(
+        stage.ok(&format!("{backup}; stat -c %a backup/history.*")),
+        "700\n"
+    );
+}
+
+#[test]
+fn the_times_that_check_prints_are_points() {
+    let stage = with_nodes();
+    stage.ok("zke --super backup --to backup; zke set /app x; zke --super backup --to backup");
+    for source in ["backup", "data"] {
+        let checked = stage.ok(&format!("TZ=CET-1 zke -s {source} check"));
+        for end in ["  from ", "  until "] {
+            let line = checked.lines().find_map(|line| line.strip_prefix(end));
+            let (time, _) = line.unwrap().rsplit_once("  ").unwrap();
+            stage.ok(&format!("TZ=CET-1 zke -s {source} --at '{time}' ls"));
+        }
+    }
+}
+
+#[test]
+fn a_data_directory_without_its_log_is_not_intact() {
+    let stage = with_nodes();
+    stage.ok("mkdir -p apache/version-2; cp data/version-2/snapshot.* apache/version-2");
+    stage.ok("mkdir -p log/version-2; cp data/version-2/log.* log/version-2");
+    stage.replay(expect![[r#"
+        $ zke -s apache check | grep -e apache -e seed
+        error: the source is damaged or incomplete
+        apache: DAMAGED
+          damage  the log of apache, which may be in a dataLogDir of its own (--log-dir), is missing. Put it back, or choose an earlier zxid or history
+        [7]
+        $ zke -s apache history
+        error: apache has no log. If the server has a dataLogDir, add --log-dir
+        [3]
+        $ zke -s apache --log-dir log check | grep apache
+        apache: intact
+        $ zke -s data seed --into seeded --token one &> said; zke -s seeded check | grep seeded
+        seeded: intact
+    "#]]);
+}
+
+#[test]
+fn a_gap_is_reported() {
+    let mut stage = with_nodes();
+    stage.ok("zke --super backup --to backup; zke set /app kept");
+    stage.ok("zke --super backup --to backup; zke set /app lost; zke --super backup --to other");
+    // The server goes on from a later snapshot, and has no older log.
+    stage.stop();
+    stage.ok("rm -r data; mkdir -p data/version-2; cp other/*/version-2/snapshot.* data/version-2");
+    stage.start("");
+    stage.replay(expect![[r#"
+        $ zke --super backup --to backup
+        backed up to backup: history 2 ends with 0xa
+        error: the present tree is saved, but the backup has a gap before history 2, which `check` shows. Back up more often, or run `ship`
+        [7]
+        $ zke -s backup check > said
+        $ zke --super backup --to backup
+        $ zke -s backup history /app --since 1h > said
+    "#]]);
+}
+
+#[test]
+fn a_time_in_an_abandoned_history_is_refused() {
+    let (production, mut drill) = (with_nodes(), Stage::without_server());
+    let backup = production.path("backup").display().to_string();
+    production.ok("zke --super backup --to backup");
+    drill.ok(&format!("zke -s {backup} seed --into data --token one"));
+    drill.start("");
+    drill.ok(&format!(
+        "zke set /app drill; zke --super backup --to {backup}"
+    ));
+    let during = drill.json(&format!("zke -s {backup} check -o json"))["until"].clone();
+    production.ok("zke set /app real; zke --super backup --to backup --abandon 2");
+    for command in ["get /app", "seed --into new --token one"] {
+        let (code, said) = production.run(&format!("zke -s backup --at {during} {command}"));
+        let names_both = said.contains("history.000002") && said.contains("history.000003");
+        assert!(code == 3 && names_both, "{said}");
+    }
+    let named = production.ok(&format!(
+        "zke -s backup/history.000002 --at {during} get /app"
+    ));
+    assert!(named.ends_with("drill"), "{named}");
+}
+
+#[test]
+fn wrong_keys_get_one_sentence() {
+    let answer = format!(
+        "<?xml version=\"1.0\"?>\n<Error><Code>SignatureDoesNotMatch</Code><Message>The signature is wrong. Check it.</Message><StringToSign>{}</StringToSign></Error>",
+        "41 ".repeat(500)
+    );
+    let (stage, store) = (Stage::without_server(), Web::start(403, answer));
+    let keys = "AWS_ACCESS_KEY_ID=a AWS_SECRET_ACCESS_KEY=b AWS_ALLOW_HTTP=true";
+    let (code, said) = stage.run(&format!(
+        "{keys} AWS_ENDPOINT=http://{} zke -s s3://b/p ls",
+        store.address
+    ));
+    assert_eq!(code, 1);
+    expect![[r#"
+        error: cannot list s3://b/p/: the store has answered SignatureDoesNotMatch: The signature is wrong. Check the address, the keys and their permissions
+    "#]].assert_eq(&said);
 }

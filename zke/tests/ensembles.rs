@@ -8,6 +8,8 @@ use zke::ensemble::change::{Change, State};
 use zke::ensemble::manifest::edit;
 use zke::ensemble::redact::Redactor;
 
+use crate::stage::Stage;
+
 const HEAD: &str = "apiVersion: zookeeper.ensemble.dev/v1alpha1\nkind: ZooKeeperEnsemble\nmetadata: {name: demo}\n";
 const SUSPEND: Change = Change::Suspended(true);
 
@@ -176,4 +178,18 @@ fn a_log_loses_what_looks_like_a_secret_and_keeps_the_rest() {
     }
     let usual = "12:00:01 WARN wrong password from=10.0.0.1:5 zxid=0x1a at s3://a/b\n";
     assert_eq!(redactor.text(usual), usual);
+}
+
+#[test]
+fn suspending_warns_of_a_backup_that_fails() {
+    let (stage, mut ensemble) = (Stage::without_server(), demo());
+    let failing = json!({"type": "BackedUp", "status": "False", "reason": "ShippingFails", "message": "no bucket", "lastTransitionTime": "2020-01-01T00:00:00Z"});
+    ensemble.status = serde_json::from_value(json!({"conditions": [failing]})).unwrap();
+    stage.write("status.yaml", serde_yaml::to_string(&ensemble).unwrap());
+    let (code, said) = stage.run("flock lock zke suspend .");
+    let warning = said.lines().next().unwrap();
+    assert!(
+        code == 6 && warning.contains("not in the backup") && warning.ends_with("no bucket"),
+        "{said}"
+    );
 }

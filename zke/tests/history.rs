@@ -107,3 +107,44 @@ fn a_restore_from_a_backup_gives_no_number_again_and_can_be_undone() {
     ));
     assert_eq!(stage.run("zke stat /app/raw").0, 3);
 }
+
+#[test]
+fn a_restore_fails_if_the_servers_would_delete_its_nodes() {
+    for kind in ["--container", "--ttl 1h"] {
+        let stage = with_nodes();
+        stage.ok(&format!(
+            "zke rm -ry /app/conf; zke create /app/conf {kind}"
+        ));
+        assert!(stage.multi([op::create("/app/conf/worker", "", CreateMode::Ephemeral)]));
+        let restore = "zke --super restore /app/conf --at 0x2 -y";
+        // The second one has nothing left to write.
+        for flags in ["", "--prune"] {
+            let (code, said) = stage.run(&format!("{restore} {flags}"));
+            assert!(code == 5 && said.contains("first /app/conf,"), "{said}");
+        }
+        let diff = "zke --super diff /app/conf --at 0x2";
+        assert_eq!(
+            stage.run(diff),
+            (7, "~ /app/conf (kind)\n+ /app/conf/worker\n".into())
+        );
+        stage.ok("zke rm -y /app/conf/worker");
+        assert_eq!(stage.run(restore).0, 5);
+        stage.ok(&format!("{restore} --prune; {diff}"));
+    }
+}
+
+#[test]
+fn a_time_in_the_future_is_refused() {
+    let stage = with_nodes();
+    let soon = jiff::Timestamp::now() + jiff::SignedDuration::from_mins(10);
+    for command in [
+        "--super restore /app -y --at",
+        "-s data get /app --at",
+        "-s data seed --into new --token one --at",
+        "-s data diff --at 0x2 --until",
+        "-s data history --since",
+    ] {
+        let (code, said) = stage.run(&format!("zke {command} {soon}"));
+        assert!(code == 3 && said.contains("in the future"), "{said}");
+    }
+}

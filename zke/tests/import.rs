@@ -1,6 +1,7 @@
 //! `import`, with files as `export` and as people write them.
 
 use expect_test::expect;
+use node_client::{CreateMode, op};
 
 use crate::reading::with_nodes;
 use crate::stage::Stage;
@@ -19,6 +20,7 @@ fn an_export_is_imported_and_overwrites_only_with_consent() {
         + /app/conf/two words
         + /app/conf-old
         + /app/raw
+        sequence numbers go up by 1 in 1 node, so that none is given twice
         created 7 nodes, changed 0
         $ zke diff /app --with $ZKE_SOURCE/copy
         - /app/leader
@@ -93,5 +95,100 @@ fn a_bad_file_changes_nothing() {
         [1]
         $ zke ls
         zookeeper
+    "#]]);
+}
+
+#[test]
+fn a_copy_gives_no_sequence_number_twice() {
+    let stage = Stage::new();
+    stage.ok("zke create -p /app/queue; zke create /copy");
+    let item = || op::create("/app/queue/", "", CreateMode::PersistentSequential);
+    assert!(stage.multi((0..1500).map(|_| item())));
+    assert!(stage.multi((0..1499).map(|it| op::delete(&format!("/app/queue/{it:010}"), None))));
+    stage.replay(expect![[r#"
+        $ zke export /app > file; zke -s $ZKE_SOURCE/copy import file
+        + /app
+        + /app/queue
+        + /app/queue/0000001499
+        sequence numbers go up by 1499 in 1 node, so that none is given twice
+        created 3 nodes, changed 0
+        $ zke -s $ZKE_SOURCE/copy import file; zke create --sequential /copy/app/queue/
+        created 0 nodes, changed 0
+        /copy/app/queue/0000001500
+        $ zke cp /app/queue /second; zke create --sequential /second/; zke ls /second
+        + /second
+        + /second/0000001499
+        sequence numbers go up by 1499 in 1 node, so that none is given twice
+        created 2 nodes, changed 0
+        /second/0000001500
+        0000001499
+        0000001500
+        $ zke import - <<< '{"path":"/closed","acl":["world:anyone:r"],"stat":{"cversion":2}}'
+        + /closed
+        sequence numbers go up by 1 in 1 node, so that none is given twice
+        error: the nodes are written, but /closed would give sequence numbers again (--no-sequence accepts that): nothing was changed, because the operation at index 0 failed: this client has no permission (NOAUTH). Log in with --digest, --sasl, --cert or --super, and check the password
+        [4]
+        $ zke import - <<< '{"path":"/busy","stat":{"cversion":2000000000}}'
+        + /busy
+        sequence numbers go up by 1000000000 in 1 node, so that none is given twice
+        warning: each number takes two writes. `restore --from` is quicker, and --no-sequence leaves this out
+        would create 1 node, change 0. Go on? [y/N]
+        error: nothing was changed: there is no terminal to ask. Add --yes to agree
+        [6]
+        $ zke import - --no-sequence <<< '{"path":"/busy","stat":{"cversion":2000000000}}'
+        + /busy
+        created 1 node, changed 0
+    "#]]);
+}
+
+#[test]
+fn a_subtree_is_copied_with_its_acls_or_not_at_all() {
+    let stage = with_nodes();
+    stage.ok("zke --digest bob acl -y /app/raw auth::a world:anyone:r; zke rm -ry /app/conf");
+    stage.replay(expect![[r#"
+        $ zke cp /app /new
+        error: nothing was copied: node "/new/raw": the server has masked this digest, so nobody could log in. Read it with the right `a`
+        [1]
+        $ zke --digest bob cp -r /app/raw /new; zke --super acl /new; zke get /new | od -An -tx1
+        + /new
+        created 1 node, changed 0
+        digest:bob:fyVmFCwVbTJYrznoSu1koqYEYF0=:a
+        world:anyone:r
+         ff 00 1b 5b 32 4a
+        $ zke --super cp --at 0x2 /app/conf /old/conf; zke get /old/conf/db.json
+        + /old
+        + /old/conf
+        + /old/conf/db.json
+        + /old/conf/two words
+        created 4 nodes, changed 0
+        {"pool": 5}
+        $ zke cp /typo /other
+        error: nothing was copied: /typo does not exist
+        [3]
+        $ zke export /new > file
+        error: the server has masked digests in 1 ACL. Log in with the right `a`, or import with --no-acl
+        [4]
+    "#]]);
+}
+
+#[test]
+fn an_odd_node_is_named() {
+    let stage = Stage::new();
+    let large = "x".repeat(1_100_000);
+    stage.write(
+        "file",
+        format!(r#"{{"path":"/a"}} {{"path":"/large","data":"{large}"}}"#),
+    );
+    let (code, said) = stage.run("zke import file");
+    assert!(
+        code == 1 && said.contains("bytes to /large") && said.contains("jute.maxbuffer"),
+        "{said}"
+    );
+    stage.replay(expect![[r#"
+        $ zke import - <<< '{"path":"/slip","acl":["digest:bob:plain:r"]}'; zke --super acl /slip
+        warning: no login matches a digest that has a password in place of its hash. It is copied to 1 node, first /slip; `acl` changes it
+        + /slip
+        created 1 node, changed 0
+        digest:bob:plain:r
     "#]]);
 }

@@ -19,13 +19,15 @@ fn each_kind_of_login_gives_its_identity() {
         KeyPair::generate().unwrap(),
     );
     own.distinguished_name.push(DnType::CommonName, "carol");
-    stage.write("ca.pem", ca.pem());
+    // As Windows saves it, and as `cat` joins files that lack their last line end.
+    let trusted = ca.pem().replace("CERTIFICATE", "TRUSTED CERTIFICATE");
+    stage.write("ca.pem", format!("\u{feff}{trusted}"));
     stage.write(
         "own.pem",
-        own.signed_by(&key, &ca).unwrap().pem() + &key.serialize_pem(),
+        own.signed_by(&key, &ca).unwrap().pem().trim().to_owned() + &key.serialize_pem(),
     );
     stage.write("jaas", "Server { org.apache.zookeeper.server.auth.DigestLoginModule required user_bob=\"his own\"; };");
-    stage.write("password", "his own\r\n");
+    stage.write("password", "his own\r\n \r\n");
     stage.write("secure", format!("127.0.0.1:{port}"));
     let dir = stage.path("").display().to_string();
     stage.start(&format!(
@@ -42,6 +44,10 @@ fn each_kind_of_login_gives_its_identity() {
         $ zke -s $(cat secure) --ca ca.pem --cert own.pem create /c --acl auth::r; zke --super acl /c
         /c
         x509:CN=carol:r
+        $ iconv -t UTF-16 password > wide; zke --sasl bob --password-file wide get /b
+        $ zke --digest bob --password-file own.pem ls
+        error: own.pem must hold one line, with only the password
+        [2]
         $ zke --sasl bob ls
         error: the login failed: the server answered AUTHFAILED(-115); check the credentials
         [4]

@@ -3,14 +3,17 @@
 
 mod running;
 mod stage;
+mod web;
 
 mod backups;
 mod ensembles;
 mod history;
 mod import;
+mod kubernetes;
 mod login;
 mod move_in;
 mod offered;
 mod reading;
 mod terminal;
 mod writing;
+mod zk_cli;

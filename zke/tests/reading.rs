@@ -3,7 +3,7 @@
 use expect_test::expect;
 use node_client::{CreateMode, op};
 
-use crate::stage::Stage;
+use crate::stage::{Stage, free_port};
 
 /// The nodes are created by the transaction 0x2.
 pub(crate) fn with_nodes() -> Stage {
@@ -156,6 +156,9 @@ fn a_source_says_what_it_cannot_do() {
         $ ZKE_SOURCE= zke ls
         error: name a source: -s HOST:PORT, -s DIRECTORY, -s BACKUP or -e ENSEMBLE
         [2]
+        $ zke -n prod ls
+        error: the flags for Kubernetes do not apply to ZKE_SOURCE. Name the ensemble with -e
+        [2]
         $ zke -s dta ls
         error: there is no folder dta. A server needs its port, like dta:2181
         [2]
@@ -163,7 +166,7 @@ fn a_source_says_what_it_cannot_do() {
         error: cannot open ./dta: No such file or directory (os error 2)
         [1]
         $ zke -s zoo.cfg ls
-        error: zoo.cfg is a file. Name the folder that holds the snapshots
+        error: cannot use "zoo.cfg": it is no snapshot. Name a snapshot, or the folder of a server or a backup
         [2]
         $ mkdir empty; zke -s empty ls
         error: there is no backup in empty
@@ -213,6 +216,21 @@ fn times_are_read_in_the_local_zone() {
     assert!(meant("2020-01-31T14:00-05:00").contains("2020-01-31T19:00:00Z"));
     assert!(meant("2020-10-25 02:30").contains("the clocks were changed"));
     assert!(meant("14:00+02:00").contains("write a zxid or time"));
+    for text in [
+        "2020-01-31 13:00:00 UTC",
+        "2020-01-31T13:00 UTC",
+        "2020-01-31 14:00 +0100",
+        "2020-01-31 14:00:00 +0100 CET",
+        "Fri, 31 Jan 2020 14:00:00 +0100",
+        "Fri Jan 31 13:00:00 UTC 2020",
+        "1580475600",
+        "@1580475600.000",
+        "1580475600000",
+    ] {
+        assert!(meant(text).contains("2020-01-31T13:00:00Z"), "{text}");
+    }
+    assert!(meant("2020-01-31 14:00 EST").contains("write a zxid or time"));
+    assert!(meant("4294967298").contains("written in hex"));
     for hours in [1, 23] {
         let then = now - jiff::SignedDuration::from_hours(hours);
         let said = stage
@@ -275,6 +293,9 @@ fn a_walk_says_what_acls_hide() {
         $ zke get /app/conf
         error: the ACL of /app/conf forbids reading it. Log in with --digest, --sasl, --cert or --super, and check the password
         [4]
+        $ zke watch /app/conf
+        error: the ACL of /app/conf forbids reading it. Log in with --digest, --sasl, --cert or --super, and check the password
+        [4]
         $ zke --digest alice ls /app/conf
         db.json
         two words
@@ -328,6 +349,86 @@ fn the_queue_of_a_lock_is_sorted_by_number() {
         STATE ASKED SESSION ADDRESS NODE DATA
         holds YYYY-MM-DD hh:mm:ss SESSION - leader me
         $ zke lock /app/conf
-        nobody holds /app/conf: it has no numbered children
+        nobody holds /app/conf: it has no ephemeral nodes
+    "#]]);
+}
+
+#[test]
+fn the_holders_of_a_semaphore_are_shown() {
+    let stage = with_nodes();
+    stage.ok("zke create -p /mutex/leases; zke create /mutex/locks; zke create /sem");
+    let create = |path| assert!(stage.multi([op::create(path, "", CreateMode::Ephemeral)]));
+    create("/sem/0a1b2c3d4e5f60718293a4b5c6d7e8fa");
+    create("/sem/fa1b2c3d4e5f60718293a40000000001");
+    create("/mutex/leases/_c_a-lease-0000000000");
+    create("/mutex/locks/_c_b-lock-0000000001");
+    create("/mutex/leases/_c_b-lease-0000000001");
+    create("/mutex/locks/_c_c-lock-0000000002");
+    stage.replay(expect![[r#"
+        $ zke lock /sem | awk 'NR > 1 {print $1, $6}'
+        STATE DATA
+        holds 0a1b2c3d4e5f60718293a4b5c6d7e8fa
+        holds fa1b2c3d4e5f60718293a40000000001
+        $ zke lock /mutex | awk 'NR > 1 {print $1, $6}'
+        STATE DATA
+        holds _c_a-lease-0000000000
+        waits _c_b-lease-0000000001
+        waits _c_c-lock-0000000002
+        $ zke lock /app
+        error: /app has an unknown layout, with ephemeral nodes like /app/leader. `find --ephemeral` lists them
+        [1]
+    "#]]);
+}
+
+#[test]
+fn one_snapshot_is_a_source_under_any_name() {
+    let stage = with_nodes();
+    stage
+        .ok("zke --super backup --to b; cp b/*/version-2/snapshot.* packed; zcat < packed > plain");
+    let tree = stage.ok("zke -s b export");
+    for file in ["packed", "plain"] {
+        assert_eq!(stage.ok(&format!("zke -s {file} export")), tree);
+    }
+    stage.replay(expect![[r#"
+        $ zke -s plain check
+        plain: intact
+          read    1 snapshot, 0 transactions
+          from    -  0x3
+          until   -  0x3
+        $ zke rm -y /app/raw; zke --super restore /app/raw --from plain -y | tail -1
+        deleted 1 node
+        + /app/raw
+        would create 1 node, change 0, delete 0
+        to undo it: restore /app/raw --at 0x8 --prune
+        restored /app/raw to 0x3: created 1 node, changed 0, deleted 0
+        $ zke -s plain history
+        error: plain has no log. If the server has a dataLogDir, add --log-dir
+        [3]
+        $ head -c 99 plain > cut; zke -s cut check | sed -n 1p
+        error: the source is damaged or incomplete
+        cut: DAMAGED
+        [7]
+    "#]]);
+}
+
+#[test]
+fn a_server_without_a_quorum_is_read_with_a_warning() {
+    let mut stage = with_nodes();
+    stage.stop();
+    stage.write("data/myid", "1");
+    let server = |id| format!("server.{id}=127.0.0.1:{}:{}\n", free_port(), free_port());
+    stage.start(&format!(
+        "{}{}{}initLimit=5\nsyncLimit=5\ntickTime=100\nreadonlymode.enabled=true",
+        server(1),
+        server(2),
+        server(3)
+    ));
+    stage.replay(expect![[r#"
+        $ zke --connect-timeout 1s get /app/conf/db.json
+        warning: the server has no quorum and is read-only, so its data may be old
+        {"pool": 5}
+        $ zke --connect-timeout 1s set /app x
+        error: /: the server answered NOTREADONLY(-119). It has no quorum, and only serves reads of the present. Start the other servers
+        [1]
     "#]]);
 }

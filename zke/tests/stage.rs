@@ -68,7 +68,11 @@ impl Stage {
         let thread = thread::spawn(|| node::threads::run(1, serve).unwrap());
         let client = self
             .runtime
-            .block_on(Client::connect(&format!("127.0.0.1:{port}")))
+            .block_on(
+                Client::builder()
+                    .read_only()
+                    .connect(&format!("127.0.0.1:{port}")),
+            )
             .unwrap();
         self.server = Some((stop, thread, client));
     }

@@ -16,7 +16,7 @@ fn the_shell_completes_survives_errors_and_remembers_no_secret() {
         ("pw\t\r", "\n/app\r\n"),
         ("get 'conf/tw\t\r", "grün"),
         ("find --eph\t\r", "/app/leader"),
-        ("addauth digest me:hunter2\r", "unrecognized"),
+        ("addauth digest me:hunter2\r", "--digest"),
         ("create mine hunter2 --ephemeral\r", "/app/mine"),
     ] {
         let seen = shell.send(keys).until(READING);

@@ -2,7 +2,8 @@
 
 use anyhow::{Result, ensure};
 use jiff::Timestamp;
-use node_backup::{Checked, History};
+use node_backup::{Checked, History, Origin};
+use node_client::Zxid;
 use serde_json::{Value, json};
 
 use crate::context::Context;
@@ -17,7 +18,7 @@ pub(super) async fn run(cx: &mut Context) -> Result<()> {
         source.histories().await?,
     );
     drop(progress);
-    let mut is_whole = true;
+    let (mut is_whole, mut last) = (true, None::<Zxid>);
     for (mut checked, range) in all.into_iter().zip(ranges) {
         let range = match range {
             Err(error) if error.is_damage() => {
@@ -28,6 +29,16 @@ pub(super) async fn run(cx: &mut Context) -> Result<()> {
             }
             range => Some(range?),
         };
+        let gap = range
+            .as_ref()
+            .filter(|it| matches!(it.origin, Some((_, Origin::Gap))));
+        if let Some((gap, last)) = gap.zip(last) {
+            output::warn(format!(
+                "the backup has a gap: no point between {last} and {} can be restored",
+                gap.first
+            ));
+        }
+        last = range.as_ref().map(|it| it.last);
         is_whole &= checked.damage.is_empty();
         if cx.output.is_json() {
             output::json(&as_json(&checked, range.as_ref()))?;
@@ -37,7 +48,10 @@ pub(super) async fn run(cx: &mut Context) -> Result<()> {
                 .try_for_each(output::line)?;
         }
     }
-    ensure!(is_whole, Exit::Different.because("the source is damaged"));
+    ensure!(
+        is_whole,
+        Exit::Different.because("the source is damaged or incomplete")
+    );
     Ok(())
 }
 
@@ -75,7 +89,7 @@ fn as_text(checked: &Checked, range: Option<&History>) -> Vec<String> {
     ];
     if let Some(range) = range {
         let at = |time: Option<Timestamp>| {
-            time.map_or("-".into(), |it| time::local(it.as_millisecond()))
+            time.map_or("-".into(), |it| time::local_exact(it.as_millisecond()))
         };
         lines.push(format!("  from    {}  {}", at(range.since), range.first));
         lines.push(format!("  until   {}  {}", at(range.until), range.last));

@@ -1,13 +1,15 @@
 //! `backup` and `ship`: the shipper for one round, or for good.
 
-use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
+use std::{fs, io};
 
-use anyhow::{Context as _, Result};
+use anyhow::{Context as _, Result, ensure};
 use jiff::Timestamp;
 use node_backup::{Bucket, ShipOptions, Shipper};
+use rustix::fs::{Mode, chmod};
+use rustix::process::umask;
 use serde_json::json;
 use tokio::net::TcpListener;
 use tokio::signal::unix::{SignalKind, signal};
@@ -15,7 +17,7 @@ use tracing_subscriber::EnvFilter;
 
 use super::report;
 use crate::context::Context;
-use crate::output::{self, Progress};
+use crate::output::{self, Exit, Progress};
 use crate::time;
 
 #[derive(clap::Args)]
@@ -46,14 +48,20 @@ impl Backup {
             .history
             .zip(state.last_zxid)
             .expect("a round has succeeded");
-        let result = json!({"place": self.to, "history": history, "last": last.to_string(), "until": state.complete_until});
-        cx.output.result(
-            &result,
-            format!(
-                "backed up to {} and proved: history {history} ends with {last}",
-                self.to
-            ),
-        )
+        let result = json!({"place": self.to, "history": history, "last": last.to_string(), "until": state.complete_until, "gap": state.gaps > 0});
+        let proved = if state.gaps > 0 { "" } else { " and proved" };
+        let text = format!(
+            "backed up to {}{proved}: history {history} ends with {last}",
+            self.to
+        );
+        cx.output.result(&result, text)?;
+        ensure!(
+            state.gaps == 0,
+            Exit::Different.because(format!(
+                "the present tree is saved, but the backup has a gap before history {history}, which `check` shows. Back up more often, or run `ship`"
+            ))
+        );
+        Ok(())
     }
 
     async fn shipper(
@@ -67,6 +75,7 @@ impl Backup {
         cx.refuse_chroot()?;
         // Wrong flags must not pass for an outage.
         drop((servers.builder()?, servers.secured()?));
+        keep_private(&self.to);
         Ok(Shipper::new(
             Arc::new(servers),
             bucket,
@@ -132,6 +141,26 @@ impl Ship {
             .run(stop)
             .await
             .context("the last piece was not shipped")
+    }
+}
+
+/// Leaves a backup in a folder to its owner, with the histories that are there already: it holds all nodes, whatever their ACLs.
+fn keep_private(to: &str) {
+    umask(Mode::RWXG | Mode::RWXO);
+    // A folder that cannot be listed is a bucket, or new, or fails the first round.
+    let entries = fs::read_dir(to.trim_start_matches("file://"))
+        .into_iter()
+        .flatten()
+        .flatten();
+    for history in entries
+        .filter(|it| it.file_name().to_string_lossy().starts_with("history.") && it.path().is_dir())
+    {
+        if let Err(error) = chmod(history.path(), Mode::RWXU) {
+            output::warn(format!(
+                "other users may be able to read {}: {error}",
+                history.path().display()
+            ));
+        }
     }
 }
 

@@ -3,8 +3,9 @@
 use std::io::{self, Read};
 use std::path::Path;
 
-use anyhow::{Context, Result};
-use node_client::{Client, ErrorCode, Request};
+use anyhow::{Context, Result, anyhow};
+use node_client::{Client, Error, ErrorCode, Request};
+use node_core::proto::client::CreateRequest;
 
 use crate::output::{self, Progress};
 use crate::walk::BATCH;
@@ -50,16 +51,17 @@ pub(super) async fn send(
     harmless: Option<ErrorCode>,
 ) -> Result<()> {
     let (all, progress) = (writes.len(), Progress::start("writing"));
-    let (mut done, mut failure) = (0, None);
+    let (mut done, mut failure, mut largest) = (0, None, (0, String::new()));
     while done < all && failure.is_none() {
-        let replies: Vec<_> = writes
-            .by_ref()
-            .take(BATCH)
-            .map(|write| client.request(write))
-            .collect();
-        for reply in replies {
+        let batch = writes.by_ref().take(BATCH);
+        let replies = Vec::from_iter(batch.map(|write| (data_of(&write), client.request(write))));
+        for (data, reply) in replies {
             match reply.await {
                 Err(error) if harmless.is_none() || error.code() != harmless => {
+                    // One large write takes the replies of its neighbours with it.
+                    if error.may_have_been_carried_out() {
+                        largest = largest.max(data);
+                    }
                     failure = failure.or(Some(error))
                 }
                 _ => done += 1,
@@ -67,6 +69,7 @@ pub(super) async fn send(
         }
         progress.set(format!("writing: {done} of {all}"));
     }
+    let failure = failure.map(|error| explain(error, &largest.1, largest.0));
     failure.map_or(Ok(()), Err).with_context(|| {
         format!(
             "stopped with {done} of {} done",
@@ -75,4 +78,33 @@ pub(super) async fn send(
     })
 }
 
+/// Names the likely cause of a lost connection: a server refuses a large request by closing it.
+pub(super) fn explain(error: Error, path: &str, size: usize) -> anyhow::Error {
+    if size < SUSPECT_BYTES || !error.may_have_been_carried_out() {
+        return error.into();
+    }
+    anyhow!(
+        "the connection was lost while writing {size} bytes to {path}, which may exceed the servers' jute.maxbuffer (by default 1048575). Raise that on all servers, or shorten the data"
+    )
+}
+
+/// The size of a write's data, and its node.
+fn data_of(write: &Request) -> (usize, String) {
+    match write {
+        Request::Create(CreateRequest {
+            path,
+            data: Some(data),
+            ..
+        })
+        | Request::SetData {
+            path,
+            data: Some(data),
+            ..
+        } => (data.len(), path.clone()),
+        _ => Default::default(),
+    }
+}
+
+/// Hardly any server has a lower limit.
+const SUSPECT_BYTES: usize = 4000;
 const SAMPLE: usize = 10;

@@ -1,4 +1,4 @@
-//! `diff`: merges two walks. It compares data, ACLs and owners, but no versions or times, which differ in every copy.
+//! `diff`: merges two walks. It compares data, ACLs, kinds and owners, but no versions or times, which differ in every copy.
 
 use std::cmp::Ordering;
 use std::path::PathBuf;
@@ -43,7 +43,8 @@ impl Diff {
         self.path = cx.path(&self.path)?;
         let old = cx.view().await?;
         let Some(with) = self.with.take() else {
-            let new = cx.view_at(self.until).await?;
+            // Only a snapshot tells the kinds of nodes.
+            let new = cx.view_at(self.until.or(Some(Point::Latest))).await?;
             return self.compare(cx, old, new).await;
         };
         let mut other = cx.other(with, self.with_log_dir.take());
@@ -55,6 +56,7 @@ impl Diff {
     }
 
     async fn compare(&self, cx: &Context, old: View, new: View) -> Result<()> {
+        let has_kinds = matches!((&old, &new), (View::Stored(..), View::Stored(..)));
         let mut olds = Walk::start(old, &self.path, Detail::Acl, None).await?;
         let mut news = Walk::start(new, &self.path, Detail::Acl, None).await?;
         let (mut next_old, mut next_new) = (olds.next().await?, news.next().await?);
@@ -86,7 +88,7 @@ impl Diff {
                 hidden = Some(path.clone());
             }
             if !hidden.as_ref().is_some_and(|top| is_within(path, top)) {
-                differs |= self.show(cx, &mut lines, path, [old, new])?;
+                differs |= self.show(cx, &mut lines, path, [old, new], has_kinds)?;
             }
             if order.is_le() {
                 next_old = olds.next().await?;
@@ -108,11 +110,12 @@ impl Diff {
         lines: &mut Lines,
         path: &str,
         sides: [Option<&Entry>; 2],
+        has_kinds: bool,
     ) -> Result<bool> {
         let (change, line) = match sides {
             [None, _] => ("created", format!("+ {path}")),
             [_, None] => ("deleted", format!("- {path}")),
-            [Some(old), Some(new)] => match &differences(old, new)[..] {
+            [Some(old), Some(new)] => match &differences(old, new, has_kinds)[..] {
                 [] => return Ok(false),
                 parts => ("changed", format!("~ {path} ({})", parts.join(", "))),
             },
@@ -136,14 +139,16 @@ impl Diff {
     }
 }
 
-fn differences(old: &Entry, new: &Entry) -> Vec<&'static str> {
+fn differences(old: &Entry, new: &Entry, has_kinds: bool) -> Vec<&'static str> {
     let [a, b] = [old, new].map(|entry| entry.acl.as_deref().unwrap_or_default());
+    let has_same_owner = old.stat.ephemeral_owner == new.stat.ephemeral_owner;
     let parts = [
         ("data", old.bytes() != new.bytes()),
         ("ACL", a != b && masked(a) != b && a != masked(b)),
+        ("owner", !has_same_owner),
         (
-            "owner",
-            old.stat.ephemeral_owner != new.stat.ephemeral_owner,
+            "kind",
+            has_kinds && has_same_owner && old.owner != new.owner,
         ),
     ];
     parts

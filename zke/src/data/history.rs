@@ -2,9 +2,10 @@
 
 use std::collections::{BTreeSet, HashMap, VecDeque};
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
 use futures::StreamExt;
-use node_backup::Point;
+use jiff::{SignedDuration, Timestamp};
+use node_backup::{Point, Source};
 use node_client::{SessionId, Zxid};
 use node_core::proto::txn::{Txn, TxnEntry, TxnHeader};
 use node_core::replica::path;
@@ -12,7 +13,7 @@ use serde::Serialize;
 use serde_json::json;
 
 use crate::context::Context;
-use crate::output::{self, Lines, Progress};
+use crate::output::{self, Exit, Lines, Progress};
 use crate::time;
 use crate::view::is_within;
 
@@ -32,6 +33,7 @@ pub(crate) struct History {
 impl History {
     pub(super) async fn run(self, cx: &mut Context) -> Result<()> {
         let (top, source) = (cx.path(&self.path)?, cx.source().await?);
+        self.check_range(cx, &source).await?;
         let progress = Progress::start("opening the log");
         let mut log = source.transactions(
             self.since.unwrap_or(Point::Zxid(Zxid::ZERO)),
@@ -43,6 +45,7 @@ impl History {
         };
         let (mut groups, mut lines, mut first, mut changes) =
             (Groups::default(), Lines::default(), None, 0);
+        let mut last = None;
         let end = loop {
             let TxnEntry { header, txn, .. } = match log.next().await {
                 Some(Ok(entry)) => entry,
@@ -55,6 +58,7 @@ impl History {
                 break Ok(None);
             }
             first.get_or_insert(header);
+            warn_of_hole(last.replace(header.zxid), header.zxid);
             for (action, path) in unfolder.unfold(header.session, txn) {
                 changes += 1;
                 let change = Group {
@@ -87,16 +91,60 @@ impl History {
                 "this log does not list the nodes of closed sessions, so the end of older ephemeral nodes is not shown",
             );
         }
-        output::note(match first {
-            Some(first) => format!(
-                "{} in the log from {} ({}) on",
-                output::count(changes, "change"),
-                time::local(first.time),
-                first.zxid
-            ),
-            None => "the source has no transaction in that time".into(),
-        });
+        output::note(summary(first, changes));
         Ok(())
+    }
+
+    /// Keeps an empty result from passing for a quiet time.
+    async fn check_range(&self, cx: &Context, source: &Source) -> Result<()> {
+        let is_future =
+            |point| matches!(point, Some(Point::Time(time)) if time > Timestamp::now() + SKEW);
+        ensure!(
+            !is_future(self.since) && !is_future(cx.point),
+            Exit::NotFound.because("that time is in the future. Check the time zone")
+        );
+        // Damage shows when the log is read.
+        let Some(Ok(oldest)) = source.histories().await?.into_iter().next() else {
+            return Ok(());
+        };
+        ensure!(
+            oldest.since.is_some() || !matches!(source, Source::Directory(_)),
+            Exit::NotFound.because(format!(
+                "{} has no log. If the server has a dataLogDir, add --log-dir",
+                oldest.place
+            ))
+        );
+        let time_ms = oldest.since.map_or(0, |it| it.as_millisecond());
+        if oldest.first.counter() != 0
+            && self
+                .since
+                .is_some_and(|it| time::is_after(it, oldest.first, time_ms))
+        {
+            output::warn(
+                "the log begins after --since, so earlier changes are missing. A backup may have them",
+            );
+        }
+        Ok(())
+    }
+}
+
+fn warn_of_hole(last: Option<Zxid>, next: Zxid) {
+    if let Some(last) = last.filter(|last| next > *last && !next.follows(*last)) {
+        output::warn(format!(
+            "the log lacks the changes between {last} and {next}"
+        ));
+    }
+}
+
+fn summary(first: Option<TxnHeader>, changes: usize) -> String {
+    match first {
+        Some(first) => format!(
+            "{} in the log from {} ({}) on",
+            output::count(changes, "change"),
+            time::local(first.time),
+            first.zxid
+        ),
+        None => "the source has no transaction in that time".into(),
     }
 }
 
@@ -277,6 +325,8 @@ impl Groups {
     }
 }
 
+/// The leader's clock may be this far ahead of ours.
+const SKEW: SignedDuration = SignedDuration::from_secs(5);
 /// A longer pause begins a new group.
 const PAUSE_MS: u64 = 2000;
 /// A session that never pauses gets a line after this time, or when so many groups wait behind it.

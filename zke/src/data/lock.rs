@@ -1,11 +1,12 @@
-//! `lock`: shows the queue of a lock or an election, as Curator and kazoo build it. It takes no lock.
+//! `lock`: shows the queue of a lock, a semaphore or an election, as Curator and kazoo build it. It takes no lock.
 
 use std::collections::HashMap;
 use std::time::Duration;
 
-use anyhow::Result;
+use anyhow::{Result, bail};
 use futures::future::join_all;
 use node_client::SessionId;
+use node_core::replica::path;
 use serde_json::json;
 use tokio::time::timeout;
 
@@ -25,20 +26,16 @@ pub(crate) struct Lock {
 impl Lock {
     pub(super) async fn run(self, cx: &mut Context) -> Result<()> {
         let (path, view) = (cx.path(&self.path)?, cx.view().await?);
-        let queue = queue(view.clone(), &path).await?;
+        let (queue, holders) = queue(&path, ephemerals(view.clone(), &path).await?)?;
         if queue.is_empty() {
-            output::note(format!("nobody holds {path}: it has no numbered children"));
+            output::note(format!("nobody holds {path}: it has no ephemeral nodes"));
             return Ok(());
         }
         let addresses = match view {
             View::Live(_) => addresses(&cx.servers().await?).await?,
             View::Stored(..) => HashMap::new(),
         };
-        let is_reader = |entry: &&Entry| READERS.iter().any(|mark| entry.name().contains(mark));
-        let (holders, mut rows) = (
-            queue.iter().take_while(is_reader).count().max(1),
-            Vec::new(),
-        );
+        let mut rows = Vec::new();
         for (index, entry) in queue.iter().enumerate() {
             let session = SessionId(entry.stat.ephemeral_owner).to_string();
             let (state, address) = (
@@ -71,20 +68,51 @@ impl Lock {
     }
 }
 
-async fn queue(view: View, path: &str) -> Result<Vec<Entry>> {
-    let (mut walk, mut queue) = (
-        Walk::start(view, path, Detail::Data, Some(1)).await?,
+/// The ephemeral nodes of a subtree, the oldest first.
+async fn ephemerals(view: View, path: &str) -> Result<Vec<Entry>> {
+    let (mut walk, mut all) = (
+        Walk::start(view, path, Detail::Data, None).await?,
         Vec::new(),
     );
-    while let Some((position, entry)) = walk.next().await? {
-        let contends = match position.depth {
-            0 => entry.stat.ephemeral_owner != 0,
-            _ => number(&entry).is_some(),
-        };
-        queue.extend(contends.then_some(entry));
+    while let Some((_, entry)) = walk.next().await? {
+        all.extend((entry.stat.ephemeral_owner != 0).then_some(entry));
     }
-    queue.sort_by_key(number);
-    walk.finish().map(|()| queue)
+    all.sort_by_key(|entry| (entry.stat.czxid, number(entry)));
+    walk.finish().map(|()| all)
+}
+
+/// The contenders, and how many of the first ones hold the lock.
+fn queue(top: &str, mut all: Vec<Entry>) -> Result<(Vec<Entry>, usize)> {
+    let stranger = all.first().map(|entry| entry.path.clone());
+    let is_in = |entry: &Entry, folder: &str| path::parent(&entry.path) == folder;
+    let is_lease = |entry: &mut Entry| {
+        let name = entry.name();
+        let of_kazoo = name.len() == 32 && name.bytes().all(|it| it.is_ascii_hexdigit());
+        let of_curator = name.contains("-lease-") && number(entry).is_some();
+        (of_kazoo || of_curator) && (is_in(entry, top) || is_in(entry, &path::join(top, "leases")))
+    };
+    let mut leases = Vec::from_iter(all.extract_if(.., is_lease));
+    if let Some(newest) = leases.last() {
+        // Curator's first waiter has a lease already, and keeps the inner lock until that counts.
+        all.retain(|entry| is_in(entry, &path::join(top, "locks")));
+        let is_waiting = all.first().is_some_and(|it| {
+            it.stat.czxid < newest.stat.czxid
+                && it.stat.ephemeral_owner == newest.stat.ephemeral_owner
+        });
+        let holders = leases.len() - usize::from(is_waiting);
+        leases.extend(all.into_iter().skip(is_waiting.into()));
+        return Ok((leases, holders));
+    }
+    all.retain(|entry| entry.path == top || is_in(entry, top) && number(entry).is_some());
+    if let Some(stranger) = stranger.filter(|_| all.is_empty()) {
+        bail!(
+            "{top} has an unknown layout, with ephemeral nodes like {stranger}. `find --ephemeral` lists them"
+        );
+    }
+    all.sort_by_key(number);
+    let is_reader = |entry: &&Entry| READERS.iter().any(|mark| entry.name().contains(mark));
+    let holders = all.iter().take_while(is_reader).count().max(1);
+    Ok((all, holders))
 }
 
 fn number(entry: &Entry) -> Option<[u8; 10]> {

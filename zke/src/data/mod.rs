@@ -10,6 +10,7 @@ mod node;
 mod subtree;
 
 mod import;
+mod quota;
 mod restore;
 mod watch;
 mod write;
@@ -52,6 +53,11 @@ pub(crate) enum Command {
     Acl(write::SetAcl),
     /// Create and update the nodes in a file of `export`; ask before overwriting any
     Import(import::Import),
+    /// Copy a subtree with its ACLs, also from the past; ask before overwriting any node
+    #[command(alias = "copy")]
+    Cp(import::Cp),
+    /// List the quotas of a subtree with their usage; or set or delete one
+    Quota(quota::Quota),
     /// Print changes as they happen
     Watch(watch::Watch),
     /// Put a subtree of a running ensemble back to --at or --before, after a preview
@@ -77,6 +83,8 @@ impl Command {
             Self::Rm(it) => it.run(cx).await,
             Self::Acl(it) => it.run(cx).await,
             Self::Import(it) => it.run(cx).await,
+            Self::Cp(it) => it.run(cx).await,
+            Self::Quota(it) => it.run(cx).await,
             Self::Watch(it) => it.run(cx).await,
             Self::Restore(it) => it.run(cx).await,
         }

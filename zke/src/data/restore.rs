@@ -3,12 +3,12 @@
 use std::path::PathBuf;
 use std::rc::Rc;
 
-use anyhow::{Result, ensure};
+use anyhow::{Result, bail, ensure};
 use futures::StreamExt;
 use node_backup::in_place::{self, Plan, Preview, Scope};
 use node_backup::{Point, Source};
-use node_core::replica::Replica;
-use node_core::replica::tree::Floors;
+use node_core::replica::tree::{DataTree, Floors, Owner};
+use node_core::replica::{Replica, path};
 use serde_json::json;
 
 use super::changes::preview;
@@ -53,7 +53,8 @@ impl Restore {
             },
         )?;
         let progress = Progress::start("comparing the trees");
-        let all = plan.preview();
+        let mut all = plan.preview();
+        let doomed = block_short_lived(&mut all, wanted.tree(), present.tree(), &root);
         drop(progress);
         let (from, undo) = (
             wanted.last_zxid().to_string(),
@@ -61,7 +62,7 @@ impl Restore {
         );
         let result = json!({
             "path": root, "from": from, "undoAt": undo, "create": all.create, "change": all.change, "delete": all.delete,
-            "leftOut": all.left_out, "blocked": all.blocked, "endsSessions": all.ends_sessions, "done": !self.dry_run,
+            "leftOut": all.left_out, "blocked": all.blocked, "endsSessions": all.ends_sessions, "done": !self.dry_run && doomed.is_empty(),
         });
         let summary = self.show(cx, &all)?;
         if self.dry_run {
@@ -69,10 +70,11 @@ impl Restore {
         }
         // A restore of `/` that broke off may have sessions left to end.
         if all.steps == 0 && !all.ends_sessions {
-            let hint = if self.prune {
-                ""
-            } else {
-                "; --prune would delete any newer nodes"
+            refuse_doomed(&doomed)?;
+            let hint = match (self.prune, all.blocked.len()) {
+                (false, _) => "; --prune would delete any newer nodes",
+                (true, 0) => "",
+                (true, _) => "; the nodes with ! stay while their clients run",
             };
             return cx
                 .output
@@ -85,17 +87,9 @@ impl Restore {
             shlex::try_quote(&path)?
         ));
         apply(&servers, plan, all.steps).await?;
-        let (created, changed, deleted) = (
-            count(all.create.len(), "node"),
-            all.change.len(),
-            all.delete.len(),
-        );
-        cx.output.result(
-            &result,
-            format!(
-                "restored {path} to {from}: created {created}, changed {changed}, deleted {deleted}"
-            ),
-        )
+        refuse_doomed(&doomed)?;
+        let text = format!("restored {path} to {from}: {}", done(&all));
+        cx.output.result(&result, text)
     }
 
     /// Reads the old tree. Another source adds the floors of its own later log.
@@ -154,7 +148,7 @@ impl Restore {
         }
         if !all.blocked.is_empty() {
             text += &format!(
-                "; {} (!) kept for running clients",
+                "; {} (!) kept for running clients or newer children",
                 count(all.blocked.len(), "node")
             );
         }
@@ -163,6 +157,59 @@ impl Restore {
         }
         Ok(text)
     }
+}
+
+fn done(all: &Preview) -> String {
+    let kept = match all.blocked.len() {
+        0 => String::new(),
+        kept => format!(", kept {kept} (!) for running clients"),
+    };
+    let (created, changed, deleted) = (
+        count(all.create.len(), "node"),
+        all.change.len(),
+        all.delete.len(),
+    );
+    format!("created {created}, changed {changed}, deleted {deleted}{kept}")
+}
+
+/// Finds the nodes of the old tree that stay of another kind, which the servers delete in time, and adds them to the blocked ones.
+/// Curator, for example, makes missing parents again as containers.
+fn block_short_lived(
+    all: &mut Preview,
+    wanted: &DataTree,
+    present: &DataTree,
+    root: &str,
+) -> Vec<String> {
+    let (mut open, mut found) = (vec![root.to_owned()], Vec::new());
+    while let Some(path) = open.pop() {
+        let Some((old, now)) = wanted.get(&path).zip(present.get(&path)) else {
+            continue;
+        };
+        open.extend(
+            now.children()
+                .map(|name| path::join(&path, &String::from_utf8_lossy(name))),
+        );
+        let was_lasting = !matches!(old.owner(), Owner::Session(_));
+        let is_replaced = all.create.binary_search(&path).is_ok();
+        if was_lasting && !is_replaced && ![old.owner(), Owner::Nobody].contains(&now.owner()) {
+            found.push(path);
+        }
+    }
+    found.sort_unstable();
+    all.blocked.extend_from_slice(&found);
+    all.blocked.sort_unstable();
+    all.blocked.dedup();
+    found
+}
+
+fn refuse_doomed(paths: &[String]) -> Result<()> {
+    let Some(first) = paths.first() else {
+        return Ok(());
+    };
+    bail!(Exit::Conflict.because(format!(
+        "the restore is incomplete: the servers will delete {} (!), first {first}, which a client has made again as ephemeral, as a container or with a TTL. Stop that client, and repeat this with --prune",
+        count(paths.len(), "node")
+    )))
 }
 
 /// Notes the versions and sequence numbers that the nodes have had since.

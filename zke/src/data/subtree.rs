@@ -1,13 +1,13 @@
 //! The commands that walk through a subtree: `tree`, `find`, `du` and `export`.
 
-use anyhow::{Context as _, Result};
+use anyhow::{Context as _, Result, ensure};
 use globset::{Glob, GlobMatcher};
 use node_backup::Point;
 use serde::Serialize;
 
 use super::record::{Kind, Record};
 use crate::context::Context;
-use crate::output::{self, Lines};
+use crate::output::{self, Exit, Lines};
 use crate::view::{Detail, Entry};
 use crate::walk::Walk;
 use crate::{acl, time};
@@ -198,13 +198,15 @@ impl Export {
             }
         }
         lines.flush()?;
-        if masked > 0 {
-            output::warn(format!(
+        walk.finish()?;
+        ensure!(
+            masked == 0,
+            Exit::Denied.because(format!(
                 "the server has masked digests in {}. Log in with the right `a`, or import with --no-acl",
                 output::count(masked, "ACL")
-            ));
-        }
-        walk.finish()
+            ))
+        );
+        Ok(())
     }
 }
 
@@ -213,13 +215,13 @@ async fn start(cx: &mut Context, top: &str, detail: Detail, depth: Option<usize>
     Walk::start(cx.view().await?, &top, detail, depth).await
 }
 
-fn size(text: &str) -> Result<u64> {
+pub(super) fn size(text: &str) -> Result<u64> {
     let text = text.to_ascii_lowercase();
     let (digits, unit) = text.split_at(
         text.find(|c: char| !c.is_ascii_digit())
             .unwrap_or(text.len()),
     );
-    let power = ["", "k", "m"]
+    let power = ["", "k", "m", "g"]
         .iter()
         .position(|it| *it == unit.trim().trim_end_matches(['i', 'b']));
     let bytes = digits

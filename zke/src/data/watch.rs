@@ -1,12 +1,13 @@
 //! `watch`: prints the events of a persistent watch.
 
-use anyhow::{Result, bail};
+use anyhow::{Result, bail, ensure};
 use futures::StreamExt;
 use jiff::Timestamp;
 use node_client::{Event, EventType, Notice};
 use serde_json::json;
 
 use crate::context::Context;
+use crate::view::{Detail, View, hidden};
 use crate::{output, time};
 
 #[derive(clap::Args)]
@@ -25,6 +26,14 @@ pub(crate) struct Watch {
 impl Watch {
     pub(super) async fn run(self, cx: &mut Context) -> Result<()> {
         let (path, client) = (cx.path(&self.path)?, cx.client().await?);
+        // The servers would take the watch, and hold its events back.
+        let found = View::Live(client.clone())
+            .read(vec![(path.clone(), false)], Detail::Data)
+            .await?;
+        ensure!(
+            !found.iter().flatten().any(|it| it.is_hidden),
+            hidden(&path)
+        );
         let mut notices = if self.recursive {
             client.watch_tree(&path).await?
         } else {

@@ -6,12 +6,12 @@ use std::time::Duration;
 use std::{env, fs, process};
 
 use anyhow::{Context as _, Result, ensure};
-use node_client::{Acl, Client, CreateMode, CreateOptions, Error, ErrorCode, Request, op};
+use node_client::{Client, CreateMode, CreateOptions, ErrorCode, Request, op};
 use node_core::proto::data::AclList;
 use node_core::replica::path;
 use serde_json::json;
 
-use super::changes::{read_file, sample, send};
+use super::changes::{explain, read_file, sample, send};
 use super::record::Stat;
 use crate::context::Context;
 use crate::output::{self, Exit, count};
@@ -61,9 +61,9 @@ pub(crate) struct Create {
     /// Delete it once it has no children and was not set for this long
     #[arg(long, value_name = "DURATION", value_parser = time::duration)]
     ttl: Option<Duration>,
-    /// An entry of its ACL; may be repeated
-    #[arg(long, value_name = "SCHEME:ID:RIGHTS", default_value = "world:anyone:cdrwa", value_parser = acl::parse)]
-    acl: Vec<Acl>,
+    /// Entries of its ACL, with commas between them; may be repeated
+    #[arg(long, value_name = "SCHEME:ID:RIGHTS", default_value = "world:anyone:cdrwa", value_parser = acl::typed)]
+    acl: Vec<AclList>,
 }
 
 impl Create {
@@ -80,7 +80,7 @@ impl Create {
         }
         let (data, client) = (self.content.read()?, cx.client().await?);
         if self.parents {
-            create_parents(&client, &path, self.acl.into()).await?;
+            create_parents(&client, &path, acl::joined(&self.acl)).await?;
         }
         let size = data.len();
         let (path, stat) = match client.create(&path, data, options).await {
@@ -92,7 +92,7 @@ impl Create {
                     ))
                     .into());
             }
-            created => created.map_err(|error| explain(error, size))?,
+            created => created.map_err(|error| explain(error, &path, size))?,
         };
         cx.output
             .result(&json!({"path": path, "stat": Stat(stat)}), &path)
@@ -111,7 +111,7 @@ impl Create {
             None if self.ephemeral => of(CreateMode::Ephemeral, CreateMode::EphemeralSequential),
             None => of(CreateMode::Persistent, CreateMode::PersistentSequential),
         };
-        options.acl(self.acl.clone())
+        options.acl(acl::joined(&self.acl))
     }
 }
 
@@ -259,8 +259,8 @@ pub(crate) struct SetAcl {
     /// The node
     path: String,
     /// The new entries, like world:anyone:r, sasl:solr:cdrwa, or auth::cdrwa for your own login
-    #[arg(value_name = "SCHEME:ID:RIGHTS", value_parser = acl::parse)]
-    pub(super) entries: Vec<Acl>,
+    #[arg(value_name = "SCHEME:ID:RIGHTS", value_parser = acl::typed)]
+    pub(super) entries: Vec<AclList>,
     /// Replace the ACLs of all nodes below it, too
     #[arg(short, long, requires = "entries")]
     recursive: bool,
@@ -272,7 +272,7 @@ impl SetAcl {
         if self.entries.is_empty() {
             return show_acl(cx, &path).await;
         }
-        let (client, acl) = (cx.client().await?, AclList::from(self.entries));
+        let (client, acl) = (cx.client().await?, acl::joined(&self.entries));
         let mut paths = vec![path.clone()];
         if self.recursive {
             paths = subtree(&client, &path).await?.0;
@@ -321,7 +321,7 @@ async fn show_acl(cx: &mut Context, path: &str) -> Result<()> {
     entries.iter().try_for_each(output::line)
 }
 
-async fn create_parents(client: &Client, path: &str, acl: AclList) -> Result<()> {
+pub(super) async fn create_parents(client: &Client, path: &str, acl: AclList) -> Result<()> {
     let above: Vec<_> = path::ancestors(path)
         .skip(1)
         .map(|it| (it.to_owned(), false))
@@ -345,22 +345,11 @@ async fn set(cx: &mut Context, path: &str, data: Vec<u8>, version: Option<i32>) 
         .await?
         .set(path, data, version)
         .await
-        .map_err(|error| explain(error, size))?;
+        .map_err(|error| explain(error, path, size))?;
     cx.output.result(
         &json!({"path": path, "stat": Stat(stat)}),
         format!("{path} has version {}", stat.version),
     )
-}
-
-/// A server refuses a large request by closing the connection.
-fn explain(error: Error, size: usize) -> anyhow::Error {
-    if size > 1_000_000 && error.may_have_been_carried_out() {
-        return anyhow::Error::new(error).context(format!(
-            "{} may exceed the server's jute.maxbuffer",
-            output::size(size as u64)
-        ));
-    }
-    error.into()
 }
 
 fn edit(file: &Path, old: &[u8]) -> Result<Vec<u8>> {

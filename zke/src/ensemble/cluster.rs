@@ -13,7 +13,8 @@ use operator_model::crd::ZooKeeperEnsemble;
 use serde_json::json;
 
 use super::change::Change;
-use crate::output::{Exit, Progress};
+use super::proxy;
+use crate::output::{Exit, Failure, Progress};
 
 /// The flags that every plugin of kubectl has.
 #[derive(Clone, Debug, Default, PartialEq, Eq, clap::Args)]
@@ -50,7 +51,8 @@ impl Cluster {
             "namespace {} at {}",
             config.default_namespace, config.cluster_url
         );
-        let client = Client::try_from(config).context("cannot use the kubeconfig's credentials")?;
+        let client = Client::try_from(config)
+            .context("cannot use the kubeconfig's credentials or the proxy")?;
         Ok(Self { client, title })
     }
 
@@ -68,19 +70,18 @@ impl Cluster {
             self.api()
         };
         let list = answer(api.list(&ListParams::default())).await;
+        let list = list.map_err(|error| if_missing(error, "Check that the operator is installed"));
         Ok(list
-            .with_context(|| {
-                format!(
-                    "cannot list ensembles ({}); check that the operator is installed",
-                    self.title
-                )
-            })?
+            .with_context(|| format!("cannot list ensembles ({})", self.title))?
             .items)
     }
 
     pub(super) async fn read(&self, name: &str) -> Result<ZooKeeperEnsemble> {
-        let ensemble = answer(self.api().get(name)).await;
-        ensemble.with_context(|| format!("cannot read ensemble {name} in {} (`status -A` lists all; a folder of `local` is named like {name}.zke)", self.title))
+        let advice = format!("`status -A` lists all; a folder of `local` is named like {name}.zke");
+        let ensemble = answer(self.api().get(name))
+            .await
+            .map_err(|error| if_missing(error, &advice));
+        ensemble.with_context(|| format!("cannot read ensemble {name} in {}", self.title))
     }
 
     /// The UID keeps the change from a new ensemble of the same name.
@@ -113,13 +114,21 @@ pub(super) async fn answer<T>(request: impl Future<Output = kube::Result<T>>) ->
     let answered = tokio::time::timeout(TIMEOUT, request).await;
     match answered.context("the API server does not answer")? {
         Err(kube::Error::Api(status)) => {
-            let exit = match status.code {
-                401 | 403 => Exit::Denied,
-                404 => Exit::NotFound,
-                409 => Exit::Conflict,
-                _ => Exit::Failed,
+            let (exit, cure) = match status.code {
+                401 => (Exit::Denied, ". Log in to the cluster again"),
+                403 => (
+                    Exit::Denied,
+                    ". Ask for that right, or choose another --context or -n",
+                ),
+                404 => (Exit::NotFound, ""),
+                409 => (Exit::Conflict, ""),
+                _ => (Exit::Failed, ""),
             };
-            bail!(exit.because(status.message.trim()))
+            bail!(exit.because(format!("{}{cure}", status.message.trim())))
+        }
+        Err(error @ kube::Error::Service(_)) => {
+            let cause = anyhow::Error::new(error).root_cause().to_string();
+            bail!("the API server cannot be reached: {cause}. Check that kubectl reaches it")
         }
         other => Ok(other?),
     }
@@ -130,13 +139,33 @@ async fn config(kube: &Kube) -> Result<Config> {
         context: kube.context.clone(),
         ..KubeConfigOptions::default()
     };
-    Ok(match &kube.kubeconfig {
-        Some(path) => {
+    let file = kube
+        .kubeconfig
+        .as_ref()
+        .map_or_else(Kubeconfig::read, Kubeconfig::read_from);
+    let mut config = match (&kube.kubeconfig, &kube.context) {
+        (Some(path), _) => {
             Config::from_custom_kubeconfig(Kubeconfig::read_from(path)?, &options).await?
         }
-        None if kube.context.is_some() => Config::from_kubeconfig(&options).await?,
-        None => Config::infer().await?,
-    })
+        (None, Some(_)) => Config::from_kubeconfig(&options).await?,
+        (None, None) => Config::infer().await?,
+    };
+    // Without a file, this is a pod, which needs no proxy.
+    if let Ok(file) = file {
+        proxy::choose(&mut config, &file, kube.context.as_deref())?;
+    }
+    Ok(config)
+}
+
+/// Adds advice that is only true if the API server has not found the thing.
+fn if_missing(error: anyhow::Error, advice: &str) -> anyhow::Error {
+    match error.downcast_ref() {
+        Some(Failure {
+            exit: Exit::NotFound,
+            ..
+        }) => Exit::NotFound.because(format!("{error}. {advice}")).into(),
+        _ => error,
+    }
 }
 
 const TIMEOUT: Duration = Duration::from_secs(30);

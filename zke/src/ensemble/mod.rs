@@ -9,6 +9,7 @@ pub mod redact;
 mod cluster;
 mod folder;
 mod place;
+mod proxy;
 
 mod complete;
 mod order;
@@ -29,6 +30,7 @@ use self::place::Place;
 
 pub(crate) use self::cluster::Kube;
 pub(crate) use self::complete::complete;
+pub(crate) use self::proxy::tidy_no_proxy;
 pub(crate) use self::reach::{Reach, reach};
 
 // The commands. A doc comment here would replace the program's own line in the help.

@@ -8,7 +8,7 @@ use kube::ResourceExt;
 use operator_model::crd::recovery::{CopyStatus, Phase};
 use operator_model::crd::{ZooKeeperEnsemble, ZooKeeperEnsembleStatus};
 
-use super::change::{Change, State};
+use super::change::{Change, State, condition};
 use super::place::Place;
 use super::promote::{Guard, Proof};
 use super::show;
@@ -93,6 +93,14 @@ impl Order {
 
     pub(super) async fn suspend(&self) -> Result<()> {
         if !self.ensemble.spec.suspended {
+            if let Some(backup) =
+                condition(&self.status, "BackedUp").filter(|it| it.status == "False")
+            {
+                output::warn(format!(
+                    "the last writes are probably not in the backup, so keep the volumes. {}: {}",
+                    backup.reason, backup.message
+                ));
+            }
             self.confirm("will serve no client until you resume it")?;
         }
         self.give(Change::Suspended(true)).await

@@ -41,8 +41,10 @@ pub(crate) async fn reach(kube: &Kube, name: &str, is_super: bool) -> Result<Rea
         !ensemble.spec.suspended,
         "{name} is suspended; resume it first"
     );
+    let read_only = ensemble.spec.config.get("readonlymode.enabled");
     ensure!(
-        status.summary.reason != QUORUM_LOST,
+        status.summary.reason != QUORUM_LOST
+            || read_only.is_some_and(|it| it.to_string() == "true"),
         "{name} has lost its quorum; see the command `recover`"
     );
     let config = match status.tls.as_ref().map(|it| it.clients) {

@@ -1,13 +1,14 @@
 //! One line of the shell.
 
 use anyhow::Result;
-use clap::{Parser, Subcommand};
+use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use tokio::runtime::Runtime;
 
+use super::words;
 use crate::context::Context;
-use crate::data;
-use crate::output::{self, Exit, Output};
+use crate::output::{self, Output};
 use crate::time::When;
+use crate::{data, zk_cli};
 
 /// Paths may be relative. Flags count for their line only
 #[derive(Parser)]
@@ -44,15 +45,12 @@ impl Line {
         let text = text
             .trim_start_matches('\u{feff}')
             .trim_end_matches(['\r', '\n']);
-        let words =
-            shlex::split(text).ok_or_else(|| Exit::Usage.because("a quote is not closed"))?;
+        let words = Vec::from_iter(words::split(text)?.into_iter().map(Into::into));
         if words.is_empty() {
             return Ok(None);
         }
-        match Self::try_parse_from(words) {
-            Ok(line) => Ok(Some(line)),
-            Err(error) => output::usage(&error).map(|()| None),
-        }
+        let matches = zk_cli::parse(Self::command(), &words)?;
+        Ok(matches.map(|it| Self::from_arg_matches(&it)).transpose()?)
     }
 
     pub(super) fn is_exit(&self) -> bool {

@@ -2,6 +2,7 @@
 
 mod complete;
 mod line;
+mod words;
 
 use std::cell::RefCell;
 use std::io::{self, IsTerminal};

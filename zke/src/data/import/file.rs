@@ -1,19 +1,18 @@
-//! Reads the nodes of a file: JSON lines, indented objects or an array; UTF-8, or UTF-16 with a byte order mark.
+//! Reads the nodes of a file: JSON lines, indented objects or an array.
 
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
 use base64::prelude::{BASE64_STANDARD, Engine};
 use bytes::Bytes;
-use encoding_rs::{Encoding, UTF_8};
 use node_client::{CreateMode, CreateOptions};
 use node_core::proto::data::AclList;
 use node_core::replica::path;
-use serde::de::IgnoredAny;
 use serde::{Deserialize, Deserializer};
 
-use crate::acl;
+use super::sequence;
 use crate::data::record::Kind;
+use crate::{acl, text};
 
 /// A node as the file wants it. An existing node keeps the parts that are `None`.
 pub(super) struct Node {
@@ -23,6 +22,8 @@ pub(super) struct Node {
     pub(super) acl: Option<AclList>,
     /// `None` for an ephemeral node.
     pub(super) options: Option<CreateOptions>,
+    /// The least number for its next sequential child.
+    pub(super) sequence: i32,
 }
 
 #[derive(Deserialize)]
@@ -39,24 +40,19 @@ struct Object {
     acl: Option<Vec<String>>,
     kind: Option<Kind>,
     ttl_ms: Option<u64>,
-    #[serde(default, rename = "stat")]
-    _stat: IgnoredAny,
+    stat: Option<Counts>,
+}
+
+/// The part of a stat that tells the next sequence number.
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+struct Counts {
+    cversion: i32,
+    num_children: i32,
 }
 
 pub(super) fn parse(bytes: &[u8], with_acls: bool) -> Result<Vec<Node>> {
-    let (encoding, mark) = Encoding::for_bom(bytes).unwrap_or((UTF_8, 0));
-    let (text, is_broken) = encoding.decode_without_bom_handling(&bytes[mark..]);
-    if is_broken || text.contains('\0') {
-        let line = text
-            .lines()
-            .take_while(|line| !line.contains(['\u{fffd}', '\0']))
-            .count()
-            + 1;
-        bail!(
-            "line {line} is not text in {}. Unpack the file, or save it as UTF-8",
-            encoding.name()
-        );
-    }
+    let text = text::decode(bytes)?;
     let text: String = text.split_inclusive('\n').map(without_comment).collect();
     let objects: serde_json::Result<Vec<Object>> = if text.trim_start().starts_with('[') {
         serde_json::from_str(&text)
@@ -103,14 +99,14 @@ fn node(object: Object) -> Result<Node> {
         }
         (text, None) => text.map(|text| text.map(Bytes::from)),
     };
-    let acl: Option<AclList> = object
-        .acl
-        .map(|all| {
-            all.iter()
-                .map(|entry| acl::parse(entry))
-                .collect::<Result<_>>()
-        })
-        .transpose()?;
+    let lists = object.acl.map(|all| {
+        all.iter()
+            .map(|text| acl::parse(text))
+            .collect::<Result<Vec<_>>>()
+    });
+    let acl = lists
+        .transpose()?
+        .map(|lists| AclList::from(lists.concat()));
     ensure!(
         acl.as_ref().is_none_or(|acl| !acl.is_empty()),
         "its ACL is empty"
@@ -131,6 +127,9 @@ fn node(object: Object) -> Result<Node> {
         data,
         acl,
         options,
+        sequence: object
+            .stat
+            .map_or(0, |it| sequence::next(it.cversion, it.num_children)),
     })
 }
 

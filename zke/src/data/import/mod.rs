@@ -1,87 +1,151 @@
-//! `import`: ordinary writes that make nodes like those of a file. It reads the whole file first, deletes nothing, and can be repeated.
+//! `import` and `cp`: ordinary writes that make nodes like those of a file or a subtree. They read all first, delete nothing, and can
+//! be repeated.
 
 mod file;
+mod sequence;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use anyhow::{Context as _, Result, bail, ensure};
-use node_client::{CreateMode, Request, op};
+use node_client::{Client, CreateMode, Request, op};
 use node_core::proto::data::AclList;
 use node_core::replica::acl::masked;
 use node_core::replica::path;
 use serde_json::json;
 
 use super::changes::{preview, read_file, send};
+use super::record::Record;
+use crate::acl;
 use crate::context::Context;
 use crate::output::{self, Exit, Progress, count};
-use crate::view::{Detail, Entry, View, hidden, is_within};
-use crate::walk::{self, BATCH};
+use crate::view::{Detail, Entry, Root, View, hidden, is_within};
+use crate::walk::{self, BATCH, Walk};
 use file::Node;
 
 #[derive(clap::Args)]
 pub(crate) struct Import {
     /// The file; - is stdin
     file: PathBuf,
-    /// Ignore the file's ACLs: new nodes are open to everybody
-    #[arg(long)]
-    no_acl: bool,
-    /// List all changes, and make none
-    #[arg(long)]
-    dry_run: bool,
+    #[command(flatten)]
+    writing: Writing,
 }
 
 impl Import {
     pub(super) async fn run(self, cx: &mut Context) -> Result<()> {
         let bytes = read_file(&self.file)?;
-        let progress = Progress::start("comparing the file with the tree");
-        let nodes = file::parse(&bytes, !self.no_acl).and_then(sorted);
-        let mut nodes = nodes.with_context(|| format!("cannot import {}", self.file.display()))?;
-        let (client, mut plan, all) = (cx.client().await?, Plan::default(), nodes.len());
+        let nodes = self.writing.parse(&bytes);
+        let nodes = nodes.with_context(|| format!("cannot import {}", self.file.display()))?;
+        self.writing.run(cx, nodes).await
+    }
+}
+
+#[derive(clap::Args)]
+pub(crate) struct Cp {
+    /// The top of the subtree
+    path: String,
+    /// The top of the copy
+    copy: String,
+    /// The whole subtree is copied in any case
+    #[arg(short, long, short_alias = 'R', hide = true)]
+    recursive: bool,
+    #[command(flatten)]
+    writing: Writing,
+}
+
+impl Cp {
+    pub(super) async fn run(self, cx: &mut Context) -> Result<()> {
+        let (top, copy) = (cx.path(&self.path)?, cx.path(&self.copy)?);
+        let mut walk = Walk::start(cx.view().await?, &top, Detail::Acl, None).await?;
+        let (from, into, mut export) = (Root::new(&top), Root::new(&copy), Vec::new());
+        while let Some((_, mut entry)) = walk.next().await? {
+            entry.path = into.enter(from.leave(&entry.path).expect("it is within the top"));
+            serde_json::to_writer(&mut export, &Record(&entry, Detail::Acl))?;
+        }
+        let nodes = walk.finish().and_then(|()| self.writing.parse(&export));
+        // The copy goes into the present.
+        cx.point = None;
+        self.writing
+            .run(cx, nodes.context("nothing was copied")?)
+            .await
+    }
+}
+
+/// The flags for writing the nodes.
+#[derive(clap::Args)]
+struct Writing {
+    /// Ignore the ACLs: new nodes are open to everybody
+    #[arg(long)]
+    no_acl: bool,
+    /// Do not raise sequence numbers: new sequential nodes may get numbers that were used before
+    #[arg(long)]
+    no_sequence: bool,
+    /// List all changes, and make none
+    #[arg(long)]
+    dry_run: bool,
+}
+
+impl Writing {
+    fn parse(&self, bytes: &[u8]) -> Result<Vec<Node>> {
+        sorted(file::parse(bytes, !self.no_acl)?)
+    }
+
+    async fn run(&self, cx: &mut Context, mut nodes: Vec<Node>) -> Result<()> {
+        let (client, all) = (cx.client().await?, nodes.len());
         nodes.retain(|node| {
             node.options.is_some() && !is_within(&cx.root.enter(&node.path), path::ZOOKEEPER)
         });
-        for batch in nodes.chunks(BATCH) {
-            let wanted = batch
-                .iter()
-                .map(|node| (node.path.clone(), false))
-                .collect();
-            for (node, present) in batch
-                .iter()
-                .zip(View::Live(client.clone()).read(wanted, Detail::Acl).await?)
-            {
-                match present {
-                    Some(present) => plan.update(node, &present)?,
-                    None => plan.create(node),
-                }
-            }
-        }
-        drop(progress);
-        let (created, changed, left_out) = (
-            count(plan.create.len(), "node"),
-            plan.change.len(),
-            all - nodes.len(),
-        );
-        if left_out > 0 {
+        if nodes.len() < all {
             output::note(format!(
                 "left out, as ephemeral or in /zookeeper: {}",
-                count(left_out, "node")
+                count(all - nodes.len(), "node")
             ));
         }
+        let mut odd = nodes.iter().filter(|node| {
+            node.acl
+                .as_deref()
+                .unwrap_or_default()
+                .iter()
+                .any(acl::has_password)
+        });
+        if let Some(first) = odd.next() {
+            output::warn(format!(
+                "no login matches a digest that has a password in place of its hash. It is copied to {}, first {}; `acl` changes it",
+                count(odd.count() + 1, "node"),
+                first.path
+            ));
+        }
+        let mut plan = Plan::new(&client, &nodes).await?;
+        plan.lacks.retain(|_, lack| *lack > 0 && !self.no_sequence);
         if !(self.dry_run && cx.output.is_json()) {
             preview('+', &plan.create, self.dry_run)?;
             preview('~', &plan.change, self.dry_run)?;
+        }
+        let (created, changed) = (count(plan.create.len(), "node"), plan.change.len());
+        let raised: usize = plan.lacks.values().sum();
+        if raised > 0 {
+            output::note(format!(
+                "sequence numbers go up by {raised} in {}, so that none is given twice",
+                count(plan.lacks.len(), "node")
+            ));
+        }
+        if raised > MANY_NUMBERS {
+            output::warn(
+                "each number takes two writes. `restore --from` is quicker, and --no-sequence leaves this out",
+            );
         }
         let result = json!({"create": plan.create, "change": plan.change, "done": !self.dry_run});
         let summary = format!("would create {created}, change {changed}");
         if self.dry_run {
             return cx.output.result(&result, summary);
         }
-        if changed > 0 {
+        if changed > 0 || raised > MANY_NUMBERS {
             cx.output.confirm(&format!("{summary}. Go on?"))?;
         }
-        plan.writes.extend(plan.acls.into_iter().rev());
         send(&client, plan.writes.into_iter(), None).await?;
+        let raised = sequence::raise(&client, &plan.lacks).await;
+        send(&client, plan.acls.into_iter().rev(), None).await?;
+        raised?;
         cx.output
             .result(&result, format!("created {created}, changed {changed}"))
     }
@@ -92,11 +156,36 @@ struct Plan {
     create: Vec<String>,
     change: Vec<String>,
     writes: Vec<Request>,
+    /// The distance from each node's sequence number after the writes to the wanted one.
+    lacks: BTreeMap<String, usize>,
     /// These come last, because they may forbid the others.
     acls: Vec<Request>,
 }
 
 impl Plan {
+    async fn new(client: &Client, nodes: &[Node]) -> Result<Self> {
+        let (mut plan, _progress) = (Self::default(), Progress::start("comparing with the tree"));
+        for batch in nodes.chunks(BATCH) {
+            let wanted = batch.iter().map(|node| (node.path.clone(), false));
+            let found = View::Live(client.clone())
+                .read(wanted.collect(), Detail::Acl)
+                .await?;
+            for (node, present) in batch.iter().zip(found) {
+                let has = present.as_ref().map_or(0, |it| {
+                    sequence::next(it.stat.cversion, it.stat.num_children)
+                });
+                if let Ok(lack @ 1..) = usize::try_from(node.sequence - has) {
+                    plan.lacks.insert(node.path.clone(), lack);
+                }
+                match present {
+                    Some(present) => plan.update(node, &present)?,
+                    None => plan.create(node),
+                }
+            }
+        }
+        Ok(plan)
+    }
+
     fn create(&mut self, node: &Node) {
         let options = node.options.clone().expect("ephemeral nodes are left out");
         let mut write = op::create(
@@ -109,6 +198,9 @@ impl Plan {
         }
         self.writes.push(write);
         self.create.push(node.path.clone());
+        if let Some(lack) = self.lacks.get_mut(path::parent(&node.path)) {
+            *lack = lack.saturating_sub(1);
+        }
     }
 
     fn update(
@@ -125,7 +217,7 @@ impl Plan {
         ensure!(
             present.stat.ephemeral_owner == 0,
             Exit::Conflict.because(format!(
-                "{path} is an ephemeral node of a running client. Take it out of the file"
+                "{path} is an ephemeral node of a running client. Stop that client, or leave the node out"
             ))
         );
         let shown = present.acl.as_deref().unwrap_or_default();
@@ -167,6 +259,7 @@ fn sorted(mut nodes: Vec<Node>) -> Result<Vec<Node>> {
         data: None,
         acl: None,
         options: Some(CreateMode::Persistent.into()),
+        sequence: 0,
     };
     let parents: Vec<_> = above
         .filter(|path| known.insert(path))
@@ -176,3 +269,6 @@ fn sorted(mut nodes: Vec<Node>) -> Result<Vec<Node>> {
     nodes.sort_by(|a, b| walk::order(&a.path, &b.path));
     Ok(nodes)
 }
+
+/// Raising sequence numbers by more than this takes long, and fills the log.
+const MANY_NUMBERS: usize = 1_000_000;

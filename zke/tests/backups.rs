@@ -180,12 +180,17 @@ fn a_gap_is_reported() {
     stage.start("");
     stage.replay(expect![[r#"
         $ zke --super backup --to backup
-        backed up to backup: history 2 ends with 0xa
+        backed up to backup: history 2 ends with 0xe
         error: the present tree is saved, but the backup has a gap before history 2, which `check` shows. Back up more often, or run `ship`
         [7]
         $ zke -s backup check > said
+        warning: the backup has a gap: no point between 0x7 and 0xe can be restored
         $ zke --super backup --to backup
+        backed up to backup and proved: history 2 ends with 0x10
         $ zke -s backup history /app --since 1h > said
+        warning: the log begins after --since, so earlier changes are missing. A backup may have them
+        warning: the log lacks the changes between 0x7 and 0xe
+        1 change in the log from YYYY-MM-DD hh:mm:ss (0x3) on
     "#]]);
 }
 

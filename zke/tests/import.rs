@@ -126,7 +126,7 @@ fn a_copy_gives_no_sequence_number_twice() {
         $ zke import - <<< '{"path":"/closed","acl":["world:anyone:r"],"stat":{"cversion":2}}'
         + /closed
         sequence numbers go up by 1 in 1 node, so that none is given twice
-        error: the nodes are written, but /closed would give sequence numbers again (--no-sequence accepts that): nothing was changed, because the operation at index 0 failed: this client has no permission (NOAUTH). Log in with --digest, --sasl, --cert or --super, and check the password
+        error: the nodes are written, but sequence numbers may be given again (--no-sequence accepts that): /closed: this client has no permission (NOAUTH). Log in with --digest, --sasl, --cert or --super, and check the password
         [4]
         $ zke import - <<< '{"path":"/busy","stat":{"cversion":2000000000}}'
         + /busy

@@ -366,11 +366,9 @@ fn the_holders_of_a_semaphore_are_shown() {
     create("/mutex/locks/_c_c-lock-0000000002");
     stage.replay(expect![[r#"
         $ zke lock /sem | awk 'NR > 1 {print $1, $6}'
-        STATE DATA
         holds 0a1b2c3d4e5f60718293a4b5c6d7e8fa
         holds fa1b2c3d4e5f60718293a40000000001
         $ zke lock /mutex | awk 'NR > 1 {print $1, $6}'
-        STATE DATA
         holds _c_a-lease-0000000000
         waits _c_b-lease-0000000001
         waits _c_c-lock-0000000002

@@ -49,7 +49,7 @@ pub(super) async fn raise(client: &Client, lacks: &BTreeMap<String, usize>) -> R
                 },
                 other => other,
             });
-            raised.with_context(|| format!("the nodes are written, but sequence numbers may be given again (--no-sequence accepts that)"))?;
+            raised.context("the nodes are written, but sequence numbers may be given again (--no-sequence accepts that)")?;
         }
     }
 }

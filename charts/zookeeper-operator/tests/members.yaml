@@ -329,13 +329,14 @@ tests:
               description: "The largest write of the last hour had 85% of jute.maxbuffer. Servers refuse longer writes, and Java clients refuse longer answers."
               runbook_url: docs/runbooks/ZooKeeperDataNearMaxBuffer.md
 
-  - name: clients keep reaching one limit; another is reached once, and two are harmless
+  - name: clients keep reaching one limit; another is reached once, and three are harmless
     interval: 1m
     input_series:
       - {series: 'zookeeper_node_limits_reached_total{namespace="shop",ensemble="demo",member="1",limit="connections"}', values: '100+3x20'}
       - {series: 'zookeeper_node_limits_reached_total{namespace="shop",ensemble="demo",member="1",limit="acl"}', values: '0x2 1x17'}
       - {series: 'zookeeper_node_limits_reached_total{namespace="shop",ensemble="demo",member="1",limit="writes"}', values: '0+50x20'}
       - {series: 'zookeeper_node_limits_reached_total{namespace="shop",ensemble="demo",member="1",limit="unknown_server"}', values: '0+1x20'}
+      - {series: 'zookeeper_node_limits_reached_total{namespace="shop",ensemble="demo",member="1",limit="soft_quota"}', values: '0+1x20'}
     promql_expr_test:
       - expr: *minutes
         eval_time: 20m

@@ -492,7 +492,7 @@ groups:
       - alert: ZooKeeperLimitReached
         expr: |-
           (sum by (namespace, ensemble, limit) (
-            increase(zookeeper_node_limits_reached_total{limit!~"writes|unknown_server"}[5m])
+            increase(zookeeper_node_limits_reached_total{limit!~"writes|unknown_server|soft_quota"}[5m])
           ) unless on (namespace, ensemble) ensemble:zookeeper_suspended:bool == 1) > 0
         for: 15m
         labels: {severity: warning}

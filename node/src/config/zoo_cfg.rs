@@ -234,8 +234,12 @@ fn storage(values: &mut Values) -> Storage {
         snap_by_size: !values.is_chosen("snapCount"),
         snap_size_limit_bytes: values.kib("snapSizeLimitInKb"),
         commit_log_count: values.count("commitLogCount"),
-        // A negative factor becomes 0.
-        diff_per_mille: (values.decimal("snapshotSizeFactor") * 1000.0) as u32,
+        diff_per_mille: match values.is_chosen("snapshotSizeFactor") {
+            // A negative factor becomes 0.
+            true => (values.decimal("snapshotSizeFactor") * 1000.0) as u32,
+            // A snapshot would replace the learner's logs, and undo and backups need those.
+            false => u32::MAX,
+        },
         trust_empty: values
             .line("db.autocreate")
             .is_some()

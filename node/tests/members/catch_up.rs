@@ -16,8 +16,19 @@ fn set_often(client: &mut Client, times: usize) {
 }
 
 #[test]
-fn a_learner_gets_the_log_unless_a_snapshot_is_cheaper() {
-    let mut ensemble = Ensemble::start_with(3, "commitLogCount=5\n");
+fn a_learner_gets_the_log_even_if_the_tree_is_smaller_and_so_keeps_its_history() {
+    catches_up("", &[(600, 1.0, 0.0)]);
+}
+
+#[test]
+fn with_a_factor_a_learner_gets_the_log_unless_a_snapshot_is_cheaper() {
+    let factor = "snapshotSizeFactor=0.3\n";
+    catches_up(factor, &[(100, 1.0, 0.0), (600, 0.0, 1.0)]);
+}
+
+/// For each absence: the writes that a learner misses, and the DIFFs and snapshots that it gets.
+fn catches_up(settings: &str, absences: &[(usize, f64, f64)]) {
+    let mut ensemble = Ensemble::start_with(3, &format!("commitLogCount=5\n{settings}"));
     let leader = ensemble.leader().unwrap();
     let (away, mut client) = (leader % 3 + 1, ensemble.client(leader));
     (0..5).for_each(|n| assert_eq!(client.create(&format!("/{n}")).unwrap(), 0));
@@ -25,7 +36,7 @@ fn a_learner_gets_the_log_unless_a_snapshot_is_cheaper() {
         ["diff_count", "snap_count"].map(|name| metric(ensemble, leader, name))
     };
     // The tree has about 40 kB, and each write 46 bytes.
-    for (writes, diffs, snapshots) in [(100, 1.0, 0.0), (600, 0.0, 1.0)] {
+    for &(writes, diffs, snapshots) in absences {
         assert!(ensemble.client(away).exists("/4").unwrap());
         ensemble.stop(away);
         set_often(&mut client, writes);

@@ -120,7 +120,7 @@ fn the_end_of_a_session_has_no_list_if_that_is_turned_off_and_never_a_digest() {
 
 #[test]
 fn a_member_that_got_a_snapshot_offers_nothing_before_it() {
-    let mut ensemble = start(3, "commitLogCount=1\n");
+    let mut ensemble = start(3, "commitLogCount=1\nsnapshotSizeFactor=0\n");
     let leader = ensemble.leader().unwrap();
     let behind = leader % 3 + 1;
     let before = log(&mut superuser(&ensemble, behind), Zxid::ZERO).newest;

@@ -4,14 +4,19 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use node_core::limits;
+use node_core::zxid::Zxid;
 
 use crate::admin::facts;
 use crate::inbox::{Message, Report};
+use crate::metrics::Files;
 use crate::shared::Shared;
 
 /// Starts the tasks. They end with the runtime.
 pub(crate) fn start(shared: &Arc<Shared>, report: &Report) {
-    watch_the_clock(shared, report);
+    watch_the_clock(shared);
+    if let Some(interval) = shared.config.storage.purge_interval {
+        tokio::spawn(purge(shared.clone(), report.clone(), interval));
+    }
     repeat(shared, MEASURE_FILES_EVERY, facts::measure_files);
     if shared.certificates.all().next().is_some() {
         repeat(shared, limits::READ_STORES_EVERY, |shared| {
@@ -39,8 +44,8 @@ fn repeat(shared: &Arc<Shared>, pause: Duration, work: fn(&Shared)) {
     });
 }
 
-/// Closes connections that have been silent for too long, and has old files removed.
-fn watch_the_clock(shared: &Arc<Shared>, report: &Report) {
+/// Closes connections that have been silent for too long.
+fn watch_the_clock(shared: &Arc<Shared>) {
     let idle = shared.clone();
     tokio::spawn(async move {
         let mut every = tokio::time::interval(Duration::from_millis(limits::IDLE_CHECK_MS));
@@ -60,17 +65,60 @@ fn watch_the_clock(shared: &Arc<Shared>, report: &Report) {
             }
         }
     });
-    if let Some(interval) = shared.config.storage.purge_interval {
-        let report = report.clone();
-        tokio::spawn(async move {
-            let mut every = tokio::time::interval(interval);
-            loop {
-                every.tick().await;
-                report.send(Message::Purge);
-            }
-        });
+}
+
+/// Has old files removed by the clock, and earlier if room is short.
+async fn purge(shared: Arc<Shared>, report: Report, interval: Duration) {
+    let (mut every, mut shortage) = (tokio::time::interval(interval), Shortage::default());
+    loop {
+        let is_time = tokio::time::timeout(LOOK_FOR_ROOM_EVERY, every.tick()).await;
+        let files = *shared.metrics.files.lock();
+        if shortage.calls_for_purge(&files) || is_time.is_ok() {
+            report.send(Message::Purge);
+        }
+    }
+}
+
+/// Only a new snapshot frees files, so a shortage of room calls for one purge after each.
+#[derive(Default)]
+struct Shortage {
+    purged_after: Option<Zxid>,
+}
+
+impl Shortage {
+    fn calls_for_purge(&mut self, files: &Files) -> bool {
+        let mut disks = files.room.iter().flatten();
+        let newest = files.last_snapshot.map(|(zxid, _)| zxid);
+        disks.any(|(free, all)| *free < all / 4)
+            && std::mem::replace(&mut self.purged_after, newest) != newest
     }
 }
 
 const MEASURE_FILES_EVERY: Duration = Duration::from_secs(5);
 const READ_MEMORY_LIMIT_EVERY: Duration = Duration::from_secs(1);
+const LOOK_FOR_ROOM_EVERY: Duration = Duration::from_secs(1);
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_disk_that_fills_up_is_purged_once_after_each_snapshot() {
+        let mut shortage = Shortage::default();
+        for (free, snapshot, is_due) in [
+            (90, 1, false),
+            (25, 2, false),
+            (24, 2, true),
+            (0, 2, false),
+            (0, 3, true),
+        ] {
+            let files = Files {
+                room: [Some((100, 100)), Some((free, 100))],
+                last_snapshot: Some((Zxid(snapshot), 0)),
+                ..Files::default()
+            };
+            let is_called_for = shortage.calls_for_purge(&files);
+            assert_eq!(is_called_for, is_due, "{free} % free, snapshot {snapshot}");
+        }
+    }
+}

@@ -402,13 +402,13 @@ keys! {
     "client.certReload", "false", "", TrueFalse, BY_FILES, "If true, changed certificates of the client port are reloaded.";
     "fips-mode", "true", "", TrueFalse, Meaningless("it chooses between Java's own implementations"), "Java's FIPS mode.";
     "autopurge.snapRetainCount", "3", "snapshots", Number(3, INT), Used, "How many snapshots to keep, with the log that they need.";
-    "autopurge.purgeInterval", "24", "", Interval, Used, "How often older snapshots and log files are deleted; 0 means never.";
+    "autopurge.purgeInterval", "24", "", Interval, Used, "How often older snapshots and log files are deleted; 0 means never. On a disk that is three quarters full, that happens after each snapshot.";
     "preAllocSize", "65536", "KiB", Number(0, INT), Used, "How much disk space is reserved for the log at a time.";
     "snapCount", "100000", "transactions", Number(2, INT), Used, "The most transactions between two snapshots. The actual number is random, and at least half of it. If it is not set, a large tree gets fewer snapshots.";
     "snapSizeLimitInKb", "4194304", "KiB", Number(-1, LONG / 1024), Used, "The most log between two snapshots; 0 or less means no limit.";
     "txnLogSizeLimitInKb", "-1", "KiB", Number(-1, LONG / 1024), Used, "The size at which a new log file begins; 0 or less means 60 MiB, or no limit if `snapCount` is set.";
     "commitLogCount", "500", "transactions", Number(1, INT), Used, "How many committed transactions are kept in memory to synchronise learners.";
-    "snapshotSizeFactor", "0.33", "", Decimal, Used, "The most log that a learner gets instead of a snapshot, as a fraction of the snapshot's size; 0 or less means none. It never gets more than 64 MiB.";
+    "snapshotSizeFactor", "0.33", "", Decimal, Used, "The most log that a learner gets instead of a snapshot, as a fraction of the snapshot's size; 0 or less means none. It never gets more than 64 MiB. Unless this is set, it gets that much, because a snapshot replaces its older logs.";
     "forceSync", "yes", "", YesNo, Used, "If yes, a transaction is on disk before it is acknowledged. \"no\" can lose acknowledged writes.";
     "fsync.warningthresholdms", "1000", "milliseconds", Number(0, INT), Used, "How long a flush of the log may take before there is a warning.";
     "slowWriteThresholdMs", "500", "milliseconds", Number(0, INT), Used, "How long a write may take before the server logs [where its time went](server.md#slow-writes).";

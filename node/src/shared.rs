@@ -27,6 +27,7 @@ use crate::metrics::Metrics;
 use crate::status::Status;
 use crate::storage::files::FileSystem;
 use node_core::limits::{self, Limit};
+use node_core::proto::client::OpCode;
 
 /// Number of nodes that are read from the tree for a snapshot under one lock.
 const SNAPSHOT_NODES: usize = 256;
@@ -105,6 +106,17 @@ impl Shared {
     /// See [`limits::answer_bytes`].
     pub(crate) fn answer_bytes(&self) -> usize {
         limits::answer_bytes(self.memory.limit(), self.config.sessions.frame_max_bytes)
+    }
+
+    /// The most bytes and operations of a request. `None` stands for any operation.
+    pub(crate) fn request_max(&self, op: Option<OpCode>) -> (usize, usize) {
+        let bytes = self.config.sessions.frame_max_bytes;
+        let operations = limits::multi_operations(bytes);
+        if self.config.access.extensions && op.is_none_or(|op| op == OpCode::MultiRead) {
+            let (more_bytes, more_operations) = limits::MULTI_READ;
+            return (bytes.max(more_bytes), operations.max(more_operations));
+        }
+        (bytes, operations)
     }
 
     /// See [`limits::scale`].

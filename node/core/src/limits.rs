@@ -315,6 +315,10 @@ pub fn multi_operations(frame_max: usize) -> usize {
     frame_max.max(1_000_000) / 14
 }
 
+/// The bytes and the operations that a `multiRead` may have at least with `clickHouseExtensions`. ClickHouse never splits one, and
+/// drops its session if one is refused. No read is logged or forwarded, so the other servers need not agree.
+pub const MULTI_READ: (usize, usize) = (32 * 1024 * 1024, 250_000);
+
 /// The system's memory is divided by this to get what clients may use together, unless `clientMemoryLimitInMb` is set.
 pub const CLIENT_MEMORY_PART: u64 = 4;
 

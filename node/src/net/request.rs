@@ -46,8 +46,8 @@ pub(super) struct OneRequest<'a> {
 }
 
 impl OneRequest<'_> {
-    fn operations_max(&self) -> usize {
-        limits::multi_operations(self.shared.config.sessions.frame_max_bytes)
+    fn operations_max(&self, op: OpCode) -> usize {
+        self.shared.request_max(Some(op)).1
     }
 
     /// Without ClickHouse's extensions, a multi that has one cannot be decoded.
@@ -66,7 +66,7 @@ impl OneRequest<'_> {
 
     /// The bytes that a write counts for, with its identities and what decoding and `auth` add. `None` if it cannot be decoded.
     pub(super) fn write_bytes(&self, op: OpCode, body: &Bytes) -> Option<usize> {
-        let mut input = Reader::new(body.clone()).limit_operations(self.operations_max());
+        let mut input = Reader::new(body.clone()).limit_operations(self.operations_max(op));
         let request = Request::read(op, &mut input).inspect_err(|error| self.report(error));
         let request = request.as_ref().ok().filter(|it| self.is_known(it))?;
         let added = added_bytes(request, self.ids, self.shared.scale());
@@ -106,7 +106,7 @@ impl OneRequest<'_> {
         replica: &Replica,
         reads: &mut Reads,
     ) -> Result<bool, ()> {
-        let mut input = Reader::new(frame).limit_operations(self.operations_max());
+        let mut input = Reader::new(frame).limit_operations(self.operations_max(op));
         let RequestHeader { mut xid, .. } = input.read().map_err(drop)?;
         let zxid = replica.last_zxid();
         let request = Request::read(op, &mut input).inspect_err(|error| self.report(error));

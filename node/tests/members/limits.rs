@@ -131,6 +131,30 @@ fn one_answer_holds_so_much_and_says_what_is_missing() {
 }
 
 #[test]
+fn click_house_may_put_a_hundred_thousand_paths_into_one_read_but_not_into_a_write() {
+    let ensemble = Ensemble::start_with(1, "clickHouseExtensions=true\n");
+    let mut client = ensemble.client(1);
+    let (path, watch) = (format!("/{}", "x".repeat(111)), false);
+    client.create(&path).unwrap();
+    let (exists, version) = (
+        Request::Exists {
+            path: path.clone(),
+            watch,
+        },
+        -1,
+    );
+    client
+        .send(&Request::MultiRead(vec![exists; 100_000]))
+        .unwrap();
+    let (code, mut answer) = client.whole_answer().unwrap();
+    let results = read_results(&mut answer).unwrap();
+    assert_eq!((code, results.len()), (0, 100_000));
+    assert!(!results.iter().any(|it| matches!(it, MultiResult::Error(_))));
+    let write = Request::Multi(vec![Request::Check { path, version }; 10_000]);
+    assert!(client.send(&write).and_then(|()| client.answer()).is_err());
+}
+
+#[test]
 fn the_connection_that_holds_most_is_closed_and_the_others_are_served() {
     let ensemble = Ensemble::start_with(1, "clientMemoryLimitInMb=1\n");
     let mut modest = ensemble.client(1);

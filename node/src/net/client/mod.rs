@@ -285,7 +285,7 @@ impl Task {
                 pause,
                 output,
                 input: &self.input,
-                frame_max: self.shared.config.sessions.frame_max_bytes,
+                frame_max: self.shared.request_max(None).0,
                 has_left: self.has_left,
                 must_leave: self.must_leave(),
                 was_closing,

@@ -441,16 +441,18 @@ impl Task {
         let Some(len) = self.frame_len() else {
             return Ok(None);
         };
-        if len > self.shared.config.sessions.frame_max_bytes || len < 8 {
+        let number = self.input.get(8..).and_then(<[u8]>::first_chunk);
+        let op = number.and_then(|it| OpCode::from_number(i32::from_be_bytes(*it)));
+        let is_long = len > self.shared.config.sessions.frame_max_bytes;
+        if is_long && len > self.shared.request_max(op).0 || len < 8 {
             self.shared
                 .metrics
                 .reached(Limit::Request, &self.connection.peer);
             return Err(());
         }
-        let Some(head) = self.input.get(..4 + len) else {
+        if self.input.len() < 4 + len {
             return Ok(None);
-        };
-        let op = OpCode::from_number(i32::from_be_bytes([head[8], head[9], head[10], head[11]]));
+        }
         let is_known = |op: &OpCode| !op.is_extension() || self.shared.config.access.extensions;
         Ok(Some(op.filter(is_known)))
     }

@@ -254,7 +254,7 @@ fn a_new_server_on_a_full_disk_starts_when_there_is_room() {
 
 #[test]
 fn a_leader_s_snapshot_waits_for_room() {
-    let mut ensemble = Ensemble::start(3);
+    let mut ensemble = Ensemble::start_with(3, "snapshotSizeFactor=0\n");
     let leader = ensemble.leader().unwrap();
     let far = leader % 3 + 1;
     ensemble.stop(far);

@@ -220,7 +220,7 @@ impl<M: Members> KubernetesBackend<'_, M> {
             Step::Certify(step) => memory.certificates.certify(cx, step).await,
             // The status that was just published is its record.
             Step::Shift(_) | Step::Recover(_) | Step::PromoteStandby => Ok(()),
-            Step::Seat(step) => Box::pin(memory.seats.take(cx, step)).await,
+            Step::Seat(step) => Box::pin(memory.seats.take(cx, &self.ctx.members, step)).await,
             Step::Seed { .. } => Box::pin(tasks::seed(cx, observed)).await,
             Step::WithdrawSeed => tasks::delete(cx, names::SEED).await,
             Step::Render { ids } => {

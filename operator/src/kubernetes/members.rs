@@ -1,12 +1,15 @@
 //! How the operator talks to the members: it queries their state and changes the membership.
 
 use std::future::Future;
+use std::time::Duration;
 
 use node_client::{Builder, Client, Endpoint};
 
+use super::objects::names::CLIENT_PORT;
 use crate::contact::Contact;
+use crate::membership::ServerId;
 use crate::observed::http;
-use crate::observed::query::{Report, ask, four_letter_word};
+use crate::observed::query::{Report, ask, four_letter_word, read_config};
 use crate::reconfigure::{Change, ReconfigError, reconfigure};
 
 /// Access to the members.
@@ -22,6 +25,25 @@ pub trait Members {
     /// Reads a member's answer to `conf`; `None` if it does not come in time.
     fn conf(&self, contact: &Contact) -> impl Future<Output = Option<String>> {
         four_letter_word(contact, "conf")
+    }
+
+    /// Reads the id of any server, and its `/zookeeper/config`.
+    fn read_config(
+        &self,
+        contact: &Contact,
+    ) -> impl Future<Output = Result<(ServerId, String), String>> {
+        async { read_config(contact).await.map_err(|it| it.to_string()) }
+    }
+
+    /// True if DNS leads a host name to this address for clients.
+    fn leads_to(&self, host: &str, address: &str) -> impl Future<Output = bool> {
+        async move {
+            let lookup = tokio::net::lookup_host((format!("{host}."), CLIENT_PORT));
+            match tokio::time::timeout(Duration::from_secs(1), lookup).await {
+                Ok(Ok(mut all)) => all.any(|it| it.to_string() == address),
+                Ok(Err(_)) | Err(_) => false,
+            }
+        }
     }
 
     /// Opens a session with one of these members.

@@ -1,7 +1,6 @@
 //! The requests of a take-over. The StatefulSet and its pods are in no cache, so each pass reads them until it has ended.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::{ConfigMap, PersistentVolumeClaim, Pod};
@@ -20,7 +19,6 @@ use crate::contact::Contact;
 use crate::crd::take_over::{Phase, Record};
 use crate::membership::ServerId;
 use crate::observed::Observed;
-use crate::observed::query::read_config;
 use crate::observed::seats::{first_survey, replicas, survey};
 use crate::plan::migrate::SeatStep;
 use crate::status::Now;
@@ -73,7 +71,7 @@ impl Source {
             }
             Some(_)
                 if record.is_some_and(|it| it.phase != Phase::Watching || it.seats == count) => {}
-            Some(set) => match inspect(cx, set).await {
+            Some(set) => match inspect(cx, members, set).await {
                 Ok(found) => observed.seats.survey = Some(found),
                 Err(why) => observed.seats.obstacle = Some(why),
             },
@@ -84,7 +82,7 @@ impl Source {
         }
         if let Some(record) = record {
             seen::seats::judge_files(cx.cluster, cx.settings, record, &cx.seen, observed);
-            self.judge_names(cx, wanted, observed).await;
+            self.judge_names(cx, members, wanted, observed).await;
         }
         Ok(())
     }
@@ -98,6 +96,7 @@ impl Source {
     pub(super) async fn take(
         &self,
         cx: &EnsembleApi<'_>,
+        members: &impl Members,
         step: &SeatStep,
     ) -> Result<(), BackendError> {
         let name = seat::record_name(&cx.cluster.name);
@@ -111,7 +110,7 @@ impl Source {
                 cx.apply(&config).await.map(drop)
             }
             SeatStep::Vacate(id) => {
-                self.check_unchanged(record()?, *id).await?;
+                self.check_unchanged(members, record()?, *id).await?;
                 self.scale(cx, record()?.ordinal(*id)).await
             }
             SeatStep::Hold(id) => {
@@ -168,6 +167,7 @@ impl Source {
     async fn judge_names(
         &mut self,
         cx: &EnsembleApi<'_>,
+        members: &impl Members,
         wanted: &TakeOver,
         observed: &mut Observed,
     ) {
@@ -185,7 +185,7 @@ impl Source {
             if health::elapsed(since, cx.now) <= wanted.dns_wait {
                 observed.seats.moved.insert(id);
             } else if let Some(host) = host
-                && !leads_to(&host, &key.1).await
+                && !members.leads_to(&host, &key.1).await
             {
                 observed.seats.nameless.insert(id);
             }
@@ -194,9 +194,14 @@ impl Source {
     }
 
     /// Checks that the old servers still have the recorded ids and list. The one that `leaves` may be down.
-    async fn check_unchanged(&self, record: &Record, leaves: ServerId) -> Result<(), BackendError> {
+    async fn check_unchanged(
+        &self,
+        members: &impl Members,
+        record: &Record,
+        leaves: ServerId,
+    ) -> Result<(), BackendError> {
         for (id, pod) in self.pods.iter().filter(|(_, it)| !seat::is_placeholder(it)) {
-            let (said, config) = match ask(pod).await {
+            let (said, config) = match ask(members, pod).await {
                 Err(_) if *id == leaves => continue,
                 answer => answer.map_err(BackendError::Refused)?,
             };
@@ -300,30 +305,29 @@ async fn check_over(cx: &EnsembleApi<'_>, set: &str) -> Result<(), BackendError>
 }
 
 /// Asks the first pod for the list of servers. The error is the obstacle.
-async fn inspect(cx: &EnsembleApi<'_>, set: &StatefulSet) -> Result<Record, String> {
+async fn inspect(
+    cx: &EnsembleApi<'_>,
+    members: &impl Members,
+    set: &StatefulSet,
+) -> Result<Record, String> {
     let name = format!("{}-0", set.name_any());
     let pod = read_pod(cx, &name)
         .await
         .map_err(|error| error.to_string())?;
-    let (_, config) =
-        ask(&pod.ok_or(format!("it has no pod {name}; all its servers must run"))?).await?;
+    let (_, config) = ask(
+        members,
+        &pod.ok_or(format!("it has no pod {name}; all its servers must run"))?,
+    )
+    .await?;
     let record = first_survey(set, &config)?;
     seen::seats::check_alias(cx.cluster, &record).map(|()| record)
 }
 
-async fn ask(pod: &Pod) -> Result<(ServerId, String), String> {
+async fn ask(members: &impl Members, pod: &Pod) -> Result<(ServerId, String), String> {
     let name = pod.name_any();
     let address = client_port(pod).ok_or(format!("pod {name} does not run yet"))?;
-    let answer = read_config(&Contact::plain(&address)).await;
+    let answer = members.read_config(&Contact::plain(&address)).await;
     answer.map_err(|why| format!("cannot read /zookeeper/config from pod {name}: {why}; it must have ZooKeeper 3.5 or later, and admit the operator on port 2181"))
-}
-
-async fn leads_to(host: &str, address: &str) -> bool {
-    let lookup = tokio::net::lookup_host((format!("{host}."), names::CLIENT_PORT));
-    match tokio::time::timeout(LOOKUP_TIMEOUT, lookup).await {
-        Ok(Ok(mut all)) => all.any(|it| it.to_string() == address),
-        Ok(Err(_)) | Err(_) => false,
-    }
 }
 
 async fn read_pod(cx: &EnsembleApi<'_>, name: &str) -> Result<Option<Pod>, ApiError> {
@@ -347,5 +351,3 @@ fn client_port(pod: &Pod) -> Option<String> {
 fn found<T>(object: Option<T>) -> Result<T, ApiError> {
     object.ok_or_else(|| ApiError::outdated("moving a seat", "one of its objects is gone"))
 }
-
-const LOOKUP_TIMEOUT: Duration = Duration::from_secs(1);

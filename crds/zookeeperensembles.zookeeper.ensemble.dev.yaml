@@ -2919,7 +2919,7 @@ spec:
                 default: []
                 description: |-
                   `Ready`, `Available`, `Reconciling`, `Stalled`, `Degraded`, `ScaleAllowed`, `ConfigInSync`. Only while they apply:
-                  `ExpansionPending`, `QuorumOnOneNode`, `Ephemeral`, `BackedUp`, `RecoveryRefused`, `Standby`, `PromotionRefused`, `FollowIgnored`,
+                  `ExpansionPending`, `QuorumOnOneNode`, `Ephemeral`, `BackedUp`, `RecoveryRefused`, `OldStatefulSet`, `Standby`, `PromotionRefused`, `FollowIgnored`,
                   `SourceReturned`.
                 items:
                   description: Condition contains details for one aspect of the current state of this API Resource.

@@ -23,7 +23,7 @@ use super::queue::Key;
 use super::seen::seats::progress;
 use super::seen::{Seen, id_of, stages};
 use super::status::{accepted, write_status};
-use super::{Settings, claims, follow, in_place, ownership, pods, seats};
+use super::{Settings, claims, follow, in_place, ownership, pods};
 use crate::backend::{Backend, BackendError, Class};
 use crate::crd::{ZooKeeperEnsemble, ZooKeeperEnsembleStatus};
 use crate::membership::ServerId;
@@ -341,7 +341,7 @@ async fn finish<M: Members>(
                 let notice = Notice::warning("BackupFailed", "Ship", error.to_string());
                 backend.ctx.events.tell(&cx.ensemble, notice).await;
             }
-            let shared = shared.and(Box::pin(seats::tidy(cx)).await);
+            let shared = shared.and(Box::pin(memory.seats.tidy(cx)).await);
             let shared = shared.and(pods::update(cx, &observed).await);
             shared.and(Box::pin(in_place::update_log_levels(cx, &observed)).await)
         }

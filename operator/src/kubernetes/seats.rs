@@ -1,4 +1,4 @@
-//! The requests of a take-over. The StatefulSet and its pods are in no cache, so each pass reads them until it has ended.
+//! The requests of a take-over. The StatefulSet and its pods are in no cache, so each pass reads them.
 
 use std::collections::BTreeMap;
 
@@ -28,6 +28,8 @@ use crate::wanted::take_over::{Progress, TakeOver};
 #[derive(Debug, Default)]
 pub(super) struct Source {
     set: Option<StatefulSet>,
+    /// The record of a take-over that has ended.
+    ended: Option<Record>,
     /// The pods with the names of its seats.
     pods: BTreeMap<ServerId, Pod>,
     /// Since when each server has had its address. A new operator begins the wait anew.
@@ -42,14 +44,12 @@ impl Source {
         members: &impl Members,
         observed: &mut Observed,
     ) -> Result<(), BackendError> {
-        (self.set, self.pods) = Default::default();
-        let Some(wanted) = &cx.cluster.take_over else {
-            return Ok(());
+        (self.set, self.ended, self.pods) = Default::default();
+        let wanted = cx.cluster.take_over.as_ref();
+        let Some(wanted) = wanted.filter(|it| it.progress != Progress::Over) else {
+            return self.show_ended(cx, observed).await;
         };
         let name = &wanted.stateful_set;
-        if wanted.progress == Progress::Over {
-            return check_over(cx, name).await;
-        }
         self.set = call(
             format!("reading StatefulSet {name}"),
             cx.api().get_opt(name),
@@ -76,6 +76,9 @@ impl Source {
                 Err(why) => observed.seats.obstacle = Some(why),
             },
         }
+        if let Some(record) = record {
+            self.read_pods(cx, record, observed).await?;
+        }
         if let Some(record) = cx.cluster.old_names() {
             self.add_old_servers(cx, members, record, observed).await?;
             seen::seats::set_membership(cx.cluster, cx.settings, record, observed);
@@ -85,6 +88,68 @@ impl Source {
             self.judge_names(cx, members, wanted, observed).await;
         }
         Ok(())
+    }
+
+    /// Adds what a take-over has left behind.
+    async fn show_ended(
+        &mut self,
+        cx: &EnsembleApi<'_>,
+        observed: &mut Observed,
+    ) -> Result<(), BackendError> {
+        check_over(cx).await?;
+        let Some(record) = seen::seats::ended(cx.cluster, &cx.seen) else {
+            return Ok(());
+        };
+        let name = &record.stateful_set;
+        self.set = call(
+            format!("reading StatefulSet {name}"),
+            cx.api().get_opt(name),
+        )
+        .await?;
+        if let Some(set) = &self.set {
+            observed.seats.replicas = replicas(set);
+            self.read_pods(cx, &record, observed).await?;
+        }
+        self.ended = Some(record);
+        Ok(())
+    }
+
+    async fn read_pods(
+        &mut self,
+        cx: &EnsembleApi<'_>,
+        record: &Record,
+        observed: &mut Observed,
+    ) -> Result<(), BackendError> {
+        let (seats, has_set) = (&mut observed.seats, self.set.is_some());
+        for id in record.ids() {
+            if let Some(pod) = read_pod(cx, &record.pod(id)).await? {
+                seats
+                    .pods
+                    .insert(id, seen::seats::occupant(&pod, has_set, &cx.seen));
+                self.pods.insert(id, pod);
+            }
+        }
+        seats.left_behind = Some(record.clone()).filter(|it| has_set && it.phase == Phase::Renamed);
+        Ok(())
+    }
+
+    /// Deletes what is left once the StatefulSet is gone. The cleaners would keep its claims from being deleted. Placeholders and the
+    /// record stay as long as the manifest has `takeOver`.
+    pub(super) async fn tidy(&self, cx: &EnsembleApi<'_>) -> Result<(), BackendError> {
+        if self.ended.is_none() || self.set.is_some() {
+            return Ok(());
+        }
+        let is_dropped = cx.cluster.take_over.is_none();
+        for pod in &cx.seen.pods {
+            if names::is_for(pod.labels(), seat::SEAL) || is_dropped && seat::is_placeholder(pod) {
+                check_ensemble_is_current(cx).await?;
+                cx.delete(&**pod).await?;
+            }
+        }
+        match by_name(&cx.seen.configs, &seat::archive_name(&cx.cluster.name)) {
+            Some(archive) if is_dropped => cx.delete(archive).await,
+            _ => Ok(()),
+        }
     }
 
     /// Begins the wait for DNS anew, because the aliases may not have the current addresses.
@@ -101,11 +166,11 @@ impl Source {
     ) -> Result<(), BackendError> {
         let name = seat::record_name(&cx.cluster.name);
         let stored = by_name(&cx.seen.configs, &name);
-        let record = || found(cx.cluster.take_over_record());
+        let record = || found(cx.cluster.take_over_record().or(self.ended.as_ref()));
         match step {
             SeatStep::Record(next) => {
                 cx.check_name::<ConfigMap>(&name).await?;
-                let mut config = seat::record(&cx.ensemble, next);
+                let mut config = seat::record(&cx.ensemble, name, next);
                 config.metadata.resource_version = stored.and_then(ResourceExt::resource_version);
                 cx.apply(&config).await.map(drop)
             }
@@ -116,14 +181,28 @@ impl Source {
             SeatStep::Hold(id) => {
                 create(
                     cx,
-                    &seat::placeholder(&cx.ensemble, cx.cluster, cx.settings, record()?, *id),
+                    &seat::placeholder(
+                        &cx.ensemble,
+                        cx.cluster,
+                        cx.settings,
+                        self.set.as_ref(),
+                        record()?,
+                        *id,
+                    ),
                 )
                 .await
             }
-            SeatStep::SetAside(id) => self.set_aside(cx, found(self.pods.get(id))?).await,
+            SeatStep::Seal(id) => self.clean(cx, seat::SEAL, *id).await,
+            SeatStep::SetAside(id) => self.clean(cx, seat::SET_ASIDE, *id).await,
             SeatStep::Release(id) => cx.delete(found(self.pods.get(id))?).await,
             SeatStep::Scale(replicas) => self.scale(cx, *replicas).await,
-            SeatStep::End => cx.delete(found(stored)?).await,
+            SeatStep::End => {
+                let name = seat::archive_name(&cx.cluster.name);
+                cx.check_name::<ConfigMap>(&name).await?;
+                cx.apply(&seat::record(&cx.ensemble, name, record()?))
+                    .await?;
+                cx.delete(found(stored)?).await
+            }
             SeatStep::Rename(_) => unreachable!("the backend changes the membership"),
         }
     }
@@ -135,19 +214,11 @@ impl Source {
         record: &Record,
         observed: &mut Observed,
     ) -> Result<(), BackendError> {
-        for id in record.ids() {
-            self.pods
-                .extend(read_pod(cx, &record.pod(id)).await?.map(|it| (id, it)));
-        }
         let contact =
             |(id, pod): (&ServerId, &Pod)| Some((*id, vec![Contact::plain(&client_port(pod)?)]));
         let contacts = self.pods.iter().filter_map(contact).collect();
         let reports = ask_all(&contacts, |it| members.ask(it)).await;
         for (id, pod) in &self.pods {
-            observed
-                .seats
-                .pods
-                .insert(*id, seen::seats::occupant(pod, &cx.seen));
             if seat::is_placeholder(pod) {
                 cx.check_ours(pod)?;
             } else if !observed.members.contains_key(id) {
@@ -240,7 +311,13 @@ impl Source {
         Ok(())
     }
 
-    async fn set_aside(&self, cx: &EnsembleApi<'_>, placeholder: &Pod) -> Result<(), BackendError> {
+    async fn clean(
+        &self,
+        cx: &EnsembleApi<'_>,
+        job: &str,
+        id: ServerId,
+    ) -> Result<(), BackendError> {
+        let placeholder = found(self.pods.get(&id))?;
         if let Some(ended) = by_name(&cx.seen.pods, &seat::cleaner_name(placeholder)) {
             return cx.delete(ended).await;
         }
@@ -262,6 +339,7 @@ impl Source {
             cx,
             &seat::cleaner(
                 cx.cluster,
+                job,
                 placeholder,
                 spec.template.spec.unwrap_or_default(),
                 &claims,
@@ -271,30 +349,16 @@ impl Source {
     }
 }
 
-/// Deletes the placeholders once the manifest has no `takeOver`, and no StatefulSet could start servers on the old data.
-pub(super) async fn tidy(cx: &EnsembleApi<'_>) -> Result<(), BackendError> {
-    for pod in &cx.seen.pods {
-        if cx.cluster.take_over.is_none() && seat::is_placeholder(pod) {
-            let name = pod.name_any();
-            let set = name.rsplit_once('-').map_or(&*name, |(set, _)| set);
-            if cx.metadata::<StatefulSet>(set).await?.is_none() {
-                check_ensemble_is_current(cx).await?;
-                cx.delete(&**pod).await?;
-            }
-        }
-    }
-    Ok(())
-}
-
-/// A take-over without a record has ended, unless the server that goes last is there. Then the aliases would mix two histories.
-async fn check_over(cx: &EnsembleApi<'_>, set: &str) -> Result<(), BackendError> {
+/// A take-over without any record has ended, unless the server that goes last is there. Then the aliases would mix two histories.
+async fn check_over(cx: &EnsembleApi<'_>) -> Result<(), BackendError> {
+    let archive = by_name(&cx.seen.configs, &seat::archive_name(&cx.cluster.name));
+    let (Some(wanted), None) = (&cx.cluster.take_over, archive) else {
+        return Ok(());
+    };
+    let set = &wanted.stateful_set;
     let name = format!("{set}-0");
-    if by_name(&cx.seen.pods, &name).is_some_and(seat::is_placeholder)
-        || read_pod(cx, &name)
-            .await?
-            .as_ref()
-            .is_none_or(seat::is_placeholder)
-    {
+    let pod = read_pod(cx, &name).await?;
+    if pod.as_ref().is_none_or(seat::is_placeholder) {
         return Ok(());
     }
     Err(BackendError::Contradiction(format!(
@@ -330,8 +394,12 @@ async fn ask(members: &impl Members, pod: &Pod) -> Result<(ServerId, String), St
     answer.map_err(|why| format!("cannot read /zookeeper/config from pod {name}: {why}; it must have ZooKeeper 3.5 or later, and admit the operator on port 2181"))
 }
 
+/// Only placeholders are among the ensemble's own pods.
 async fn read_pod(cx: &EnsembleApi<'_>, name: &str) -> Result<Option<Pod>, ApiError> {
-    call(format!("reading pod {name}"), cx.api().get_opt(name)).await
+    match by_name(&cx.seen.pods, name) {
+        Some(pod) => Ok(Some(pod.clone())),
+        None => call(format!("reading pod {name}"), cx.api().get_opt(name)).await,
+    }
 }
 
 async fn create(cx: &EnsembleApi<'_>, pod: &Pod) -> Result<(), BackendError> {

@@ -86,14 +86,17 @@ fn seats_move_from_the_top_and_servers_dial_with_tls_only_under_their_own_names(
         begin to take over StatefulSet zk
         stop the old server 2
         hold seat 2 with a placeholder pod
+        seal the volumes of the old server 2
         create member 2 as a future voter
         start member 2
         stop the old server 1
         hold seat 1 with a placeholder pod
+        seal the volumes of the old server 1
         create member 1 as a future voter
         start member 1
         stop the old server 0
         hold seat 0 with a placeholder pod
+        seal the volumes of the old server 0
         create member 0 as a future voter
         start member 0
         give up the way back

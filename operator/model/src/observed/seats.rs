@@ -31,6 +31,15 @@ pub struct Seats {
     pub nameless: BTreeSet<ServerId>,
     /// True if some member's membership has an old name.
     pub has_old_names: bool,
+    /// The record of a take-over whose members have their own names, as long as its StatefulSet exists.
+    pub left_behind: Option<Record>,
+}
+
+impl Seats {
+    /// True if the StatefulSet has pods of its own. Those beyond the seats of the record are not read.
+    pub(crate) fn has_old_pods(&self, record: &Record) -> bool {
+        self.replicas > record.seats || self.pods.values().any(|it| *it == Occupant::Server)
+    }
 }
 
 /// The pod with a seat's name.
@@ -38,8 +47,10 @@ pub struct Seats {
 pub enum Occupant {
     /// The StatefulSet's own.
     Server,
-    /// Ours, which never runs. It comes with the task that sets the old server's data aside.
+    /// Ours, which never runs. It comes with the task that lets the old server return, without its data.
     Placeholder(Task),
+    /// The same, with the task that keeps the old server from starting.
+    Sealed(Task),
 }
 
 /// Checks that a StatefulSet can be taken over. One of its servers has this `config` in `/zookeeper/config`.

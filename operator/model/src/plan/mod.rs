@@ -317,6 +317,7 @@ const CONCERNS: &[fn(&Cluster, &Desired, &Observed) -> Verdict] = &[
     rollout::move_leader,
     tls::rest,
     rollout::update_slot,
+    migrate::guard,
     migrate::end,
 ];
 

@@ -48,6 +48,7 @@ pub(super) fn most_urgent(status: &ZooKeeperEnsembleStatus) -> String {
         // `Ready` says what takes so long.
         reason("Stalled", "True").filter(|it| *it != "DeadlineExceeded"),
         reason("Ready", "False"),
+        reason(OLD_STATEFUL_SET, "True").filter(|it| *it != KEPT),
         reason(BACKED_UP, "False").map(|_| "NotBackedUp"),
         reason(EXPANSION_PENDING, "True"),
         reason(QUORUM_ON_ONE_NODE, "True"),
@@ -62,5 +63,8 @@ pub(super) fn most_urgent(status: &ZooKeeperEnsembleStatus) -> String {
 }
 
 pub(super) const BACKED_UP: &str = "BackedUp";
+pub(super) const OLD_STATEFUL_SET: &str = "OldStatefulSet";
+/// Its reason while nothing is wrong.
+pub(super) const KEPT: &str = "StatefulSetKept";
 pub(super) const EXPANSION_PENDING: &str = "ExpansionPending";
 pub(super) const QUORUM_ON_ONE_NODE: &str = "QuorumOnOneNode";

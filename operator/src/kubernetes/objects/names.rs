@@ -261,6 +261,11 @@ pub(crate) fn task_labels(ensemble: &str, task: &str) -> BTreeMap<String, String
     ])
 }
 
+/// True if an object has the [`task_labels`] of this task.
+pub(crate) fn is_for(labels: &BTreeMap<String, String>, task: &str) -> bool {
+    labels.get(NAME) == Some(&format!("zookeeper-{task}"))
+}
+
 /// Selects the shipper.
 pub(crate) fn shipper_selector(ensemble: &str) -> LabelSelector {
     LabelSelector {

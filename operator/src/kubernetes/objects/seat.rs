@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::{ConfigMap, Container, Pod, PodSpec, ResourceRequirements};
 use k8s_openapi::api::networking::v1::NetworkPolicyPeer;
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
@@ -24,15 +25,19 @@ pub(crate) fn record_name(ensemble: &str) -> String {
     format!("{ensemble}.take-over")
 }
 
-/// The ConfigMap with a take-over's record. While seats are taken it outlives the ensemble, as the claims do.
-pub(crate) fn record(ensemble: &ZooKeeperEnsemble, record: &Record) -> ConfigMap {
-    let owner = ensemble
-        .controller_owner_ref(&())
-        .filter(|_| record.phase == Phase::Watching);
+/// Name of the ConfigMap that keeps the record after the end.
+pub(crate) fn archive_name(ensemble: &str) -> String {
+    format!("{ensemble}.taken-over")
+}
+
+/// A ConfigMap with a take-over's record. While seats may move it outlives the ensemble, as the claims do.
+pub(crate) fn record(ensemble: &ZooKeeperEnsemble, name: String, record: &Record) -> ConfigMap {
+    let is_owned = record.phase == Phase::Watching || name == archive_name(&ensemble.name_any());
+    let owner = ensemble.controller_owner_ref(&()).filter(|_| is_owned);
     let text = serde_json::to_string(record).expect("a record is plain data");
     ConfigMap {
         metadata: ObjectMeta {
-            name: Some(record_name(&ensemble.name_any())),
+            name: Some(name),
             labels: Some(names::task_labels(&ensemble.name_any(), "take-over")),
             owner_references: owner.map(|it| vec![it]),
             ..ObjectMeta::default()
@@ -42,11 +47,13 @@ pub(crate) fn record(ensemble: &ZooKeeperEnsemble, record: &Record) -> ConfigMap
     }
 }
 
-/// A pod that only occupies a name, since no scheduler takes it. A quota may still insist on resources.
+/// A pod that only occupies a name, since no scheduler takes it. A quota may still insist on resources. It goes only when both
+/// the ensemble and the StatefulSet are gone.
 pub(crate) fn placeholder(
     ensemble: &ZooKeeperEnsemble,
     cluster: &Cluster,
     settings: &Settings,
+    set: Option<&StatefulSet>,
     record: &Record,
     id: ServerId,
 ) -> Pod {
@@ -65,8 +72,11 @@ pub(crate) fn placeholder(
         security_context: Some(pod::container_security()),
         ..Container::default()
     };
+    let mut metadata = metadata(record.pod(id), cluster, PLACEHOLDER, ensemble);
+    let owners = metadata.owner_references.get_or_insert_default();
+    owners.extend(set.and_then(|it| it.owner_ref(&())));
     Pod {
-        metadata: metadata(record.pod(id), cluster, PLACEHOLDER, ensemble),
+        metadata,
         spec: Some(PodSpec {
             automount_service_account_token: Some(false),
             containers: vec![container],
@@ -91,9 +101,11 @@ pub(crate) fn cleaner_name(placeholder: &Pod) -> String {
     format!("set-aside-{}", placeholder.uid().unwrap_or_default())
 }
 
-/// The pod that renames `version-2` on these claims, which are given by volume. It has the image and user of the `old` pods.
+/// The pod that renames `version-2` on these claims, which are given by volume. It has the image and user of the `old` pods. Its
+/// `job` is [`SEAL`] or [`SET_ASIDE`].
 pub(crate) fn cleaner(
     cluster: &Cluster,
+    job: &str,
     placeholder: &Pod,
     old: PodSpec,
     claims: &BTreeMap<String, String>,
@@ -111,11 +123,12 @@ pub(crate) fn cleaner(
         .or(old.containers.first())
         .cloned()
         .unwrap_or_default();
+    let note = if job == SEAL { NOTE } else { "" };
     let container = Container {
         name: names::TASK_CONTAINER.into(),
         image: server.image,
         image_pull_policy: server.image_pull_policy,
-        command: Some(["sh", "-ec", SET_ASIDE].map(String::from).into()),
+        command: Some(["sh", "-ec", SCRIPT, "sh", note].map(String::from).into()),
         resources: server.resources,
         security_context: server.security_context,
         termination_message_policy: Some("FallbackToLogsOnError".into()),
@@ -128,7 +141,7 @@ pub(crate) fn cleaner(
         ..Container::default()
     };
     Pod {
-        metadata: metadata(cleaner_name(placeholder), cluster, "set-aside", placeholder),
+        metadata: metadata(cleaner_name(placeholder), cluster, job, placeholder),
         spec: Some(PodSpec {
             automount_service_account_token: Some(false),
             containers: vec![container],
@@ -209,17 +222,26 @@ fn metadata(
     }
 }
 
+/// The job of keeping an old server from starting.
+pub(crate) const SEAL: &str = "seal";
+/// The job of letting it start without its data.
+pub(crate) const SET_ASIDE: &str = "set-aside";
+const NOTE: &str = "A member of a ZooKeeperEnsemble has taken this server's seat. This file keeps it from starting, \
+    and version-2.old has its outdated data. To go back, lower spec.takeOver.seats.";
 const PLACEHOLDER: &str = "placeholder";
 const NO_SCHEDULER: &str = "never.zookeeper.ensemble.dev";
 /// All else stays: without its files, the first pod of pravega's operator would found an ensemble of its own.
-const SET_ASIDE: &str = r#"[ -d /old ] || exit 0
+const SCRIPT: &str = r#"[ -d /old ] || exit 0
 found=
 for dir in /old/* /old/*/* /old/*/*/* /old/*/*/*/*; do
   if [ -d "$dir/version-2" ]; then
     rm -rf "$dir/version-2.old"
     mv "$dir/version-2" "$dir/version-2.old"
   fi
-  if [ -d "$dir/version-2.old" ]; then found=yes; fi
+  if [ -d "$dir/version-2.old" ] || [ -f "$dir/version-2" ]; then
+    found=yes
+    if [ -n "$1" ]; then echo "$1" > "$dir/version-2"; else rm -f "$dir/version-2"; fi
+  fi
 done
 [ -n "$found" ] || { echo "no folder version-2 was found; delete the old server's claims, and then this pod"; exit 1; }
 "#;

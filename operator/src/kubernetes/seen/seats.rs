@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use k8s_openapi::api::core::v1::Pod;
+use k8s_openapi::api::core::v1::{ConfigMap, Pod};
 use kube::ResourceExt;
 
 use super::{Seen, by_name, condition, task, whose_claim};
@@ -45,8 +45,7 @@ pub(crate) fn progress(
             _ => Ok(Progress::Over),
         };
     };
-    let text = config.data.as_ref().and_then(|it| it.get(seat::RECORD_KEY));
-    let record: Record = serde_json::from_str(text.map_or("", String::as_str)).map_err(|why| {
+    let record = record_in(config).map_err(|why| {
         problem(format!(
             "its record in ConfigMap {name} cannot be read: {why}; restore it"
         ))
@@ -63,6 +62,30 @@ pub(crate) fn progress(
             .map(|()| Progress::Recorded(record.clone()))
             .map_err(problem),
     }
+}
+
+/// The record of a take-over that has ended. After one by release 0.2.0, only the placeholders tell of it.
+pub(crate) fn ended(cluster: &Cluster, seen: &Seen) -> Option<Record> {
+    if let Some(config) = by_name(&seen.configs, &seat::archive_name(&cluster.name)) {
+        return record_in(config).ok();
+    }
+    let placeholders = seen.pods.iter().filter(|it| seat::is_placeholder(it));
+    let name = placeholders.map(|it| it.name_any()).max()?;
+    let (set, last) = name.rsplit_once('-')?;
+    Some(Record {
+        stateful_set: set.into(),
+        service: String::new(),
+        selector: BTreeMap::new(),
+        seats: u32::from(last.parse::<u8>().ok()?) + 1,
+        first_id: 1,
+        is_dynamic: false,
+        phase: Phase::Renamed,
+    })
+}
+
+fn record_in(config: &ConfigMap) -> Result<Record, serde_json::Error> {
+    let text = config.data.as_ref().and_then(|it| it.get(seat::RECORD_KEY));
+    serde_json::from_str(text.map_or("", String::as_str))
 }
 
 /// Checks that an alias keeps the names by which the servers call each other.
@@ -104,13 +127,17 @@ pub(crate) fn translate(
     has_old_names
 }
 
-/// The pod with a seat's name.
-pub(crate) fn occupant(pod: &Pod, seen: &Seen) -> Occupant {
-    if !seat::is_placeholder(pod) {
-        return Occupant::Server;
+/// The pod with a seat's name. Without a StatefulSet there is nothing to seal.
+pub(crate) fn occupant(pod: &Pod, has_set: bool, seen: &Seen) -> Occupant {
+    match by_name(&seen.pods, &seat::cleaner_name(pod)) {
+        _ if !seat::is_placeholder(pod) => Occupant::Server,
+        _ if !has_set => Occupant::Sealed(Task::Succeeded),
+        Some(it) if names::is_for(it.labels(), seat::SEAL) => {
+            Occupant::Sealed(task::state(it, Some(it)))
+        }
+        Some(it) => Occupant::Placeholder(task::state(it, Some(it))),
+        None => Occupant::Placeholder(Task::Absent),
     }
-    let cleaner = by_name(&seen.pods, &seat::cleaner_name(pod));
-    Occupant::Placeholder(cleaner.map_or(Task::Absent, |it| task::state(it, Some(it))))
 }
 
 /// An old server as a member that never needs a restart.

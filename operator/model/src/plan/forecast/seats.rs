@@ -34,6 +34,7 @@ pub(super) fn after(
         }
         SeatStep::Vacate(_) => seats.replicas -= 1,
         SeatStep::Hold(id) => drop(seats.pods.insert(*id, Occupant::Placeholder(Task::Absent))),
+        SeatStep::Seal(id) => drop(seats.pods.insert(*id, Occupant::Sealed(Task::Running))),
         SeatStep::SetAside(id) => {
             drop(seats.pods.insert(*id, Occupant::Placeholder(Task::Running)))
         }
@@ -54,7 +55,11 @@ pub(super) fn settle(cluster: &Cluster, templates: &Desired, world: &mut Observe
     seats.has_old_names |= cluster.is_mixed();
     for id in record.ids() {
         match (seats.pods.get_mut(&id), record.ordinal(id) < seats.replicas) {
-            (Some(Occupant::Placeholder(task @ Task::Running)), _) => *task = Task::Succeeded,
+            (Some(Occupant::Placeholder(task) | Occupant::Sealed(task)), _)
+                if *task == Task::Running =>
+            {
+                *task = Task::Succeeded
+            }
             (Some(Occupant::Server), false) => {
                 seats.pods.remove(&id);
                 if seats.foreign.remove(&id) {

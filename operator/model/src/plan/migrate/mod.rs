@@ -1,14 +1,15 @@
 //! `spec.takeOver`: members replace the servers of a StatefulSet under the same ids and host names, from its last pod down.
 //!
 //! ```text
-//!              Vacate           Hold                 Create, Start
+//!              Vacate           Hold                Seal, Create, Start
 //! old server ─────────► nobody ──────► placeholder ───────────────────────► member
 //!            ◄─────────        ◄──────             ◄───────────────────────
 //!              Scale           Release              SetAside, Stop, Retire
 //! ```
 //!
-//! A member runs only while a placeholder has the old pod's name, so no id is ever used twice. The state of a seat is recorded
-//! nowhere: it follows from the pods and claims, so the manifest may turn round at any moment.
+//! A member runs only while a placeholder has the old pod's name, so no id is ever used twice. Anybody can delete a pod, so the
+//! old server's volumes are sealed, too. The state of a seat is recorded nowhere: it follows from the pods and claims, so the manifest
+//! may turn round at any moment.
 
 mod words;
 
@@ -33,7 +34,10 @@ pub enum SeatStep {
     Vacate(ServerId),
     /// Create the placeholder.
     Hold(ServerId),
-    /// Rename `version-2` on the old server's volumes. With its old log, it could pass on a history with a hole.
+    /// Rename the folder `version-2` on the old server's volumes, and give its name to a file. The server then cannot start. Without
+    /// that file, old servers would elect a leader without any data.
+    Seal(ServerId),
+    /// Leave the old server's volumes without `version-2`. With its old log, it could pass on a history with a hole.
     SetAside(ServerId),
     /// Delete the placeholder.
     Release(ServerId),
@@ -41,7 +45,7 @@ pub enum SeatStep {
     Scale(u32),
     /// Reconfigure from this version: give all members their own host names. They then elect a leader.
     Rename(u64),
-    /// Delete the record.
+    /// File the record away.
     End,
 }
 
@@ -92,14 +96,40 @@ pub(super) fn concern(cluster: &Cluster, desired: &Desired, observed: &Observed)
             Move::keep_members,
             Move::obstacle,
             Move::scale,
+            Move::seal,
             Move::take_next,
             Move::roll,
             Move::rest,
         ],
-        Phase::Finishing => &[Move::fence, Move::keep_members, Move::roll, Move::rename],
+        Phase::Finishing => &[
+            Move::fence,
+            Move::keep_members,
+            Move::seal,
+            Move::roll,
+            Move::rename,
+        ],
         Phase::Renamed => &[],
     };
     first(parts.iter().map(|part| part(&cx)))
+}
+
+/// Keeps the servers of a StatefulSet that is left behind from starting. Nothing waits for that. Only `takeOver` proves the right to
+/// scale it.
+pub(super) fn guard(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
+    let seats = &observed.seats;
+    let Some(record) = &seats.left_behind else {
+        return Verdict::Pass;
+    };
+    let mut named = cluster.take_over.iter();
+    let may_scale = named.any(|it| it.stateful_set == record.stateful_set);
+    if may_scale && seats.replicas > 0 && seats.has_old_pods(record) {
+        return take(SeatStep::Scale(0));
+    }
+    let steps = record.ids().map(|id| match seats.pods.get(&id) {
+        None if may_scale => take(SeatStep::Hold(id)),
+        _ => seal(observed, id),
+    });
+    first(steps.filter(|it| matches!(it, Verdict::Do(_))))
 }
 
 /// Comes last: the restarts for TLS still wait for DNS.
@@ -146,7 +176,7 @@ impl Move<'_> {
         let seats = &self.observed.seats;
         let ours = self.record.ids().filter(|id| self.member(*id).is_some());
         first(ours.map(|id| match seats.pods.get(&id) {
-            Some(Occupant::Placeholder(_)) => Verdict::Pass,
+            Some(Occupant::Placeholder(_) | Occupant::Sealed(_)) => Verdict::Pass,
             None => take(SeatStep::Hold(id)),
             Some(Occupant::Server) if seats.replicas > self.left() => {
                 take(SeatStep::Scale(self.left()))
@@ -169,8 +199,10 @@ impl Move<'_> {
         if self.left() >= self.to_leave() || seats.replicas != self.left() {
             return Verdict::Pass;
         }
-        let Some(Occupant::Placeholder(task)) = seats.pods.get(&id) else {
-            return Verdict::Pass;
+        let task = match seats.pods.get(&id) {
+            Some(Occupant::Placeholder(task) | Occupant::Sealed(task @ Task::Stopping)) => task,
+            Some(Occupant::Sealed(_)) => &Task::Outdated,
+            Some(Occupant::Server) | None => return Verdict::Pass,
         };
         match (task, self.member(id)) {
             (Task::Absent | Task::Outdated, _) => take(SeatStep::SetAside(id)),
@@ -183,10 +215,19 @@ impl Move<'_> {
         }
     }
 
-    /// Creates and starts members. One that has lost its volume begins again under the same id.
+    /// Creates and starts members. One that has lost its volume begins again under the same id. A seal that fails holds up only the
+    /// next seat.
     fn keep_members(&self) -> Verdict {
+        let is_free = |id| {
+            let occupant = self.observed.seats.pods.get(&id);
+            let is_tried = matches!(
+                occupant,
+                Some(Occupant::Sealed(Task::Succeeded | Task::Failing(_)))
+            );
+            is_tried && self.record.ordinal(id) >= self.to_leave()
+        };
         let home = |id: ServerId| match self.member(id) {
-            None if self.record.ordinal(id) >= self.to_leave() => Verdict::Do(Step::Create {
+            None if is_free(id) => Verdict::Do(Step::Create {
                 id,
                 role: Role::Voter,
             }),
@@ -231,6 +272,12 @@ impl Move<'_> {
             true => Verdict::Pass,
             false => take(SeatStep::Scale(left)),
         }
+    }
+
+    /// Seals all seats that are held, except for the one that is going back.
+    fn seal(&self) -> Verdict {
+        let lowest = self.left() + u32::from(self.left() < self.to_leave());
+        first((lowest..self.record.seats).map(|it| seal(self.observed, self.id(it))))
     }
 
     fn take_next(&self) -> Verdict {
@@ -340,10 +387,8 @@ impl Move<'_> {
     /// The number of seats that the StatefulSet has left.
     fn left(&self) -> u32 {
         let is_held = |id| {
-            matches!(
-                self.observed.seats.pods.get(&id),
-                Some(Occupant::Placeholder(_))
-            )
+            let occupant = self.observed.seats.pods.get(&id);
+            occupant.is_some_and(|it| *it != Occupant::Server)
         };
         let lowest = self
             .record
@@ -370,6 +415,21 @@ impl Move<'_> {
             .members
             .get(&id)
             .filter(|_| !self.observed.seats.foreign.contains(&id))
+    }
+}
+
+/// Passes once the volumes behind a placeholder are sealed.
+fn seal(observed: &Observed, id: ServerId) -> Verdict {
+    match observed.seats.pods.get(&id) {
+        None | Some(Occupant::Server | Occupant::Sealed(Task::Succeeded)) => Verdict::Pass,
+        Some(Occupant::Sealed(Task::Failing(why))) => blocked(format!(
+            "the volumes of the old server {id} must be sealed, but {why}"
+        )),
+        Some(
+            Occupant::Sealed(Task::Running | Task::Stopping)
+            | Occupant::Placeholder(Task::Stopping),
+        ) => wait(SeatWait::OldData(id)),
+        Some(Occupant::Sealed(_) | Occupant::Placeholder(_)) => take(SeatStep::Seal(id)),
     }
 }
 

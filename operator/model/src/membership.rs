@@ -159,7 +159,26 @@ impl Server {
     }
 }
 
+impl Server {
+    /// A server in a forecast.
+    pub(crate) fn imagined(id: ServerId, role: Role) -> Self {
+        let address = Address::imagined(id).for_clients_like(None);
+        Self { role, address }
+    }
+}
+
 impl Address {
+    /// An address in a forecast. Nobody connects to it, members only have to differ.
+    pub(crate) fn imagined(id: ServerId) -> Self {
+        Self {
+            host: format!("member-{id}"),
+            quorum_port: 2888,
+            election_port: 3888,
+            client_port: 2181,
+            client_host: None,
+        }
+    }
+
     /// `host:port` for clients.
     pub fn client(&self) -> String {
         format!("{}:{}", self.host_for_clients(), self.client_port)

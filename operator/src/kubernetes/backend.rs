@@ -19,7 +19,7 @@ use crate::membership::{Role, ServerId, with_roles};
 use crate::observed::http::ask_disks;
 use crate::observed::recovery::Recovery;
 use crate::observed::{Instance, Member, Observed};
-use crate::plan::migrate::SeatStep;
+use crate::plan::take_over::SeatStep;
 use crate::plan::{Step, written_by};
 use crate::reconfigure::{Change, NO_AUTH, ReconfigError};
 use crate::status::with_wrong_manifest;

@@ -19,8 +19,8 @@ use crate::contact::Contact;
 use crate::crd::take_over::{Phase, Record};
 use crate::membership::ServerId;
 use crate::observed::Observed;
-use crate::observed::seats::{first_survey, replicas, survey};
-use crate::plan::migrate::SeatStep;
+use crate::observed::take_over::{first_survey, replicas, survey};
+use crate::plan::take_over::SeatStep;
 use crate::status::Now;
 use crate::wanted::take_over::{Progress, TakeOver};
 

@@ -8,10 +8,10 @@ use futures::future::select_ok;
 use tokio::time::timeout;
 use zoo::answers::{CLIENT_TLS, Conf, Mode, QUORUM_TLS, SHUTDOWN_DELAY, Srvr};
 
+use super::standby::Position;
 use crate::contact::{Contact, close, endpoint};
 use crate::membership::{Address, Membership, Server, ServerId};
 use crate::observed::certificates::Loaded;
-use crate::observed::follow::Position;
 use crate::observed::{Answer, Load, State};
 
 /// A member's answers.

@@ -3,7 +3,7 @@
 use futures::future::join_all;
 
 use crate::contact::Contact;
-use crate::crd::follow::source;
+use crate::crd::standby::source;
 use crate::observed::Observed;
 use crate::observed::query::Report;
 use crate::wanted::cluster::Cluster;

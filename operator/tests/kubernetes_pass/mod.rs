@@ -11,9 +11,9 @@ mod late_caches;
 mod others;
 mod passwords;
 mod sasl;
-mod seats;
 mod specs;
 mod stopped_rollouts;
+mod take_over;
 mod volumes;
 
 use k8s_openapi::jiff::Timestamp;

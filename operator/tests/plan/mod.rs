@@ -1,12 +1,12 @@
 //! Plans as text: a current ensemble, a target manifest, and every step from one to the other.
 
-mod follow;
 mod never_ready;
 mod recovery;
 mod replacements;
 mod restarts;
-mod seats;
 mod sizes;
+mod standby;
+mod take_over;
 mod tls;
 mod unheard;
 

@@ -8,7 +8,6 @@
 
 pub mod access;
 pub mod backup;
-pub mod follow;
 pub mod leader_changes;
 pub mod maintenance;
 pub mod pod;
@@ -19,6 +18,7 @@ mod schema;
 mod setting;
 pub mod sharing;
 pub mod spec;
+pub mod standby;
 pub mod status;
 pub mod take_over;
 pub mod tls;
@@ -29,6 +29,7 @@ use kube::CustomResourceExt;
 
 pub use setting::Setting;
 pub use spec::{ObserversSpec, StorageSpec, VotersSpec, ZooKeeperEnsemble, ZooKeeperEnsembleSpec};
+pub use standby as follow;
 pub use status::ZooKeeperEnsembleStatus;
 
 /// API group of everything this operator owns.

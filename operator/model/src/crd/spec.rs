@@ -13,7 +13,6 @@ use serde::{Deserialize, Serialize};
 
 use super::access::{BudgetSpec, NetworkPolicySettings, PodMonitorSettings, ServicesSpec};
 use super::backup::{BackupSpec, RestoreSpec};
-use super::follow::FollowSpec;
 use super::maintenance::{RepairSpec, UpdatePolicy};
 use super::pod::PodSettings;
 use super::rules::{same_class, same_log, same_log_class, same_medium};
@@ -21,6 +20,7 @@ use super::sasl::SaslSpec;
 use super::schema;
 use super::setting::Setting;
 use super::sharing::AccessPolicy;
+use super::standby::FollowSpec;
 use super::status::ZooKeeperEnsembleStatus;
 use super::take_over::{Alias, TakeOverSpec};
 use super::tls::TlsSpec;

@@ -5,9 +5,9 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::backup::BackupStatus;
-use super::follow::FollowStatus;
 use super::leader_changes::LeaderChanges;
 use super::recovery::{CopyStatus, RecoverFrom, RecoveryStatus};
+use super::standby::FollowStatus;
 use super::tls::TlsStatus;
 use crate::membership::{Address, Membership, Server, ServerId, with_roles};
 
@@ -318,3 +318,6 @@ pub struct PlanStatus {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub upcoming: Vec<String>,
 }
+
+/// A condition without its time: type, status, reason, message.
+pub(crate) type Finding = (&'static str, bool, &'static str, String);

@@ -1,6 +1,7 @@
 //! `aliases` and `takeOver`: the names and the seats of servers that ran before this ensemble.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use k8s_openapi::api::core::v1::ServicePort;
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
@@ -45,6 +46,35 @@ pub struct TakeOverSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 8), regex(pattern = "^[0-9]+(s|m|h)$"))]
     pub dns_wait: Option<String>,
+}
+
+/// `spec.takeOver` with every default filled in.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct TakeOver {
+    /// Name of the StatefulSet.
+    pub stateful_set: String,
+    /// Number of seats to take. It may be more than there are.
+    pub seats: u32,
+    /// True if the way back may be given up.
+    pub finish: bool,
+    /// How long an old address may be remembered.
+    pub dns_wait: Duration,
+    /// It comes from the cluster's objects, see `Cluster::resume_take_over`.
+    #[serde(skip)]
+    pub progress: Progress,
+}
+
+/// How far a take-over has come.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub enum Progress {
+    /// Nothing is known about the StatefulSet.
+    #[default]
+    New,
+    /// It is under way.
+    Recorded(Record),
+    /// The ensemble is like any other.
+    Over,
 }
 
 /// The record of a take-over. A ConfigMap keeps it as JSON, since members cannot start without it, even if the status is lost.

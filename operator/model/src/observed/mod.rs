@@ -2,10 +2,10 @@
 
 pub mod backup;
 pub mod certificates;
-pub mod follow;
 mod pod;
 pub mod recovery;
-pub mod seats;
+pub mod standby;
+pub mod take_over;
 mod trouble;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -15,11 +15,12 @@ use crate::stage::Stage;
 
 use self::backup::Backup;
 use self::certificates::Certificates;
-use self::follow::{Follow, Position};
 use self::recovery::{Disk, Recovery};
+use self::standby::{Follow, Position};
 
 pub use self::pod::{PodFacts, Resize, Services, Withdrawal};
 pub use self::trouble::{Condemned, Disruption, Trouble, TroubleKind};
+pub use self::{standby as follow, take_over as seats};
 
 /// The observations of one pass over an ensemble.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -55,7 +56,7 @@ pub struct Observed {
     /// The state of a standby, also after its promotion.
     pub follow: Option<Follow>,
     /// The state of a take-over.
-    pub seats: seats::Seats,
+    pub seats: take_over::Seats,
     /// The Services for clients.
     pub services: Services,
 }

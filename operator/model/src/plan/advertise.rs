@@ -3,10 +3,10 @@
 //! Curator replaces its connect string by these addresses, and moves to them at once. So either all members are listed or none,
 //! and a new one only when it serves. A client outside the cluster can reach none of them.
 
+use super::take_over::SeatStep;
 use super::{Step, Verdict};
 use crate::membership::{Address, Membership, Role, Server, ServerId, with_roles};
 use crate::observed::Observed;
-use crate::plan::migrate::SeatStep;
 use crate::wanted::cluster::Cluster;
 
 /// The lines that a step adds to the membership or changes in it. `address_of` tells where a server is.

@@ -28,18 +28,17 @@
 //! it comes last.
 
 mod advertise;
-pub(crate) mod copies;
 mod departure;
-pub(crate) mod follow;
 mod forecast;
 mod membership;
-pub mod migrate;
 mod password;
-mod recovery;
+pub(crate) mod recovery;
 mod repair;
 mod rollout;
 pub mod safety;
+pub(crate) mod standby;
 pub(crate) mod suspension;
+pub mod take_over;
 mod tls;
 mod words;
 
@@ -56,6 +55,7 @@ use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::Desired;
 
 use forecast::forecast;
+use recovery::copies;
 
 pub use advertise::written_by;
 pub use departure::out_of_services;
@@ -63,6 +63,7 @@ pub use forecast::carry_out;
 pub use repair::Hindrance;
 pub use rollout::{is_for_release, is_proven, stays_behind};
 pub use suspension::wants_shipper;
+pub use take_over as migrate;
 pub use words::{QUORUM_LOST, SUSPENDED, are, renewal};
 
 /// The next step, or the reason why there is none.
@@ -193,7 +194,7 @@ pub enum Step {
     /// Record in the status that a standby leaves its source for good.
     PromoteStandby,
     /// Go on with a take-over, or go back.
-    Seat(migrate::SeatStep),
+    Seat(take_over::SeatStep),
 }
 
 /// Why a plan has no step.
@@ -264,7 +265,7 @@ pub enum Reason {
     /// The ensemble matches its manifest, but its update to the operator's new release has to wait for these ensembles.
     Turn(Vec<String>),
     /// A take-over waits.
-    Seats(migrate::SeatWait),
+    Seats(take_over::SeatWait),
 }
 
 impl Plan {
@@ -273,7 +274,7 @@ impl Plan {
         self.next.is_none()
             && matches!(
                 self.waiting,
-                None | Some(Reason::Seats(migrate::SeatWait::Asked { .. }) | Reason::Turn(_))
+                None | Some(Reason::Seats(take_over::SeatWait::Asked { .. }) | Reason::Turn(_))
             )
     }
 }
@@ -290,12 +291,12 @@ enum Verdict {
 
 /// The concerns by rank.
 const CONCERNS: &[fn(&Cluster, &Desired, &Observed) -> Verdict] = &[
-    migrate::concern,
+    take_over::concern,
     recovery::begin,
     recovery::proceed,
     suspension::concern,
     recovery::restore,
-    follow::convert,
+    standby::convert,
     repair::cancel_wrong_volumes,
     bootstrap,
     tls::certify,
@@ -309,7 +310,7 @@ const CONCERNS: &[fn(&Cluster, &Desired, &Observed) -> Verdict] = &[
     repair::concern,
     password::concern,
     membership::concern,
-    migrate::paced_rollout,
+    take_over::paced_rollout,
     repair::discard,
     grow,
     rest,
@@ -317,8 +318,8 @@ const CONCERNS: &[fn(&Cluster, &Desired, &Observed) -> Verdict] = &[
     rollout::move_leader,
     tls::rest,
     rollout::update_slot,
-    migrate::guard,
-    migrate::end,
+    take_over::guard,
+    take_over::end,
 ];
 
 /// Makes the plan, with a forecast of the steps that follow.
@@ -358,7 +359,7 @@ pub fn next(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Plan {
     }
     let mut plan = Plan::default();
     let (refused, mut postponed) = (observed.volume_refused, Vec::new());
-    for concern in observed.standby().map_or(CONCERNS, |_| follow::CONCERNS) {
+    for concern in observed.standby().map_or(CONCERNS, |_| standby::CONCERNS) {
         match concern(cluster, desired, observed) {
             Verdict::Pass => {}
             Verdict::Do(Step::Restart { id }) if tls::lacks_certificate(desired, observed, id) => {

@@ -3,9 +3,9 @@
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
 use super::Now;
-use super::conditions::Fact;
 use super::summary::BACKED_UP;
 use crate::crd::backup::BackupStatus;
+use crate::crd::status::Finding;
 use crate::observed::Observed;
 use crate::observed::backup::Bucket;
 use crate::plan::SUSPENDED;
@@ -41,7 +41,7 @@ pub(super) fn backed_up(
     observed: &Observed,
     status: Option<&BackupStatus>,
     now: Now,
-) -> Option<Fact> {
+) -> Option<Finding> {
     let interval_s = cluster.backup.as_ref()?.interval.as_secs() as i64;
     let until = status?.complete_until.as_ref();
     let is_late =

@@ -5,19 +5,16 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use super::Now;
 use super::summary::most_urgent;
 use crate::crd::ZooKeeperEnsembleStatus;
-use crate::crd::status::{PlanStatus, Summary};
+use crate::crd::status::{Finding, PlanStatus, Summary};
 use crate::membership::ServerId;
 use crate::observed::{Instance, Observed, TroubleKind, UpdateSlot};
-use crate::plan::copies::is_quorum_lost;
-use crate::plan::migrate::SeatWait;
+use crate::plan::recovery::copies::is_quorum_lost;
 use crate::plan::safety::{self, Unsafe};
 use crate::plan::suspension::suspends;
+use crate::plan::take_over::SeatWait;
 use crate::plan::{Plan, QUORUM_LOST, Reason, SUSPENDED, Step};
 use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::Desired;
-
-/// A condition without its time: type, status, reason, message.
-pub(super) type Fact = (&'static str, bool, &'static str, String);
 
 /// The status of an ensemble that cannot be managed: its spec is invalid (`InvalidSpec`), or its objects contradict
 /// each other (`Contradiction`). The record of the members is kept. Nobody observes them, so the conditions about them are `Unknown`.
@@ -96,12 +93,12 @@ pub fn with_wrong_manifest(
 
 /// Adds to every condition the time since when it has had its status.
 pub(super) fn dated(
-    facts: Vec<Fact>,
+    facts: Vec<Finding>,
     status: &ZooKeeperEnsembleStatus,
     previous: &ZooKeeperEnsembleStatus,
     now: Now,
 ) -> Vec<Condition> {
-    let date = |(kind, holds, reason, message): Fact| {
+    let date = |(kind, holds, reason, message): Finding| {
         let value = if holds { "True" } else { "False" };
         let mut before = previous.conditions.iter();
         let same = before.find(|other| other.type_ == kind && other.status == value);
@@ -128,7 +125,7 @@ pub(super) fn facts(
     status: &ZooKeeperEnsembleStatus,
     previous: &ZooKeeperEnsembleStatus,
     now: Now,
-) -> Vec<Fact> {
+) -> Vec<Finding> {
     let stalled = stalled(observed, plan, status, previous, now);
     let is_lost = is_quorum_lost(cluster, observed) && plan.waiting != Some(Reason::AllLost);
     let halt = halt(cluster, observed, plan);
@@ -167,7 +164,7 @@ fn progress(
     plan: &Plan,
     status: &ZooKeeperEnsembleStatus,
     stalled: Option<&'static str>,
-) -> Vec<Fact> {
+) -> Vec<Finding> {
     let at_rest = plan.at_rest();
     let mut words = match at_rest {
         true => "the ensemble matches its manifest".into(),
@@ -247,7 +244,7 @@ fn degraded(observed: &Observed) -> bool {
 }
 
 /// `Available`, `Degraded`: the health of the voters.
-fn health(observed: &Observed) -> Vec<Fact> {
+fn health(observed: &Observed) -> Vec<Finding> {
     let committed = observed.committed.as_ref();
     let voters = observed.known().map_or(0, |known| known.voters().count());
     let healthy = safety::healthy_voters(observed);
@@ -281,7 +278,7 @@ fn health(observed: &Observed) -> Vec<Fact> {
 }
 
 /// True if a change of the membership could begin now.
-fn scale_allowed(plan: &Plan, observed: &Observed) -> Fact {
+fn scale_allowed(plan: &Plan, observed: &Observed) -> Finding {
     let no = |reason: &'static str, words: String| ("ScaleAllowed", false, reason, words);
     match safety::may_grow(observed) {
         Err(why @ Unsafe::NoLeader) => no("NoQuorum", why.to_string()),
@@ -302,7 +299,7 @@ fn scale_allowed(plan: &Plan, observed: &Observed) -> Fact {
 }
 
 /// True if every member runs with the current configuration.
-fn config_in_sync(desired: &Desired, observed: &Observed) -> Fact {
+fn config_in_sync(desired: &Desired, observed: &Observed) -> Finding {
     let members = observed
         .members
         .iter()

@@ -2,9 +2,7 @@
 
 mod backup;
 mod conditions;
-mod follow;
 mod leader_changes;
-mod recovery;
 mod summary;
 mod warnings;
 
@@ -19,7 +17,9 @@ use crate::crd::status::{
 use crate::crd::tls::TlsStatus;
 use crate::membership::{Membership, Role, ServerId};
 use crate::observed::{Instance, Member, Observed, State, UpdateSlot, epoch};
-use crate::plan::copies::copies;
+use crate::plan::recovery::copies::copies;
+use crate::plan::recovery::status as recovery;
+use crate::plan::standby::status as standby;
 use crate::plan::{Plan, Reason, Step, is_proven};
 use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::Desired;
@@ -92,13 +92,13 @@ pub fn compute(
         plan: plan_status(plan, trouble),
     };
     recovery::record(cluster, observed, plan, &mut status);
-    follow::record(cluster, observed, plan, &mut status);
+    standby::record(cluster, observed, plan, &mut status);
     let mut facts = conditions::facts(cluster, desired, observed, plan, &status, previous, now);
     facts.extend(warnings::warnings(cluster, observed));
     let shipped = status.backup.as_ref();
     facts.extend(backup::backed_up(cluster, observed, shipped, now));
     facts.extend(recovery::refused(cluster, observed, &status));
-    follow::amend(cluster, observed, &mut facts);
+    standby::amend(cluster, observed, &mut facts);
     status.conditions = conditions::dated(facts, &status, previous, now);
     status.summary = summary::summary(cluster, observed, &status, &previous.summary);
     status
@@ -289,7 +289,7 @@ pub fn worth_writing(
             (member.zxid, member.lag, member.slow_write) = (None, None, None);
         }
         if let Some(record) = status.follow.as_mut().filter(|_| !with_progress) {
-            follow::drop_progress(record);
+            standby::drop_progress(record);
         }
         if let Some(backup) = status.backup.as_mut().filter(|_| !with_progress) {
             (backup.zxid, backup.complete_until) = (None, None);

@@ -7,6 +7,7 @@ use crate::crd::status::Summary;
 use crate::observed::Observed;
 use crate::plan::QUORUM_LOST;
 use crate::plan::safety::healthy_voters;
+use crate::plan::take_over::status::{KEPT, OLD_STATEFUL_SET};
 use crate::wanted::cluster::Cluster;
 
 /// Sums up a status that has its conditions.
@@ -63,8 +64,5 @@ pub(super) fn most_urgent(status: &ZooKeeperEnsembleStatus) -> String {
 }
 
 pub(super) const BACKED_UP: &str = "BackedUp";
-pub(super) const OLD_STATEFUL_SET: &str = "OldStatefulSet";
-/// Its reason while nothing is wrong.
-pub(super) const KEPT: &str = "StatefulSetKept";
 pub(super) const EXPANSION_PENDING: &str = "ExpansionPending";
 pub(super) const QUORUM_ON_ONE_NODE: &str = "QuorumOnOneNode";

@@ -2,16 +2,15 @@
 
 use std::collections::BTreeMap;
 
-use super::conditions::Fact;
-use super::summary::{EXPANSION_PENDING, KEPT, OLD_STATEFUL_SET, QUORUM_ON_ONE_NODE};
+use super::summary::{EXPANSION_PENDING, QUORUM_ON_ONE_NODE};
+use crate::crd::status::Finding;
 use crate::membership::ServerId;
 use crate::observed::Observed;
-use crate::observed::backup::Task;
-use crate::observed::seats::{Occupant, Seats};
 use crate::plan::are;
+use crate::plan::take_over::status::left_behind;
 use crate::wanted::cluster::Cluster;
 
-pub(super) fn warnings(cluster: &Cluster, observed: &Observed) -> impl Iterator<Item = Fact> {
+pub(super) fn warnings(cluster: &Cluster, observed: &Observed) -> impl Iterator<Item = Finding> {
     let mut members = observed.members.values().filter(|it| !it.retired);
     let all = [
         (
@@ -37,31 +36,6 @@ pub(super) fn warnings(cluster: &Cluster, observed: &Observed) -> impl Iterator<
     all.into_iter()
         .filter_map(|(kind, reason, words)| Some((kind, true, reason, words?)))
         .chain(left_behind(&observed.seats))
-}
-
-/// Names the StatefulSet that a take-over has left behind.
-fn left_behind(seats: &Seats) -> Option<Fact> {
-    let record = seats.left_behind.as_ref()?;
-    let set = format!("StatefulSet {}", record.stateful_set);
-    let failure = seats.pods.values().find_map(|it| match it {
-        Occupant::Sealed(Task::Failing(why)) => Some(why),
-        _ => None,
-    });
-    let (reason, words) = match failure {
-        _ if seats.has_old_pods(record) => (
-            "OldPodsExist",
-            format!("old pods share the members' host names; scale {set} to 0"),
-        ),
-        Some(why) => (
-            "NotSealed",
-            format!("the servers of {set} could start: {why}"),
-        ),
-        None => (
-            KEPT,
-            format!("{set} still exists; keep its claims until you delete it"),
-        ),
-    };
-    Some((OLD_STATEFUL_SET, true, reason, words))
 }
 
 /// Names a node without which there is no quorum. Fewer than three voters always have one.

@@ -11,16 +11,15 @@ use serde::{Deserialize, Serialize};
 use crate::crd::ZooKeeperEnsembleStatus;
 use crate::crd::access::PodMonitorSettings;
 use crate::crd::backup::RestoreSpec;
-use crate::crd::follow::FollowSpec;
 use crate::crd::pod::PodSettings;
 use crate::crd::recovery::{RecoverFrom, RecoveryStatus};
 use crate::crd::sasl::SaslSpec;
 use crate::crd::sharing::AccessPolicy;
 use crate::crd::spec::StorageSpec;
-use crate::crd::take_over::Alias;
+use crate::crd::standby::FollowSpec;
+use crate::crd::take_over::{Alias, TakeOver};
 use crate::membership::{Address, Role, ServerId};
 use crate::wanted::backup::{Backup, Source};
-use crate::wanted::take_over::TakeOver;
 use crate::wanted::tls::Tls;
 
 /// The target state, as the manifest describes it.

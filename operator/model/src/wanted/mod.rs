@@ -4,7 +4,6 @@ pub mod backup;
 pub mod cluster;
 pub mod desired;
 pub mod earlier;
-mod mixed;
 pub mod render;
 pub mod sasl;
 pub mod solr;

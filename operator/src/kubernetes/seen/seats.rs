@@ -13,7 +13,7 @@ use crate::kubernetes::objects::{names, seat};
 use crate::membership::{Address, Membership, Role, Server, ServerId};
 use crate::observed::backup::Task;
 use crate::observed::query::Report;
-use crate::observed::seats::Occupant;
+use crate::observed::take_over::Occupant;
 use crate::observed::{Instance, Member, Observed, PodFacts};
 use crate::wanted::cluster::Cluster;
 use crate::wanted::take_over::Progress;

@@ -5,8 +5,7 @@ use std::time::Duration;
 use super::{Problem, duration};
 use crate::crd::ZooKeeperEnsemble;
 use crate::crd::spec::VOTERS_MAX;
-use crate::crd::take_over::Alias;
-use crate::wanted::take_over::{Progress, TakeOver};
+use crate::crd::take_over::{Alias, Progress, TakeOver};
 
 pub(super) fn check(ensemble: &ZooKeeperEnsemble, problems: &mut Vec<Problem>) -> Option<TakeOver> {
     let (spec, name) = (

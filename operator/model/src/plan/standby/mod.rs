@@ -6,13 +6,15 @@
 //!
 //! The initial membership is the one that a promotion would start. It follows the manifest until then.
 
+pub(crate) mod status;
+
 use std::cmp::Reverse;
 
 use super::{Reason, Step, Verdict, for_all, repair, rollout, suspension, tls};
-use crate::crd::follow::{FollowState, FollowStatus, LATEST, first_id, source, zxid_in};
 use crate::crd::spec::Retention;
+use crate::crd::standby::{FollowState, FollowStatus, LATEST, first_id, source, zxid_in};
 use crate::membership::{Membership, Role, SERVER_ID_MAX, ServerId};
-use crate::observed::follow::Position;
+use crate::observed::standby::Position;
 use crate::observed::{Answer, Condemned, Instance, Member, Observed, State};
 use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::Desired;
@@ -39,7 +41,7 @@ pub(super) const CONCERNS: &[fn(&Cluster, &Desired, &Observed) -> Verdict] = &[
 ];
 
 /// Why `promoteAt` has no effect, as a reason and in words. `None` if it has one, or is not set.
-pub(crate) fn refusal(cluster: &Cluster, observed: &Observed) -> Option<(&'static str, String)> {
+fn refusal(cluster: &Cluster, observed: &Observed) -> Option<(&'static str, String)> {
     let consent = Some(consent(cluster)?.clone());
     let record = &observed.standby()?.record;
     if record.state == FollowState::SourceRuns || record.spent_consent == consent {
@@ -66,7 +68,7 @@ pub(crate) fn refusal(cluster: &Cluster, observed: &Observed) -> Option<(&'stati
 }
 
 /// The value of `promoteAt`.
-pub(crate) fn consent(cluster: &Cluster) -> Option<&String> {
+fn consent(cluster: &Cluster) -> Option<&String> {
     cluster.follow.as_ref()?.promote_at.as_ref()
 }
 

@@ -2,7 +2,7 @@
 
 use super::Problem;
 use crate::crd::ZooKeeperEnsembleSpec;
-use crate::crd::follow::{LATEST, first_id, source, voter, zxid_in};
+use crate::crd::standby::{LATEST, first_id, source, voter, zxid_in};
 use crate::membership::SERVER_ID_MAX;
 
 pub(super) fn check(spec: &ZooKeeperEnsembleSpec, problems: &mut Vec<Problem>) {

@@ -1,8 +1,7 @@
 //! Forecasts the steps that a change takes if all goes well, by running the planner on a world in which every step
 //! succeeds.
 
-mod seats;
-
+use super::take_over::forecast as take_over;
 use super::{Step, next, written_by};
 use crate::crd::spec::Retention;
 use crate::membership::{Address, Membership, Role, Server, ServerId, with_roles};
@@ -38,7 +37,7 @@ pub fn carry_out(cluster: &Cluster, desired: &Desired, world: &mut Observed) -> 
 }
 
 fn run(mut cluster: Cluster, mut desired: Desired, world: &mut Observed, max: usize) -> Vec<Step> {
-    seats::settle(&cluster, &desired, world);
+    take_over::settle(&cluster, &desired, world);
     settle(&cluster, world);
     let mut steps = Vec::new();
     while steps.len() < max {
@@ -46,7 +45,7 @@ fn run(mut cluster: Cluster, mut desired: Desired, world: &mut Observed, max: us
             break;
         };
         take(&mut cluster, &mut desired, world, &step);
-        seats::settle(&cluster, &desired, world);
+        take_over::settle(&cluster, &desired, world);
         settle(&cluster, world);
         steps.push(step);
     }
@@ -60,7 +59,7 @@ fn take(cluster: &mut Cluster, templates: &mut Desired, world: &mut Observed, st
         *templates = desired(cluster);
     }
     if let Step::Seat(step) = step {
-        seats::after(cluster, templates, world, step);
+        take_over::after(cluster, templates, world, step);
     }
     if world.leader().is_some_and(|id| step.disturbs(id)) {
         cluster.move_leader_of_epoch = None;
@@ -69,7 +68,9 @@ fn take(cluster: &mut Cluster, templates: &mut Desired, world: &mut Observed, st
         cluster.recover_from = None;
     }
     let own = |id| world.members.get(&id).map(|it| it.address.clone());
-    let lines = written_by(step, cluster, world, |id| own(id).unwrap_or(address(id)));
+    let lines = written_by(step, cluster, world, |id| {
+        own(id).unwrap_or(Address::imagined(id))
+    });
     if !lines.is_empty() {
         reconfigure(world, |servers| servers.extend(lines));
     }
@@ -93,7 +94,7 @@ fn after(world: &mut Observed, desired: &Desired, step: &Step) {
             member.template_hash = Some(desired.template(member.role).hash.clone());
         }),
         Step::Create { id, role } => {
-            let newcomer = Member::new(*role, false, address(*id));
+            let newcomer = Member::new(*role, false, Address::imagined(*id));
             world.members.insert(*id, newcomer);
         }
         Step::Return { id } => change(world, &[*id], |it| it.retired = false),
@@ -117,7 +118,7 @@ fn after(world: &mut Observed, desired: &Desired, step: &Step) {
         Step::PromoteStandby => world.follow = None,
         Step::Recover(record) => {
             let (id, mut alone) = (ServerId(record.member), Membership::default());
-            alone.servers.insert(id, server(id, Role::Voter));
+            alone.servers.insert(id, Server::imagined(id, Role::Voter));
             (world.initial, world.committed) = (Some(alone), None);
             (world.recovery.record, world.recovery.voters) = (Some(*record.clone()), vec![id]);
         }
@@ -133,17 +134,10 @@ fn bootstrap(world: &mut Observed, voters: &[ServerId], observers: &[ServerId]) 
         world
             .members
             .entry(id)
-            .or_insert(Member::new(role, true, address(id)));
-        initial.servers.insert(id, server(id, role));
+            .or_insert(Member::new(role, true, Address::imagined(id)));
+        initial.servers.insert(id, Server::imagined(id, role));
     }
     world.initial = Some(initial);
-}
-
-pub(super) fn server(id: ServerId, role: Role) -> Server {
-    Server {
-        role,
-        address: address(id).for_clients_like(None),
-    }
 }
 
 /// Lets time pass until every member that can serve does: the running voters elect a leader, the others follow.
@@ -153,7 +147,7 @@ fn settle(cluster: &Cluster, world: &mut Observed) {
     world.certificates.waits_for = None;
     world.certificates.lacking.clear();
     if world.standby().is_some() {
-        return super::follow::settle(cluster, world);
+        return super::standby::settle(cluster, world);
     }
     world.follow = None;
     if world.committed.is_none() {
@@ -243,17 +237,6 @@ fn reconfigure(
     if let Some(committed) = &mut world.committed {
         change(&mut committed.servers);
         committed.version += 1;
-    }
-}
-
-/// A placeholder: nobody connects to it, members only have to differ.
-fn address(id: ServerId) -> Address {
-    Address {
-        host: format!("member-{id}"),
-        quorum_port: 2888,
-        election_port: 3888,
-        client_port: 2181,
-        client_host: None,
     }
 }
 

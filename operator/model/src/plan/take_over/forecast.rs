@@ -1,17 +1,16 @@
 //! The effects of a take-over's steps, if all goes well.
 
-use super::server;
-use crate::membership::{Membership, Role};
+use super::SeatStep;
+use crate::membership::{Membership, Role, Server};
 use crate::observed::backup::Task;
-use crate::observed::seats::Occupant;
+use crate::observed::take_over::Occupant;
 use crate::observed::{Instance, Member, Observed};
-use crate::plan::migrate::SeatStep;
 use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::{Desired, desired};
 use crate::wanted::take_over::Progress;
 
 /// Applies what a step changes by itself.
-pub(super) fn after(
+pub(crate) fn after(
     cluster: &mut Cluster,
     templates: &mut Desired,
     world: &mut Observed,
@@ -23,7 +22,7 @@ pub(super) fn after(
             if seats.survey.take().is_some() {
                 let servers = record
                     .ids()
-                    .map(|id| (id, server(id, Role::Voter)))
+                    .map(|id| (id, Server::imagined(id, Role::Voter)))
                     .collect();
                 world.initial = Some(Membership {
                     version: 0,
@@ -47,7 +46,7 @@ pub(super) fn after(
 }
 
 /// Lets the StatefulSet get its pods, the tasks end, and the caches expire.
-pub(super) fn settle(cluster: &Cluster, templates: &Desired, world: &mut Observed) {
+pub(crate) fn settle(cluster: &Cluster, templates: &Desired, world: &mut Observed) {
     let (Some(record), seats) = (cluster.take_over_record(), &mut world.seats) else {
         return;
     };
@@ -72,7 +71,11 @@ pub(super) fn settle(cluster: &Cluster, templates: &Desired, world: &mut Observe
                 let old = Member {
                     instance: Instance::Running,
                     template_hash: Some(templates.voter.hash.clone()),
-                    ..Member::new(Role::Voter, false, server(id, Role::Voter).address)
+                    ..Member::new(
+                        Role::Voter,
+                        false,
+                        Server::imagined(id, Role::Voter).address,
+                    )
                 };
                 world.members.insert(id, old);
             }

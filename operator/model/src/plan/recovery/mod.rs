@@ -8,12 +8,15 @@
 //!
 //! The status records each phase before it begins. A voter's copy is seeded in place, and any other into a new member.
 
+pub(crate) mod copies;
+pub(crate) mod status;
+
 use std::collections::BTreeSet;
 use std::time::Duration;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
-use super::copies::{copies, voter_count, voters};
+use self::copies::{copies, voter_count, voters};
 use super::suspension::stop;
 use super::{Reason, Step, Verdict};
 use crate::crd::recovery::{Phase, RecoverFrom, RecoveryStatus};

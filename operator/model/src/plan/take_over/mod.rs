@@ -11,19 +11,20 @@
 //! old server's volumes are sealed, too. The state of a seat is recorded nowhere: it follows from the pods and claims, so the manifest
 //! may turn round at any moment.
 
+pub(super) mod forecast;
+pub(crate) mod status;
 mod words;
 
 use super::safety::Unsafe;
 use super::{Reason, Step, Verdict, rollout};
 use crate::crd::spec::Retention;
-use crate::crd::take_over::{Phase, Record};
+use crate::crd::take_over::{Phase, Progress, Record, TakeOver};
 use crate::membership::{Role, ServerId};
 use crate::observed::backup::Task;
-use crate::observed::seats::Occupant;
+use crate::observed::take_over::Occupant;
 use crate::observed::{Instance, Member, Observed};
 use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::Desired;
-use crate::wanted::take_over::{Progress, TakeOver};
 
 /// A step of a take-over.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,15 +1,15 @@
 //! The record of a recovery, and of the consent to it.
 
-use super::conditions::Fact;
 use crate::crd::ZooKeeperEnsembleStatus;
 use crate::crd::recovery::Phase;
+use crate::crd::status::Finding;
 use crate::crd::status::MembershipStatus;
 use crate::observed::{Member, Observed};
 use crate::plan::{Plan, Step};
 use crate::wanted::cluster::Cluster;
 
 /// Records the next phase. One write spends the consent and replaces the membership.
-pub(super) fn record(
+pub(crate) fn record(
     cluster: &Cluster,
     observed: &Observed,
     plan: &Plan,
@@ -31,11 +31,11 @@ pub(super) fn record(
 }
 
 /// Says why `recoverFrom` has no effect, unless it has had one.
-pub(super) fn refused(
+pub(crate) fn refused(
     cluster: &Cluster,
     observed: &Observed,
     status: &ZooKeeperEnsembleStatus,
-) -> Option<Fact> {
+) -> Option<Finding> {
     let consent = Some(cluster.recover_from.clone()?);
     let used = status.recovery.as_ref().filter(|it| it.from == consent);
     let was_recovering = observed.recovery.under_way().is_some();

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
 use super::{Answer, LAG_MAX, Member, Observed, State};
-use crate::crd::follow::{FollowSpec, FollowState, FollowStatus, source, zxid_in};
+use crate::crd::standby::{FollowSpec, FollowState, FollowStatus, source, zxid_in};
 use crate::membership::{Membership, Role, Server, ServerId};
 
 /// An ensemble that follows another one, or once did.

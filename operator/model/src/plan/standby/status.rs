@@ -1,15 +1,15 @@
 //! The record and the conditions of a standby.
 
-use super::conditions::Fact;
+use super::{consent, refusal};
 use crate::crd::ZooKeeperEnsembleStatus;
-use crate::crd::follow::{FollowState, FollowStatus, LATEST, PROMOTION_REFUSED};
+use crate::crd::standby::{FollowState, FollowStatus, LATEST, PROMOTION_REFUSED};
+use crate::crd::status::Finding;
 use crate::observed::{Member, Observed};
-use crate::plan::follow::{consent, refusal};
 use crate::plan::{Plan, Step};
 use crate::wanted::cluster::Cluster;
 
 /// Records the state. One write promotes the standby and gives it a membership.
-pub(super) fn record(
+pub(crate) fn record(
     cluster: &Cluster,
     observed: &Observed,
     plan: &Plan,
@@ -30,7 +30,7 @@ pub(super) fn record(
 }
 
 /// Clears the fields that change all the time while the source runs.
-pub(super) fn drop_progress(record: &mut FollowStatus) {
+pub(crate) fn drop_progress(record: &mut FollowStatus) {
     if record.state == FollowState::SourceRuns {
         (record.zxid, record.source_zxid) = (None, None);
         (record.source_seen_at, record.complete_until) = (None, None);
@@ -38,7 +38,7 @@ pub(super) fn drop_progress(record: &mut FollowStatus) {
 }
 
 /// Adds a standby's conditions, and corrects those that assume a leader.
-pub(super) fn amend(cluster: &Cluster, observed: &Observed, facts: &mut Vec<Fact>) {
+pub(crate) fn amend(cluster: &Cluster, observed: &Observed, facts: &mut Vec<Finding>) {
     let mut add =
         |kind, holds, reason, words: &str| facts.push((kind, holds, reason, words.into()));
     let Some(follow) = &observed.follow else {

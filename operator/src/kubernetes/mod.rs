@@ -1,47 +1,22 @@
 //! An ensemble as pods of a Kubernetes cluster.
 //!
-//! [`objects`] defines what an ensemble's objects look like, and [`seen`] what the cluster's objects tell about it;
-//! both are pure. [`api`] holds the calls to the API server. The rest is the loop: [`run`] starts it, `caches` watch,
-//! `controller` schedules the passes, [`pass`] looks at one ensemble and takes at most one step, and `backend` hands that
-//! step to `pods`, `claims`, `certificates` or the members. Each part keeps its own piece of [`context::Memory`].
+//! [`objects`] defines what an ensemble's objects look like, and [`seen`] what the cluster's objects tell about it; both are pure.
+//! [`api`] holds the calls to the API server. `controller` watches and schedules the passes, and `ensemble` is one pass. Each mode
+//! has a folder with its own objects and requests.
 
 pub mod access;
-mod aliases;
 pub mod api;
-mod backend;
-mod caches;
-mod certificates;
-mod claims;
-pub mod context;
 mod controller;
-mod ensemble_api;
-mod failures;
-mod follow;
-mod in_place;
-mod labelled;
+mod ensemble;
 pub mod members;
-mod merge_patch;
 pub mod objects;
-pub mod owned;
-mod ownership;
-pub mod pass;
-mod password;
-mod pods;
-pub mod queue;
-pub mod run;
-mod sasl;
-mod seats;
-mod secrets;
 pub mod seen;
-pub mod shared;
-pub mod show;
 mod solr;
-mod status;
-mod tasks;
-mod update_slots;
-mod urgency;
-mod volumes;
-pub mod web;
+mod standby;
+mod take_over;
+
+pub use controller::{queue, run, show, web};
+pub use ensemble::{context, owned, pass, shared};
 
 use crate::membership::{Address, ServerId};
 use crate::wanted::cluster::Cluster;

@@ -21,10 +21,10 @@ use super::object::ensemble_of;
 use super::pass::pass;
 use crate::crd::sharing::ZooKeeperAccess;
 use crate::kubernetes::api::call;
-use crate::kubernetes::caches::Caches;
-use crate::kubernetes::context::Context;
+use crate::kubernetes::controller::caches::Caches;
+use crate::kubernetes::controller::queue::{Key, Queue};
+use crate::kubernetes::ensemble::context::Context;
 use crate::kubernetes::members::Members;
-use crate::kubernetes::queue::{Key, Queue};
 use crate::status::Now;
 use crate::wanted::desired::hash_of;
 

@@ -10,10 +10,10 @@ use tokio::time::timeout;
 use super::object::failed;
 use crate::certificates::Store;
 use crate::contact::{Contact, endpoint};
-use crate::kubernetes::certificates::CertCache;
-use crate::kubernetes::ensemble_api::EnsembleApi;
+use crate::kubernetes::api::ensemble::EnsembleApi;
+use crate::kubernetes::ensemble::certificates::CertCache;
+use crate::kubernetes::ensemble::secrets;
 use crate::kubernetes::members::Members;
-use crate::kubernetes::secrets;
 use crate::membership::ServerId;
 use crate::tenant::{Enforcement, NotReady};
 

@@ -7,10 +7,10 @@ use serde_json::json;
 
 use crate::backend::BackendError;
 use crate::crd::sharing::{ZooKeeperAccess, ZooKeeperAccessStatus};
+use crate::kubernetes::api::merge_patch::difference;
 use crate::kubernetes::api::{ApiError, call};
-use crate::kubernetes::context::Context;
-use crate::kubernetes::merge_patch::difference;
-use crate::kubernetes::queue::Key;
+use crate::kubernetes::controller::queue::Key;
+use crate::kubernetes::ensemble::context::Context;
 use crate::status::Now;
 use crate::tenant::{NOT_ALLOWED, NotReady, Tenant};
 

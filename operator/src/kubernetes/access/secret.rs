@@ -10,10 +10,10 @@ use crate::backend::BackendError;
 use crate::certificates::{Files, Offer, Request};
 use crate::crd::sharing::{IdentityKind, ZooKeeperAccess};
 use crate::kubernetes::api::call;
-use crate::kubernetes::ensemble_api::{EnsembleApi, post};
+use crate::kubernetes::api::ensemble::{EnsembleApi, post};
+use crate::kubernetes::ensemble::secrets;
 use crate::kubernetes::objects::certificate::Certificate;
 use crate::kubernetes::objects::names;
-use crate::kubernetes::secrets;
 use crate::reconfigure::new_password;
 use crate::tenant::{NotReady, Tenant};
 

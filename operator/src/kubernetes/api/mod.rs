@@ -1,7 +1,9 @@
 //! Calls to the API server. Each has a timeout, and failures are classified by what to do about them.
 
+pub(super) mod ensemble;
 pub mod events;
 pub mod lease;
+pub(super) mod merge_patch;
 pub mod traffic;
 pub mod watches;
 

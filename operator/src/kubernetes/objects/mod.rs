@@ -37,7 +37,6 @@ pub mod pod;
 pub(super) mod record;
 pub(super) mod requests;
 pub(super) mod sasl;
-pub(super) mod seat;
 mod services;
 pub(super) mod task;
 
@@ -59,6 +58,7 @@ use crate::crd::ZooKeeperEnsemble;
 use crate::kubernetes::Settings;
 use crate::kubernetes::objects::monitor::PodMonitor;
 use crate::kubernetes::objects::pod::{DATA, KEY_STORE, LOG, SECRETS, TLS, shutdown_delay_ms};
+use crate::kubernetes::take_over::objects as take_over;
 use crate::membership::{Membership, Role, Server, ServerId};
 use crate::observed::Observed;
 use crate::plan::safety::lacks_third_voter;
@@ -196,7 +196,7 @@ pub fn member_config(
         role: Role::Observer,
         address: settings.address(cluster, id),
     });
-    seat::use_old_names(cluster, settings, &mut membership);
+    take_over::use_old_names(cluster, settings, &mut membership);
     // A future voter gets the file of a voter, although it is still an observer in the membership. Once it can vote it
     // must start from the membership that it keeps itself, even if this file is never rewritten.
     let meant = observed.members.get(&id);
@@ -233,7 +233,7 @@ pub fn member_config(
     delay.or_insert_with(|| shutdown_delay_ms(cluster, meant).to_string());
     let role = observed.standby().map_or(meant, |_| Role::Observer);
     let text = zoo_cfg(&template, &place, role, &source);
-    let text = seat::with_shared_sessions(cluster, &text);
+    let text = take_over::with_shared_sessions(cluster, &text);
     let scope = Scope { ensemble, cluster };
     let mut metadata = scope.metadata(names::member_config(&cluster.name, id));
     metadata.labels = Some(names::member_labels(&cluster.name, id, meant));
@@ -382,7 +382,7 @@ impl Scope<'_> {
         } else {
             may_ask
         };
-        let servers = std::iter::once(members).chain(seat::old_servers(self.cluster));
+        let servers = std::iter::once(members).chain(take_over::old_servers(self.cluster));
         let mut among_servers = vec![names::QUORUM_PORT, names::ELECTION_PORT];
         among_servers.extend(self.cluster.observer_port());
         let mut rules = vec![

@@ -98,7 +98,7 @@ pub(crate) fn limit_to_mounts(pod: &Pod, tls: &mut Tls) {
     }
 }
 
-pub(super) fn pod_spec(
+pub(crate) fn pod_spec(
     ensemble: &ZooKeeperEnsemble,
     cluster: &Cluster,
     settings: &Settings,
@@ -177,7 +177,7 @@ fn server(
     }
 }
 
-pub(super) fn mount(name: &str, path: &str) -> VolumeMount {
+pub(crate) fn mount(name: &str, path: &str) -> VolumeMount {
     VolumeMount {
         name: name.into(),
         mount_path: path.into(),
@@ -259,7 +259,7 @@ fn certificates(ensemble: &str, id: ServerId) -> Volume {
     )
 }
 
-pub(super) fn claim(name: &str, claim_name: String) -> Volume {
+pub(crate) fn claim(name: &str, claim_name: String) -> Volume {
     Volume {
         name: name.into(),
         persistent_volume_claim: Some(PersistentVolumeClaimVolumeSource {
@@ -283,7 +283,7 @@ pub(super) fn secret(name: &str, secret_name: String, items: Option<Vec<KeyToPat
 }
 
 /// The settings that the restricted Pod Security Standard requires of a container.
-pub(super) fn container_security() -> SecurityContext {
+pub(crate) fn container_security() -> SecurityContext {
     SecurityContext {
         allow_privilege_escalation: Some(false),
         capabilities: Some(Capabilities {

@@ -7,7 +7,6 @@
 pub(super) mod adoption;
 pub(super) mod condition;
 pub(super) mod health;
-pub(super) mod seats;
 pub(super) mod stages;
 pub(super) mod storage;
 pub(super) mod task;

@@ -1,0 +1,309 @@
+//! `observe`, `publish` and `execute` for an ensemble on Kubernetes.
+//!
+//! The facts behind a step were read live in the same pass. The operator may crash after any request, and each is safe to repeat.
+
+use super::context::{Context, Memory};
+use super::status::{accepted_text, notices, unobserved, write_status};
+use super::tasks::{self, ShipperPod};
+use super::{claims, in_place, pods, sasl, secrets};
+use crate::backend::{Backend, BackendError, Class, ask_all, leader_first, removal, rewrite};
+use crate::contact::Contact;
+use crate::crd::ZooKeeperEnsembleStatus;
+use crate::kubernetes::api::ApiError;
+use crate::kubernetes::api::ensemble::EnsembleApi;
+use crate::kubernetes::api::events::Notice;
+use crate::kubernetes::members::Members;
+use crate::kubernetes::objects::{names, record};
+use crate::kubernetes::seen;
+use crate::kubernetes::{standby, take_over};
+use crate::membership::{Role, ServerId, with_roles};
+use crate::observed::http::ask_disks;
+use crate::observed::recovery::Recovery;
+use crate::observed::{Instance, Member, Observed};
+use crate::plan::take_over::SeatStep;
+use crate::plan::{Step, written_by};
+use crate::reconfigure::{Change, NO_AUTH, ReconfigError};
+use crate::status::with_wrong_manifest;
+use crate::wanted::cluster::Cluster;
+use crate::wanted::desired::Desired;
+
+/// One ensemble during one pass.
+pub(crate) struct KubernetesBackend<'a, M> {
+    pub(crate) ctx: &'a Context<M>,
+    pub(crate) cx: EnsembleApi<'a>,
+    /// Problems of the manifest, if an older one is still in force.
+    pub(crate) problems: Option<&'a str>,
+    pub(crate) memory: &'a mut Memory,
+}
+
+impl<M: Members> Backend for KubernetesBackend<'_, M> {
+    async fn observe(&mut self, cluster: &Cluster) -> Result<Observed, BackendError> {
+        let (cx, memory) = (&mut self.cx, &mut *self.memory);
+        record::add_as_claims(&cx.seen.configs, &mut cx.seen.claims);
+        memory.pods.note_beginnings(&mut cx.seen, cx.now);
+        cx.seen.volumes = memory.volumes.read(cx).await;
+        Box::pin(memory.certificates.read(cx)).await?;
+        let contacts = memory.certificates.contacts(cx);
+        let members = &self.ctx.members;
+        let asked = ask_all(&contacts, |it| members.ask(it));
+        let (mut reports, shipper) = futures::join!(asked, ShipperPod::ask(cx, members));
+        let silent = contacts.into_keys().filter(|id| !reports.contains_key(id));
+        memory.pods.note_silent(silent, cx.now);
+        let has_old_names = take_over::progress::translate(cluster, cx.settings, &mut reports);
+        let mut observed = seen::observed(
+            &cx.ensemble,
+            cluster,
+            cx.desired,
+            cx.settings,
+            &cx.seen,
+            &reports,
+            cx.now,
+        )
+        .map_err(|error| BackendError::Contradiction(error.to_string()))?;
+        observed.seats.has_old_names = has_old_names;
+        Box::pin(memory.seats.show(cx, members, &mut observed)).await?;
+        let unset = ZooKeeperEnsembleStatus::default();
+        observed.set_recovery(Recovery::recorded(
+            cx.ensemble.status.as_ref().unwrap_or(&unset),
+            cx.now,
+        ));
+        Box::pin(standby::observe(cx, members, &mut observed)).await;
+        let metrics = async |id| {
+            let address = seen::address_of(cx.pod_seen(id)?, names::METRICS_PORT)?;
+            members.get(&address, "/metrics").await
+        };
+        ask_disks(&mut observed, metrics).await;
+        memory.shipper.show(cx, &mut observed, shipper);
+        memory.pods.show(cx, &mut observed);
+        memory.password.show(&mut observed, cx.now);
+        reports.retain(|id, _| observed.members.get(id).and_then(Member::state).is_some());
+        let loaded = reports.into_iter().map(|(id, it)| (id, it.certificates));
+        memory
+            .certificates
+            .show(cx, &mut observed, &loaded.collect());
+        observed.volume_refused = memory.volumes.refused;
+        observed.unwatched = memory.last_pass.is_broken(cx.now);
+        observed.turn = self.ctx.turns.of(cluster, cx.desired, &observed);
+        Ok(observed)
+    }
+
+    async fn publish(&mut self, status: &ZooKeeperEnsembleStatus) -> Result<(), BackendError> {
+        let cx = &mut self.cx;
+        let before = cx.ensemble.status.clone().unwrap_or_default();
+        let status = &match self.problems {
+            Some(problems) => {
+                let words = format!(
+                    "the manifest is invalid, so the previous one stays in force: {problems}"
+                );
+                let generation = cx.ensemble.metadata.generation;
+                with_wrong_manifest(status, &before, generation, &words, cx.now)
+            }
+            None => ZooKeeperEnsembleStatus {
+                accepted_spec: Some(accepted_text(cx.cluster)),
+                ..status.clone()
+            },
+        };
+        let written = write_status(self.ctx, &cx.ensemble, self.memory, status, cx.now).await?;
+        if let Some(written) = written {
+            cx.ensemble = written;
+            for notice in notices(&before, status) {
+                self.ctx.events.tell(&cx.ensemble, notice).await;
+            }
+        }
+        self.memory.last_pass.note(status, cx.now);
+        Ok(())
+    }
+
+    async fn execute(
+        &mut self,
+        _: &Cluster,
+        _: &Desired,
+        observed: &Observed,
+        step: &Step,
+    ) -> Result<(), BackendError> {
+        Box::pin(sasl::prepare_for(&self.cx, step)).await?;
+        self.tell_step(step).await;
+        self.ctx.crash.before(step.kind());
+        // Without optimization, nested futures are large enough to overflow a stack.
+        let taken = Box::pin(self.take(observed, step)).await;
+        let refused = |error: &BackendError| error.class() == Class::Refused;
+        let is_refused = taken.as_ref().is_err_and(refused);
+        self.memory.volumes.refused = step.volume_request().filter(|_| is_refused);
+        self.memory.certificates.has_failed = matches!(step, Step::Certify(_)) && taken.is_err();
+        if matches!(step, Step::Restart { .. }) {
+            // Even after an error the pod may be ending.
+            self.memory.password.restart_wait();
+        }
+        taken?;
+        self.ctx.crash.after(step.kind());
+        Ok(())
+    }
+}
+
+impl<M: Members> KubernetesBackend<'_, M> {
+    /// Says in the status that the ensemble cannot be observed, if that lasts for more than a moment. Returns true if it does.
+    pub(crate) async fn report(&mut self, error: &BackendError) -> Result<bool, BackendError> {
+        let (cx, is_lasting) = (&self.cx, self.memory.failures.is_lasting(error.class()));
+        if is_lasting {
+            let status = unobserved(&cx.ensemble, cx.cluster, error, cx.now);
+            write_status(self.ctx, &cx.ensemble, self.memory, &status, cx.now).await?;
+        }
+        Ok(is_lasting)
+    }
+
+    /// Publishes an event for a step, once.
+    async fn tell_step(&mut self, step: &Step) {
+        let words = step.to_string();
+        if self.memory.published_step.as_ref() == Some(&words) {
+            return;
+        }
+        let notice = Notice {
+            warns: false,
+            reason: step.kind(),
+            action: step.kind(),
+            note: words.clone(),
+            member: step.member(),
+        };
+        self.ctx.events.tell(&self.cx.ensemble, notice).await;
+        self.memory.published_step = Some(words);
+    }
+
+    /// Sends the requests of one step.
+    async fn take(&mut self, observed: &Observed, step: &Step) -> Result<(), BackendError> {
+        let (cx, memory) = (&self.cx, &mut *self.memory);
+        match step {
+            // The membership itself is already in the status.
+            Step::Bootstrap { voters, observers } => {
+                secrets::super_password(cx).await?;
+                for (id, role) in with_roles(voters, observers) {
+                    claims::create(cx, id, role, true).await?;
+                }
+                Ok(())
+            }
+            Step::Start { ids } => {
+                let secrets = memory.certificates.server_secrets(cx).await?;
+                memory.pods.start(cx, observed, ids, &secrets).await
+            }
+            Step::Create { id, role } => claims::create_home(cx, *id, *role).await,
+            Step::Return { id } => claims::set_retired(cx, *id, None).await,
+            Step::Join { version, .. }
+            | Step::Promote { version, .. }
+            | Step::Rename { version }
+            | Step::Seat(SeatStep::Rename(version)) => {
+                let address_of = |id| cx.settings.address(cx.cluster, id);
+                let lines = written_by(step, cx.cluster, observed, address_of);
+                self.reconfigure(observed, &rewrite(&lines, *version)).await
+            }
+            Step::Remove { ids, version } => {
+                self.reconfigure(observed, &removal(ids, *version)).await
+            }
+            Step::Stop { ids } => {
+                self.void_late_promotion(observed, ids).await?;
+                let mut outcome = Ok(());
+                for id in ids {
+                    outcome = outcome.and(pods::delete(cx, *id).await);
+                }
+                outcome
+            }
+            Step::Retire { id, data } => pods::retire(cx, *id, *data).await,
+            Step::Replace { id, why } => {
+                claims::set_retired(cx, *id, Some(&names::retired_value(&why.to_string()))).await
+            }
+            Step::GrowVolume { id } => claims::grow(cx, *id).await,
+            // Its file is rewritten when it starts. Until then the old file shows that this is still to be done.
+            Step::Restart { id } => memory.pods.restart(cx, observed, *id).await,
+            Step::Resize { id } => {
+                let secrets = memory.certificates.server_secrets(cx).await?;
+                pods::render(cx, observed, *id, &secrets).await?;
+                in_place::resize(cx, observed, *id).await
+            }
+            Step::Withdraw { ids } => in_place::withdraw(cx, observed, ids).await,
+            Step::Certify(step) => memory.certificates.certify(cx, step).await,
+            // The status that was just published is its record.
+            Step::Shift(_) | Step::Recover(_) | Step::PromoteStandby => Ok(()),
+            Step::Seat(step) => Box::pin(memory.seats.take(cx, &self.ctx.members, step)).await,
+            Step::Seed { .. } => Box::pin(tasks::seed(cx, observed)).await,
+            Step::WithdrawSeed => tasks::delete(cx, names::SEED).await,
+            Step::Render { ids } => {
+                let secrets = memory.certificates.server_secrets(cx).await?;
+                for id in ids {
+                    pods::render(cx, observed, *id, &secrets).await?;
+                }
+                Ok(())
+            }
+        }
+    }
+
+    async fn reconfigure(
+        &mut self,
+        observed: &Observed,
+        change: &Change,
+    ) -> Result<(), BackendError> {
+        let cx = &self.cx;
+        self.memory.shared.protect_voters(cx, observed).await?;
+        pods::check_all_stay(cx).await?;
+        let password = secrets::super_password(cx).await?;
+        let contacts = self.contacts_for_change(leader_first(observed))?;
+        let members = &self.ctx.members;
+        match members.reconfigure(&contacts, &password, change).await {
+            Err(ReconfigError::Refused(NO_AUTH)) => {
+                self.memory.password.note(cx, observed, password);
+                if observed.password_overdue {
+                    claims::take_back(cx, observed, &change.leaving).await?;
+                }
+                let secret = names::super_secret(&cx.cluster.name);
+                Err(BackendError::Refused(format!(
+                    "the members reject the password in Secret {secret}, because they were started with another one; \
+                     one of them is restarted with it as soon as the others can form a quorum"
+                )))
+            }
+            outcome => {
+                // The password may have been accepted even if the answer was lost.
+                self.memory.password.restart_wait();
+                Ok(outcome?)
+            }
+        }
+    }
+
+    /// Guards against a promotion that the operator has given up, but that is still on its way to the leader. Other members leave
+    /// the membership before they stop, which changes its version. Those that were to join a single voter follow outside it.
+    ///
+    /// Removes running members that a single voter could still promote. This changes only the version of the membership.
+    /// It fails if their promotion has come first, or if the password cannot be read. If the only voter refuses the password
+    /// they are stopped anyway, because it would have to restart to learn it.
+    async fn void_late_promotion(
+        &self,
+        observed: &Observed,
+        ids: &[ServerId],
+    ) -> Result<(), BackendError> {
+        let committed = observed.committed.as_ref();
+        let Some(committed) = committed.filter(|it| it.voters().count() == 1) else {
+            return Ok(());
+        };
+        let may_join = |it: &Member| it.role == Role::Voter && it.instance == Instance::Running;
+        let outside = ids.iter().filter(|id| committed.role(**id).is_none());
+        let leaving = outside.filter(|id| observed.members.get(id).is_some_and(may_join));
+        let change = removal(leaving, committed.version);
+        if change.leaving.is_empty() {
+            return Ok(());
+        }
+        let password = secrets::super_password(&self.cx).await?;
+        let leader = self.contacts_for_change(observed.leader().into_iter())?;
+        let outcome = self.ctx.members.reconfigure(&leader, &password, &change);
+        match outcome.await {
+            Err(ReconfigError::Refused(_)) => Ok(()),
+            outcome => Ok(outcome?),
+        }
+    }
+
+    /// The best way to each of these members, provided that this process may still change the membership.
+    fn contacts_for_change(
+        &self,
+        ids: impl Iterator<Item = ServerId>,
+    ) -> Result<Vec<Contact>, ApiError> {
+        let ways = self.memory.certificates.contacts(&self.cx);
+        let best = ids.filter_map(|id| ways.get(&id)?.first().cloned());
+        self.cx.fence.check("changing the membership")?;
+        Ok(best.collect())
+    }
+}

@@ -1,0 +1,21 @@
+//! [`pass`] looks at one ensemble and takes at most one step, which `backend` hands to `pods`, `claims`, `certificates` or the
+//! members. Each part keeps its own piece of [`context::Memory`].
+
+mod aliases;
+mod backend;
+pub(super) mod certificates;
+pub(super) mod claims;
+pub mod context;
+mod failures;
+mod in_place;
+pub mod owned;
+mod ownership;
+pub mod pass;
+mod password;
+mod pods;
+mod sasl;
+pub(super) mod secrets;
+pub mod shared;
+pub(super) mod status;
+pub(super) mod tasks;
+mod volumes;

@@ -1,0 +1,377 @@
+//! One pass over one ensemble.
+//!
+//! The caches only tell that there is something to do. Before a step is taken the object, its pods and its claims are
+//! read live and planned again, so no action depends on a cache.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
+use kube::ResourceExt;
+
+use super::backend::KubernetesBackend;
+use super::context::{Context, Memory, View};
+use super::failures::{Failures, TELL_AFTER_FAILURES};
+use super::owned::{Owned, OwnedObject};
+use super::status::{accepted, write_status};
+use super::{claims, in_place, ownership, pods};
+use crate::backend::{Backend, BackendError, Class};
+use crate::crd::{ZooKeeperEnsemble, ZooKeeperEnsembleStatus};
+use crate::kubernetes::api::ensemble::EnsembleApi;
+use crate::kubernetes::api::events::Notice;
+use crate::kubernetes::api::{ApiError, call};
+use crate::kubernetes::controller::queue::Key;
+use crate::kubernetes::members::Members;
+use crate::kubernetes::objects::names;
+use crate::kubernetes::seen::{Seen, id_of, stages};
+use crate::kubernetes::take_over::progress::progress;
+use crate::kubernetes::{Settings, standby};
+use crate::membership::ServerId;
+use crate::monitor::board::Figures;
+use crate::observed::Observed;
+use crate::plan::{Plan, Reason, Step, next};
+use crate::reconcile;
+use crate::status::{INVALID_SPEC, Now, blocked};
+use crate::wanted::cluster::Cluster;
+use crate::wanted::desired::desired;
+use crate::wanted::earlier::{accepted_by_first_release, has_same_overrides, validate_after};
+use crate::wanted::validate::{backup_on_kubernetes, beyond_the_pod};
+
+/// The result of a pass.
+#[derive(Debug, Default)]
+pub struct Outcome {
+    /// The manifest in force. `None` if there is nothing to do for the ensemble, because it is being deleted or has
+    /// never been valid.
+    pub cluster: Option<Cluster>,
+    /// The plan; its `next` step was carried out.
+    pub plan: Plan,
+    /// The status as last written.
+    pub status: ZooKeeperEnsembleStatus,
+    /// The outcome of the step, if there was one.
+    pub done: Option<Result<(), BackendError>>,
+    /// The error in updating the objects that all members share, if any.
+    pub shared: Option<BackendError>,
+    /// Numbers for the metrics and the page.
+    pub figures: Figures,
+}
+
+impl Outcome {
+    /// True if a member was to be restarted and could not be.
+    fn kept_a_member(&self) -> bool {
+        let restarts = matches!(self.plan.next, Some(Step::Restart { .. }));
+        restarts && matches!(self.done, Some(Err(_)))
+    }
+}
+
+/// Looks at one ensemble and takes at most one step.
+pub async fn pass<M: Members>(
+    ctx: &Context<M>,
+    ensemble: Arc<ZooKeeperEnsemble>,
+    view: View,
+    memory: &mut Memory,
+    now: Now,
+) -> Result<Outcome, BackendError> {
+    if memory.uid != ensemble.metadata.uid {
+        // It is a new ensemble of the same name.
+        *memory = Memory::default();
+        memory.uid.clone_from(&ensemble.metadata.uid);
+    }
+    let ensemble = memory.written.newest(ensemble);
+    let is_going = ensemble.metadata.deletion_timestamp.is_some();
+    if is_going || ensemble.spec.update_policy.pause {
+        ctx.turns.give_back(&Key::of(&ensemble));
+    }
+    if is_going {
+        // Its objects are garbage collected without our help.
+        return Ok(Outcome::default());
+    }
+    // Boxed, because an unoptimized build copies this large future into the stack frame of each caller.
+    let outcome = Box::pin(attempt(ctx, Arc::clone(&ensemble), view, memory, now)).await;
+    match errors(&outcome).next() {
+        None => memory.failures = Failures::default(),
+        Some(error) => {
+            if let Some(notice) = memory.failures.note(error) {
+                ctx.events.tell(&ensemble, notice).await;
+            }
+        }
+    }
+    if memory.failures.count >= TELL_AFTER_FAILURES
+        && outcome.as_ref().is_ok_and(Outcome::kept_a_member)
+    {
+        // Someone else's PodDisruptionBudget may never allow it. Waiting ensembles get the slot before the next
+        // attempt.
+        ctx.turns.give_back(&Key::of(&ensemble));
+    }
+    outcome
+}
+
+/// The errors of a pass. That of its step comes before that of the shared objects.
+pub(crate) fn errors(pass: &Result<Outcome, BackendError>) -> impl Iterator<Item = &BackendError> {
+    let step = pass.iter().flat_map(|it| it.done.as_ref()?.as_ref().err());
+    let shared = pass.iter().flat_map(|it| &it.shared);
+    pass.as_ref().err().into_iter().chain(step).chain(shared)
+}
+
+/// How long to wait for the next pass if nothing happens before.
+pub fn pause(outcome: &Result<Outcome, BackendError>, memory: &Memory) -> Duration {
+    match (errors(outcome).next().map(BackendError::class), outcome) {
+        (Some(Class::Outdated | Class::Deposed), _) => PAUSE_OUTDATED,
+        (Some(_), _) => {
+            let doublings = memory.failures.count.saturating_sub(1).min(6);
+            (PAUSE_ERROR * 2_u32.pow(doublings)).min(PAUSE_ERROR_MAX)
+        }
+        (None, Ok(outcome)) if outcome.done.is_some() => PAUSE_STEP,
+        (None, Ok(outcome)) if outcome.plan.waiting == Some(Reason::Suspended) => PAUSE_AT_REST,
+        (None, Ok(outcome)) if !outcome.plan.at_rest() => PAUSE_WAITING,
+        // No watch tells that the source has stopped, and clients wait from then on.
+        (None, Ok(outcome)) if outcome.status.is_standby() => PAUSE_WAITING,
+        (None, _) => PAUSE_AT_REST,
+    }
+}
+
+/// Plans with the caches. If there is something to do, goes round once more with objects that were read live.
+async fn attempt<M: Members>(
+    ctx: &Context<M>,
+    mut ensemble: Arc<ZooKeeperEnsemble>,
+    View { mut seen, owned }: View,
+    memory: &mut Memory,
+    now: Now,
+) -> Result<Outcome, BackendError> {
+    let mut is_live = false;
+    loop {
+        let is_ours = |it: &OwnedObject| it.controller == ensemble.metadata.uid;
+        let services = owned
+            .iter()
+            .filter(|((kind, _), it)| kind == "Service" && is_ours(it));
+        seen.services = services.map(|((_, name), _)| name.clone()).collect();
+        let is_going = ensemble.metadata.deletion_timestamp.is_some();
+        if is_going || !ownership::check(ctx, &ensemble, memory, now).await? {
+            return Ok(Outcome::default());
+        }
+        let before = ensemble.status.clone().unwrap_or_default();
+        let (cluster, problems) = manifest_in_force(&ctx.settings, &ensemble, &seen);
+        let Some(cluster) = &cluster else {
+            let (generation, words) = (ensemble.metadata.generation, problems.unwrap_or_default());
+            let status = blocked(&before, generation, INVALID_SPEC, &words, now);
+            write_status(ctx, &ensemble, memory, &status, now).await?;
+            return Err(BackendError::Refused(words));
+        };
+        let cx = EnsembleApi {
+            client: &ctx.client,
+            fence: &ctx.fence,
+            settings: &ctx.settings,
+            ensemble,
+            cluster,
+            desired: &desired(cluster),
+            seen,
+            now,
+        };
+        if is_live {
+            memory.password.forget_if_outdated(&cx).await;
+        }
+        let mut backend = KubernetesBackend {
+            ctx,
+            cx,
+            problems: problems.as_deref(),
+            memory,
+        };
+        let observed = observe(&mut backend).await?;
+        let plan = next(cluster, backend.cx.desired, &observed);
+        // Taking over the data of an earlier ensemble is not a step, but the status records it permanently.
+        if is_live || plan.next.is_none() && observed.claims_of == before.claims_of {
+            return finish(backend, observed, &before, &owned).await;
+        }
+        (ensemble, seen) = match read_live(&backend.cx).await {
+            Ok(live) => live,
+            Err(error) => {
+                backend.report(&error).await?;
+                return Ok(Outcome {
+                    plan,
+                    done: Some(Err(error)),
+                    ..Outcome::default()
+                });
+            }
+        };
+        memory.certificates.prepare_for(plan.next.as_ref());
+        is_live = true;
+    }
+}
+
+/// Observes. Even if that keeps failing, the manifest decides whether the data outlives the ensemble.
+async fn observe<M: Members>(
+    backend: &mut KubernetesBackend<'_, M>,
+) -> Result<Observed, BackendError> {
+    let observed = backend.observe(backend.cx.cluster).await;
+    if let Err(error) = &observed
+        && backend.report(error).await?
+    {
+        claims::update(&backend.cx, &Observed::default()).await?;
+    }
+    observed
+}
+
+/// Reads the object, its pods, claims and ConfigMaps from the API server itself.
+async fn read_live(cx: &EnsembleApi<'_>) -> Result<(Arc<ZooKeeperEnsemble>, Seen), BackendError> {
+    let what = format!("reading {}", cx.cluster.name);
+    let live: ZooKeeperEnsemble = call(&what, cx.api().get(&cx.cluster.name)).await?;
+    if live.uid() != cx.ensemble.uid() {
+        return Err(ApiError::outdated(what, "it is a different ensemble of the same name").into());
+    }
+    let pods = cx.list("pods").await?;
+    let mut claims = cx.list("claims").await?;
+    // A member must not be written off just because its claim has lost its labels.
+    for name in unlisted(&live, &pods, &claims) {
+        let api = cx.api::<PersistentVolumeClaim>();
+        claims.extend(call(format!("reading claim {name}"), api.get_opt(&name)).await?);
+    }
+    let configs = cx.list("ConfigMaps").await?;
+    let seen = Seen {
+        pods: pods.into_iter().map(Arc::new).collect(),
+        claims: claims.into_iter().map(Arc::new).collect(),
+        configs: configs.into_iter().map(Arc::new).collect(),
+        nodes: cx.seen.nodes.clone(),
+        ..Seen::default()
+    };
+    Ok((Arc::new(live), seen))
+}
+
+/// The claims that members must have but that were not found by label.
+fn unlisted(
+    ensemble: &ZooKeeperEnsemble,
+    pods: &[Pod],
+    found: &[PersistentVolumeClaim],
+) -> BTreeSet<String> {
+    let status = ensemble.status.as_ref();
+    let known = status.and_then(|status| status.membership.as_ref());
+    let known = known.into_iter();
+    let known = known.flat_map(|known| known.voters.iter().chain(&known.observers));
+    let running = pods.iter().filter_map(|pod| id_of(pod.labels()));
+    let ids = known.map(|id| ServerId(*id)).chain(running);
+    let data = ids.map(|id| names::data_claim(&ensemble.name_any(), id));
+    let has_log = |claim: &&PersistentVolumeClaim| {
+        let written = claim.annotations().get(names::HAS_LOG);
+        written.is_some_and(|written| written == "true")
+    };
+    let with_log = found.iter().filter(has_log);
+    let with_log = with_log.filter_map(|claim| id_of(claim.labels()));
+    let names = data.chain(with_log.map(|id| names::log_claim(&ensemble.name_any(), id)));
+    let listed = |name: &String| found.iter().any(|claim| claim.name_any() == *name);
+    names.filter(|name| !listed(name)).collect()
+}
+
+/// The manifest in force, and the problems of the current one. If that is invalid, the last valid one stays in force, so that its
+/// members are still looked after. There may never have been one.
+fn manifest_in_force(
+    settings: &Settings,
+    ensemble: &ZooKeeperEnsemble,
+    seen: &Seen,
+) -> (Option<Cluster>, Option<String>) {
+    let beyond = match settings.any_pod_overrides {
+        true => Vec::new(),
+        false => beyond_the_pod(&ensemble.spec),
+    };
+    let stored = accepted(ensemble).map(|it| it.or_else(|| accepted_by_first_release(ensemble)));
+    let before = stored.as_ref().ok().and_then(Option::as_ref);
+    let valid = validate_after(ensemble, before).and_then(|cluster| {
+        let mut problems = backup_on_kubernetes(ensemble, settings.any_pod_overrides);
+        if !before.is_some_and(|it| has_same_overrides(&cluster, it)) {
+            problems.extend(beyond);
+        }
+        problems.extend(progress(ensemble, &cluster, seen).err());
+        problems.is_empty().then_some(cluster).ok_or(problems)
+    });
+    let (cluster, problems) = match valid {
+        Ok(cluster) => (Some(cluster), None),
+        Err(problems) => {
+            let mut problems: Vec<String> = problems.iter().map(ToString::to_string).collect();
+            let before = stored.unwrap_or_else(|error| {
+                problems.push(format!("status.acceptedSpec cannot be read: {error}"));
+                None
+            });
+            (before, Some(problems.join("; ")))
+        }
+    };
+    let cluster = cluster.map(|it| settings.complete(it)).and_then(|mut it| {
+        it.fit_tls_to_source(ensemble.status.as_ref());
+        it.tls
+            .resume(ensemble.status.as_ref(), &stages::running(seen));
+        // Without the record of a take-over, not even the last valid manifest can be followed.
+        it.resume_take_over(progress(ensemble, &it, seen).ok()?);
+        Some(it)
+    });
+    (cluster, problems)
+}
+
+/// Publishes the status, takes the planned step and updates the shared objects.
+async fn finish<M: Members>(
+    mut backend: KubernetesBackend<'_, M>,
+    observed: Observed,
+    previous: &ZooKeeperEnsembleStatus,
+    owned: &Owned,
+) -> Result<Outcome, BackendError> {
+    let trouble = backend.memory.failures.last.clone();
+    let (cluster, now, trouble) = (backend.cx.cluster, backend.cx.now, trouble.as_deref());
+    let say = &mut |plan: &Plan| {
+        if let Some(step) = &plan.next {
+            tracing::Span::current().record("step", step.kind());
+        }
+        let words = plan.to_string();
+        if previous.plan.summary != words {
+            tracing::info!("{words}");
+        }
+    };
+    let mut outcome =
+        reconcile::act(cluster, &mut backend, observed, previous, trouble, now, say).await?;
+    let (cx, memory) = (&backend.cx, backend.memory);
+    if let (Some(_), Some(stored)) = (backend.problems, &cx.ensemble.status) {
+        // Only the stored conditions say that the manifest is invalid.
+        outcome.status.conditions.clone_from(&stored.conditions);
+        outcome.status.summary.clone_from(&stored.summary);
+    }
+    if outcome.plan.next.is_none() {
+        memory.published_step = None;
+    }
+    let observed = outcome.observed;
+    let shared = match cluster.paused {
+        true => Ok(()),
+        false => {
+            let shared = memory.shared.update(cx, &observed, owned).await;
+            if let Some(error) = Box::pin(memory.shipper.update(cx, &observed)).await {
+                tracing::warn!(%error, "cannot keep the shipper as the manifest asks");
+                let notice = Notice::warning("BackupFailed", "Ship", error.to_string());
+                backend.ctx.events.tell(&cx.ensemble, notice).await;
+            }
+            let shared = shared.and(Box::pin(memory.seats.tidy(cx)).await);
+            let shared = shared.and(pods::update(cx, &observed).await);
+            shared.and(Box::pin(in_place::update_log_levels(cx, &observed)).await)
+        }
+    };
+    let shared = shared.and(Box::pin(in_place::update_withdrawals(cx, &observed)).await);
+    // Aliases follow the pods even during a pause, as any Service does.
+    let aliases = Box::pin(memory.aliases.update(cx, &observed)).await;
+    let shared = shared.and(aliases.inspect_err(|_| memory.seats.restart_wait()));
+    // Claims are updated even during a pause, like the status: if the ensemble is deleted meanwhile, its data must be
+    // kept or deleted as the manifest says.
+    let records = claims::update(cx, &observed).await;
+    let records = records.and(Box::pin(standby::update(cx, &observed)).await);
+    Ok(Outcome {
+        cluster: Some(cluster.clone()),
+        plan: outcome.plan,
+        status: outcome.status,
+        done: outcome.done,
+        shared: shared.and(records).err(),
+        figures: Figures::of(&observed),
+    })
+}
+
+/// The observation is out of date: look again soon.
+const PAUSE_OUTDATED: Duration = Duration::from_millis(500);
+/// A step was taken: see its effect soon.
+const PAUSE_STEP: Duration = Duration::from_millis(200);
+/// The plan waits for something that may not trigger a watch.
+const PAUSE_WAITING: Duration = Duration::from_secs(1);
+/// Only the members are queried, not the API server.
+const PAUSE_AT_REST: Duration = Duration::from_secs(5);
+const PAUSE_ERROR: Duration = Duration::from_secs(1);
+const PAUSE_ERROR_MAX: Duration = Duration::from_secs(60);

@@ -1,0 +1,68 @@
+//! Remembers that the members have rejected the superuser's password. Members started later should know it, so one is restarted.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use kube::ResourceExt;
+
+use super::secrets;
+use crate::kubernetes::api::ensemble::EnsembleApi;
+use crate::kubernetes::seen::health;
+use crate::observed::Observed;
+use crate::status::Now;
+
+/// The rejection of a password, if there is one.
+#[derive(Debug, Default)]
+pub(crate) struct Rejection {
+    password: Option<String>,
+    /// UIDs of the pods that existed then, and of later ones that still rejected it after minutes.
+    pods: BTreeSet<String>,
+    /// Since when it was rejected at every attempt, without a restart in between.
+    since: Option<Now>,
+}
+
+impl Rejection {
+    /// Notes that all healthy members have rejected this password.
+    pub(crate) fn note(&mut self, cx: &EnsembleApi<'_>, observed: &Observed, password: String) {
+        self.since.get_or_insert(cx.now);
+        if self.password.as_ref() != Some(&password) {
+            self.password = Some(password);
+            self.pods = cx.seen.pods.iter().filter_map(|pod| pod.uid()).collect();
+        }
+        // A later pod may have got the old file from the kubelet's cache.
+        for (id, member) in &observed.members {
+            if observed.password_overdue && observed.healthy(*id) {
+                self.pods.extend(member.pod.uid.clone());
+            }
+        }
+    }
+
+    /// Begins the wait anew, because a member may have accepted the password or is about to learn it.
+    pub(crate) fn restart_wait(&mut self) {
+        self.since = None;
+    }
+
+    /// Forgets the rejection if the Secret holds a different password. Somebody may have restored the old one.
+    pub(crate) async fn forget_if_outdated(&mut self, cx: &EnsembleApi<'_>) {
+        // The steps that need the Secret report why it cannot be read.
+        if let Some(rejected) = &self.password
+            && let Ok(Some(stored)) = secrets::stored_password(cx).await
+            && stored != *rejected
+        {
+            *self = Self::default();
+        }
+    }
+
+    /// Marks the members that have an old password.
+    pub(crate) fn show(&self, observed: &mut Observed, now: Now) {
+        for member in observed.members.values_mut() {
+            let pod = member.pod.uid.as_ref();
+            member.old_password = pod.is_some_and(|uid| self.pods.contains(uid));
+        }
+        let is_overdue = |since: Now| health::elapsed(since, now) >= PASSWORD_WAIT;
+        observed.password_overdue = self.since.is_some_and(is_overdue);
+    }
+}
+
+/// How long a member that knows the superuser password may take to become healthy, before another one is restarted.
+const PASSWORD_WAIT: Duration = Duration::from_secs(300);

@@ -1,0 +1,185 @@
+//! The requests for the pods that run `zke`. The seed is a step of the plan. The shipper is not: its errors fail no pass, and show
+//! in the condition `BackedUp`.
+
+use std::time::Duration;
+
+use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
+use kube::ResourceExt;
+use serde_json::json;
+
+use super::{claims, secrets};
+use crate::backend::{BackendError, Class};
+use crate::crd::backup::BackupVolume;
+use crate::kubernetes::api::ensemble::{EnsembleApi, post};
+use crate::kubernetes::api::{ApiError, call};
+use crate::kubernetes::members::Members;
+use crate::kubernetes::objects::names;
+use crate::kubernetes::objects::task::{TaskPods, backup_claim};
+use crate::kubernetes::seen::{address_of, by_name, health, storage, task};
+use crate::observed::Observed;
+use crate::observed::backup::Task;
+use crate::observed::http::shipper_in;
+use crate::status::Now;
+use crate::wanted::validate::bytes;
+
+/// The memory of an ensemble's shipper.
+#[derive(Debug, Default)]
+pub(crate) struct ShipperPod {
+    /// The error of the last attempt to create or delete it, and its time.
+    failure: Option<(String, Now)>,
+}
+
+impl ShipperPod {
+    /// Asks the shipper for its state.
+    pub(crate) async fn ask(cx: &EnsembleApi<'_>, members: &impl Members) -> Option<String> {
+        let address = address_of(pod_seen(cx, names::SHIPPER)?, names::METRICS_PORT)?;
+        members.get(&address, "/state").await
+    }
+
+    /// Adds the shipper with its `answer`, and the seed.
+    pub(crate) fn show(
+        &self,
+        cx: &EnsembleApi<'_>,
+        observed: &mut Observed,
+        answer: Option<String>,
+    ) {
+        if let Some(pod) = pod_seen(cx, names::SEED) {
+            observed.recovery.seed = task::state(pod, pods(cx, observed).seed().as_ref());
+        }
+        let deleted =
+            pod_seen(cx, names::SHIPPER).and_then(|it| it.metadata.deletion_timestamp.as_ref());
+        observed.backup.task = match (shipper_state(cx, observed), &self.failure) {
+            (Task::Absent | Task::Outdated, Some((why, _))) => Task::Failing(why.clone()),
+            _ if cx.seen.lasts(deleted, health::ENDING, cx.now) => Task::Failing(STUCK.into()),
+            (task, _) => task,
+        };
+        observed.backup.shipper =
+            shipper_in(answer.filter(|_| observed.backup.task == Task::Running));
+    }
+
+    /// Creates the shipper, or deletes one that is outdated. Returns an error unless it is the same as last time.
+    pub(crate) async fn update(
+        &mut self,
+        cx: &EnsembleApi<'_>,
+        observed: &Observed,
+    ) -> Option<BackendError> {
+        if self
+            .failure
+            .as_ref()
+            .is_some_and(|(_, at)| health::elapsed(*at, cx.now) < RETRY_AFTER)
+        {
+            return None;
+        }
+        let outcome = match shipper_state(cx, observed) {
+            Task::Absent => start_shipper(cx, observed).await,
+            Task::Outdated | Task::Succeeded => delete(cx, names::SHIPPER).await,
+            Task::Running | Task::Failing(_) | Task::Stopping => Ok(()),
+        };
+        let error = outcome.err().filter(|it| it.class() != Class::Outdated);
+        let before = self.failure.take().map(|(why, _)| why);
+        self.failure = error.as_ref().map(|it| (it.to_string(), cx.now));
+        error.filter(|it| Some(it.to_string()) != before)
+    }
+}
+
+/// Creates the pod that seeds the first voter.
+pub(crate) async fn seed(cx: &EnsembleApi<'_>, observed: &Observed) -> Result<(), BackendError> {
+    let pod = pods(cx, observed).seed().map(Box::new);
+    let pod = pod.ok_or_else(|| ApiError::outdated("seeding".to_owned(), "a volume is gone"))?;
+    create(cx, &pod).await
+}
+
+pub(crate) async fn delete(cx: &EnsembleApi<'_>, task: &str) -> Result<(), BackendError> {
+    match pod_seen(cx, task) {
+        Some(pod) => cx.delete(pod).await,
+        None => Ok(()),
+    }
+}
+
+fn shipper_state(cx: &EnsembleApi<'_>, observed: &Observed) -> Task {
+    let state = |pod| task::state(pod, pods(cx, observed).shipper().as_ref());
+    pod_seen(cx, names::SHIPPER).map_or(Task::Absent, state)
+}
+
+async fn start_shipper(cx: &EnsembleApi<'_>, observed: &Observed) -> Result<(), BackendError> {
+    let Some(pod) = pods(cx, observed).shipper().map(Box::new) else {
+        return Ok(());
+    };
+    secrets::super_password(cx).await?;
+    let Some(volume) = cx
+        .cluster
+        .backup
+        .as_ref()
+        .and_then(|it| it.spec.volume.as_ref())
+    else {
+        return create(cx, &pod).await;
+    };
+    let claim = find_claim(cx, volume).await?;
+    create(cx, &pod).await?;
+    if storage::requested(&claim).and_then(bytes) >= bytes(&volume.size) {
+        return Ok(());
+    }
+    let patch = json!({"spec": {"resources": {"requests": {"storage": volume.size}}}});
+    claims::patch_claim(cx, &claim, &patch).await
+}
+
+/// The backup's claim, created if there is none yet.
+async fn find_claim(
+    cx: &EnsembleApi<'_>,
+    volume: &BackupVolume,
+) -> Result<PersistentVolumeClaim, BackendError> {
+    let (ensemble, api) = (&cx.cluster.name, cx.api::<PersistentVolumeClaim>());
+    let wanted = backup_claim(ensemble, volume);
+    let name = wanted.name_any();
+    match call(format!("reading claim {name}"), api.get_opt(&name)).await? {
+        None => Ok(cx
+            .write(
+                format!("creating claim {name}"),
+                api.create(&post(), &wanted),
+            )
+            .await?),
+        Some(claim) if claim.labels().get(names::BACKUP_OF) == Some(ensemble) => Ok(claim),
+        Some(_) => Err(BackendError::Refused(format!(
+            "claim {name} is not meant for this backup; if it is, give it the label {}={ensemble}",
+            names::BACKUP_OF
+        ))),
+    }
+}
+
+async fn create(cx: &EnsembleApi<'_>, pod: &Pod) -> Result<(), BackendError> {
+    let (name, api) = (pod.name_any(), cx.api::<Pod>());
+    if cx
+        .metadata::<Pod>(&name)
+        .await?
+        .is_some_and(|it| !is_task(cx, &it))
+    {
+        return Err(BackendError::Refused(format!(
+            "pod {name} does not belong to this ensemble; delete it, or give the ensemble another name"
+        )));
+    }
+    cx.write(format!("creating pod {name}"), api.create(&post(), pod))
+        .await?;
+    Ok(())
+}
+
+fn pod_seen<'a>(cx: &'a EnsembleApi<'_>, task: &str) -> Option<&'a Pod> {
+    by_name(&cx.seen.pods, &names::member(&cx.cluster.name, task)).filter(|it| is_task(cx, *it))
+}
+
+/// True if the operator has made a pod, for this ensemble or an earlier one of its name.
+fn is_task(cx: &EnsembleApi<'_>, pod: &impl ResourceExt) -> bool {
+    pod.labels().get(names::ENSEMBLE) == Some(&cx.cluster.name)
+        && pod.annotations().contains_key(names::POD_HASH)
+}
+
+fn pods<'a>(cx: &'a EnsembleApi<'_>, observed: &'a Observed) -> TaskPods<'a> {
+    TaskPods {
+        ensemble: &cx.ensemble,
+        cluster: cx.cluster,
+        settings: cx.settings,
+        observed,
+    }
+}
+
+const RETRY_AFTER: Duration = Duration::from_secs(10);
+const STUCK: &str = "the shipper's pod cannot terminate; it is safe to delete it with --force";

@@ -1,0 +1,430 @@
+//! The requests of a take-over. The StatefulSet and its pods are in no cache, so each pass reads them.
+
+pub(super) mod objects;
+pub(super) mod progress;
+
+use std::collections::BTreeMap;
+
+use k8s_openapi::api::apps::v1::StatefulSet;
+use k8s_openapi::api::core::v1::{ConfigMap, PersistentVolumeClaim, Pod};
+use kube::ResourceExt;
+use kube::api::{Patch, PatchParams};
+use serde_json::json;
+
+use super::api::ensemble::{EnsembleApi, post};
+use super::api::{ApiError, call};
+use super::ensemble::claims::check_ensemble_is_current;
+use super::members::Members;
+use super::objects::names;
+use super::seen::{self, by_name, health};
+use crate::backend::{BackendError, ask_all};
+use crate::contact::Contact;
+use crate::crd::take_over::{Phase, Record};
+use crate::membership::ServerId;
+use crate::observed::Observed;
+use crate::observed::take_over::{first_survey, replicas, survey};
+use crate::plan::take_over::SeatStep;
+use crate::status::Now;
+use crate::wanted::take_over::{Progress, TakeOver};
+
+/// The StatefulSet as this pass has read it, and the addresses that earlier passes have seen.
+#[derive(Debug, Default)]
+pub(crate) struct Source {
+    set: Option<StatefulSet>,
+    /// The record of a take-over that has ended.
+    ended: Option<Record>,
+    /// The pods with the names of its seats.
+    pods: BTreeMap<ServerId, Pod>,
+    /// Since when each server has had its address. A new operator begins the wait anew.
+    since: BTreeMap<(ServerId, String), Now>,
+}
+
+impl Source {
+    /// Adds the old servers and the state of the seats.
+    pub(super) async fn show(
+        &mut self,
+        cx: &EnsembleApi<'_>,
+        members: &impl Members,
+        observed: &mut Observed,
+    ) -> Result<(), BackendError> {
+        (self.set, self.ended, self.pods) = Default::default();
+        let wanted = cx.cluster.take_over.as_ref();
+        let Some(wanted) = wanted.filter(|it| it.progress != Progress::Over) else {
+            return self.show_ended(cx, observed).await;
+        };
+        let name = &wanted.stateful_set;
+        self.set = call(
+            format!("reading StatefulSet {name}"),
+            cx.api().get_opt(name),
+        )
+        .await?;
+        let (record, count) = (
+            cx.cluster.take_over_record(),
+            self.set.as_ref().map_or(0, replicas),
+        );
+        observed.seats.replicas = count;
+        match &self.set {
+            None if record.is_some_and(|it| {
+                observed.members.len().min(wanted.seats as usize) >= it.seats as usize
+            }) => {}
+            None => {
+                observed.seats.obstacle = Some(format!(
+                    "this namespace has no StatefulSet {name}; correct the name, or restore it"
+                ))
+            }
+            Some(_)
+                if record.is_some_and(|it| it.phase != Phase::Watching || it.seats == count) => {}
+            Some(set) => match inspect(cx, members, set).await {
+                Ok(found) => observed.seats.survey = Some(found),
+                Err(why) => observed.seats.obstacle = Some(why),
+            },
+        }
+        if let Some(record) = record {
+            self.read_pods(cx, record, observed).await?;
+        }
+        if let Some(record) = cx.cluster.old_names() {
+            self.add_old_servers(cx, members, record, observed).await?;
+            progress::set_membership(cx.cluster, cx.settings, record, observed);
+        }
+        if let Some(record) = record {
+            progress::judge_files(cx.cluster, cx.settings, record, &cx.seen, observed);
+            self.judge_names(cx, members, wanted, observed).await;
+        }
+        Ok(())
+    }
+
+    /// Adds what a take-over has left behind.
+    async fn show_ended(
+        &mut self,
+        cx: &EnsembleApi<'_>,
+        observed: &mut Observed,
+    ) -> Result<(), BackendError> {
+        check_over(cx).await?;
+        let Some(record) = progress::ended(cx.cluster, &cx.seen) else {
+            return Ok(());
+        };
+        let name = &record.stateful_set;
+        self.set = call(
+            format!("reading StatefulSet {name}"),
+            cx.api().get_opt(name),
+        )
+        .await?;
+        if let Some(set) = &self.set {
+            observed.seats.replicas = replicas(set);
+            self.read_pods(cx, &record, observed).await?;
+        }
+        self.ended = Some(record);
+        Ok(())
+    }
+
+    async fn read_pods(
+        &mut self,
+        cx: &EnsembleApi<'_>,
+        record: &Record,
+        observed: &mut Observed,
+    ) -> Result<(), BackendError> {
+        let (seats, has_set) = (&mut observed.seats, self.set.is_some());
+        for id in record.ids() {
+            if let Some(pod) = read_pod(cx, &record.pod(id)).await? {
+                seats
+                    .pods
+                    .insert(id, progress::occupant(&pod, has_set, &cx.seen));
+                self.pods.insert(id, pod);
+            }
+        }
+        seats.left_behind = Some(record.clone()).filter(|it| has_set && it.phase == Phase::Renamed);
+        Ok(())
+    }
+
+    /// Deletes what is left once the StatefulSet is gone. The cleaners would keep its claims from being deleted. Placeholders and the
+    /// record stay as long as the manifest has `takeOver`.
+    pub(super) async fn tidy(&self, cx: &EnsembleApi<'_>) -> Result<(), BackendError> {
+        if self.ended.is_none() || self.set.is_some() {
+            return Ok(());
+        }
+        let is_dropped = cx.cluster.take_over.is_none();
+        for pod in &cx.seen.pods {
+            if names::is_for(pod.labels(), objects::SEAL)
+                || is_dropped && objects::is_placeholder(pod)
+            {
+                check_ensemble_is_current(cx).await?;
+                cx.delete(&**pod).await?;
+            }
+        }
+        match by_name(&cx.seen.configs, &objects::archive_name(&cx.cluster.name)) {
+            Some(archive) if is_dropped => cx.delete(archive).await,
+            _ => Ok(()),
+        }
+    }
+
+    /// Begins the wait for DNS anew, because the aliases may not have the current addresses.
+    pub(super) fn restart_wait(&mut self) {
+        self.since.clear();
+    }
+
+    /// Sends the requests of a step. The backend itself renames.
+    pub(super) async fn take(
+        &self,
+        cx: &EnsembleApi<'_>,
+        members: &impl Members,
+        step: &SeatStep,
+    ) -> Result<(), BackendError> {
+        let name = objects::record_name(&cx.cluster.name);
+        let stored = by_name(&cx.seen.configs, &name);
+        let record = || found(cx.cluster.take_over_record().or(self.ended.as_ref()));
+        match step {
+            SeatStep::Record(next) => {
+                cx.check_name::<ConfigMap>(&name).await?;
+                let mut config = objects::record(&cx.ensemble, name, next);
+                config.metadata.resource_version = stored.and_then(ResourceExt::resource_version);
+                cx.apply(&config).await.map(drop)
+            }
+            SeatStep::Vacate(id) => {
+                self.check_unchanged(members, record()?, *id).await?;
+                self.scale(cx, record()?.ordinal(*id)).await
+            }
+            SeatStep::Hold(id) => {
+                create(
+                    cx,
+                    &objects::placeholder(
+                        &cx.ensemble,
+                        cx.cluster,
+                        cx.settings,
+                        self.set.as_ref(),
+                        record()?,
+                        *id,
+                    ),
+                )
+                .await
+            }
+            SeatStep::Seal(id) => self.clean(cx, objects::SEAL, *id).await,
+            SeatStep::SetAside(id) => self.clean(cx, objects::SET_ASIDE, *id).await,
+            SeatStep::Release(id) => cx.delete(found(self.pods.get(id))?).await,
+            SeatStep::Scale(replicas) => self.scale(cx, *replicas).await,
+            SeatStep::End => {
+                let name = objects::archive_name(&cx.cluster.name);
+                cx.check_name::<ConfigMap>(&name).await?;
+                cx.apply(&objects::record(&cx.ensemble, name, record()?))
+                    .await?;
+                cx.delete(found(stored)?).await
+            }
+            SeatStep::Rename(_) => unreachable!("the backend changes the membership"),
+        }
+    }
+
+    async fn add_old_servers(
+        &mut self,
+        cx: &EnsembleApi<'_>,
+        members: &impl Members,
+        record: &Record,
+        observed: &mut Observed,
+    ) -> Result<(), BackendError> {
+        let contact =
+            |(id, pod): (&ServerId, &Pod)| Some((*id, vec![Contact::plain(&client_port(pod)?)]));
+        let contacts = self.pods.iter().filter_map(contact).collect();
+        let reports = ask_all(&contacts, |it| members.ask(it)).await;
+        for (id, pod) in &self.pods {
+            if objects::is_placeholder(pod) {
+                cx.check_ours(pod)?;
+            } else if !observed.members.contains_key(id) {
+                let mut address = cx.settings.address(cx.cluster, *id);
+                address.host = objects::old_host(cx.cluster, cx.settings, record, *id);
+                let server =
+                    progress::old_server(pod, address, &cx.desired.voter.hash, reports.get(id));
+                observed.members.insert(*id, server);
+                observed.seats.foreign.insert(*id);
+            }
+        }
+        Ok(())
+    }
+
+    /// Finds the servers that cannot be found by their names yet. A name is looked up only after the wait, so that no cache learns
+    /// a wrong answer from us.
+    async fn judge_names(
+        &mut self,
+        cx: &EnsembleApi<'_>,
+        members: &impl Members,
+        wanted: &TakeOver,
+        observed: &mut Observed,
+    ) {
+        let before = std::mem::take(&mut self.since);
+        for id in observed.members.keys().copied() {
+            let Some(address) = cx.pod_seen(id).or(self.pods.get(&id)).and_then(client_port) else {
+                continue;
+            };
+            let key = (id, address);
+            let since = before.get(&key).copied().unwrap_or(cx.now);
+            let host = cx
+                .cluster
+                .old_names()
+                .map(|it| objects::old_host(cx.cluster, cx.settings, it, id));
+            if health::elapsed(since, cx.now) <= wanted.dns_wait {
+                observed.seats.moved.insert(id);
+            } else if let Some(host) = host
+                && !members.leads_to(&host, &key.1).await
+            {
+                observed.seats.nameless.insert(id);
+            }
+            self.since.insert(key, since);
+        }
+    }
+
+    /// Checks that the old servers still have the recorded ids and list. The one that `leaves` may be down.
+    async fn check_unchanged(
+        &self,
+        members: &impl Members,
+        record: &Record,
+        leaves: ServerId,
+    ) -> Result<(), BackendError> {
+        for (id, pod) in self
+            .pods
+            .iter()
+            .filter(|(_, it)| !objects::is_placeholder(it))
+        {
+            let (said, config) = match ask(members, pod).await {
+                Err(_) if *id == leaves => continue,
+                answer => answer.map_err(BackendError::Refused)?,
+            };
+            let now = survey(found(self.set.as_ref())?, &config).map_err(BackendError::Refused)?;
+            if said != *id
+                || *record
+                    != (Record {
+                        phase: record.phase,
+                        ..now
+                    })
+            {
+                return Err(BackendError::Refused(format!(
+                    "the id, the list of servers or reconfigEnabled of pod {} is not as it was recorded; undo that, or set seats: 0 and then create the ensemble again",
+                    pod.name_any()
+                )));
+            }
+        }
+        Ok(())
+    }
+
+    async fn scale(&self, cx: &EnsembleApi<'_>, replicas: u32) -> Result<(), BackendError> {
+        let set = found(self.set.as_ref())?;
+        let patch = Patch::Merge(
+            json!({"metadata": {"resourceVersion": set.resource_version()}, "spec": {"replicas": replicas}}),
+        );
+        let (api, name, params) = (
+            cx.api::<StatefulSet>(),
+            set.name_any(),
+            PatchParams::default(),
+        );
+        cx.write(
+            format!("scaling StatefulSet {name}"),
+            api.patch_scale(&name, &params, &patch),
+        )
+        .await?;
+        Ok(())
+    }
+
+    async fn clean(
+        &self,
+        cx: &EnsembleApi<'_>,
+        job: &str,
+        id: ServerId,
+    ) -> Result<(), BackendError> {
+        let placeholder = found(self.pods.get(&id))?;
+        if let Some(ended) = by_name(&cx.seen.pods, &objects::cleaner_name(placeholder)) {
+            return cx.delete(ended).await;
+        }
+        let spec = found(self.set.as_ref())?.spec.clone();
+        let mut claims = BTreeMap::new();
+        for volume in spec
+            .volume_claim_templates
+            .iter()
+            .flatten()
+            .map(ResourceExt::name_any)
+        {
+            let name = format!("{volume}-{}", placeholder.name_any());
+            let claim = cx.metadata::<PersistentVolumeClaim>(&name).await?;
+            if claim.is_some_and(|it| it.metadata.deletion_timestamp.is_none()) {
+                claims.insert(volume, name);
+            }
+        }
+        create(
+            cx,
+            &objects::cleaner(
+                cx.cluster,
+                job,
+                placeholder,
+                spec.template.spec.unwrap_or_default(),
+                &claims,
+            ),
+        )
+        .await
+    }
+}
+
+/// A take-over without any record has ended, unless the server that goes last is there. Then the aliases would mix two histories.
+async fn check_over(cx: &EnsembleApi<'_>) -> Result<(), BackendError> {
+    let archive = by_name(&cx.seen.configs, &objects::archive_name(&cx.cluster.name));
+    let (Some(wanted), None) = (&cx.cluster.take_over, archive) else {
+        return Ok(());
+    };
+    let set = &wanted.stateful_set;
+    let name = format!("{set}-0");
+    let pod = read_pod(cx, &name).await?;
+    if pod.as_ref().is_none_or(objects::is_placeholder) {
+        return Ok(());
+    }
+    Err(BackendError::Contradiction(format!(
+        "the old server {name} exists, but no take-over is under way. To begin one, move takeOver and aliases to a new ensemble. \
+         If one was under way, restore ConfigMap {}. If it has finished, scale StatefulSet {set} to 0",
+        objects::record_name(&cx.cluster.name)
+    )))
+}
+
+/// Asks the first pod for the list of servers. The error is the obstacle.
+async fn inspect(
+    cx: &EnsembleApi<'_>,
+    members: &impl Members,
+    set: &StatefulSet,
+) -> Result<Record, String> {
+    let name = format!("{}-0", set.name_any());
+    let pod = read_pod(cx, &name)
+        .await
+        .map_err(|error| error.to_string())?;
+    let (_, config) = ask(
+        members,
+        &pod.ok_or(format!("it has no pod {name}; all its servers must run"))?,
+    )
+    .await?;
+    let record = first_survey(set, &config)?;
+    progress::check_alias(cx.cluster, &record).map(|()| record)
+}
+
+async fn ask(members: &impl Members, pod: &Pod) -> Result<(ServerId, String), String> {
+    let name = pod.name_any();
+    let address = client_port(pod).ok_or(format!("pod {name} does not run yet"))?;
+    let answer = members.read_config(&Contact::plain(&address)).await;
+    answer.map_err(|why| format!("cannot read /zookeeper/config from pod {name}: {why}; it must have ZooKeeper 3.5 or later, and admit the operator on port 2181"))
+}
+
+/// Only placeholders are among the ensemble's own pods.
+async fn read_pod(cx: &EnsembleApi<'_>, name: &str) -> Result<Option<Pod>, ApiError> {
+    match by_name(&cx.seen.pods, name) {
+        Some(pod) => Ok(Some(pod.clone())),
+        None => call(format!("reading pod {name}"), cx.api().get_opt(name)).await,
+    }
+}
+
+async fn create(cx: &EnsembleApi<'_>, pod: &Pod) -> Result<(), BackendError> {
+    cx.write(
+        format!("creating pod {}", pod.name_any()),
+        cx.api().create(&post(), pod),
+    )
+    .await?;
+    Ok(())
+}
+
+fn client_port(pod: &Pod) -> Option<String> {
+    seen::address_of(pod, names::CLIENT_PORT)
+}
+
+/// An object that the step was planned with.
+fn found<T>(object: Option<T>) -> Result<T, ApiError> {
+    object.ok_or_else(|| ApiError::outdated("moving a seat", "one of its objects is gone"))
+}

@@ -3,25 +3,8 @@
 //! The planner goes through a ranked list of concerns. Each one passes, names a step or names what to wait for. The
 //! search ends at the first that does not pass, so a later concern never overtakes an earlier one.
 //!
-//! 0. `migrate`: take the seats of a StatefulSet; `recovery`: begin a new history from a copy or a backup; `suspension`: stop all members
-//! 1. claims wait for a volume that the manifest no longer asks for: delete them; the ensemble has never been started: decide
-//!    its first members
-//! 2. `tls`: certificates must be made or changed, or all members are ready for the next stage of TLS
-//! 3. members are down: start them (without waiting for a quorum, since only starting them can restore it), and
-//!    delete pods that wait for a node but must not run
-//! 4. members serve nobody: give them the new template, which may be the cure
-//! 5. disks may be full: expand the volumes if the manifest says so, since everything else may wait for these members
-//! 6. there is no leader: wait
-//! 7. a `zoo.cfg` would not lead its member to the current voters: rewrite it
-//! 8. `repair`: replace members whose data is lost
-//! 9. `password`: no member knows the current superuser password: restart one
-//! 10. `membership`: leave, promote, join, create; while that waits, members that lag get the new template
-//! 11. `rollout`: restart members that run with an old template
-//! 12. discard the data of replaced members, grow volumes
-//! 13. all members are up: done; otherwise wait for the rest
-//! 14. restarts that only a new operator release requires, when this ensemble has an update slot; a leader that is to move
+//! The [`Mode`] picks the list.
 //!
-//! A standby has a list of its own, in `follow`.
 //! Several voters become one only when that one is ready with the current template. Until then all concerns aim at three.
 //!
 //! While the manifest says to pause, steps are planned but not taken. If the cluster refuses a volume, the step that needs
@@ -31,6 +14,7 @@ mod advertise;
 mod departure;
 mod forecast;
 mod membership;
+mod mode;
 mod password;
 pub(crate) mod recovery;
 mod repair;
@@ -60,6 +44,7 @@ use recovery::copies;
 pub use advertise::written_by;
 pub use departure::out_of_services;
 pub use forecast::carry_out;
+pub use mode::Mode;
 pub use repair::Hindrance;
 pub use rollout::{is_for_release, is_proven, stays_behind};
 pub use suspension::wants_shipper;
@@ -289,38 +274,7 @@ enum Verdict {
     Wait(Reason),
 }
 
-/// The concerns by rank.
-const CONCERNS: &[fn(&Cluster, &Desired, &Observed) -> Verdict] = &[
-    take_over::concern,
-    recovery::begin,
-    recovery::proceed,
-    suspension::concern,
-    recovery::restore,
-    standby::convert,
-    repair::cancel_wrong_volumes,
-    bootstrap,
-    tls::certify,
-    tls::shift,
-    start,
-    stop_unscheduled,
-    rollout::cure,
-    grow_full,
-    lead,
-    render,
-    repair::concern,
-    password::concern,
-    membership::concern,
-    take_over::paced_rollout,
-    repair::discard,
-    grow,
-    rest,
-    repair::rest,
-    rollout::move_leader,
-    tls::rest,
-    rollout::update_slot,
-    take_over::guard,
-    take_over::end,
-];
+type Concern = fn(&Cluster, &Desired, &Observed) -> Verdict;
 
 /// Makes the plan, with a forecast of the steps that follow.
 pub fn plan(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Plan {
@@ -359,7 +313,7 @@ pub fn next(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Plan {
     }
     let mut plan = Plan::default();
     let (refused, mut postponed) = (observed.volume_refused, Vec::new());
-    for concern in observed.standby().map_or(CONCERNS, |_| standby::CONCERNS) {
+    for concern in Mode::of(cluster, observed).concerns() {
         match concern(cluster, desired, observed) {
             Verdict::Pass => {}
             Verdict::Do(Step::Restart { id }) if tls::lacks_certificate(desired, observed, id) => {

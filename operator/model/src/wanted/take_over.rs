@@ -46,7 +46,7 @@ impl Cluster {
             .is_some_and(|it| it < Phase::Finishing)
     }
 
-    fn take_over_phase(&self) -> Option<Phase> {
+    pub(crate) fn take_over_phase(&self) -> Option<Phase> {
         match &self.take_over.as_ref()?.progress {
             Progress::New => Some(Phase::Watching),
             Progress::Recorded(record) => Some(record.phase),

@@ -18,7 +18,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
 use self::copies::{copies, voter_count, voters};
 use super::suspension::stop;
-use super::{Reason, Step, Verdict};
+use super::{Concern, Reason, Step, Verdict};
 use crate::crd::recovery::{Phase, RecoverFrom, RecoveryStatus};
 use crate::crd::spec::Retention;
 use crate::membership::{Role, SERVER_ID_MAX, ServerId};
@@ -27,6 +27,13 @@ use crate::observed::{Instance, Member, Observed};
 use crate::wanted::backup::Source;
 use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::Desired;
+
+/// The concerns of a recovery, by rank.
+pub(super) const CONCERNS: &[Concern] = &[
+    begin,      // the manifest approves another copy
+    clear_away, // members run, or are not written off yet
+    proceed,    // the phase is not over
+];
 
 /// Begins a recovery if the manifest consents to one of the copies. Another copy may be chosen until one is seeded.
 pub(super) fn begin(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
@@ -47,8 +54,8 @@ pub(super) fn begin(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verd
     decide(cluster, observed, consent.clone(), false)
 }
 
-/// Takes a recovery through its phases. Afterwards it retires former members that return.
-pub(super) fn proceed(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
+/// Withdraws the seed, stops the members, and retires the former ones. After a recovery, that concerns only those that return.
+pub(super) fn clear_away(_: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
     let recovery = &observed.recovery;
     let Some(record) = &recovery.record else {
         return Verdict::Pass;
@@ -68,10 +75,17 @@ pub(super) fn proceed(cluster: &Cluster, desired: &Desired, observed: &Observed)
     let unmarked = members.find(|(id, it)| {
         recovery.is_former(**id) && !it.retired && it.instance != Instance::Stopping
     });
-    if let Some((&id, _)) = unmarked {
-        let data = Retention::Retain;
-        return Verdict::Do(Step::Retire { id, data });
-    }
+    let data = Retention::Retain;
+    unmarked.map_or(Verdict::Pass, |(&id, _)| {
+        Verdict::Do(Step::Retire { id, data })
+    })
+}
+
+fn proceed(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
+    let recovery = &observed.recovery;
+    let record = recovery
+        .under_way()
+        .expect("only a recovery has this concern");
     match (record.phase, &record.serves_at) {
         (Phase::Stopping, _) if observed.backup.task.is_ending() => {
             Verdict::Wait(Reason::LastPiece)

@@ -10,7 +10,7 @@ pub(crate) mod status;
 
 use std::cmp::Reverse;
 
-use super::{Reason, Step, Verdict, for_all, repair, rollout, suspension, tls};
+use super::{Concern, Reason, Step, Verdict, for_all, repair, rollout, suspension, tls};
 use crate::crd::spec::Retention;
 use crate::crd::standby::{FollowState, FollowStatus, LATEST, first_id, source, zxid_in};
 use crate::membership::{Membership, Role, SERVER_ID_MAX, ServerId};
@@ -20,24 +20,24 @@ use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::Desired;
 
 /// The concerns of a standby, by rank.
-pub(super) const CONCERNS: &[fn(&Cluster, &Desired, &Observed) -> Verdict] = &[
-    suspension::concern,
-    know_source,
-    promote,
-    repair::cancel_wrong_volumes,
-    enlist,
-    tls::certify,
-    shift,
-    dismiss,
-    super::start,
-    rollout::resizing,
-    restart,
-    super::grow,
-    reach_source,
-    super::rest,
-    repair::rest,
-    tls::rest,
-    rollout::update_slot,
+pub(super) const CONCERNS: &[Concern] = &[
+    suspension::concern,          // all members are to stop
+    know_source,                  // nothing names the source
+    promote,                      // the manifest approves the promotion
+    repair::cancel_wrong_volumes, // claims wait for a volume that is no longer asked for
+    enlist,                       // the manifest asks for other members
+    tls::certify,                 // certificates must be made or changed
+    shift,                        // the manifest asks for another stage of TLS
+    dismiss,                      // members are surplus or lost
+    super::start,                 // members are down
+    rollout::resizing,            // a kubelet has yet to resize a pod
+    restart,                      // members run with an old template or source
+    super::grow,                  // volumes are too small
+    reach_source,                 // no member has a leader
+    super::rest,                  // members are not ready
+    repair::rest,                 // a member needs help
+    tls::rest,                    // certificates wait for others
+    rollout::update_slot,         // only the operator's new release is missing
 ];
 
 /// Why `promoteAt` has no effect, as a reason and in words. `None` if it has one, or is not set.

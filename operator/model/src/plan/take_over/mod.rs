@@ -16,9 +16,9 @@ pub(crate) mod status;
 mod words;
 
 use super::safety::Unsafe;
-use super::{Reason, Step, Verdict, rollout};
+use super::{Concern, Reason, Step, Verdict, rollout, tls};
 use crate::crd::spec::Retention;
-use crate::crd::take_over::{Phase, Progress, Record, TakeOver};
+use crate::crd::take_over::{Phase, Record, TakeOver};
 use crate::membership::{Role, ServerId};
 use crate::observed::backup::Task;
 use crate::observed::take_over::Occupant;
@@ -68,51 +68,25 @@ pub enum SeatWait {
     },
 }
 
-/// Comes first, and does not pass before the members have their own names: until then the membership must stay as it is.
-pub(super) fn concern(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
-    let Some(wanted) = &cluster.take_over else {
-        return Verdict::Pass;
-    };
-    let record = match (&wanted.progress, &observed.seats.survey) {
-        (Progress::Over, _) => return Verdict::Pass,
-        (_, Some(found)) => return take(SeatStep::Record(Box::new(found.clone()))),
-        (Progress::Recorded(record), None) => record,
-        (Progress::New, None) => {
-            let why = observed.seats.obstacle.clone();
-            return blocked(why.unwrap_or_else(|| "that is possible only on Kubernetes".into()));
-        }
-    };
-    let cx = Move {
-        cluster,
-        desired,
-        observed,
-        wanted,
-        record,
-    };
-    let parts: &[fn(&_) -> Verdict] = match record.phase {
-        Phase::Watching => &[Move::obstacle, Move::begin, Move::rest],
-        Phase::Moving => &[
-            Move::fence,
-            Move::give_back,
-            Move::keep_members,
-            Move::obstacle,
-            Move::scale,
-            Move::seal,
-            Move::take_next,
-            Move::roll,
-            Move::rest,
-        ],
-        Phase::Finishing => &[
-            Move::fence,
-            Move::keep_members,
-            Move::seal,
-            Move::roll,
-            Move::rename,
-        ],
-        Phase::Renamed => &[],
-    };
-    first(parts.iter().map(|part| part(&cx)))
-}
+/// The concerns before the first seat moves, by rank.
+pub(super) const WATCHING: &[Concern] = &[survey, obstacle, begin, rest];
+
+/// The concerns while seats may go back.
+pub(super) const MOVING: &[Concern] = &[
+    fence,        // a member's seat has no placeholder
+    give_back,    // the next old server can return
+    keep_homes,   // a seat has no member, or its member no volume
+    keep_running, // members are down
+    obstacle,     // a person has to act
+    scale,        // the StatefulSet has other replicas than seats
+    seal_all,     // an old server could start beside its member
+    take_next,    // the manifest asks for another number of seats
+    roll,         // members run with an old template
+    rest,         // servers are not ready, or the phase is over
+];
+
+/// The concerns from then until the members have their own names.
+pub(super) const FINISHING: &[Concern] = &[fence, keep_homes, keep_running, seal_all, roll, rename];
 
 /// Keeps the servers of a StatefulSet that is left behind from starting. Nothing waits for that. Only `takeOver` proves the right to
 /// scale it.
@@ -130,7 +104,7 @@ pub(super) fn guard(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verd
         None if may_scale => take(SeatStep::Hold(id)),
         _ => seal(observed, id),
     });
-    first(steps.filter(|it| matches!(it, Verdict::Do(_))))
+    first_step(steps)
 }
 
 /// Comes last: the restarts for TLS still wait for DNS.
@@ -148,56 +122,189 @@ pub(super) fn paced_rollout(cluster: &Cluster, desired: &Desired, observed: &Obs
     }
 }
 
+/// Records the StatefulSet. All later concerns rely on that.
+fn survey(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
+    match (&observed.seats.survey, cluster.take_over_record()) {
+        (Some(found), _) => take(SeatStep::Record(Box::new(found.clone()))),
+        (None, Some(_)) => Verdict::Pass,
+        (None, None) => {
+            let why = observed.seats.obstacle.clone();
+            blocked(why.unwrap_or_else(|| "that is possible only on Kubernetes".into()))
+        }
+    }
+}
+
+fn obstacle(_: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
+    let why = observed.seats.obstacle.clone();
+    why.map_or(Verdict::Pass, blocked)
+}
+
+fn begin(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
+    let cx = Move::of(cluster, observed);
+    match cx.wanted.seats {
+        0 => Verdict::Pass,
+        _ => cx.enter(Phase::Moving),
+    }
+}
+
+/// Restores a placeholder that somebody has deleted. If the StatefulSet was quicker, its server must go first.
+fn fence(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
+    let (cx, seats) = (Move::of(cluster, observed), &observed.seats);
+    let ours = cx.record.ids().filter(|id| cx.member(*id).is_some());
+    first(ours.map(|id| match seats.pods.get(&id) {
+        Some(Occupant::Placeholder(_) | Occupant::Sealed(_)) => Verdict::Pass,
+        None => take(SeatStep::Hold(id)),
+        Some(Occupant::Server) if seats.replicas > cx.left => take(SeatStep::Scale(cx.left)),
+        Some(Occupant::Server) => Verdict::Wait(Reason::Stopping(vec![id])),
+    }))
+}
+
+/// Takes the next step of the way back. While there is none, the member is looked after like any other.
+fn give_back(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
+    match Move::of(cluster, observed).way_back() {
+        step @ Verdict::Do(_) if observed.seats.obstacle.is_none() => step,
+        _ => Verdict::Pass,
+    }
+}
+
+/// Creates members. One that has lost its volume begins again under the same id. A seal that fails holds up only the next seat.
+fn keep_homes(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
+    let (cx, role) = (Move::of(cluster, observed), Role::Voter);
+    let home = |id: ServerId| match (cx.member(id), observed.seats.pods.get(&id)) {
+        (Some(it), _) if it.retired || it.lost_its_volume() || it.waits_for_wrong_volume => {
+            cx.discard(id, it)
+        }
+        (None, Some(Occupant::Sealed(Task::Succeeded | Task::Failing(_))))
+            if cx.record.ordinal(id) >= cx.to_leave =>
+        {
+            Verdict::Do(Step::Create { id, role })
+        }
+        _ => Verdict::Pass,
+    };
+    first_step(cx.record.ids().map(home))
+}
+
+fn keep_running(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
+    let usual = [
+        tls::certify,
+        tls::shift,
+        super::start,
+        rollout::cure,
+        super::grow_full,
+    ];
+    first_step(usual.iter().map(|it| it(cluster, desired, observed)))
+}
+
+/// Brings an old server back, or undoes what somebody else has done to the replicas.
+fn scale(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
+    let (cx, replicas) = (Move::of(cluster, observed), observed.seats.replicas);
+    let vacates = cx.left > cx.to_leave && replicas + 1 == cx.left;
+    match replicas == cx.left || vacates {
+        true => Verdict::Pass,
+        false => take(SeatStep::Scale(cx.left)),
+    }
+}
+
+/// Seals all seats that are held, except for the one that is going back.
+fn seal_all(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
+    let cx = Move::of(cluster, observed);
+    let lowest = cx.left + u32::from(cx.left < cx.to_leave);
+    first((lowest..cx.record.seats).map(|it| seal(observed, cx.id(it))))
+}
+
+fn take_next(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
+    let (cx, seats) = (Move::of(cluster, observed), &observed.seats);
+    if cx.left <= cx.to_leave {
+        return cx.way_back();
+    }
+    let id = cx.id(cx.left - 1);
+    if seats.replicas == cx.left {
+        cx.without(id, Step::Seat(SeatStep::Vacate(id)))
+    } else if seats.pods.contains_key(&id) {
+        Verdict::Wait(Reason::Stopping(vec![id]))
+    } else {
+        take(SeatStep::Hold(id))
+    }
+}
+
+/// Rolls out changes of the manifest. The voters' budget counts no old server, and would refuse an eviction.
+fn roll(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
+    let cx = Move::of(cluster, observed);
+    match paced_rollout(cluster, desired, observed) {
+        Verdict::Do(Step::Restart { id }) if cx.left > 0 => {
+            cx.without(id, Step::Stop { ids: vec![id] })
+        }
+        Verdict::Pass => super::grow(cluster, desired, observed),
+        verdict => verdict,
+    }
+}
+
+fn rest(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
+    let cx = Move::of(cluster, observed);
+    let (of, taken) = (cx.record.seats, cx.record.seats - cx.left);
+    let asked = if cx.left == 0 && cx.wanted.finish {
+        cx.enter(Phase::Finishing)
+    } else if taken == 0 && cx.record.phase == Phase::Moving {
+        cx.enter(Phase::Watching)
+    } else if cx.wanted.finish {
+        // Ready would tell people to uninstall servers that still have the data.
+        blocked(format!(
+            "finish needs all {of} seats; raise spec.takeOver.seats, or remove finish"
+        ))
+    } else {
+        wait(SeatWait::Asked { taken, of })
+    };
+    first([cx.all_serve(), asked])
+}
+
+fn rename(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
+    let cx = Move::of(cluster, observed);
+    let step = match &observed.committed {
+        Some(it) if observed.seats.has_old_names => {
+            after_dns(observed, None, Step::Seat(SeatStep::Rename(it.version)))
+        }
+        _ => cx.enter(Phase::Renamed),
+    };
+    let update = rollout::update_slot(cluster, desired, observed);
+    first([cx.all_serve(), update, step])
+}
+
+/// A take-over that has its record.
 struct Move<'a> {
-    cluster: &'a Cluster,
-    desired: &'a Desired,
     observed: &'a Observed,
     wanted: &'a TakeOver,
     record: &'a Record,
+    /// The number of seats that the StatefulSet has left.
+    left: u32,
+    /// The number that it should have left.
+    to_leave: u32,
 }
 
-impl Move<'_> {
-    fn obstacle(&self) -> Verdict {
-        self.observed
-            .seats
-            .obstacle
-            .clone()
-            .map_or(Verdict::Pass, blocked)
-    }
-
-    fn begin(&self) -> Verdict {
-        match self.wanted.seats {
-            0 => Verdict::Pass,
-            _ => self.enter(Phase::Moving),
-        }
-    }
-
-    /// Restores a placeholder that somebody has deleted. If the StatefulSet was quicker, its server must go first.
-    fn fence(&self) -> Verdict {
-        let seats = &self.observed.seats;
-        let ours = self.record.ids().filter(|id| self.member(*id).is_some());
-        first(ours.map(|id| match seats.pods.get(&id) {
-            Some(Occupant::Placeholder(_) | Occupant::Sealed(_)) => Verdict::Pass,
-            None => take(SeatStep::Hold(id)),
-            Some(Occupant::Server) if seats.replicas > self.left() => {
-                take(SeatStep::Scale(self.left()))
-            }
-            Some(Occupant::Server) => Verdict::Wait(Reason::Stopping(vec![id])),
-        }))
-    }
-
-    /// Takes the next step of the way back. While there is none, the member is looked after like any other.
-    fn give_back(&self) -> Verdict {
-        match self.way_back() {
-            step @ Verdict::Do(_) if self.observed.seats.obstacle.is_none() => step,
-            _ => Verdict::Pass,
+impl<'a> Move<'a> {
+    fn of(cluster: &'a Cluster, observed: &'a Observed) -> Self {
+        let both = cluster.take_over.as_ref().zip(cluster.take_over_record());
+        let (wanted, record) = both.expect("the survey comes first");
+        let seats = &observed.seats;
+        let is_ours = |id: &ServerId| {
+            seats.pods.get(id).is_some_and(|it| *it != Occupant::Server)
+                || observed.members.contains_key(id) && !seats.foreign.contains(id)
+        };
+        Self {
+            observed,
+            wanted,
+            record,
+            left: record.ids().take_while(|id| !is_ours(id)).count() as u32,
+            to_leave: match cluster.is_mixed() {
+                true => record.seats.saturating_sub(wanted.seats),
+                false => 0,
+            },
         }
     }
 
     /// The member serves until the old server is ready to return.
     fn way_back(&self) -> Verdict {
-        let (id, seats) = (self.id(self.left()), &self.observed.seats);
-        if self.left() >= self.to_leave() || seats.replicas != self.left() {
+        let (id, seats) = (self.id(self.left), &self.observed.seats);
+        if self.left >= self.to_leave || seats.replicas != self.left {
             return Verdict::Pass;
         }
         let task = match seats.pods.get(&id) {
@@ -216,140 +323,15 @@ impl Move<'_> {
         }
     }
 
-    /// Creates and starts members. One that has lost its volume begins again under the same id. A seal that fails holds up only the
-    /// next seat.
-    fn keep_members(&self) -> Verdict {
-        let is_free = |id| {
-            let occupant = self.observed.seats.pods.get(&id);
-            let is_tried = matches!(
-                occupant,
-                Some(Occupant::Sealed(Task::Succeeded | Task::Failing(_)))
-            );
-            is_tried && self.record.ordinal(id) >= self.to_leave()
-        };
-        let home = |id: ServerId| match self.member(id) {
-            None if is_free(id) => Verdict::Do(Step::Create {
-                id,
-                role: Role::Voter,
-            }),
-            Some(it) if it.retired || it.lost_its_volume() || it.waits_for_wrong_volume => {
-                self.discard(id, it)
-            }
-            _ => Verdict::Pass,
-        };
-        let homes = (self.left()..self.record.seats).map(|ordinal| home(self.id(ordinal)));
-        let usual = [
-            super::tls::certify,
-            super::tls::shift,
-            super::start,
-            rollout::cure,
-            super::grow_full,
-        ];
-        let usual = usual
-            .into_iter()
-            .map(|concern| concern(self.cluster, self.desired, self.observed));
-        first(homes.chain(usual).filter(|it| matches!(it, Verdict::Do(_))))
-    }
-
     fn discard(&self, id: ServerId, member: &Member) -> Verdict {
+        let data = Retention::Delete;
         match member.instance {
             Instance::Running => self.without(id, Step::Stop { ids: vec![id] }),
             Instance::Stopping => Verdict::Wait(Reason::Stopping(vec![id])),
-            Instance::New | Instance::Stopped | Instance::Failed => self.without(
-                id,
-                Step::Retire {
-                    id,
-                    data: Retention::Delete,
-                },
-            ),
-        }
-    }
-
-    /// Brings an old server back, or undoes what somebody else has done to the replicas.
-    fn scale(&self) -> Verdict {
-        let (replicas, left) = (self.observed.seats.replicas, self.left());
-        let vacates = left > self.to_leave() && replicas + 1 == left;
-        match replicas == left || vacates {
-            true => Verdict::Pass,
-            false => take(SeatStep::Scale(left)),
-        }
-    }
-
-    /// Seals all seats that are held, except for the one that is going back.
-    fn seal(&self) -> Verdict {
-        let lowest = self.left() + u32::from(self.left() < self.to_leave());
-        first((lowest..self.record.seats).map(|it| seal(self.observed, self.id(it))))
-    }
-
-    fn take_next(&self) -> Verdict {
-        if self.left() <= self.to_leave() {
-            return self.way_back();
-        }
-        let (id, seats) = (self.id(self.left() - 1), &self.observed.seats);
-        if seats.replicas == self.left() {
-            self.without(id, Step::Seat(SeatStep::Vacate(id)))
-        } else if seats.pods.contains_key(&id) {
-            Verdict::Wait(Reason::Stopping(vec![id]))
-        } else {
-            take(SeatStep::Hold(id))
-        }
-    }
-
-    /// Rolls out changes of the manifest. The voters' budget counts no old server, and would refuse an eviction.
-    fn roll(&self) -> Verdict {
-        let Self {
-            cluster,
-            desired,
-            observed,
-            ..
-        } = self;
-        match paced_rollout(cluster, desired, observed) {
-            Verdict::Do(Step::Restart { id }) if self.left() > 0 => {
-                self.without(id, Step::Stop { ids: vec![id] })
+            Instance::New | Instance::Stopped | Instance::Failed => {
+                self.without(id, Step::Retire { id, data })
             }
-            Verdict::Pass => super::grow(cluster, desired, observed),
-            verdict => verdict,
         }
-    }
-
-    fn rest(&self) -> Verdict {
-        let (of, left) = (self.record.seats, self.left());
-        let asked = if left == 0 && self.wanted.finish {
-            self.enter(Phase::Finishing)
-        } else if left == of && self.record.phase == Phase::Moving {
-            self.enter(Phase::Watching)
-        } else if self.wanted.finish {
-            // Ready would tell people to uninstall servers that still have the data.
-            blocked(format!(
-                "finish needs all {of} seats; raise spec.takeOver.seats, or remove finish"
-            ))
-        } else {
-            wait(SeatWait::Asked {
-                taken: of - left,
-                of,
-            })
-        };
-        first([self.all_serve(), asked])
-    }
-
-    fn rename(&self) -> Verdict {
-        let Self {
-            cluster,
-            desired,
-            observed,
-            ..
-        } = self;
-        let step = match &observed.committed {
-            Some(it) if observed.seats.has_old_names => {
-                after_dns(observed, None, Step::Seat(SeatStep::Rename(it.version)))
-            }
-            _ => self.enter(Phase::Renamed),
-        };
-        first([
-            self.all_serve(),
-            rollout::update_slot(cluster, desired, observed),
-            step,
-        ])
     }
 
     fn all_serve(&self) -> Verdict {
@@ -383,27 +365,6 @@ impl Move<'_> {
             phase,
             ..self.record.clone()
         })))
-    }
-
-    /// The number of seats that the StatefulSet has left.
-    fn left(&self) -> u32 {
-        let is_held = |id| {
-            let occupant = self.observed.seats.pods.get(&id);
-            occupant.is_some_and(|it| *it != Occupant::Server)
-        };
-        let lowest = self
-            .record
-            .ids()
-            .find(|id| is_held(*id) || self.member(*id).is_some());
-        lowest.map_or(self.record.seats, |id| self.record.ordinal(id))
-    }
-
-    /// The number of seats that it should have left.
-    fn to_leave(&self) -> u32 {
-        match self.cluster.is_mixed() {
-            true => self.record.seats.saturating_sub(self.wanted.seats),
-            false => 0,
-        }
     }
 
     fn id(&self, ordinal: u32) -> ServerId {
@@ -454,6 +415,11 @@ fn first(verdicts: impl IntoIterator<Item = Verdict>) -> Verdict {
         .into_iter()
         .find(|it| !matches!(it, Verdict::Pass))
         .unwrap_or(Verdict::Pass)
+}
+
+/// The first verdict that has a step.
+fn first_step(verdicts: impl Iterator<Item = Verdict>) -> Verdict {
+    first(verdicts.filter(|it| matches!(it, Verdict::Do(_))))
 }
 
 fn take(step: SeatStep) -> Verdict {

@@ -1,0 +1,77 @@
+//! The modes of an ensemble, each with its list of concerns. A pause and a suspension are no modes, since they combine with them.
+
+use super::{
+    Concern, membership, password, recovery, repair, rollout, standby, suspension, take_over, tls,
+};
+use crate::crd::take_over::Phase;
+use crate::observed::Observed;
+use crate::wanted::cluster::Cluster;
+
+/// The way in which an ensemble is run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Mode {
+    /// It has a history and a membership of its own.
+    Normal,
+    /// Its servers call each other by the host names of a StatefulSet, so the membership must stay as it is.
+    TakingOver(Phase),
+    /// Its members observe an ensemble elsewhere.
+    Standby,
+    /// No member may run until one copy of the data begins a new history.
+    Recovering,
+}
+
+impl Mode {
+    /// The mode of an ensemble.
+    pub fn of(cluster: &Cluster, observed: &Observed) -> Self {
+        match cluster.take_over_phase() {
+            _ if observed.standby().is_some() => Self::Standby,
+            Some(phase) if phase < Phase::Renamed => Self::TakingOver(phase),
+            _ if observed.recovery.under_way().is_some() => Self::Recovering,
+            _ => Self::Normal,
+        }
+    }
+
+    /// Its concerns, by rank.
+    pub(super) fn concerns(self) -> &'static [Concern] {
+        match self {
+            Self::Normal | Self::TakingOver(Phase::Renamed) => NORMAL,
+            Self::TakingOver(Phase::Watching) => take_over::WATCHING,
+            Self::TakingOver(Phase::Moving) => take_over::MOVING,
+            Self::TakingOver(Phase::Finishing) => take_over::FINISHING,
+            Self::Standby => standby::CONCERNS,
+            Self::Recovering => recovery::CONCERNS,
+        }
+    }
+}
+
+/// The rows that name another mode begin it, or do what it has left to do.
+const NORMAL: &[Concern] = &[
+    recovery::begin,              // the manifest approves a copy
+    recovery::clear_away,         // members of an earlier history return
+    suspension::concern,          // all members are to stop
+    recovery::restore,            // a new ensemble may have a backup
+    standby::convert,             // members have yet to learn of their promotion
+    repair::cancel_wrong_volumes, // claims wait for a volume that is no longer asked for
+    super::bootstrap,             // the first members have no homes
+    tls::certify,                 // certificates must be made or changed
+    tls::shift,                   // all are ready for the next stage of TLS
+    super::start,                 // members are down, and only they can restore a quorum
+    super::stop_unscheduled,      // pods wait for a node, but must not run
+    rollout::cure,                // members serve nobody, and the new template may help
+    super::grow_full,             // disks may be full, and all else may wait for them
+    super::lead,                  // there is no leader
+    super::render,                // a `zoo.cfg` would not lead to the current voters
+    repair::concern,              // the data of a member is lost
+    password::concern,            // no member knows the superuser's password
+    membership::concern,          // members are to leave, vote, join or be created
+    take_over::paced_rollout,     // members run with an old template
+    repair::discard,              // replaced members have left their data
+    super::grow,                  // volumes are too small
+    super::rest,                  // members are not ready
+    repair::rest,                 // a member needs help
+    rollout::move_leader,         // the manifest names the leader's epoch
+    tls::rest,                    // certificates wait for others
+    rollout::update_slot,         // only the operator's new release is missing
+    take_over::guard,             // old servers could start
+    take_over::end,               // the record is no longer needed
+];

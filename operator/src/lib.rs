@@ -1,10 +1,10 @@
 //! The operator: keeps ZooKeeper ensembles as their manifests describe them.
 //!
-//! `observe → validate → desired → plan → execute → status`. Only `observe` and `execute` touch the world, through a
+//! `validate → gather → resolve → plan → status → execute`. Only `gather` and `execute` touch the world, through a
 //! [`backend`]; everything between them is a pure function of what was read.
 
 pub use earlier::{certificates, status};
-pub use operator_model::{crd, membership, plan, stage, tenant, wanted};
+pub use operator_model::{crd, membership, plan, resolve, stage, tenant, wanted};
 
 pub mod observed;
 
@@ -47,15 +47,14 @@ pub fn plan_between(from: Option<&Path>, to: &Path) -> Result<String, Vec<String
 }
 
 fn steps_between(from: Option<Cluster>, mut to: Cluster) -> String {
-    if from.as_ref().is_none_or(|it| it.follow.is_some()) {
-        to.fit_tls_to_source(None);
-    }
-    to.tls.resume(None, &[]);
+    let resume = |it| resolve::resume(it, None, &[], Default::default());
+    // Only a new ensemble becomes a standby.
+    to.follow
+        .take_if(|_| from.iter().any(|it| it.follow.is_none()));
+    let mut to = resume(to);
     let mut world = observed::Observed::default();
     let mut renewal: &[&str] = &[];
-    if let Some(mut from) = from {
-        from.fit_tls_to_source(None);
-        from.tls.resume(None, &[]);
+    if let Some(from) = from.map(resume) {
         to.tls.stage = from.tls.stage;
         renewal = plan::renewal(&from.tls, &to.tls);
         plan::carry_out(&from, &wanted::desired::desired(&from), &mut world);

@@ -31,8 +31,10 @@ pub async fn pass<B: Backend>(
     now: Now,
     say: &mut dyn FnMut(&Plan),
 ) -> Result<Outcome, BackendError> {
-    let mut observed = backend.observe(cluster).await?;
-    observed.unwatched = last_pass.is_broken(now);
+    let observed = Observed {
+        unwatched: last_pass.is_broken(now),
+        ..backend.observe(cluster).await?
+    };
     let outcome = act(cluster, backend, observed, previous, trouble, now, say).await?;
     last_pass.note(&outcome.status, now);
     Ok(outcome)

@@ -11,6 +11,7 @@ pub mod tenant;
 
 pub mod certificates;
 pub mod plan;
+pub mod resolve;
 pub mod status;
 
 pub mod contact;

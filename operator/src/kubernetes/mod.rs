@@ -10,6 +10,7 @@ mod controller;
 mod ensemble;
 pub mod members;
 pub mod objects;
+mod recovery;
 pub mod seen;
 mod solr;
 mod standby;

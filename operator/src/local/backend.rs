@@ -10,11 +10,14 @@ use crate::crd::spec::Retention;
 use crate::crd::{ZooKeeperEnsemble, ZooKeeperEnsembleStatus};
 use crate::membership::{Address, Membership, Role, Server, ServerId, with_roles};
 use crate::observed::http::{ask_disks, get};
-use crate::observed::query::ask;
-use crate::observed::recovery::{Disk, Recovery};
+use crate::observed::query::{Report, ask};
+use crate::observed::recovery::Disk;
+use crate::observed::source::ask_source;
+use crate::observed::standby::mark_in;
 use crate::observed::{Instance, Member, Observed, PodFacts, State};
 use crate::plan::{Step, written_by};
 use crate::reconfigure::{Change, reconfigure};
+use crate::resolve::{Facts, resolve};
 use crate::stage::Stage;
 use crate::status::Now;
 use crate::wanted::cluster::Cluster;
@@ -373,17 +376,68 @@ impl LocalBackend {
         running.map(|(id, it)| (*id, ways(it))).collect()
     }
 
-    /// Finds out what the members' disks hold. A server whose `dataDir` was emptied lacks its id, so it cannot start and tell.
-    async fn ask_disks(&self, observed: &mut Observed) {
-        for (id, member) in &mut observed.members {
-            let myid = self.dir.member(*id).data_dir().join("myid");
-            member.disk = matches!(myid.try_exists(), Ok(false)).then(Disk::default);
+    /// Combines the members' records, processes, files and answers.
+    fn find(
+        &mut self,
+        cluster: &Cluster,
+        mut reports: BTreeMap<ServerId, Report>,
+        files: &BTreeMap<ServerId, String>,
+    ) -> Observed {
+        let initial = self.record.as_ref().map(|record| record.initial.clone());
+        let wanted = desired(cluster);
+        let mut observed = Observed {
+            initial,
+            remembered: self.remembered(),
+            ..Observed::default()
+        };
+        for (id, member) in &mut self.members {
+            let answer = reports.get(id).map(|report| report.answer.clone());
+            let ready = member.ready(answer.as_ref().map(|answer| answer.state));
+            let record = &member.record;
+            // A server drops `peerType` from its file when it joins, as Apache's does. That is no reason to restart it.
+            let serves = answer
+                .as_ref()
+                .is_some_and(|it| it.state != State::NotServing);
+            let zoo_cfg = files.get(id).filter(|_| serves);
+            let member = Member {
+                retired: record.retired,
+                instance: member.process.instance(record.started),
+                template_hash: record.template_hash.clone(),
+                stages: vec![member.stage],
+                stale_file: zoo_cfg.is_some_and(|file| {
+                    peer_type(file) != record.role
+                        || with_log_level(file, wanted.template(record.role)).is_some()
+                }),
+                answer,
+                pod: PodFacts {
+                    ready,
+                    ..PodFacts::default()
+                },
+                ..Member::new(record.role, record.founder, record.address.clone())
+            };
+            observed.members.insert(*id, member);
         }
+        let leader = observed.leader().and_then(|id| reports.remove(&id));
+        let leader = leader.filter(|report| report.answer.state == State::Leader);
+        let reported = leader.and_then(|report| report.membership);
+        observed.set_committed(reported, &cluster.external, |id| self.address(id));
+        observed
+    }
+
+    /// Finds out what the members' disks hold. A server whose `dataDir` was emptied lacks its id, so it cannot start and tell.
+    async fn ask_disks(&self, observed: &Observed) -> BTreeMap<ServerId, Disk> {
         let metrics = async |id| {
             let port = self.members.get(&id)?.record.metrics_port;
             get(&format!("{HOST}:{port}"), "/metrics").await
         };
-        ask_disks(observed, metrics).await;
+        let mut disks = ask_disks(observed, metrics).await;
+        for id in self.members.keys() {
+            let myid = self.dir.member(*id).data_dir().join("myid");
+            if matches!(myid.try_exists(), Ok(false)) {
+                disks.entry(*id).or_default();
+            }
+        }
+        disks
     }
 
     fn retire(&mut self, id: ServerId, data: Retention) -> Result<(), BackendError> {
@@ -417,61 +471,23 @@ impl Backend for LocalBackend {
             .iter()
             .map(|(id, it)| (*id, it.certificates.clone()));
         let loaded = loaded.collect();
-        let initial = self.record.as_ref().map(|record| record.initial.clone());
-        let wanted = desired(cluster);
-        let mut observed = Observed {
-            initial,
-            remembered: self.remembered(),
-            ..Observed::default()
+        let file = |id: &ServerId| Some((*id, self.dir.member(*id).read_zoo_cfg()?));
+        let files: BTreeMap<ServerId, String> = self.members.keys().filter_map(file).collect();
+        let marks = files.values().filter_map(|it| mark_in(it));
+        let mut facts = Facts {
+            now: Now::now(),
+            found: self.find(cluster, reports, &files),
+            marks: marks.map(str::to_owned).collect(),
+            files,
+            ..Facts::default()
         };
-        for (id, member) in &mut self.members {
-            let answer = reports.get(id).map(|report| report.answer.clone());
-            let ready = member.ready(answer.as_ref().map(|answer| answer.state));
-            let MemberRecord {
-                role,
-                founder,
-                retired,
-                started,
-                address,
-                metrics_port: _,
-                template_hash,
-            } = &member.record;
-            // A server drops `peerType` from its file when it joins, as Apache's does. That is no reason to restart it.
-            let serves = answer
-                .as_ref()
-                .is_some_and(|it| it.state != State::NotServing);
-            let zoo_cfg = self.dir.member(*id).read_zoo_cfg().filter(|_| serves);
-            let member = Member {
-                retired: *retired,
-                instance: member.process.instance(*started),
-                template_hash: template_hash.clone(),
-                stages: vec![member.stage],
-                stale_file: zoo_cfg.is_some_and(|file| {
-                    peer_type(&file) != *role
-                        || with_log_level(&file, wanted.template(*role)).is_some()
-                }),
-                answer,
-                pod: PodFacts {
-                    ready,
-                    ..PodFacts::default()
-                },
-                ..Member::new(*role, *founder, address.clone())
-            };
-            observed.members.insert(*id, member);
-        }
-        let leader = observed.leader().and_then(|id| reports.remove(&id));
-        let leader = leader.filter(|report| report.answer.state == State::Leader);
-        let reported = leader.and_then(|report| report.membership);
-        observed.set_committed(reported, &cluster.external, |id| self.address(id));
-        observed.set_recovery(Recovery::recorded(&self.status, Now::now()));
-        files::observe_standby(cluster, &self.dir, &self.status, &mut observed).await;
-        self.ask_disks(&mut observed).await;
+        let known = resolve(cluster, &self.status, &facts);
+        facts.source = ask_source(cluster, &known, async |it| ask(&it).await).await;
+        facts.disks = self.ask_disks(&known).await;
         let ports = self.ports();
-        self.tasks
-            .keep(&self.dir, ports, cluster, &mut observed)
-            .await;
-        observed.certificates = self.certificates.review(cluster, &observed, &loaded);
-        Ok(observed)
+        (facts.seed, facts.backup) = self.tasks.keep(&self.dir, ports, cluster, &known).await;
+        facts.certificates = self.certificates.review(cluster, &known, &loaded);
+        Ok(resolve(cluster, &self.status, &facts))
     }
 
     async fn publish(&mut self, status: &ZooKeeperEnsembleStatus) -> Result<(), BackendError> {

@@ -1,16 +1,12 @@
-//! Writes a member's `zoo.cfg`, and reads from it whether the member is a standby.
+//! Writes a member's `zoo.cfg`.
 
 use super::certificates::{Folder, MEMBER_NAME};
-use super::home::{Dir, Home, MemberRecord};
+use super::home::{Home, MemberRecord};
 use crate::certificates::{CertSecret, TRUST_FILE, key_file};
-use crate::crd::ZooKeeperEnsembleStatus;
 use crate::membership::{Role, Server, ServerId};
 use crate::observed::Observed;
 use crate::observed::certificates::Holder;
-use crate::observed::query::ask;
-use crate::observed::source::ask_source;
-use crate::observed::standby::{is_standby_file, mark_in};
-use crate::wanted::cluster::Cluster;
+use crate::observed::standby::is_standby_file;
 use crate::wanted::cluster::OBSERVER_PORT;
 use crate::wanted::desired::Desired;
 use crate::wanted::render::{MembershipSource, Place, super_digest, zoo_cfg};
@@ -61,23 +57,6 @@ pub(super) fn render(
     observed.add_standby_keys(&mut template.keys);
     let role = observed.standby().map_or(record.role, |_| Role::Observer);
     zoo_cfg(&template, &place, role, &source)
-}
-
-/// Finds out if the ensemble is a standby, and how its source is doing.
-pub(super) async fn observe_standby(
-    cluster: &Cluster,
-    dir: &Dir,
-    status: &ZooKeeperEnsembleStatus,
-    observed: &mut Observed,
-) {
-    let read = |id: &ServerId| Some((*id, dir.member(*id).read_zoo_cfg()?));
-    let files: Vec<(ServerId, String)> = observed.members.keys().filter_map(read).collect();
-    let marks: Vec<&str> = files.iter().filter_map(|(_, file)| mark_in(file)).collect();
-    observed.set_follow(cluster.follow.as_ref(), status.follow.as_ref(), &marks);
-    for (id, file) in &files {
-        observed.note_standby_file(*id, file);
-    }
-    ask_source(cluster, observed, async |it| ask(&it).await).await;
 }
 
 /// Where a member gets the membership from. The list that it wrote itself is kept, because with another one it might

@@ -26,9 +26,9 @@ use crate::monitor::Monitor;
 use crate::monitor::board::{Figures, Name};
 use crate::plan::Plan;
 use crate::reconcile::{Outcome, pass};
+use crate::resolve::resume;
 use crate::signals::Signals;
 use crate::status::{LastPass, Now};
-use crate::wanted::cluster::Cluster;
 
 use self::backend::LocalBackend;
 use self::console::Console;
@@ -156,10 +156,8 @@ async fn one_pass(
         last_pass,
         trouble,
     } = passes;
-    let mut cluster: Cluster = manifest.cluster().clone();
-    cluster.fit_tls_to_source(Some(backend.previous()));
-    cluster.tls.resume(Some(backend.previous()), &[]);
-    let cluster = &cluster;
+    let status = Some(backend.previous());
+    let cluster = &resume(manifest.cluster().clone(), status, &[], Default::default());
     backend.set_ensemble(manifest.ensemble());
     let previous = backend.previous().clone();
     let (begun, now) = (Instant::now(), Now::now());

@@ -8,7 +8,7 @@ use super::process::{Process, STOP_TIMEOUT};
 use super::server;
 use crate::backend::BackendError;
 use crate::membership::ServerId;
-use crate::observed::backup::Task;
+use crate::observed::backup::{Backup, Task};
 use crate::observed::http::{get, shipper_in};
 use crate::observed::{Instance, Observed};
 use crate::plan::wants_shipper;
@@ -50,34 +50,34 @@ impl Tasks {
         }
     }
 
-    /// Adds their state, and starts or stops the shipper. That is no step, because its failure must hold up nothing.
+    /// Tells the state of the seed and the shipper, and starts or stops the shipper. That is no step, because its failure must hold up
+    /// nothing.
     pub(super) async fn keep(
         &mut self,
         dir: &Dir,
         mut ports: Ports,
         cluster: &Cluster,
-        observed: &mut Observed,
-    ) {
-        observed.recovery.seed = self.seed.state(seed_args(dir, cluster, observed));
+        observed: &Observed,
+    ) -> (Task, Backup) {
+        let seed = self.seed.state(seed_args(dir, cluster, observed));
         if cluster.backup.is_some() && self.port.is_none() {
             self.port = ports.free();
         }
         let address = format!("127.0.0.1:{}", self.port.unwrap_or_default());
-        let backup = self
-            .shipper
-            .state(ship_args(dir, &address, cluster, observed));
-        observed.backup.task = backup.clone();
-        match backup {
-            Task::Running => observed.backup.shipper = shipper_in(get(&address, "/state").await),
+        let wanted = ship_args(dir, &address, cluster, observed);
+        let (mut task, mut shipper) = (self.shipper.state(wanted), None);
+        match task {
+            Task::Running => shipper = shipper_in(get(&address, "/state").await),
             _ if cluster.paused => {}
             Task::Absent => {
                 if let Err(error) = self.shipper.start() {
-                    observed.backup.task = Task::Failing(error.to_string());
+                    task = Task::Failing(error.to_string());
                 }
             }
             Task::Outdated | Task::Succeeded => self.shipper.stop(),
             Task::Failing(_) | Task::Stopping => {}
         }
+        (seed, Backup { task, shipper })
     }
 
     /// Ends both. Call it while the members run, so that the shipper gets its last piece.

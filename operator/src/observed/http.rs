@@ -1,5 +1,6 @@
 //! Asks over HTTP: the shipper for its state, and a member that does not serve for its data. Only its metrics tell that.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures::future::join_all;
@@ -29,22 +30,18 @@ pub(crate) async fn get(address: &str, path: &str) -> Option<String> {
 
 /// Asks the members what their disks hold, if the ensemble has a history and none of them serves.
 pub(crate) async fn ask_disks(
-    observed: &mut Observed,
+    observed: &Observed,
     metrics: impl AsyncFn(ServerId) -> Option<String>,
-) {
-    if !observed.was_led() || observed.members.values().any(Member::serves) {
-        return;
-    }
-    let metrics = &metrics;
+) -> BTreeMap<ServerId, Disk> {
+    let is_down = observed.was_led() && !observed.members.values().any(Member::serves);
+    // The metrics of a member that has yet to see its promotion are those of an observer.
+    let is_heard = |it: &Member| it.answer.as_ref().is_some_and(|it| it.standby.is_none());
     let heard = observed
         .members
-        .iter_mut()
-        // The metrics of a member that has yet to see its promotion are those of an observer.
-        .filter(|(_, it)| it.answer.as_ref().is_some_and(|it| it.standby.is_none()));
-    let asked = heard.map(|(id, member)| async move {
-        member.disk = metrics(*id).await.as_deref().and_then(disk_in);
-    });
-    join_all(asked).await;
+        .iter()
+        .filter(|(_, it)| is_down && is_heard(it));
+    let asked = heard.map(async |(id, _)| Some((*id, disk_in(&metrics(*id).await?)?)));
+    join_all(asked).await.into_iter().flatten().collect()
 }
 
 /// Reads the shipper's answer at `/state`.

@@ -60,7 +60,7 @@ pub struct TakeOver {
     pub finish: bool,
     /// How long an old address may be remembered.
     pub dns_wait: Duration,
-    /// It comes from the cluster's objects, see `Cluster::resume_take_over`.
+    /// It comes from the cluster's objects, see `resolve::resume`.
     #[serde(skip)]
     pub progress: Progress,
 }

@@ -240,22 +240,6 @@ impl Observed {
         }
     }
 
-    /// Takes the record of a recovery. It overrules whatever members of the old history say.
-    pub fn set_recovery(&mut self, recovery: Recovery) {
-        if recovery.under_way().is_some() {
-            self.committed = None;
-        }
-        for (id, member) in &mut self.members {
-            if recovery.under_way().is_some() || recovery.is_former(*id) {
-                member.answer = None;
-            }
-        }
-        // The member of an unfinished restore does not make an ensemble.
-        let is_new = !self.was_led() && self.members.values().all(Member::is_newcomer);
-        self.initial.take_if(|it| is_new && it.servers.is_empty());
-        self.recovery = recovery;
-    }
-
     /// The leader. If several members say that they lead, the one with the newest epoch. `None` if some member serves
     /// in a newer epoch: then the leader we see is deposed, and the current one did not answer. Also `None` if the
     /// leader has changed the membership since it answered.

@@ -8,7 +8,6 @@ use std::time::Duration;
 use k8s_openapi::api::core::v1::{PodTemplateSpec, ResourceRequirements, Toleration};
 use serde::{Deserialize, Serialize};
 
-use crate::crd::ZooKeeperEnsembleStatus;
 use crate::crd::access::PodMonitorSettings;
 use crate::crd::backup::RestoreSpec;
 use crate::crd::pod::PodSettings;
@@ -161,17 +160,6 @@ pub fn tolerates_less(before: &[Toleration], now: &[Toleration]) -> bool {
 }
 
 impl Cluster {
-    /// Turns the default TLS off for a standby, because its source does not know its CA. Call this before [`Tls::resume`].
-    pub fn fit_tls_to_source(&mut self, status: Option<&ZooKeeperEnsembleStatus>) {
-        let is_standby = match status.filter(|it| it.initial.is_some()) {
-            Some(status) => status.is_standby(),
-            None => self.follow.is_some(),
-        };
-        if is_standby {
-            self.tls.goal.get_or_insert_default();
-        }
-    }
-
     /// The source of a recovery; `None` if the manifest names none any more.
     pub fn source(&self, record: &RecoveryStatus) -> Option<Source<'_>> {
         Source::of(record, self.backup.as_ref(), self.restore.as_ref())

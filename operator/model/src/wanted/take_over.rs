@@ -2,30 +2,10 @@
 
 use super::cluster::Cluster;
 use crate::crd::take_over::{Phase, Record};
-use crate::stage::{Clients, Servers, Stage};
 
 pub use crate::crd::take_over::{Progress, TakeOver};
 
 impl Cluster {
-    /// Continues from there. No server can dial with TLS while the membership has names that no certificate proves.
-    pub fn resume_take_over(&mut self, progress: Progress) {
-        let Some(take_over) = &mut self.take_over else {
-            return;
-        };
-        if progress == Progress::New {
-            self.tls.stage = Stage::default();
-        }
-        take_over.progress = progress;
-        self.tls.limit = match self.take_over_phase() {
-            Some(Phase::Watching | Phase::Moving) => Some(Stage::default()),
-            Some(Phase::Finishing) => Some(Stage {
-                servers: Servers::AcceptBoth,
-                clients: Clients::AcceptBoth,
-            }),
-            Some(Phase::Renamed) | None => None,
-        };
-    }
-
     /// The record of a take-over that is under way.
     pub fn take_over_record(&self) -> Option<&Record> {
         match &self.take_over.as_ref()?.progress {

@@ -2,6 +2,7 @@
 //!
 //! Deletions name the UID and resourceVersion that were read, so they cannot hit anything else.
 
+use std::borrow::Cow;
 use std::fmt::Debug;
 use std::sync::Arc;
 
@@ -16,7 +17,7 @@ use serde_json::{Value, json};
 use super::lease::Fence;
 use super::{ApiError, call};
 use crate::backend::BackendError;
-use crate::crd::ZooKeeperEnsemble;
+use crate::crd::{ZooKeeperEnsemble, ZooKeeperEnsembleStatus};
 use crate::kubernetes::Settings;
 use crate::kubernetes::objects::claim::claims_uid;
 use crate::kubernetes::objects::names;
@@ -50,6 +51,25 @@ impl EnsembleApi<'_> {
         let what = format!("listing the {plural} of {}", self.cluster.name);
         let select = ListParams::default().labels(&names::named(&self.cluster.name));
         Ok(call(what, self.api().list(&select)).await?.items)
+    }
+
+    /// Reads an object, if it exists. An error calls it `noun`.
+    pub(crate) async fn get<K: Namespaced>(
+        &self,
+        noun: &str,
+        name: &str,
+    ) -> Result<Option<K>, ApiError> {
+        call(format!("reading {noun} {name}"), self.api().get_opt(name)).await
+    }
+
+    /// Creates an object. An error calls it `noun`.
+    pub(crate) async fn create<K: Namespaced>(
+        &self,
+        noun: &str,
+        object: &K,
+    ) -> Result<K, ApiError> {
+        let what = format!("creating {noun} {}", object.name_any());
+        self.write(what, self.api().create(&post(), object)).await
     }
 
     /// Reads the metadata of an object, if it exists.
@@ -118,6 +138,12 @@ impl EnsembleApi<'_> {
         };
         let patch = json!({"metadata": {"uid": pod.uid(), "annotations": {annotation: version}}});
         self.patch_pod(pod, &patch).await
+    }
+
+    /// The last status that was written.
+    pub(crate) fn status(&self) -> Cow<'_, ZooKeeperEnsembleStatus> {
+        let status = self.ensemble.status.as_ref();
+        status.map(Cow::Borrowed).unwrap_or_default()
     }
 
     /// The member's pod, as last read.

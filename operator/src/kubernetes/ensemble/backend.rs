@@ -3,26 +3,24 @@
 //! The facts behind a step were read live in the same pass. The operator may crash after any request, and each is safe to repeat.
 
 use super::context::{Context, Memory};
+use super::gather::gather;
 use super::status::{accepted_text, notices, unobserved, write_status};
-use super::tasks::{self, ShipperPod};
 use super::{claims, in_place, pods, sasl, secrets};
-use crate::backend::{Backend, BackendError, Class, ask_all, leader_first, removal, rewrite};
+use crate::backend::{Backend, BackendError, Class, leader_first, removal, rewrite};
 use crate::contact::Contact;
 use crate::crd::ZooKeeperEnsembleStatus;
 use crate::kubernetes::api::ApiError;
 use crate::kubernetes::api::ensemble::EnsembleApi;
 use crate::kubernetes::api::events::Notice;
 use crate::kubernetes::members::Members;
-use crate::kubernetes::objects::{names, record};
-use crate::kubernetes::seen;
-use crate::kubernetes::{standby, take_over};
+use crate::kubernetes::objects::names;
+use crate::kubernetes::recovery;
 use crate::membership::{Role, ServerId, with_roles};
-use crate::observed::http::ask_disks;
-use crate::observed::recovery::Recovery;
 use crate::observed::{Instance, Member, Observed};
 use crate::plan::take_over::SeatStep;
 use crate::plan::{Step, written_by};
 use crate::reconfigure::{Change, NO_AUTH, ReconfigError};
+use crate::resolve::resolve;
 use crate::status::with_wrong_manifest;
 use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::Desired;
@@ -38,53 +36,12 @@ pub(crate) struct KubernetesBackend<'a, M> {
 
 impl<M: Members> Backend for KubernetesBackend<'_, M> {
     async fn observe(&mut self, cluster: &Cluster) -> Result<Observed, BackendError> {
-        let (cx, memory) = (&mut self.cx, &mut *self.memory);
-        record::add_as_claims(&cx.seen.configs, &mut cx.seen.claims);
-        memory.pods.note_beginnings(&mut cx.seen, cx.now);
-        cx.seen.volumes = memory.volumes.read(cx).await;
-        Box::pin(memory.certificates.read(cx)).await?;
-        let contacts = memory.certificates.contacts(cx);
-        let members = &self.ctx.members;
-        let asked = ask_all(&contacts, |it| members.ask(it));
-        let (mut reports, shipper) = futures::join!(asked, ShipperPod::ask(cx, members));
-        let silent = contacts.into_keys().filter(|id| !reports.contains_key(id));
-        memory.pods.note_silent(silent, cx.now);
-        let has_old_names = take_over::progress::translate(cluster, cx.settings, &mut reports);
-        let mut observed = seen::observed(
-            &cx.ensemble,
-            cluster,
-            cx.desired,
-            cx.settings,
-            &cx.seen,
-            &reports,
-            cx.now,
-        )
-        .map_err(|error| BackendError::Contradiction(error.to_string()))?;
-        observed.seats.has_old_names = has_old_names;
-        Box::pin(memory.seats.show(cx, members, &mut observed)).await?;
-        let unset = ZooKeeperEnsembleStatus::default();
-        observed.set_recovery(Recovery::recorded(
-            cx.ensemble.status.as_ref().unwrap_or(&unset),
-            cx.now,
-        ));
-        Box::pin(standby::observe(cx, members, &mut observed)).await;
-        let metrics = async |id| {
-            let address = seen::address_of(cx.pod_seen(id)?, names::METRICS_PORT)?;
-            members.get(&address, "/metrics").await
-        };
-        ask_disks(&mut observed, metrics).await;
-        memory.shipper.show(cx, &mut observed, shipper);
-        memory.pods.show(cx, &mut observed);
-        memory.password.show(&mut observed, cx.now);
-        reports.retain(|id, _| observed.members.get(id).and_then(Member::state).is_some());
-        let loaded = reports.into_iter().map(|(id, it)| (id, it.certificates));
-        memory
-            .certificates
-            .show(cx, &mut observed, &loaded.collect());
-        observed.volume_refused = memory.volumes.refused;
-        observed.unwatched = memory.last_pass.is_broken(cx.now);
-        observed.turn = self.ctx.turns.of(cluster, cx.desired, &observed);
-        Ok(observed)
+        let cx = &mut self.cx;
+        let facts = Box::pin(gather(cx, &self.ctx.members, self.memory)).await?;
+        let observed = resolve(cluster, &cx.status(), &facts);
+        // A slot is granted, not observed: all ensembles compete for it with their plans.
+        let turn = self.ctx.turns.of(cluster, cx.desired, &observed);
+        Ok(Observed { turn, ..observed })
     }
 
     async fn publish(&mut self, status: &ZooKeeperEnsembleStatus) -> Result<(), BackendError> {
@@ -222,8 +179,8 @@ impl<M: Members> KubernetesBackend<'_, M> {
             // The status that was just published is its record.
             Step::Shift(_) | Step::Recover(_) | Step::PromoteStandby => Ok(()),
             Step::Seat(step) => Box::pin(memory.seats.take(cx, &self.ctx.members, step)).await,
-            Step::Seed { .. } => Box::pin(tasks::seed(cx, observed)).await,
-            Step::WithdrawSeed => tasks::delete(cx, names::SEED).await,
+            Step::Seed { .. } => Box::pin(recovery::seed(cx, observed)).await,
+            Step::WithdrawSeed => recovery::withdraw_seed(cx).await,
             Step::Render { ids } => {
                 let secrets = memory.certificates.server_secrets(cx).await?;
                 for id in ids {

@@ -21,7 +21,7 @@ use crate::kubernetes::objects::{alias, names};
 use crate::kubernetes::seen::{ask_at, health, stages};
 use crate::membership::ServerId;
 use crate::observed::Observed;
-use crate::observed::certificates::{CertStep, Holder};
+use crate::observed::certificates::{CertStep, Certificates, Holder};
 use crate::plan::Step;
 use crate::stage::Clients;
 use crate::status::Now;
@@ -88,23 +88,37 @@ impl CertCache {
         Ok(())
     }
 
+    /// The members whose files name the servers' Secret, if that is missing. A pod survives that only until its machine restarts.
+    pub(crate) fn lacking_secret(
+        &self,
+        cx: &EnsembleApi<'_>,
+        found: &Observed,
+    ) -> BTreeSet<ServerId> {
+        let members = found.members.iter().filter(|_| self.lacks_servers_secret);
+        let lacking = members.filter(|(_, it)| cx.cluster.tls.has_secret_files_at(&it.stages));
+        lacking.map(|(id, _)| *id).collect()
+    }
+
+    /// True if clients could not verify a member under this name.
+    pub(crate) fn lacks_name(&self, cx: &EnsembleApi<'_>, id: ServerId, name: &String) -> bool {
+        cx.cluster.tls.stage.clients != Clients::Plain
+            && self.store.lacks_name(Holder::Member(id), name)
+    }
+
     /// Compares the certificates with what the members need and report.
-    pub(crate) fn show(&self, cx: &EnsembleApi<'_>, observed: &mut Observed, loaded: &Reports) {
+    pub(crate) fn review(
+        &self,
+        cx: &EnsembleApi<'_>,
+        observed: &Observed,
+        loaded: &Reports,
+    ) -> Certificates {
         let (cluster, domain) = (cx.cluster, &cx.settings.cluster_domain);
-        // A pod survives the loss of the Secret that its file names only until its machine restarts.
-        for (id, member) in &mut observed.members {
-            member.stale_file |=
-                self.lacks_servers_secret && cluster.tls.has_secret_files_at(&member.stages);
-            // Clients are given no name that they could not verify.
-            member.address.client_host.take_if(|name| {
-                cluster.tls.stage.clients != Clients::Plain
-                    && self.store.lacks_name(Holder::Member(*id), name)
-            });
-        }
         let mut services = names::service_hosts(&cluster.name, &cluster.namespace, domain);
         services.extend(alias::certified_names(cluster, domain));
-        observed.certificates = review(cluster, &self.store, observed, loaded, &services, cx.now);
-        observed.certificates.has_failed = self.has_failed;
+        Certificates {
+            has_failed: self.has_failed,
+            ..review(cluster, &self.store, observed, loaded, &services, cx.now)
+        }
     }
 
     /// Finds the servers' secrets, and notes that their Secret is no longer missing.

@@ -1,5 +1,5 @@
-//! [`pass`] looks at one ensemble and takes at most one step, which `backend` hands to `pods`, `claims`, `certificates` or the
-//! members. Each part keeps its own piece of [`context::Memory`].
+//! [`pass`] looks at one ensemble and takes at most one step. `gather` asks all questions, and `backend` hands the step to `pods`,
+//! `claims`, `certificates` or the members. Each part keeps its own piece of [`context::Memory`].
 
 mod aliases;
 mod backend;
@@ -7,6 +7,7 @@ pub(super) mod certificates;
 pub(super) mod claims;
 pub mod context;
 mod failures;
+mod gather;
 mod in_place;
 pub mod owned;
 mod ownership;

@@ -32,6 +32,7 @@ use crate::monitor::board::Figures;
 use crate::observed::Observed;
 use crate::plan::{Plan, Reason, Step, next};
 use crate::reconcile;
+use crate::resolve::resume;
 use crate::status::{INVALID_SPEC, Now, blocked};
 use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::desired;
@@ -222,8 +223,7 @@ async fn read_live(cx: &EnsembleApi<'_>) -> Result<(Arc<ZooKeeperEnsemble>, Seen
     let mut claims = cx.list("claims").await?;
     // A member must not be written off just because its claim has lost its labels.
     for name in unlisted(&live, &pods, &claims) {
-        let api = cx.api::<PersistentVolumeClaim>();
-        claims.extend(call(format!("reading claim {name}"), api.get_opt(&name)).await?);
+        claims.extend(cx.get("claim", &name).await?);
     }
     let configs = cx.list("ConfigMaps").await?;
     let seen = Seen {
@@ -292,13 +292,11 @@ fn manifest_in_force(
             (before, Some(problems.join("; ")))
         }
     };
-    let cluster = cluster.map(|it| settings.complete(it)).and_then(|mut it| {
-        it.fit_tls_to_source(ensemble.status.as_ref());
-        it.tls
-            .resume(ensemble.status.as_ref(), &stages::running(seen));
+    let cluster = cluster.and_then(|it| {
         // Without the record of a take-over, not even the last valid manifest can be followed.
-        it.resume_take_over(progress(ensemble, &it, seen).ok()?);
-        Some(it)
+        let progress = progress(ensemble, &it, seen).ok()?;
+        let (status, running) = (ensemble.status.as_ref(), stages::running(seen));
+        Some(resume(settings.complete(it), status, &running, progress))
     });
     (cluster, problems)
 }

@@ -8,7 +8,7 @@ use kube::ResourceExt;
 use super::secrets;
 use crate::kubernetes::api::ensemble::EnsembleApi;
 use crate::kubernetes::seen::health;
-use crate::observed::Observed;
+use crate::observed::{Member, Observed};
 use crate::status::Now;
 
 /// The rejection of a password, if there is one.
@@ -53,14 +53,15 @@ impl Rejection {
         }
     }
 
-    /// Marks the members that have an old password.
-    pub(crate) fn show(&self, observed: &mut Observed, now: Now) {
-        for member in observed.members.values_mut() {
-            let pod = member.pod.uid.as_ref();
-            member.old_password = pod.is_some_and(|uid| self.pods.contains(uid));
-        }
-        let is_overdue = |since: Now| health::elapsed(since, now) >= PASSWORD_WAIT;
-        observed.password_overdue = self.since.is_some_and(is_overdue);
+    /// True if a member has an old password.
+    pub(crate) fn is_rejected_by(&self, member: &Member) -> bool {
+        member.pod.uid.iter().any(|uid| self.pods.contains(uid))
+    }
+
+    /// True if the password has been rejected for so long that members that know it are no longer waited for.
+    pub(crate) fn is_overdue(&self, now: Now) -> bool {
+        let is_old = |since: Now| health::elapsed(since, now) >= PASSWORD_WAIT;
+        self.since.is_some_and(is_old)
     }
 }
 

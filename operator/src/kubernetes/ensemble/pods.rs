@@ -70,12 +70,16 @@ impl Pods {
     }
 
     /// Adds to the members what earlier passes have found.
-    pub(crate) fn show(&mut self, cx: &EnsembleApi<'_>, observed: &mut Observed) {
+    pub(crate) fn recall(
+        &mut self,
+        cx: &EnsembleApi<'_>,
+        members: &mut BTreeMap<ServerId, Member>,
+    ) {
         let unstarted = std::mem::take(&mut self.unstarted);
         let is_recent = |since: &Now| health::elapsed(*since, cx.now) < SILENCE;
-        for (id, member) in &mut observed.members {
+        for (id, member) in members {
             if let Some(refused) = self.refused.get(id) {
-                refused.show(member, cx.now);
+                refused.mark(member, cx.now);
             }
             member.pod.is_joining |= self.silent.get(id).is_some_and(is_recent);
             let runs = cx.pod_seen(*id).and_then(health::started_at).is_some();
@@ -211,7 +215,7 @@ impl Pods {
 
 impl Refused {
     /// Presents a member that is down for this reason as failed.
-    fn show(&self, member: &mut Member, now: Now) {
+    fn mark(&self, member: &mut Member, now: Now) {
         let down = matches!(member.instance, Instance::New | Instance::Stopped);
         if !down || member.pod.name.is_some() || now >= self.retry_at {
             return;

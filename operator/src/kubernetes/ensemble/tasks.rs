@@ -1,5 +1,5 @@
-//! The requests for the pods that run `zke`. The seed is a step of the plan. The shipper is not: its errors fail no pass, and show
-//! in the condition `BackedUp`.
+//! The requests for the pods that run `zke`. The shipper is no step of the plan: its errors fail no pass, and show in the
+//! condition `BackedUp`.
 
 use std::time::Duration;
 
@@ -10,14 +10,13 @@ use serde_json::json;
 use super::{claims, secrets};
 use crate::backend::{BackendError, Class};
 use crate::crd::backup::BackupVolume;
-use crate::kubernetes::api::ensemble::{EnsembleApi, post};
-use crate::kubernetes::api::{ApiError, call};
+use crate::kubernetes::api::ensemble::EnsembleApi;
 use crate::kubernetes::members::Members;
 use crate::kubernetes::objects::names;
 use crate::kubernetes::objects::task::{TaskPods, backup_claim};
 use crate::kubernetes::seen::{address_of, by_name, health, storage, task};
 use crate::observed::Observed;
-use crate::observed::backup::Task;
+use crate::observed::backup::{Backup, Task};
 use crate::observed::http::shipper_in;
 use crate::status::Now;
 use crate::wanted::validate::bytes;
@@ -30,31 +29,22 @@ pub(crate) struct ShipperPod {
 }
 
 impl ShipperPod {
-    /// Asks the shipper for its state.
-    pub(crate) async fn ask(cx: &EnsembleApi<'_>, members: &impl Members) -> Option<String> {
-        let address = address_of(pod_seen(cx, names::SHIPPER)?, names::METRICS_PORT)?;
-        members.get(&address, "/state").await
-    }
-
-    /// Adds the shipper with its `answer`, and the seed.
-    pub(crate) fn show(
+    /// Its state, with its `answer`.
+    pub(crate) fn state(
         &self,
         cx: &EnsembleApi<'_>,
-        observed: &mut Observed,
+        observed: &Observed,
         answer: Option<String>,
-    ) {
-        if let Some(pod) = pod_seen(cx, names::SEED) {
-            observed.recovery.seed = task::state(pod, pods(cx, observed).seed().as_ref());
-        }
+    ) -> Backup {
         let deleted =
             pod_seen(cx, names::SHIPPER).and_then(|it| it.metadata.deletion_timestamp.as_ref());
-        observed.backup.task = match (shipper_state(cx, observed), &self.failure) {
+        let task = match (shipper_state(cx, observed), &self.failure) {
             (Task::Absent | Task::Outdated, Some((why, _))) => Task::Failing(why.clone()),
             _ if cx.seen.lasts(deleted, health::ENDING, cx.now) => Task::Failing(STUCK.into()),
             (task, _) => task,
         };
-        observed.backup.shipper =
-            shipper_in(answer.filter(|_| observed.backup.task == Task::Running));
+        let shipper = shipper_in(answer.filter(|_| task == Task::Running));
+        Backup { task, shipper }
     }
 
     /// Creates the shipper, or deletes one that is outdated. Returns an error unless it is the same as last time.
@@ -82,11 +72,10 @@ impl ShipperPod {
     }
 }
 
-/// Creates the pod that seeds the first voter.
-pub(crate) async fn seed(cx: &EnsembleApi<'_>, observed: &Observed) -> Result<(), BackendError> {
-    let pod = pods(cx, observed).seed().map(Box::new);
-    let pod = pod.ok_or_else(|| ApiError::outdated("seeding".to_owned(), "a volume is gone"))?;
-    create(cx, &pod).await
+/// Asks the shipper for its state.
+pub(crate) async fn ask_shipper(cx: &EnsembleApi<'_>, members: &impl Members) -> Option<String> {
+    let address = address_of(pod_seen(cx, names::SHIPPER)?, names::METRICS_PORT)?;
+    members.get(&address, "/state").await
 }
 
 pub(crate) async fn delete(cx: &EnsembleApi<'_>, task: &str) -> Result<(), BackendError> {
@@ -128,16 +117,11 @@ async fn find_claim(
     cx: &EnsembleApi<'_>,
     volume: &BackupVolume,
 ) -> Result<PersistentVolumeClaim, BackendError> {
-    let (ensemble, api) = (&cx.cluster.name, cx.api::<PersistentVolumeClaim>());
+    let ensemble = &cx.cluster.name;
     let wanted = backup_claim(ensemble, volume);
     let name = wanted.name_any();
-    match call(format!("reading claim {name}"), api.get_opt(&name)).await? {
-        None => Ok(cx
-            .write(
-                format!("creating claim {name}"),
-                api.create(&post(), &wanted),
-            )
-            .await?),
+    match cx.get::<PersistentVolumeClaim>("claim", &name).await? {
+        None => Ok(cx.create("claim", &wanted).await?),
         Some(claim) if claim.labels().get(names::BACKUP_OF) == Some(ensemble) => Ok(claim),
         Some(_) => Err(BackendError::Refused(format!(
             "claim {name} is not meant for this backup; if it is, give it the label {}={ensemble}",
@@ -146,8 +130,8 @@ async fn find_claim(
     }
 }
 
-async fn create(cx: &EnsembleApi<'_>, pod: &Pod) -> Result<(), BackendError> {
-    let (name, api) = (pod.name_any(), cx.api::<Pod>());
+pub(crate) async fn create(cx: &EnsembleApi<'_>, pod: &Pod) -> Result<(), BackendError> {
+    let name = pod.name_any();
     if cx
         .metadata::<Pod>(&name)
         .await?
@@ -157,12 +141,11 @@ async fn create(cx: &EnsembleApi<'_>, pod: &Pod) -> Result<(), BackendError> {
             "pod {name} does not belong to this ensemble; delete it, or give the ensemble another name"
         )));
     }
-    cx.write(format!("creating pod {name}"), api.create(&post(), pod))
-        .await?;
+    cx.create("pod", pod).await?;
     Ok(())
 }
 
-fn pod_seen<'a>(cx: &'a EnsembleApi<'_>, task: &str) -> Option<&'a Pod> {
+pub(crate) fn pod_seen<'a>(cx: &'a EnsembleApi<'_>, task: &str) -> Option<&'a Pod> {
     by_name(&cx.seen.pods, &names::member(&cx.cluster.name, task)).filter(|it| is_task(cx, *it))
 }
 
@@ -172,7 +155,7 @@ fn is_task(cx: &EnsembleApi<'_>, pod: &impl ResourceExt) -> bool {
         && pod.annotations().contains_key(names::POD_HASH)
 }
 
-fn pods<'a>(cx: &'a EnsembleApi<'_>, observed: &'a Observed) -> TaskPods<'a> {
+pub(crate) fn pods<'a>(cx: &'a EnsembleApi<'_>, observed: &'a Observed) -> TaskPods<'a> {
     TaskPods {
         ensemble: &cx.ensemble,
         cluster: cx.cluster,

@@ -89,6 +89,12 @@ impl Seen {
         configs.filter_map(|it| it.data.as_ref()?.get(names::CONFIG_KEY))
     }
 
+    /// The `zoo.cfg` of one member.
+    pub(crate) fn file(&self, ensemble: &str, id: ServerId) -> Option<&String> {
+        let config = by_name(&self.configs, &names::member_config(ensemble, id))?;
+        config.data.as_ref()?.get(names::CONFIG_KEY)
+    }
+
     /// True if we have seen a condition for this long that began at `since` by the clocks of the cluster.
     pub(crate) fn lasts(&self, since: Option<&Time>, limit: Duration, now: Now) -> bool {
         let first = since.and_then(|since| self.first_seen.get(&since.0));

@@ -5,36 +5,14 @@ use serde_json::json;
 
 use super::api::ensemble::EnsembleApi;
 use super::ensemble::claims::patch_claim;
-use super::members::Members;
-use super::objects::names;
-use super::seen::by_name;
 use crate::backend::BackendError;
+use crate::membership::ServerId;
 use crate::observed::Observed;
-use crate::observed::source::ask_source;
 
-/// Finds out if the ensemble is a standby, and how its source is doing.
-pub(super) async fn observe(cx: &EnsembleApi<'_>, members: &impl Members, observed: &mut Observed) {
-    let ids = Vec::from_iter(observed.members.keys().copied());
-    let claims = ids.iter().filter_map(|id| cx.data_claim(*id).ok());
-    let marks: Vec<&str> = claims
-        .filter_map(|it| Some(it.annotations().get(MARK)?.as_str()))
-        .collect();
-    let recorded = cx
-        .ensemble
-        .status
-        .as_ref()
-        .and_then(|it| it.follow.as_ref());
-    observed.set_follow(cx.cluster.follow.as_ref(), recorded, &marks);
-    for id in ids {
-        let config = by_name(
-            &cx.seen.configs,
-            &names::member_config(&cx.cluster.name, id),
-        );
-        if let Some(file) = config.and_then(|it| it.data.as_ref()?.get(names::CONFIG_KEY)) {
-            observed.note_standby_file(id, file);
-        }
-    }
-    ask_source(cx.cluster, observed, async |it| members.ask(&it).await).await;
+/// The marks on the members' claims.
+pub(super) fn marks(cx: &EnsembleApi<'_>, found: &Observed) -> Vec<String> {
+    let mark = |id: &ServerId| cx.data_claim(*id).ok()?.annotations().get(MARK).cloned();
+    found.members.keys().filter_map(mark).collect()
 }
 
 /// Marks the claims, which outlast the status. Touches the pods that have yet to see the promotion: only then does the kubelet

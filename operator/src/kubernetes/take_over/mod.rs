@@ -11,8 +11,8 @@ use kube::ResourceExt;
 use kube::api::{Patch, PatchParams};
 use serde_json::json;
 
-use super::api::ensemble::{EnsembleApi, post};
-use super::api::{ApiError, call};
+use super::api::ApiError;
+use super::api::ensemble::EnsembleApi;
 use super::ensemble::claims::check_ensemble_is_current;
 use super::members::Members;
 use super::objects::names;
@@ -21,9 +21,10 @@ use crate::backend::{BackendError, ask_all};
 use crate::contact::Contact;
 use crate::crd::take_over::{Phase, Record};
 use crate::membership::ServerId;
-use crate::observed::Observed;
-use crate::observed::take_over::{first_survey, replicas, survey};
+use crate::observed::take_over::{Seats, first_survey, replicas, survey};
+use crate::observed::{Member, Observed};
 use crate::plan::take_over::SeatStep;
+use crate::plan::take_over::resolve::OldSet;
 use crate::status::Now;
 use crate::wanted::take_over::{Progress, TakeOver};
 
@@ -40,100 +41,85 @@ pub(crate) struct Source {
 }
 
 impl Source {
-    /// Adds the old servers and the state of the seats.
-    pub(super) async fn show(
+    /// Reads the StatefulSet and its pods, and asks its servers.
+    pub(super) async fn gather(
         &mut self,
         cx: &EnsembleApi<'_>,
         members: &impl Members,
-        observed: &mut Observed,
-    ) -> Result<(), BackendError> {
-        (self.set, self.ended, self.pods) = Default::default();
+        found: &Observed,
+        has_old_names: bool,
+    ) -> Result<OldSet, BackendError> {
         let wanted = cx.cluster.take_over.as_ref();
-        let Some(wanted) = wanted.filter(|it| it.progress != Progress::Over) else {
-            return self.show_ended(cx, observed).await;
+        let wanted = wanted.filter(|it| it.progress != Progress::Over);
+        self.read(cx, wanted).await?;
+        let (record, has_set) = (self.record(cx), self.set.is_some());
+        let occupant =
+            |(id, pod): (&ServerId, _)| (*id, progress::occupant(pod, has_set, &cx.seen));
+        let seats = Seats {
+            replicas: self.set.as_ref().map_or(0, replicas),
+            pods: self.pods.iter().map(occupant).collect(),
+            has_old_names,
+            left_behind: record
+                .filter(|it| has_set && it.phase == Phase::Renamed)
+                .cloned(),
+            ..Seats::default()
         };
-        let name = &wanted.stateful_set;
-        self.set = call(
-            format!("reading StatefulSet {name}"),
-            cx.api().get_opt(name),
-        )
-        .await?;
-        let (record, count) = (
-            cx.cluster.take_over_record(),
-            self.set.as_ref().map_or(0, replicas),
-        );
-        observed.seats.replicas = count;
-        match &self.set {
-            None if record.is_some_and(|it| {
-                observed.members.len().min(wanted.seats as usize) >= it.seats as usize
-            }) => {}
-            None => {
-                observed.seats.obstacle = Some(format!(
+        let mut old = OldSet {
+            seats,
+            ..OldSet::default()
+        };
+        let Some(wanted) = wanted else { return Ok(old) };
+        let (seats, taken) = (&mut old.seats, wanted.seats.min(found.members.len() as u32));
+        match (&self.set, record) {
+            (None, Some(it)) if taken >= it.seats => {}
+            (None, _) => {
+                let name = &wanted.stateful_set;
+                seats.obstacle = Some(format!(
                     "this namespace has no StatefulSet {name}; correct the name, or restore it"
                 ))
             }
-            Some(_)
-                if record.is_some_and(|it| it.phase != Phase::Watching || it.seats == count) => {}
-            Some(set) => match inspect(cx, members, set).await {
-                Ok(found) => observed.seats.survey = Some(found),
-                Err(why) => observed.seats.obstacle = Some(why),
+            (Some(_), Some(it)) if it.phase != Phase::Watching || it.seats == seats.replicas => {}
+            (Some(set), _) => match inspect(cx, members, set).await {
+                Ok(found) => seats.survey = Some(found),
+                Err(why) => seats.obstacle = Some(why),
             },
         }
-        if let Some(record) = record {
-            self.read_pods(cx, record, observed).await?;
-        }
         if let Some(record) = cx.cluster.old_names() {
-            self.add_old_servers(cx, members, record, observed).await?;
-            progress::set_membership(cx.cluster, cx.settings, record, observed);
+            old.servers = self.ask_old_servers(cx, members, record, found).await?;
+            old.listed = Some(progress::listed(cx.cluster, cx.settings, record));
         }
-        if let Some(record) = record {
-            progress::judge_files(cx.cluster, cx.settings, record, &cx.seen, observed);
-            self.judge_names(cx, members, wanted, observed).await;
-        }
-        Ok(())
+        let ids = found.members.keys().chain(old.servers.keys());
+        self.judge_names(cx, members, wanted, ids, &mut old.seats)
+            .await;
+        Ok(old)
     }
 
-    /// Adds what a take-over has left behind.
-    async fn show_ended(
+    async fn read(
         &mut self,
         cx: &EnsembleApi<'_>,
-        observed: &mut Observed,
+        wanted: Option<&TakeOver>,
     ) -> Result<(), BackendError> {
-        check_over(cx).await?;
-        let Some(record) = progress::ended(cx.cluster, &cx.seen) else {
-            return Ok(());
-        };
-        let name = &record.stateful_set;
-        self.set = call(
-            format!("reading StatefulSet {name}"),
-            cx.api().get_opt(name),
-        )
-        .await?;
-        if let Some(set) = &self.set {
-            observed.seats.replicas = replicas(set);
-            self.read_pods(cx, &record, observed).await?;
+        (self.set, self.ended, self.pods) = Default::default();
+        if wanted.is_none() {
+            check_over(cx).await?;
+            self.ended = progress::ended(cx.cluster, &cx.seen);
         }
-        self.ended = Some(record);
-        Ok(())
-    }
-
-    async fn read_pods(
-        &mut self,
-        cx: &EnsembleApi<'_>,
-        record: &Record,
-        observed: &mut Observed,
-    ) -> Result<(), BackendError> {
-        let (seats, has_set) = (&mut observed.seats, self.set.is_some());
-        for id in record.ids() {
-            if let Some(pod) = read_pod(cx, &record.pod(id)).await? {
-                seats
-                    .pods
-                    .insert(id, progress::occupant(&pod, has_set, &cx.seen));
-                self.pods.insert(id, pod);
+        let record = self.record(cx).cloned();
+        let ended = self.ended.as_ref().map(|it| &it.stateful_set);
+        if let Some(name) = wanted.map(|it| &it.stateful_set).or(ended) {
+            self.set = cx.get("StatefulSet", name).await?;
+        }
+        if let Some(record) = record.filter(|_| wanted.is_some() || self.set.is_some()) {
+            for id in record.ids() {
+                let pod = read_pod(cx, &record.pod(id)).await?;
+                self.pods.extend(pod.map(|it| (id, it)));
             }
         }
-        seats.left_behind = Some(record.clone()).filter(|it| has_set && it.phase == Phase::Renamed);
         Ok(())
+    }
+
+    fn record<'a>(&'a self, cx: &EnsembleApi<'a>) -> Option<&'a Record> {
+        cx.cluster.take_over_record().or(self.ended.as_ref())
     }
 
     /// Deletes what is left once the StatefulSet is gone. The cleaners would keep its claims from being deleted. Placeholders and the
@@ -171,7 +157,7 @@ impl Source {
     ) -> Result<(), BackendError> {
         let name = objects::record_name(&cx.cluster.name);
         let stored = by_name(&cx.seen.configs, &name);
-        let record = || found(cx.cluster.take_over_record().or(self.ended.as_ref()));
+        let record = || found(self.record(cx));
         match step {
             SeatStep::Record(next) => {
                 cx.check_name::<ConfigMap>(&name).await?;
@@ -184,18 +170,10 @@ impl Source {
                 self.scale(cx, record()?.ordinal(*id)).await
             }
             SeatStep::Hold(id) => {
-                create(
-                    cx,
-                    &objects::placeholder(
-                        &cx.ensemble,
-                        cx.cluster,
-                        cx.settings,
-                        self.set.as_ref(),
-                        record()?,
-                        *id,
-                    ),
-                )
-                .await
+                let (ensemble, set) = (&cx.ensemble, self.set.as_ref());
+                let pod =
+                    objects::placeholder(ensemble, cx.cluster, cx.settings, set, record()?, *id);
+                Ok(cx.create("pod", &pod).await.map(drop)?)
             }
             SeatStep::Seal(id) => self.clean(cx, objects::SEAL, *id).await,
             SeatStep::SetAside(id) => self.clean(cx, objects::SET_ASIDE, *id).await,
@@ -212,30 +190,30 @@ impl Source {
         }
     }
 
-    async fn add_old_servers(
+    async fn ask_old_servers(
         &mut self,
         cx: &EnsembleApi<'_>,
         members: &impl Members,
         record: &Record,
-        observed: &mut Observed,
-    ) -> Result<(), BackendError> {
+        found: &Observed,
+    ) -> Result<BTreeMap<ServerId, Member>, BackendError> {
         let contact =
             |(id, pod): (&ServerId, &Pod)| Some((*id, vec![Contact::plain(&client_port(pod)?)]));
         let contacts = self.pods.iter().filter_map(contact).collect();
         let reports = ask_all(&contacts, |it| members.ask(it)).await;
+        let mut servers = BTreeMap::new();
         for (id, pod) in &self.pods {
             if objects::is_placeholder(pod) {
                 cx.check_ours(pod)?;
-            } else if !observed.members.contains_key(id) {
+            } else if !found.members.contains_key(id) {
                 let mut address = cx.settings.address(cx.cluster, *id);
                 address.host = objects::old_host(cx.cluster, cx.settings, record, *id);
                 let server =
                     progress::old_server(pod, address, &cx.desired.voter.hash, reports.get(id));
-                observed.members.insert(*id, server);
-                observed.seats.foreign.insert(*id);
+                servers.insert(*id, server);
             }
         }
-        Ok(())
+        Ok(servers)
     }
 
     /// Finds the servers that cannot be found by their names yet. A name is looked up only after the wait, so that no cache learns
@@ -245,10 +223,11 @@ impl Source {
         cx: &EnsembleApi<'_>,
         members: &impl Members,
         wanted: &TakeOver,
-        observed: &mut Observed,
+        ids: impl Iterator<Item = &ServerId>,
+        seats: &mut Seats,
     ) {
         let before = std::mem::take(&mut self.since);
-        for id in observed.members.keys().copied() {
+        for id in ids.copied() {
             let Some(address) = cx.pod_seen(id).or(self.pods.get(&id)).and_then(client_port) else {
                 continue;
             };
@@ -259,11 +238,11 @@ impl Source {
                 .old_names()
                 .map(|it| objects::old_host(cx.cluster, cx.settings, it, id));
             if health::elapsed(since, cx.now) <= wanted.dns_wait {
-                observed.seats.moved.insert(id);
+                seats.moved.insert(id);
             } else if let Some(host) = host
                 && !members.leads_to(&host, &key.1).await
             {
-                observed.seats.nameless.insert(id);
+                seats.nameless.insert(id);
             }
             self.since.insert(key, since);
         }
@@ -344,17 +323,9 @@ impl Source {
                 claims.insert(volume, name);
             }
         }
-        create(
-            cx,
-            &objects::cleaner(
-                cx.cluster,
-                job,
-                placeholder,
-                spec.template.spec.unwrap_or_default(),
-                &claims,
-            ),
-        )
-        .await
+        let old = spec.template.spec.unwrap_or_default();
+        let pod = objects::cleaner(cx.cluster, job, placeholder, old, &claims);
+        Ok(cx.create("pod", &pod).await.map(drop)?)
     }
 }
 
@@ -407,17 +378,8 @@ async fn ask(members: &impl Members, pod: &Pod) -> Result<(ServerId, String), St
 async fn read_pod(cx: &EnsembleApi<'_>, name: &str) -> Result<Option<Pod>, ApiError> {
     match by_name(&cx.seen.pods, name) {
         Some(pod) => Ok(Some(pod.clone())),
-        None => call(format!("reading pod {name}"), cx.api().get_opt(name)).await,
+        None => cx.get("pod", name).await,
     }
-}
-
-async fn create(cx: &EnsembleApi<'_>, pod: &Pod) -> Result<(), BackendError> {
-    cx.write(
-        format!("creating pod {}", pod.name_any()),
-        cx.api().create(&post(), pod),
-    )
-    .await?;
-    Ok(())
 }
 
 fn client_port(pod: &Pod) -> Option<String> {

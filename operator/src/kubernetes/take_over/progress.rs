@@ -15,7 +15,7 @@ use crate::membership::{Address, Membership, Role, Server, ServerId};
 use crate::observed::backup::Task;
 use crate::observed::query::Report;
 use crate::observed::take_over::Occupant;
-use crate::observed::{Instance, Member, Observed, PodFacts};
+use crate::observed::{Instance, Member, PodFacts};
 use crate::wanted::cluster::Cluster;
 use crate::wanted::take_over::Progress;
 use crate::wanted::validate::Problem;
@@ -134,6 +134,16 @@ pub(crate) fn translate(
     has_old_names
 }
 
+/// The servers of a record, under the members' own names.
+pub(crate) fn listed(cluster: &Cluster, settings: &Settings, record: &Record) -> Membership {
+    let (role, mut listed) = (Role::Voter, Membership::default());
+    for id in record.ids() {
+        let address = settings.address(cluster, id);
+        listed.servers.insert(id, Server { role, address });
+    }
+    listed
+}
+
 /// The pod with a seat's name. Without a StatefulSet there is nothing to seal.
 pub(crate) fn occupant(pod: &Pod, has_set: bool, seen: &Seen) -> Occupant {
     match by_name(&seen.pods, &objects::cleaner_name(pod)) {
@@ -180,62 +190,5 @@ pub(crate) fn old_server(
             ..PodFacts::default()
         },
         ..Member::new(Role::Voter, false, address)
-    }
-}
-
-/// Takes the membership from the record while it has the old names. Most charts forbid the word `conf`, and only servers with
-/// `reconfigEnabled` know its version.
-pub(crate) fn set_membership(
-    cluster: &Cluster,
-    settings: &Settings,
-    record: &Record,
-    observed: &mut Observed,
-) {
-    let server = |id| {
-        (
-            id,
-            Server {
-                role: Role::Voter,
-                address: settings.address(cluster, id),
-            },
-        )
-    };
-    let answers = observed
-        .members
-        .values_mut()
-        .filter_map(|it| it.answer.as_mut());
-    let answers: Vec<_> = answers.collect();
-    let version = answers
-        .iter()
-        .filter_map(|it| it.config_version)
-        .max()
-        .unwrap_or_default();
-    for answer in answers {
-        if cluster.is_mixed() || answer.config_version == Some(0) {
-            answer.config_version = Some(version);
-        }
-    }
-    let membership = Membership {
-        version,
-        servers: record.ids().map(server).collect(),
-    };
-    observed.committed = observed.leader().map(|_| membership.clone());
-    (observed.initial, observed.remembered) = (Some(membership.clone()), Some(membership));
-}
-
-/// A `zoo.cfg` with the old names is right until the members are renamed, and stale from then on.
-pub(crate) fn judge_files(
-    cluster: &Cluster,
-    settings: &Settings,
-    record: &Record,
-    seen: &Seen,
-    observed: &mut Observed,
-) {
-    for (id, member) in &mut observed.members {
-        let config = by_name(&seen.configs, &names::member_config(&cluster.name, *id));
-        let file = config.and_then(|it| it.data.as_ref()?.get(names::CONFIG_KEY));
-        if file.is_some_and(|it| it.contains(&objects::old_host(cluster, settings, record, *id))) {
-            member.stale_file = record.phase == Phase::Renamed;
-        }
     }
 }

@@ -9,6 +9,7 @@
 //! The status records each phase before it begins. A voter's copy is seeded in place, and any other into a new member.
 
 pub(crate) mod copies;
+mod resolve;
 pub(crate) mod status;
 
 use std::collections::BTreeSet;

@@ -6,6 +6,7 @@
 //!
 //! The initial membership is the one that a promotion would start. It follows the manifest until then.
 
+mod resolve;
 pub(crate) mod status;
 
 use std::cmp::Reverse;

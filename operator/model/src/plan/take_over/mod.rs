@@ -12,6 +12,7 @@
 //! may turn round at any moment.
 
 pub(super) mod forecast;
+pub mod resolve;
 pub(crate) mod status;
 mod words;
 

@@ -1,0 +1,78 @@
+//! Turns what a backend has gathered into the planner's inputs. After this, only a forecast changes them, and only in copies.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::crd::ZooKeeperEnsembleStatus;
+use crate::crd::take_over::Progress;
+use crate::membership::ServerId;
+use crate::observed::backup::{Backup, Task};
+use crate::observed::certificates::Certificates;
+use crate::observed::recovery::{Disk, Recovery};
+use crate::observed::{Answer, Observed};
+use crate::plan::take_over::resolve::OldSet;
+use crate::stage::Stage;
+use crate::status::Now;
+use crate::wanted::cluster::Cluster;
+
+/// Everything that one pass has gathered. A first [`resolve`] tells whom to ask for the fields from `source` on.
+#[derive(Debug, Default)]
+pub struct Facts {
+    /// The time of the pass.
+    pub now: Now,
+    /// The ensemble as its homes and members tell it, whatever its mode.
+    pub found: Observed,
+    /// The members' `zoo.cfg` files.
+    pub files: BTreeMap<ServerId, String>,
+    /// The members whose file names a Secret that is gone.
+    pub lack_secret: BTreeSet<ServerId>,
+    /// The marks that a standby has left on the homes.
+    pub marks: Vec<String>,
+    /// The StatefulSet of a take-over.
+    pub old_set: OldSet,
+    /// The answers of a standby's source, if it was asked.
+    pub source: Option<Vec<Answer>>,
+    /// The data of members that do not serve.
+    pub disks: BTreeMap<ServerId, Disk>,
+    /// The seed of a recovery.
+    pub seed: Task,
+    /// The shipper.
+    pub backup: Backup,
+    /// The state of the certificates.
+    pub certificates: Certificates,
+}
+
+/// Continues a manifest where its ensemble is. `running` has the stages of the members, in case the status is lost.
+pub fn resume(
+    mut cluster: Cluster,
+    status: Option<&ZooKeeperEnsembleStatus>,
+    running: &[Stage],
+    progress: Progress,
+) -> Cluster {
+    cluster.fit_tls_to_source(status);
+    cluster.tls.resume(status, running);
+    cluster.resume_take_over(progress);
+    cluster
+}
+
+/// Lets each mode correct what was found. `status` is the last one that was written.
+pub fn resolve(cluster: &Cluster, status: &ZooKeeperEnsembleStatus, facts: &Facts) -> Observed {
+    let mut observed = facts.found.clone();
+    observed.set_old_servers(cluster, &facts.old_set, &facts.files);
+    observed.set_recovery(Recovery::recorded(status, facts.now));
+    observed.recovery.seed = facts.seed.clone();
+    let marks = Vec::from_iter(facts.marks.iter().map(String::as_str));
+    observed.set_follow(cluster.follow.as_ref(), status.follow.as_ref(), &marks);
+    for (id, file) in &facts.files {
+        observed.note_standby_file(*id, file);
+    }
+    if let Some(answers) = &facts.source {
+        observed.set_source(answers);
+    }
+    for (id, member) in &mut observed.members {
+        member.disk = facts.disks.get(id).copied();
+        member.stale_file |= facts.lack_secret.contains(id);
+    }
+    observed.backup = facts.backup.clone();
+    observed.certificates = facts.certificates.clone();
+    observed
+}

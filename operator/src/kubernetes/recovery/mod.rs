@@ -1,0 +1,43 @@
+//! The part of a recovery that is particular to Kubernetes: the members' disks, and the pod that seeds the first voter.
+
+use std::collections::BTreeMap;
+
+use super::api::ApiError;
+use super::api::ensemble::EnsembleApi;
+use super::ensemble::tasks;
+use super::members::Members;
+use super::objects::names::{METRICS_PORT, SEED};
+use super::seen::{address_of, task};
+use crate::backend::BackendError;
+use crate::membership::ServerId;
+use crate::observed::Observed;
+use crate::observed::backup::Task;
+use crate::observed::http::ask_disks;
+use crate::observed::recovery::Disk;
+
+pub(super) async fn disks(
+    cx: &EnsembleApi<'_>,
+    members: &impl Members,
+    observed: &Observed,
+) -> BTreeMap<ServerId, Disk> {
+    let metrics = async |id| {
+        let address = address_of(cx.pod_seen(id)?, METRICS_PORT)?;
+        members.get(&address, "/metrics").await
+    };
+    ask_disks(observed, metrics).await
+}
+
+pub(super) fn seed_state(cx: &EnsembleApi<'_>, observed: &Observed) -> Task {
+    let state = |pod| task::state(pod, tasks::pods(cx, observed).seed().as_ref());
+    tasks::pod_seen(cx, SEED).map_or(Task::Absent, state)
+}
+
+pub(super) async fn seed(cx: &EnsembleApi<'_>, observed: &Observed) -> Result<(), BackendError> {
+    let pod = tasks::pods(cx, observed).seed().map(Box::new);
+    let pod = pod.ok_or_else(|| ApiError::outdated("seeding", "a volume is gone"))?;
+    tasks::create(cx, &pod).await
+}
+
+pub(super) async fn withdraw_seed(cx: &EnsembleApi<'_>) -> Result<(), BackendError> {
+    tasks::delete(cx, SEED).await
+}

@@ -135,6 +135,12 @@ pub struct ZooKeeperEnsembleStatus {
 }
 
 impl ZooKeeperEnsembleStatus {
+    /// The condition of this type, if it has this status.
+    pub fn condition(&self, kind: &str, status: &str) -> Option<&Condition> {
+        let mut all = self.conditions.iter();
+        all.find(|it| it.type_ == kind && it.status == status)
+    }
+
     /// True if the ensemble follows a source, and is not promoted yet.
     pub fn is_standby(&self) -> bool {
         self.follow.as_ref().is_some_and(FollowStatus::is_standby)

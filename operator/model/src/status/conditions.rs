@@ -100,8 +100,7 @@ pub(super) fn dated(
 ) -> Vec<Condition> {
     let date = |(kind, holds, reason, message): Finding| {
         let value = if holds { "True" } else { "False" };
-        let mut before = previous.conditions.iter();
-        let same = before.find(|other| other.type_ == kind && other.status == value);
+        let same = previous.condition(kind, value);
         // The time of a suspension does not count as an outage.
         let same = same.filter(|it| it.reason != SUSPENDED || reason == SUSPENDED);
         Condition {
@@ -347,8 +346,7 @@ fn stalled(
     }
     // A member that has died is no operation. Then the time counts since the ensemble was last ready.
     let operation = status.operation.as_ref().map(|it| &it.started_at);
-    let mut conditions = previous.conditions.iter();
-    let unready = conditions.find(|it| it.type_ == "Ready" && it.status == "False");
+    let unready = previous.condition("Ready", "False");
     let since = operation.or(unready.map(|it| &it.last_transition_time))?;
     let (reason, limit_s) = cause(observed, plan, error);
     (now.as_second() - since.0.as_second() > limit_s).then_some(reason)

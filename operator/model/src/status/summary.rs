@@ -35,13 +35,7 @@ pub(super) fn summary(
 
 /// The reason to look at first. An outage comes before what is stuck, and that before what is in progress.
 pub(super) fn most_urgent(status: &ZooKeeperEnsembleStatus) -> String {
-    let reason = |kind: &str, value: &str| {
-        let found = status
-            .conditions
-            .iter()
-            .find(|it| it.type_ == kind && it.status == value);
-        found.map(|it| it.reason.as_str())
-    };
+    let reason = |kind, value| Some(status.condition(kind, value)?.reason.as_str());
     let has_served = status.membership.is_some() && !status.members.is_empty();
     let reasons = [
         reason("Stalled", "True").filter(|it| [QUORUM_LOST, "SeedFailed"].contains(it)),

@@ -183,11 +183,7 @@ async fn offer(cx: &EnsembleApi<'_>, tenant: &Tenant) -> Result<Option<Offer>, B
     let name = request_name(cx, tenant);
     // This refuses a foreign Secret, which cert-manager would overwrite.
     let answer = secrets::find(cx, &name).await?;
-    let found: Option<Certificate> = call(
-        format!("reading Certificate {name}"),
-        cx.api().get_opt(&name),
-    )
-    .await?;
+    let found: Option<Certificate> = cx.get("Certificate", &name).await?;
     found.iter().try_for_each(|it| cx.check_ours(it))?;
     if found.and_then(|it| it.request()).as_ref() != Some(&request) {
         let subject = (tenant.namespace(), tenant.name());

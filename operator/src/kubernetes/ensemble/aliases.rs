@@ -15,7 +15,7 @@ use super::claims::check_ensemble_is_current;
 use crate::backend::BackendError;
 use crate::crd::take_over::Alias;
 use crate::kubernetes::api::call;
-use crate::kubernetes::api::ensemble::{EnsembleApi, post};
+use crate::kubernetes::api::ensemble::EnsembleApi;
 use crate::kubernetes::objects::{alias, names};
 use crate::kubernetes::seen::{by_name, health};
 use crate::observed::Observed;
@@ -72,8 +72,7 @@ async fn publish(
         owner_references: Some(Vec::from_iter(owner)),
         ..ObjectMeta::default()
     };
-    let (api, what) = (cx.api::<Service>(), format!("Service {}", it.service));
-    let found = call(format!("reading {what}"), api.get_opt(&it.service)).await?;
+    let found: Option<Service> = cx.get("Service", &it.service).await?;
     let owner = match by_name(&cx.seen.configs, &name).filter(|it| cx.owns(*it)) {
         Some(owner) => owner.controller_owner_ref(&()),
         None => {
@@ -94,8 +93,7 @@ async fn publish(
         Some(service) => service,
         None => {
             let service = alias::service(metadata(&it.service, owner.clone()), it);
-            cx.write(format!("creating {what}"), api.create(&post(), &service))
-                .await?
+            cx.create("Service", &service).await?
         }
     };
     let service = service.spec.unwrap_or_default();
@@ -107,8 +105,8 @@ async fn publish(
     }
     let endpoints = alias::endpoints(cx.cluster, observed, it, |id| cx.pod_seen(id), &own);
     let slice = alias::slice(metadata(&name, owner), it, &service, endpoints);
-    let slice = slice.map_err(|why| BackendError::Refused(format!("{what} {why}")))?;
-    cx.apply(&slice).await.map(drop)
+    let refused = |why| BackendError::Refused(format!("Service {} {why}", it.service));
+    cx.apply(&slice.map_err(refused)?).await.map(drop)
 }
 
 /// Refuses a Service that leads to other pods. Its clients would get now one history, and now the other.

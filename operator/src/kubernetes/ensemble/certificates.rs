@@ -56,8 +56,7 @@ impl CertCache {
         let had_requests = status
             .and_then(|it| it.tls.as_ref())
             .is_some_and(|it| it.cert_manager);
-        let mut conditions = status.into_iter().flat_map(|it| &it.conditions);
-        let is_ready = conditions.any(|it| it.type_ == "Ready" && it.status == "True");
+        let is_ready = status.is_some_and(|it| it.condition("Ready", "True").is_some());
         let edition = (
             cx.ensemble.metadata.generation,
             cx.ensemble.annotations().clone(),

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 
 use crate::backend::{BackendError, Class};
 use crate::crd::ZooKeeperEnsemble;
-use crate::kubernetes::api::ensemble::{EnsembleApi, Namespaced, post};
+use crate::kubernetes::api::ensemble::{EnsembleApi, Namespaced};
 use crate::kubernetes::api::merge_patch::difference;
 use crate::kubernetes::api::{ApiError, call};
 use crate::kubernetes::objects::claim::{annotated, claims, claims_uid, goes_with_ensemble};
@@ -56,9 +56,8 @@ pub(crate) async fn create(
 }
 
 async fn create_claim<K: Namespaced>(cx: &EnsembleApi<'_>, claim: &K) -> Result<(), BackendError> {
-    let (name, api) = (claim.name_any(), cx.api::<K>());
-    let what = format!("creating claim {name}");
-    match cx.write(what, api.create(&post(), claim)).await {
+    let name = claim.name_any();
+    match cx.create("claim", claim).await {
         Ok(_) => Ok(()),
         Err(error) if error.class == Class::Outdated => check_claim::<K>(cx, &name).await,
         Err(error) => Err(error.into()),

@@ -11,7 +11,7 @@ use super::claims;
 use super::secrets::ServerSecrets;
 use crate::backend::{BackendError, Class};
 use crate::crd::spec::Retention;
-use crate::kubernetes::api::ensemble::{EnsembleApi, exactly, post};
+use crate::kubernetes::api::ensemble::{EnsembleApi, exactly};
 use crate::kubernetes::api::{ApiError, call};
 use crate::kubernetes::objects::given::Given;
 use crate::kubernetes::objects::{member_config, names, pod, requests, sasl};
@@ -197,19 +197,18 @@ impl Pods {
         id: ServerId,
         pod: &Pod,
     ) -> Result<(), ApiError> {
-        let (api, params) = (cx.api::<Pod>(), post());
-        let what = format!("creating pod {}", pod.name_any());
         if let Some(pod) = requests::with_default(pod).map(Box::new) {
             let why = match self.lack_room.contains(&id) {
                 true => "no node has room".into(),
-                false => match cx.write(what.clone(), api.create(&params, &pod)).await {
+                false => match cx.create("pod", &*pod).await {
                     Err(error) if error.class == Class::Refused => error.why,
                     outcome => return outcome.map(drop),
                 },
             };
-            tracing::warn!("{what} without the default requests: {why}");
+            let name = pod.name_any();
+            tracing::warn!("creating pod {name} without the default requests: {why}");
         }
-        cx.write(what, api.create(&params, pod)).await.map(drop)
+        cx.create("pod", pod).await.map(drop)
     }
 }
 

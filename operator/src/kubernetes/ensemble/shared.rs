@@ -6,11 +6,10 @@ use std::collections::BTreeMap;
 use k8s_openapi::api::core::v1::{ConfigMap, Service};
 use k8s_openapi::api::networking::v1::NetworkPolicy;
 use k8s_openapi::api::policy::v1::PodDisruptionBudget;
-use kube::{Api, ResourceExt};
+use kube::ResourceExt;
 
 use super::owned::{Applied, Owned};
 use crate::backend::{BackendError, Class};
-use crate::kubernetes::api::call;
 use crate::kubernetes::api::ensemble::{EnsembleApi, Namespaced};
 use crate::kubernetes::objects::monitor::PodMonitor;
 use crate::kubernetes::objects::{Kind, Object, absent, names, shared};
@@ -122,9 +121,7 @@ impl SharedObjects {
         if controller != Some(&cx.ensemble.uid()) {
             return Ok(());
         }
-        let api: Api<K> = cx.api();
-        let what = format!("reading {} {name}", at.0);
-        match call(what, api.get_opt(name)).await? {
+        match cx.get::<K>(&at.0, name).await? {
             Some(object) if cx.owns(&object) && object.meta().deletion_timestamp.is_none() => {
                 cx.delete(&object).await
             }

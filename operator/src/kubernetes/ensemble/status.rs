@@ -138,13 +138,7 @@ pub(crate) fn notices(
         );
         all.push(Notice::warning("AnotherOperator", "Keep", note));
     }
-    let stalled = |status: &ZooKeeperEnsembleStatus| {
-        let mut conditions = status.conditions.iter();
-        conditions
-            .find(|it| it.type_ == "Stalled" && it.status == "True")
-            .cloned()
-    };
-    if let (None, Some(condition)) = (stalled(before), stalled(status)) {
+    if let [None, Some(condition)] = [before, status].map(|it| it.condition("Stalled", "True")) {
         let note = format!("{}: {}", condition.reason, condition.message);
         all.push(Notice::warning("Stalled", "Wait", note));
     }

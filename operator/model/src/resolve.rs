@@ -10,7 +10,7 @@ use crate::observed::certificates::Certificates;
 use crate::observed::recovery::{Disk, Recovery};
 use crate::observed::{Answer, Observed};
 use crate::plan::take_over::resolve::OldSet;
-use crate::stage::Stage;
+use crate::stage::TlsStage;
 use crate::status::Now;
 use crate::wanted::cluster::Cluster;
 
@@ -45,7 +45,7 @@ pub struct Facts {
 pub fn resume(
     mut cluster: Cluster,
     status: Option<&ZooKeeperEnsembleStatus>,
-    running: &[Stage],
+    running: &[TlsStage],
     progress: Progress,
 ) -> Cluster {
     cluster.fit_tls_to_source(status);

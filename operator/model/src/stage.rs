@@ -14,12 +14,15 @@ use serde::{Deserialize, Serialize};
 
 /// The kinds of connections that a member accepts and makes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Stage {
+pub struct TlsStage {
     /// On the ports for servers.
     pub servers: Servers,
     /// On the port for clients.
     pub clients: Clients,
 }
+
+/// The name that earlier releases offer.
+pub type Stage = TlsStage;
 
 /// The connections between servers.
 #[derive(
@@ -51,7 +54,7 @@ pub enum Clients {
     TlsOnly,
 }
 
-impl Stage {
+impl TlsStage {
     /// True if a member needs certificates.
     pub fn has_tls(self) -> bool {
         self != Self::default()
@@ -80,7 +83,7 @@ impl Stage {
     }
 }
 
-impl fmt::Display for Stage {
+impl fmt::Display for TlsStage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let servers = match self.servers {
             Servers::Plain => "no TLS",

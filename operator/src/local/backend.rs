@@ -18,7 +18,7 @@ use crate::observed::{Instance, Member, Observed, PodFacts, State};
 use crate::plan::{Step, written_by};
 use crate::reconfigure::{Change, reconfigure};
 use crate::resolve::{Facts, resolve};
-use crate::stage::Stage;
+use crate::stage::TlsStage;
 use crate::status::Now;
 use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::{Desired, desired};
@@ -58,7 +58,7 @@ struct LocalMember {
     record: MemberRecord,
     process: Process,
     /// The stage of TLS that its process was started with.
-    stage: Stage,
+    stage: TlsStage,
     /// When it last reported that it serves.
     served: Option<Instant>,
 }
@@ -68,7 +68,7 @@ impl LocalMember {
         Self {
             record,
             process: Process::default(),
-            stage: Stage::default(),
+            stage: TlsStage::default(),
             served: None,
         }
     }

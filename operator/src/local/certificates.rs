@@ -13,7 +13,7 @@ use crate::contact::Contact;
 use crate::membership::Address;
 use crate::observed::Observed;
 use crate::observed::certificates::{CertStep, Certificates};
-use crate::stage::Stage;
+use crate::stage::TlsStage;
 use crate::status::Now;
 use crate::wanted::cluster::Cluster;
 
@@ -75,7 +75,7 @@ impl Folder {
     }
 
     /// The ways to a member, the best one first.
-    pub(super) fn contacts(&self, address: &Address, stage: Stage) -> Vec<Contact> {
+    pub(super) fn contacts(&self, address: &Address, stage: TlsStage) -> Vec<Contact> {
         self.store
             .contacts(&address.client(), &address.host, &[stage])
     }

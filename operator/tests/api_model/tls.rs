@@ -9,7 +9,7 @@ use operator::certificates::Certificate;
 use operator::contact::Contact;
 use operator::observed::certificates::Loaded;
 use operator::observed::query::Report;
-use operator::stage::{Clients, Servers, Stage};
+use operator::stage::{Clients, Servers, TlsStage};
 use serde_json::Value;
 
 use super::ensemble::Server;
@@ -20,7 +20,7 @@ use super::world::World;
 /// A server's TLS.
 #[derive(Clone, Debug, Default)]
 pub struct Tls {
-    pub stage: Stage,
+    pub stage: TlsStage,
     pub loaded: Option<Arc<Mounted>>,
 }
 
@@ -122,9 +122,9 @@ impl World {
 }
 
 /// The stage that a `zoo.cfg` asks for.
-pub fn stage_in(file: &str) -> Stage {
+pub fn stage_in(file: &str) -> TlsStage {
     let has = |start: &str| file.lines().any(|line| line.starts_with(start));
-    Stage {
+    TlsStage {
         servers: match (has("sslQuorum=true"), has("portUnification=true")) {
             (false, false) => Servers::Plain,
             (false, true) => Servers::AcceptBoth,

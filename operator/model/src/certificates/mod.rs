@@ -21,7 +21,7 @@ use crate::contact::{Contact, Tls};
 use crate::crd::tls::IssuerRef;
 use crate::observed::certificates::{CertStep, Holder, Source};
 use crate::password::new_password;
-use crate::stage::{Clients, Stage};
+use crate::stage::{Clients, TlsStage};
 use crate::wanted::cluster::Cluster;
 
 use pem::Credential;
@@ -116,7 +116,7 @@ impl Store {
     }
 
     /// The ways to a member that may be at any of these stages, the best one first.
-    pub fn contacts(&self, address: &str, host: &str, stages: &[Stage]) -> Vec<Contact> {
+    pub fn contacts(&self, address: &str, host: &str, stages: &[TlsStage]) -> Vec<Contact> {
         let secure = self.identity.clone().map(|config| Contact {
             address: address.to_owned(),
             is_fallback: false,

@@ -11,7 +11,7 @@ mod trouble;
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::membership::{Address, Membership, Role, Server, ServerId};
-use crate::stage::Stage;
+use crate::stage::TlsStage;
 
 use self::backup::Backup;
 use self::certificates::Certificates;
@@ -107,7 +107,7 @@ pub struct Member {
     /// Hash of the template that its `zoo.cfg` was written from. It outlasts the pod.
     pub file_hash: Option<String>,
     /// The stage of TLS that it was started with, and that of its `zoo.cfg` if it differs. Empty if it has no pod or process.
-    pub stages: Vec<Stage>,
+    pub stages: Vec<TlsStage>,
     /// The pod's restart count when it was first seen serving with the current template still pending. If set, that
     /// template was not meant as a fix for this pod.
     pub served_outdated_at: Option<i32>,

@@ -34,7 +34,7 @@ use crate::membership::{Membership, Role, ServerId};
 use crate::observed::certificates::{Awaited, CertStep};
 use crate::observed::{Condemned, Instance, Member, Observed, UpdateSlot};
 use crate::plan::safety::Unsafe;
-use crate::stage::Stage;
+use crate::stage::TlsStage;
 use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::Desired;
 
@@ -166,7 +166,7 @@ pub enum Step {
     /// Change the stored certificates. Members load them without a restart.
     Certify(CertStep),
     /// Record the next stage of TLS in the status. The members are then restarted with it.
-    Shift(Stage),
+    Shift(TlsStage),
     /// Record the next phase of a recovery in the status.
     Recover(Box<RecoveryStatus>),
     /// Start `zke seed` on a member's home.

@@ -1,10 +1,10 @@
-//! The way between plain connections and TLS, one [`Stage`] at a time. A new stage changes the template, and the rollout does the
+//! The way between plain connections and TLS, one [`TlsStage`] at a time. A new stage changes the template, and the rollout does the
 //! rest. Also the place of the certificates' steps among the other steps.
 
 use super::{Reason, Step, Verdict};
 use crate::membership::ServerId;
 use crate::observed::{Instance, Member, Observed};
-use crate::stage::Stage;
+use crate::stage::TlsStage;
 use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::Desired;
 
@@ -28,7 +28,7 @@ pub(super) fn shift(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verd
     let stages = members()
         .filter(|it| it.may_run())
         .flat_map(|it| &it.stages);
-    let stages: Vec<Stage> = stages.copied().collect();
+    let stages: Vec<TlsStage> = stages.copied().collect();
     let next = match stages.is_empty() {
         true => target,
         false => stage.towards(target),

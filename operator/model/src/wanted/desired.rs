@@ -13,7 +13,7 @@ use sha1::{Digest, Sha1};
 use zoo::keys::LOG_LEVEL;
 
 use crate::membership::Role;
-use crate::stage::Stage;
+use crate::stage::TlsStage;
 use crate::wanted::cluster::{Cluster, RoleSpec};
 
 /// The templates of both roles.
@@ -31,7 +31,7 @@ pub struct Template {
     /// Settings of `zoo.cfg`.
     pub keys: BTreeMap<String, String>,
     /// The stage of TLS that the keys are for.
-    pub stage: Stage,
+    pub stage: TlsStage,
     /// Changes if a member has to restart to follow the template.
     pub hash: String,
     /// Changes if a restart is needed because of the manifest. Other restarts come from the operator's release.

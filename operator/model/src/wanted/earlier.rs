@@ -12,7 +12,7 @@ use super::validate::{Problem, refused_line, validate};
 use crate::crd::spec::{LogStorageSpec, RoleStorageSpec, StorageSpec};
 use crate::crd::{Setting, ZooKeeperEnsemble, ZooKeeperEnsembleStatus};
 use crate::membership::Role;
-use crate::stage::Stage;
+use crate::stage::TlsStage;
 
 /// Validates a manifest that follows the one `before`, if there was one.
 pub fn validate_after(
@@ -79,7 +79,7 @@ impl Tls {
     }
 
     /// True if that holds for the ensemble, and for a member at one of these stages.
-    pub fn has_secret_files_at(&self, stages: &[Stage]) -> bool {
+    pub fn has_secret_files_at(&self, stages: &[TlsStage]) -> bool {
         self.has_secret_files() && stages.iter().any(|it| self.by_default || it.has_tls())
     }
 }

@@ -9,7 +9,7 @@ use zoo::answers::{CLIENT_TLS, QUORUM_TLS};
 use zoo::keys::LOG_LEVEL;
 
 use crate::membership::{Membership, Role};
-use crate::stage::{Clients, Servers, Stage};
+use crate::stage::{Clients, Servers, TlsStage};
 use crate::wanted::desired::Template;
 
 /// The settings in a `zoo.cfg` that are a member's own.
@@ -169,7 +169,7 @@ fn secret_lines(text: &mut String, place: &Place<'_>) {
 }
 
 /// The keys for TLS that depend on where a member runs.
-fn tls_lines(text: &mut String, stage: Stage, place: &Place<'_>) {
+fn tls_lines(text: &mut String, stage: TlsStage, place: &Place<'_>) {
     let families = [
         (stage.servers != Servers::Plain).then_some(QUORUM_TLS),
         (stage.clients != Clients::Plain).then_some(CLIENT_TLS),

@@ -6,14 +6,14 @@ use serde::{Deserialize, Serialize};
 
 use crate::crd::ZooKeeperEnsembleStatus;
 use crate::crd::tls::IssuerRef;
-use crate::stage::{Clients, Servers, Stage};
+use crate::stage::{Clients, Servers, TlsStage};
 
 /// `spec.tls` with every default filled in.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Tls {
     /// The stage to reach; `None` if the manifest has no `tls`.
-    pub goal: Option<Stage>,
+    pub goal: Option<TlsStage>,
     /// True if TLS clients need no certificate.
     pub anonymous_clients: bool,
     /// The issuer of cert-manager; `None` for the operator's own CA.
@@ -30,19 +30,19 @@ pub struct Tls {
     pub ca_renewed_at: Option<String>,
     /// The stage that members are started with. It comes from the status, see [`Self::resume`].
     #[serde(skip)]
-    pub stage: Stage,
+    pub stage: TlsStage,
     /// True if the servers use TLS among themselves when the manifest has no `tls`. It comes from the status, too.
     #[serde(skip)]
     pub by_default: bool,
     /// The highest stage that is possible for now.
     #[serde(skip)]
-    pub limit: Option<Stage>,
+    pub limit: Option<TlsStage>,
 }
 
 impl Tls {
     /// Continues where the status says. An ensemble that an earlier release has created has a status without `tls`, and stays
     /// plain. If the status is lost, the stages of the `running` members count. Without both, the ensemble is new.
-    pub fn resume(&mut self, status: Option<&ZooKeeperEnsembleStatus>, running: &[Stage]) {
+    pub fn resume(&mut self, status: Option<&ZooKeeperEnsembleStatus>, running: &[TlsStage]) {
         let recorded = status.and_then(|status| status.tls.as_ref());
         let is_older = status.is_some_and(|status| status.initial.is_some());
         let servers = running.iter().map(|it| it.servers).max();
@@ -56,19 +56,19 @@ impl Tls {
                 (goal.servers, goal.clients, true)
             }
         };
-        (self.stage, self.by_default) = (Stage { servers, clients }, by_default);
+        (self.stage, self.by_default) = (TlsStage { servers, clients }, by_default);
     }
 
     /// The stage to reach.
-    pub fn target(&self) -> Stage {
+    pub fn target(&self) -> TlsStage {
         let by_default = self.by_default.then_some(BY_DEFAULT);
         self.limited(self.goal.or(by_default).unwrap_or_default())
     }
 
     /// As much of a stage as [`Self::limit`] allows.
-    pub(super) fn limited(&self, stage: Stage) -> Stage {
+    pub(super) fn limited(&self, stage: TlsStage) -> TlsStage {
         let limit = self.limit.unwrap_or(stage);
-        Stage {
+        TlsStage {
             servers: stage.servers.min(limit.servers),
             clients: stage.clients.min(limit.clients),
         }
@@ -122,7 +122,7 @@ impl Default for Tls {
             client_grace: days(1),
             certificates_renewed_at: None,
             ca_renewed_at: None,
-            stage: Stage::default(),
+            stage: TlsStage::default(),
             by_default: false,
             limit: None,
         }
@@ -130,7 +130,7 @@ impl Default for Tls {
 }
 
 /// The stage of a new ensemble without `tls`.
-const BY_DEFAULT: Stage = Stage {
+const BY_DEFAULT: TlsStage = TlsStage {
     servers: Servers::TlsOnly,
     clients: Clients::Plain,
 };

@@ -10,7 +10,7 @@ pub use crate::crd::pod::CONTAINER;
 
 use crate::certificates::CertSecret;
 use crate::membership::{Address, Role, ServerId};
-use crate::stage::Stage;
+use crate::stage::TlsStage;
 
 /// Field manager of everything that the operator writes.
 pub const FIELD_MANAGER: &str = "zookeeper-operator";
@@ -203,7 +203,7 @@ pub(crate) fn in_all_forms(
 }
 
 /// Writes [`TLS_STAGE`] into annotations.
-pub(super) fn record_stage(annotations: &mut BTreeMap<String, String>, stage: Stage) {
+pub(super) fn record_stage(annotations: &mut BTreeMap<String, String>, stage: TlsStage) {
     let text = serde_json::to_string(&stage).expect("a stage is plain data");
     match stage.has_tls() {
         true => annotations.insert(TLS_STAGE.into(), text),

@@ -18,7 +18,7 @@ use crate::kubernetes::objects::given::Given;
 use crate::kubernetes::objects::names;
 use crate::membership::{Role, ServerId};
 use crate::observed::certificates::Holder;
-use crate::stage::Stage;
+use crate::stage::TlsStage;
 use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::{Desired, hash_of};
 use crate::wanted::tls::Tls;
@@ -94,7 +94,7 @@ pub(crate) fn limit_to_mounts(pod: &Pod, tls: &mut Tls) {
     let mounts = |name: &str| volumes().any(|it| it.name == name);
     tls.by_default &= mounts(SECRETS_VOLUME);
     if !mounts(TLS_VOLUME) {
-        tls.stage = Stage::default();
+        tls.stage = TlsStage::default();
     }
 }
 

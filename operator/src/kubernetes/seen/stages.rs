@@ -6,10 +6,10 @@ use super::condition::{has_ended, is_terminating};
 use super::{Seen, by_name};
 use crate::kubernetes::objects::names;
 use crate::membership::ServerId;
-use crate::stage::Stage;
+use crate::stage::TlsStage;
 
 /// The stages that a member may be at: that of its pod, and that of its file, which a container reads when it restarts.
-pub(crate) fn of_member(ensemble: &str, id: ServerId, seen: &Seen) -> Vec<Stage> {
+pub(crate) fn of_member(ensemble: &str, id: ServerId, seen: &Seen) -> Vec<TlsStage> {
     let Some(pod) = by_name(&seen.pods, &names::member(ensemble, id)) else {
         return Vec::new();
     };
@@ -21,7 +21,7 @@ pub(crate) fn of_member(ensemble: &str, id: ServerId, seen: &Seen) -> Vec<Stage>
 }
 
 /// The stages of the members' pods that stay.
-pub(crate) fn running(seen: &Seen) -> Vec<Stage> {
+pub(crate) fn running(seen: &Seen) -> Vec<TlsStage> {
     let pods = seen
         .pods
         .iter()
@@ -30,7 +30,7 @@ pub(crate) fn running(seen: &Seen) -> Vec<Stage> {
     pods.map(|pod| recorded(&**pod)).collect()
 }
 
-fn recorded(object: &impl Resource) -> Stage {
+fn recorded(object: &impl Resource) -> TlsStage {
     let text = object.annotations().get(names::TLS_STAGE);
     text.and_then(|text| serde_json::from_str(text).ok())
         .unwrap_or_default()

@@ -6,7 +6,7 @@ use crate::crd::take_over::{Phase, Progress};
 use crate::membership::{Membership, ServerId};
 use crate::observed::take_over::Seats;
 use crate::observed::{Member, Observed};
-use crate::stage::{Clients, Servers, Stage};
+use crate::stage::{Clients, Servers, TlsStage};
 use crate::wanted::cluster::Cluster;
 
 /// The facts about the StatefulSet.
@@ -27,12 +27,12 @@ impl Cluster {
             return;
         };
         if progress == Progress::New {
-            self.tls.stage = Stage::default();
+            self.tls.stage = TlsStage::default();
         }
         take_over.progress = progress;
         self.tls.limit = match self.take_over_phase() {
-            Some(Phase::Watching | Phase::Moving) => Some(Stage::default()),
-            Some(Phase::Finishing) => Some(Stage {
+            Some(Phase::Watching | Phase::Moving) => Some(TlsStage::default()),
+            Some(Phase::Finishing) => Some(TlsStage {
                 servers: Servers::AcceptBoth,
                 clients: Clients::AcceptBoth,
             }),

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::{Problem, duration};
 use crate::crd::tls::{ClientsTls, ServersTls, TlsSpec};
-use crate::stage::{Clients, Servers, Stage};
+use crate::stage::{Clients, Servers, TlsStage};
 use crate::wanted::tls::Tls;
 
 /// Checks the durations and fills in the defaults.
@@ -55,8 +55,8 @@ pub(super) fn check(spec: Option<&TlsSpec>, problems: &mut Vec<Problem>) -> Tls 
     tls
 }
 
-fn goal(spec: &TlsSpec) -> Stage {
-    Stage {
+fn goal(spec: &TlsSpec) -> TlsStage {
+    TlsStage {
         servers: match spec.servers {
             ServersTls::Required => Servers::TlsOnly,
             ServersTls::Disabled => Servers::Plain,

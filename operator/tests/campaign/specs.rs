@@ -180,30 +180,34 @@ fn policies() -> Vec<Scenario> {
     ]
 }
 
+fn bad_image() -> Scenario {
+    scenario(
+        "a bad image, then a good one",
+        spec(3, 1),
+        vec![
+            then(
+                "bad",
+                |world| world.edit_spec(|spec| spec["image"] = json!("node:missing")),
+                Then::Say("missing"),
+            ),
+            then("still bad", |_| {}, Then::Serve(40)),
+            then(
+                "a voter is lost",
+                |world| delete_pod(world, 1),
+                Then::Pass(25),
+            ),
+            then("and another", |world| delete_pod(world, 2), Then::Pass(25)),
+            then("both are back", |_| {}, Then::Serve(5)),
+            converge("good", |world| {
+                world.edit_spec(|spec| spec["image"] = json!("node:2"))
+            }),
+        ],
+    )
+}
+
 fn mistakes() -> Vec<Scenario> {
     vec![
-        scenario(
-            "a bad image, then a good one",
-            spec(3, 1),
-            vec![
-                then(
-                    "bad",
-                    |world| world.edit_spec(|spec| spec["image"] = json!("node:missing")),
-                    Then::Say("missing"),
-                ),
-                then("still bad", |_| {}, Then::Serve(40)),
-                then(
-                    "a voter is lost",
-                    |world| delete_pod(world, 1),
-                    Then::Pass(25),
-                ),
-                then("and another", |world| delete_pod(world, 2), Then::Pass(25)),
-                then("both are back", |_| {}, Then::Serve(5)),
-                converge("good", |world| {
-                    world.edit_spec(|spec| spec["image"] = json!("node:2"))
-                }),
-            ],
-        ),
+        bad_image(),
         scenario(
             "a wrong configuration, then a right one",
             spec(3, 0),

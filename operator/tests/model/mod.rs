@@ -188,7 +188,6 @@ impl World {
                 }
             }
             Step::Rename { .. } => panic!("every member has its name"),
-            Step::Resize { .. } | Step::Withdraw { .. } => panic!("members have no pods"),
             Step::Remove { ids, version } => self.reconfigure(*version, |servers| {
                 servers.retain(|id, _| !ids.contains(id));
             }),
@@ -221,7 +220,7 @@ impl World {
                 let voters = self.committed.voters().collect();
                 self.members.get_mut(id).unwrap().voters_in_file = voters;
             }),
-            _ => unreachable!("this model has neither TLS nor recoveries: {step}"),
+            _ => unreachable!("this model has no pods, TLS or recoveries: {step}"),
         }
         self.elect();
     }

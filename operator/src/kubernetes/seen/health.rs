@@ -11,10 +11,12 @@ use crate::kubernetes::seen::adoption::role_of;
 use crate::kubernetes::seen::condition;
 use crate::kubernetes::seen::storage::{self, has_volume};
 use crate::kubernetes::seen::trouble;
+use crate::kubernetes::seen::volume;
 use crate::kubernetes::seen::{Parts, Seen, by_name};
-use crate::kubernetes::seen::{updates, volume};
 use crate::membership::Address;
-use crate::observed::{Condemned, Instance, Member, PodFacts, Resize, Trouble, TroubleKind};
+use crate::observed::{
+    Condemned, Instance, Member, PodFacts, Resize, Trouble, TroubleKind, Withdrawal,
+};
 use crate::status::Now;
 use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::{Desired, Template};
@@ -124,6 +126,18 @@ fn instance(pod: Option<&Pod>, started: bool) -> Instance {
     }
 }
 
+/// How far a pod has left the Services.
+fn withdrawal(pod: &Pod, now: Now) -> Withdrawal {
+    let since = pod.annotations().get(names::WITHDRAWN_AT);
+    match since.and_then(|it| it.parse().ok()) {
+        None => Withdrawal::None,
+        Some(since) if elapsed(since, now) < WITHDRAWAL => Withdrawal::Begun,
+        Some(_) => Withdrawal::Done,
+    }
+}
+
+/// How long a change of a Service takes to reach all nodes.
+const WITHDRAWAL: Duration = Duration::from_secs(5);
 /// Time that a started server may take to find the others, once it may vote.
 const JOINING: Duration = Duration::from_secs(10);
 /// Time for which clients may get the address of a pod that is gone: a little more than CoreDNS caches by default.
@@ -157,7 +171,7 @@ fn facts(pod: &Pod, node: Option<&Node>, template: &Template, seen: &Seen, now: 
         is_joining: started.is_some_and(|started| recent(started) || back.is_some_and(recent)),
         is_just_deleted: deleted.is_some() && !seen.lasts(deleted, ENDING, now),
         has_new_address: started.is_some() && !seen.lasts(started, DNS_CACHED, now),
-        withdrawal: updates::withdrawal(pod, now),
+        withdrawal: withdrawal(pod, now),
         resize: Resize::Impossible,
     }
 }

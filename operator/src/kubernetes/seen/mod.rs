@@ -28,7 +28,7 @@ use crate::crd::status::MembershipStatus;
 use crate::crd::{ZooKeeperEnsemble, ZooKeeperEnsembleStatus};
 use crate::kubernetes::Settings;
 use crate::kubernetes::objects::{names, pod};
-use crate::membership::{Membership, Role, Server, ServerId};
+use crate::membership::{Address, Membership, Role, Server, ServerId};
 use crate::observed::query::Report;
 use crate::observed::{Disruption, Instance, Member, Observed, Services, State};
 use crate::plan::safety::healthy_voters;
@@ -199,13 +199,8 @@ pub fn observed(
             let role = member.role;
             let anew = || pod::pod(ensemble, cluster, desired, settings, *id, role);
             let config = by_name(&seen.configs, &names::member_config(&cluster.name, *id));
-            updates::note_resize(
-                &mut member,
-                (pod, config),
-                desired.template(role),
-                seen,
-                now,
-            );
+            let wanted = desired.template(role);
+            updates::note_resize(&mut member, (pod, config), wanted, seen, now);
             templates::note_outdated_pod(cluster, &mut member, pod, anew);
         }
         if !member.retired {
@@ -216,19 +211,30 @@ pub fn observed(
         }
         observed.members.insert(*id, member);
     }
-    let leader = observed.leader().and_then(|id| reports.get(&id));
-    let leader = leader.filter(|report| report.answer.state == State::Leader);
-    let reported = leader.and_then(|report| report.membership.clone());
-    observed.set_committed(reported, &cluster.external, address_of);
-    drop_outdated_membership(&mut observed);
-    let founded = || founders(&observed.members);
-    observed.initial = observed.initial.take().or_else(founded);
-    let voted = || voters(&observed.members, &parts);
-    observed.remembered = observed.remembered.take().or_else(voted);
+    find_memberships(&mut observed, cluster, &reports, &parts, address_of);
     recall_voters(&mut observed, cluster, &parts, seen, now);
     find_stale_files(&mut observed, cluster, seen);
     templates::note_outdated_service(&mut observed, desired, seen, status);
     Ok(observed)
+}
+
+/// Takes the leader's membership, and reconstructs those that the status lacks.
+fn find_memberships(
+    observed: &mut Observed,
+    cluster: &Cluster,
+    reports: &BTreeMap<&ServerId, &Report>,
+    parts: &BTreeMap<ServerId, Parts<'_>>,
+    address_of: impl Fn(ServerId) -> Option<Address>,
+) {
+    let leader = observed.leader().and_then(|id| reports.get(&id));
+    let leader = leader.filter(|report| report.answer.state == State::Leader);
+    let reported = leader.and_then(|report| report.membership.clone());
+    observed.set_committed(reported, &cluster.external, address_of);
+    drop_outdated_membership(observed);
+    let founded = || founders(&observed.members);
+    observed.initial = observed.initial.take().or_else(founded);
+    let voted = || voters(&observed.members, parts);
+    observed.remembered = observed.remembered.take().or_else(voted);
 }
 
 /// The Services that the members need, and those that former members have left.

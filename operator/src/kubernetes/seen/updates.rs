@@ -5,10 +5,9 @@ use std::time::Duration;
 use k8s_openapi::api::core::v1::{ConfigMap, Pod, PodCondition};
 use kube::ResourceExt;
 
-use super::health::elapsed;
 use super::{Seen, condition};
 use crate::kubernetes::objects::names;
-use crate::observed::{Instance, Member, Resize, Withdrawal};
+use crate::observed::{Instance, Member, Resize};
 use crate::status::Now;
 use crate::wanted::desired::Template;
 
@@ -60,16 +59,6 @@ fn restarts_for_resize(pod: &Pod) -> bool {
     policies.any(|it| it.restart_policy != "NotRequired")
 }
 
-/// How far a pod has left the Services.
-pub(super) fn withdrawal(pod: &Pod, now: Now) -> Withdrawal {
-    let since = pod.annotations().get(names::WITHDRAWN_AT);
-    match since.and_then(|it| it.parse().ok()) {
-        None => Withdrawal::None,
-        Some(since) if elapsed(since, now) < WITHDRAWAL => Withdrawal::Begun,
-        Some(_) => Withdrawal::Done,
-    }
-}
-
 /// True if a pod is marked as leaving, and all others are marked, too. Otherwise selecting by the mark would lose a pod that stays.
 pub(super) fn are_marked<'a>(mut pods: impl Iterator<Item = &'a Pod> + Clone) -> bool {
     let mark = |pod: &'a Pod| pod.labels().get(names::STAYS);
@@ -79,5 +68,3 @@ pub(super) fn are_marked<'a>(mut pods: impl Iterator<Item = &'a Pod> + Clone) ->
 
 /// How long a node may take to make room for a pod, or to take memory away from it.
 const RESIZE_WAIT: Duration = Duration::from_secs(60);
-/// How long a change of a Service takes to reach all nodes.
-const WITHDRAWAL: Duration = Duration::from_secs(5);

@@ -5,14 +5,18 @@ use serde_json::json;
 
 use super::api::ensemble::EnsembleApi;
 use super::ensemble::claims::patch_claim;
+use super::objects::names::data_claim;
+use super::seen::by_name;
 use crate::backend::BackendError;
 use crate::membership::ServerId;
 use crate::observed::Observed;
 
-/// The marks on the members' claims.
+/// The marks on the members' claims, also on those of an earlier ensemble that this one is about to adopt.
 pub(super) fn marks(cx: &EnsembleApi<'_>, found: &Observed) -> Vec<String> {
-    let mark = |id: &ServerId| cx.data_claim(*id).ok()?.annotations().get(MARK).cloned();
-    found.members.keys().filter_map(mark).collect()
+    let claim = |id: &ServerId| by_name(&cx.seen.claims, &data_claim(&cx.cluster.name, *id));
+    let claims = found.members.keys().filter_map(claim);
+    let marks = claims.filter_map(|it| it.annotations().get(MARK));
+    marks.cloned().collect()
 }
 
 /// Marks the claims, which outlast the status. Touches the pods that have yet to see the promotion: only then does the kubelet

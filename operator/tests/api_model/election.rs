@@ -2,7 +2,7 @@
 
 use operator::membership::{Membership, Role, ServerId};
 
-use super::ensemble::{Mode, Server};
+use super::ensemble::{Kind, Mode, Server};
 use super::world::{Volume, World};
 
 impl World {
@@ -99,13 +99,16 @@ impl World {
             })
             .collect();
         // The first members have no history, but can vote.
-        let whole = |zxid: u64| zxid > 0 || self.ensemble.epoch == 0;
+        let whole = |server: &Server, zxid: u64| {
+            zxid > 0 || self.ensemble.epoch == 0 || server.kind == Kind::Old
+        };
         let votes = |server: &Server| {
             server.barred == 0 && server.view.role(ServerId(server.id)) == Some(Role::Voter)
         };
         let mut candidates: Vec<_> = looking
             .iter()
-            .filter(|(_, server, zxid)| votes(server) && whole(*zxid))
+            .filter(|(_, server, zxid)| votes(server) && whole(server, *zxid))
+            .filter(|(_, server, zxid)| *zxid >= server.promoted_at)
             .collect();
         candidates.sort_by_key(|(_, server, zxid)| {
             std::cmp::Reverse((*zxid, server.view.version, server.id))
@@ -113,7 +116,7 @@ impl World {
         let elected = candidates.iter().find(|(_, candidate, zxid)| {
             let supports = |(_, server, own): &&(&String, &Server, u64)| {
                 votes(server)
-                    && whole(*own)
+                    && whole(server, *own)
                     && candidate.view.role(ServerId(server.id)) == Some(Role::Voter)
                     && server.view.role(ServerId(candidate.id)) == Some(Role::Voter)
                     && own <= zxid
@@ -137,10 +140,15 @@ impl World {
             .volumes
             .get(&server.volume)
             .map_or(0, |volume| volume.disk.held);
+        match self.ensemble.committed {
+            None if server.promoted_at > 0 => self.leave_source(held),
+            None => self.check_empty_start_is_approved(),
+            Some(_) => {}
+        }
         if held < self.ensemble.acknowledged {
             let acknowledged = self.ensemble.acknowledged;
             self.violation(format!(
-                "member {} leads with {held} of {acknowledged} acknowledged writes: data is lost",
+                "old data replaces newer: server {} leads with {held} of {acknowledged} acknowledged writes",
                 server.id
             ));
         }

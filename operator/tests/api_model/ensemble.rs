@@ -4,10 +4,11 @@
 use std::collections::BTreeMap;
 
 use operator::membership::{Membership, Role, Server as Listed, ServerId};
+use operator::observed::follow::Position;
 use operator::observed::query::Report;
 use operator::observed::{Answer, State};
 use operator::reconfigure::{Change, NO_AUTH, ReconfigError};
-use operator::wanted::render::super_digest;
+use operator::wanted::render::{SUPER_DIGEST, super_digest};
 
 use super::tls::Tls;
 use super::world::{Volume, World};
@@ -29,6 +30,7 @@ pub struct Disk {
 #[derive(Clone, Debug)]
 pub struct Server {
     pub id: u32,
+    pub kind: Kind,
     pub host: String,
     pub ip: String,
     pub node: String,
@@ -37,6 +39,8 @@ pub struct Server {
     pub view: Membership,
     /// True if it may begin a history when no server has one.
     pub may_begin: bool,
+    /// The zxid at which its standby was promoted, or 0. It cannot lead with less.
+    pub promoted_at: u64,
     /// The digest of the superuser password that it was started with.
     pub super_digest: String,
     pub tls: Tls,
@@ -49,6 +53,18 @@ pub struct Server {
     pub slow: u32,
     /// Moments until it gets its vote back. A voter that has lost its data observes until then.
     pub barred: u32,
+}
+
+/// The part that a process plays.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Kind {
+    Member,
+    /// A member that observes the source.
+    Standby,
+    /// One of Apache's servers, in its seat. It votes even with an empty disk.
+    Old,
+    /// One of Apache's servers that has lost its seat.
+    Stray,
 }
 
 /// The state of a process.
@@ -156,11 +172,15 @@ impl World {
         if disk.zxid == 0 && self.ensemble.epoch > 0 {
             server.barred = BARRED_TICKS;
         }
-        let mut lines = file.lines();
-        let digest = lines.find_map(|line| line.strip_prefix(SUPER_DIGEST));
-        server.super_digest = digest.unwrap_or_default().to_owned();
+        server.super_digest = value_in(file, SUPER_DIGEST).unwrap_or_default().to_owned();
         disk.id = Some(server.id);
-        disk.working_copy = Some(server.view.clone());
+        if value_in(file, "standby") == Some("true") {
+            server.kind = Kind::Standby;
+        } else {
+            disk.working_copy = Some(server.view.clone());
+        }
+        let promoted_at = value_in(file, "standby.promoteAt").map(|it| &it[2..]);
+        server.promoted_at = promoted_at.map_or(0, |it| u64::from_str_radix(it, 16).unwrap());
         *self.ensemble.starts.entry(server.id).or_default() += 1;
         self.ensemble.servers.insert(pod.to_owned(), server);
         Ok(())
@@ -196,7 +216,7 @@ impl World {
     pub fn connected(&self, server: &Server) -> bool {
         let listed = server.view.servers.get(&ServerId(server.id));
         let resolves = listed.is_none_or(|it| it.address.host.ends_with(".svc.cluster.local"));
-        resolves && server.cut == 0 && self.is_up(&server.node)
+        resolves && server.cut == 0 && server.kind != Kind::Stray && self.is_up(&server.node)
     }
 
     /// The process of a member, if the others can reach it.
@@ -207,7 +227,16 @@ impl World {
 
     /// True if a member currently serves.
     pub fn serves(&self, id: ServerId) -> bool {
-        self.ensemble.leader.is_some() && self.server(id).is_some_and(|server| server.mode.serves())
+        self.server(id).is_some_and(|it| self.is_serving(it))
+    }
+
+    /// True if a process serves, and has a leader for that.
+    pub fn is_serving(&self, server: &Server) -> bool {
+        let is_led = match server.kind {
+            Kind::Standby => self.source.is_heard(),
+            Kind::Member | Kind::Old | Kind::Stray => self.ensemble.leader.is_some(),
+        };
+        is_led && server.mode.serves()
     }
 
     /// The voters of the committed membership.
@@ -251,6 +280,7 @@ impl World {
                 };
             }
         }
+        self.tick_strays();
         self.keep_leader();
         self.learn();
         if self.ensemble.leader.is_some() {
@@ -260,6 +290,7 @@ impl World {
             self.elect();
         }
         self.follow();
+        self.tick_source();
         self.begin_anew();
         self.write();
         self.check_data();
@@ -340,19 +371,28 @@ impl World {
         )
     }
 
-    /// A member's answer to a query from outside.
-    pub fn ask(&self, address: &str) -> Option<Report> {
+    /// The process that answers at an address.
+    pub fn server_at(&self, address: &str) -> Option<&Server> {
         let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
         let mut servers = self.ensemble.servers.values();
         let server = servers.find(|it| {
             (it.host == host || it.ip == host) && !matches!(it.mode, Mode::Starting(_))
         })?;
-        if server.silent > 0 || !self.is_up(&server.node) {
-            return None;
-        }
+        (server.silent == 0 && self.is_up(&server.node)).then_some(server)
+    }
+
+    /// A member's answer to a query from outside.
+    pub fn ask(&self, address: &str) -> Option<Report> {
+        let server = self.server_at(address)?;
         let volume = self.volumes.get(&server.volume);
         let Volume { disk, full, .. } = volume.cloned().unwrap_or_default();
-        let led = self.ensemble.leader.is_some();
+        let led = self.is_serving(server);
+        // Most charts forbid the word `conf`.
+        let has_conf = matches!(server.kind, Kind::Member | Kind::Standby);
+        let position = Position {
+            zxid: disk.zxid,
+            is_confirmed: disk.zxid > 0,
+        };
         let state = match server.mode {
             Mode::Leading if led => State::Leader,
             Mode::Following if led => State::Follower,
@@ -362,17 +402,18 @@ impl World {
         let answer = Answer {
             state,
             zxid: disk.zxid,
-            config_version: Some(server.view.version),
+            config_version: has_conf.then_some(server.view.version),
+            standby: (server.kind == Kind::Standby).then_some(position),
             disk_blocked: full,
             version: self.version_of(server),
             stops_at_once: self.version_of(server).is_some_and(|it| it == ABRUPT_TAG),
             ..Answer::default()
         };
         Some(Report {
-            id: Some(ServerId(server.id)),
+            id: has_conf.then_some(ServerId(server.id)),
             certificates: server.tls.report(),
             answer,
-            membership: Some(server.view.clone()),
+            membership: has_conf.then(|| server.view.clone()),
         })
     }
 
@@ -457,11 +498,16 @@ impl World {
     }
 }
 
+/// The value of a key in a `zoo.cfg`.
+pub fn value_in<'a>(file: &'a str, key: &str) -> Option<&'a str> {
+    let mut lines = file.lines();
+    lines.find_map(|line| line.strip_prefix(key)?.strip_prefix('='))
+}
+
 /// The tag of an image whose server does not leave the Services by itself.
 const ABRUPT_TAG: &str = "0.2.0";
 /// Twice `initLimit`, which is 40 s by default.
 const BARRED_TICKS: u32 = 20;
-const SUPER_DIGEST: &str = "DigestAuthenticationProvider.superDigest=";
 /// Exit code of a server that finds its storage damaged.
 pub const EXIT_DAMAGED: i32 = 3;
 /// Exit code of a server that was started with a wrong configuration.

@@ -80,7 +80,8 @@ impl Life {
         }
         let mut world = self.world.lock();
         world.requests += 1;
-        world.writes += u64::from(writes);
+        // The slices of aliases are not watched, so they are applied every few seconds, also at rest.
+        world.writes += u64::from(writes && !what.contains(" endpointslices/"));
         // An event changes nothing else, so the world before and after it is the same.
         if writes && !what.contains(" events/") {
             world.record();
@@ -189,7 +190,10 @@ impl tower::Service<Request<Body>> for Api {
         Box::pin(async move {
             let (parts, body) = request.into_parts();
             let body = body.collect_bytes().await.map_err(std::io::Error::other)?;
-            let call = Call::read(&parts, &body).map_err(std::io::Error::other)?;
+            let mut call = Call::read(&parts, &body).map_err(std::io::Error::other)?;
+            if let Some(mutant) = life.world.lock().mutant {
+                mutant.alter(&mut call.body);
+            }
             let what = format!("{} {}{}", call.verb, call.key.resource, call.place());
             match life.begin(&what, call.writes()).await {
                 Fate::Answer => Ok(respond(life.world.lock().handle(life.id, &call))),

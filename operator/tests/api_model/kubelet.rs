@@ -7,7 +7,8 @@ use base64::prelude::BASE64_STANDARD;
 use operator::wanted::render::SUPER_DIGEST;
 use serde_json::Value;
 
-use super::ensemble::{Mode, Server};
+use super::ensemble::{Kind, Mode, Server, value_in};
+use super::stateful_set::is_old;
 use super::store::Key;
 use super::tls::{Mounted, Tls};
 use super::world::World;
@@ -145,6 +146,9 @@ impl World {
                 self.launch(&uid, pod, &mut run)
             }
             Stage::BackOff(left) => Stage::BackOff(left - 1),
+            Stage::Running if self.stops_for_promotion(&uid, &run) => {
+                self.launch(&uid, pod, &mut run)
+            }
             Stage::Running => self.supervise(&uid, &mut run),
         };
         if run.refresh == 0 {
@@ -157,6 +161,14 @@ impl World {
         }
         run.refresh -= 1;
         self.runs.insert(uid, run);
+    }
+
+    /// Ends a standby's member if its file has changed over. It then starts again by itself.
+    fn stops_for_promotion(&mut self, uid: &str, run: &Run) -> bool {
+        let (server, file) = (self.ensemble.servers.get(uid), run.mounted.as_ref());
+        server.is_some_and(|it| it.kind == Kind::Standby)
+            && file.is_some_and(|it| value_in(it, "standby").is_none())
+            && self.ensemble.servers.remove(uid).is_some()
     }
 
     /// Mounts a pod's volumes and files. They must all be there before the image is pulled.
@@ -172,7 +184,8 @@ impl World {
             .servers
             .values()
             .any(|server| Some(&server.volume) == uid.as_ref());
-        if uid.is_none() || busy || run.mounted.is_none() || !self.secrets_there(key, pod) {
+        let lacks_file = run.mounted.is_none() && !is_old(pod);
+        if uid.is_none() || busy || lacks_file || !self.secrets_there(key, pod) {
             return Stage::Creating("ContainerCreating");
         }
         if is_pulled(pod) {
@@ -196,12 +209,14 @@ impl World {
         let (host, subdomain) = (text(&spec["hostname"]), text(&spec["subdomain"]));
         let server = Server {
             id,
+            kind: Kind::Member,
             host: format!("{host}.{subdomain}.{}.svc.cluster.local", key.namespace),
             ip: super::report::ip(uid),
             node: run.node.clone(),
             volume,
             view: Default::default(),
             may_begin: true,
+            promoted_at: 0,
             super_digest: String::new(),
             tls: Tls {
                 loaded: run.certificates.clone(),
@@ -213,10 +228,14 @@ impl World {
             slow: 0,
             barred: 0,
         };
-        super::safety::before_start(self, pod, &server);
-        let file = run.mounted.clone().unwrap_or_default();
-        let file = file + &self.digest_line(&key, pod);
-        match self.start_server(uid, server, &file) {
+        let started = if is_old(pod) {
+            self.start_old_server(uid, server)
+        } else {
+            super::safety::before_start(self, pod, &server);
+            let file = run.mounted.clone().unwrap_or_default() + &self.digest_line(&key, pod);
+            self.start_server(uid, server, &file)
+        };
+        match started {
             Ok(()) => Stage::Running,
             Err(code) => {
                 self.note(format!("{} exits with {code}", key.name));

@@ -5,6 +5,7 @@
 #![allow(unreachable_pub)]
 
 mod apply;
+mod approvals;
 mod cache;
 mod cert_manager;
 mod claims;
@@ -13,12 +14,15 @@ mod election;
 mod ensemble;
 mod http;
 mod kubelet;
+mod mutant;
 mod nodes;
 mod random;
 mod report;
 mod resize;
 mod safety;
 mod scheduler;
+mod source;
+mod stateful_set;
 mod store;
 mod tasks;
 mod tls;
@@ -26,9 +30,11 @@ mod world;
 
 pub use cache::Cache;
 pub use defaults::bytes;
-pub use ensemble::{Mode, Server};
+pub use ensemble::{Kind, Mode, Server};
 pub use http::{Api, Life, calls};
+pub use mutant::Mutant;
 pub use random::Random;
 pub use report::condition_is;
+pub use stateful_set::{SEATS, is_old};
 pub use store::{CUSTOM, Key};
 pub use world::{Crash, Shared, Trouble, World};

@@ -28,7 +28,7 @@ impl World {
                 .ensemble
                 .servers
                 .get(&uid)
-                .is_some_and(|server| server.mode.serves() && self.ensemble.leader.is_some());
+                .is_some_and(|server| self.is_serving(server));
             let unready = if serves { 0 } else { run.unready + 1 };
             if let Some(run) = self.runs.get_mut(&uid) {
                 run.unready = unready;
@@ -181,6 +181,7 @@ fn write(pod: &mut Value, run: &Run, ready: bool, now: Timestamp) {
     status["hostIP"] = json!("10.0.0.1");
     if !matches!(run.stage, Stage::Creating(_)) {
         status["podIP"] = json!(address);
+        status["podIPs"] = json!([{"ip": address}]);
     }
     status["containerStatuses"] = json!([container]);
     let truth = if ready { "True" } else { "False" };

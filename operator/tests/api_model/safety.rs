@@ -7,7 +7,8 @@ use operator::membership::{Membership, Role, ServerId};
 use serde_json::Value;
 
 use super::claims::claims_of;
-use super::ensemble::{Mode, Server};
+use super::ensemble::{Kind, Mode, Server};
+use super::stateful_set::SEATS;
 use super::store::{CUSTOM, Key};
 use super::world::World;
 
@@ -17,6 +18,7 @@ pub fn before(world: &mut World, operator: u64, verb: &str, key: &Key, body: &Va
         ("delete", "pods" | "persistentvolumeclaims") => {
             before_deletion(world, operator, key, body)
         }
+        ("patch", "statefulsets") => before_scaling(world, key, body),
         ("delete", CUSTOM) | ("create", CUSTOM) => {
             world.violation(format!("the operator may not {verb} {}", key.name));
         }
@@ -61,7 +63,23 @@ fn before_deletion(world: &mut World, operator: u64, key: &Key, body: &Value) {
     }
 }
 
-/// The others must form a quorum without the pod, and nobody else may already be down.
+/// Fewer replicas stop old servers.
+fn before_scaling(world: &mut World, key: &Key, body: &Value) {
+    let version = &body["metadata"]["resourceVersion"];
+    let live = world.store.find(key);
+    let is_current = live.is_some_and(|it| it["metadata"]["resourceVersion"] == *version);
+    let (Some(committed), true) = (world.ensemble.committed.clone(), is_current) else {
+        return;
+    };
+    let replicas = body["spec"]["replicas"].as_u64().unwrap() as u32;
+    for id in (replicas + 1..=SEATS).map(ServerId) {
+        if world.server(id).is_some_and(|it| it.kind == Kind::Old) && !is_going(world, id) {
+            before_absence(world, &World::seat_key(id.0), id, &committed);
+        }
+    }
+}
+
+/// The data must not go with a pod, and the ensemble must spare it unless all members are to stop.
 fn before_stop(world: &mut World, key: &Key, pod: &Value) {
     let Some(committed) = world.ensemble.committed.clone() else {
         return;
@@ -85,7 +103,12 @@ fn before_stop(world: &mut World, key: &Key, pod: &Value) {
     if wanted.is_ok_and(|it| it.suspended || is_lost && it.recover_from.is_some()) {
         return;
     }
-    before_quorum_goes(world, key, id, &committed);
+    before_absence(world, key, id, &committed);
+}
+
+/// The others must form a quorum without the pod, and nobody else may already be down.
+fn before_absence(world: &mut World, key: &Key, id: ServerId, committed: &Membership) {
+    before_quorum_goes(world, key, id, committed);
     let voters: Vec<ServerId> = committed.voters().collect();
     // A member that does not serve can be stopped without a loss.
     if committed.role(id) != Some(Role::Voter) || !world.serves(id) {
@@ -113,9 +136,12 @@ fn before_stop(world: &mut World, key: &Key, pod: &Value) {
     }
 }
 
-/// True if a member's pod is terminating.
+/// True if a server's pod is terminating.
 fn is_going(world: &World, id: ServerId) -> bool {
-    let pod = world.store.find(&World::pod_key(id.0));
+    let pod = match world.server(id).map(|it| it.kind) {
+        Some(Kind::Old) => world.store.find(&World::seat_key(id.0)),
+        _ => world.store.find(&World::pod_key(id.0)),
+    };
     pod.is_some_and(|pod| !pod["metadata"]["deletionTimestamp"].is_null())
 }
 
@@ -145,7 +171,8 @@ fn before_loss(world: &mut World, key: &Key, uid: &str) {
     let Some(id) = volume.disk.id.map(ServerId) else {
         return;
     };
-    if committed.role(id) == Some(Role::Voter) && !volume.damaged {
+    // A seat that goes back keeps its id.
+    if committed.role(id) == Some(Role::Voter) && !volume.damaged && !world.has_old_names() {
         world.violation(format!("{} is deleted, and its member votes", key.name));
     }
     if committed.role(id) == Some(Role::Voter) {
@@ -187,6 +214,10 @@ pub fn before_reconfiguration(world: &mut World, committed: &Membership, next: &
     if !behind.is_empty() {
         world.violation(format!("{behind:?} get a vote before they caught up"));
     }
+    let mut servers = world.ensemble.servers.values();
+    if servers.any(|it| it.kind == Kind::Old) {
+        world.violation("the membership changes while old servers have seats");
+    }
     if next.voters().count() == 0 {
         world.violation("nobody would vote any more");
     }
@@ -213,7 +244,7 @@ pub fn before_start(world: &mut World, pod: &Value, server: &Server) {
         .ensemble
         .servers
         .values()
-        .any(|other| other.id == server.id);
+        .any(|other| other.id == server.id && other.kind != Kind::Stray);
     if twice {
         world.violation(format!("member {} runs twice", server.id));
     }

@@ -18,6 +18,7 @@ impl World {
             .filter(|(_, pod)| {
                 pod["spec"]["nodeName"].is_null() && pod["metadata"]["deletionTimestamp"].is_null()
             })
+            .filter(|(_, pod)| pod["spec"]["schedulerName"] == "default-scheduler")
             .map(|(key, pod)| (key.clone(), pod.clone()))
             .collect();
         for (key, pod) in waiting {

@@ -44,7 +44,15 @@ impl World {
             self.store.remove(key);
             return;
         }
-        let state = match (!ships).then(|| self.seed(pod)) {
+        if pod["status"]["phase"] == "Succeeded" {
+            return;
+        }
+        let is_script = pod["spec"]["containers"][0]["command"][0] == "sh";
+        let end = (!ships).then(|| match is_script {
+            true => self.run_script(pod),
+            false => self.seed(pod),
+        });
+        let state = match end {
             None => json!({"running": {}}),
             Some(Some(())) => json!({"terminated": {"exitCode": 0}}),
             Some(None) => {
@@ -56,6 +64,9 @@ impl World {
             self.store.edit(key, |pod| {
                 pod["status"]["podIP"] = json!(ip(pod["metadata"]["uid"].as_str().unwrap()));
                 pod["status"]["containerStatuses"] = containers;
+                if is_script && end == Some(Some(())) {
+                    pod["status"]["phase"] = json!("Succeeded");
+                }
             });
         }
     }
@@ -136,6 +147,7 @@ impl World {
                     .0
             }
         };
+        self.check_seed_is_approved();
         if !self.ensemble.servers.is_empty() {
             self.violation("a member is seeded while others run");
         }

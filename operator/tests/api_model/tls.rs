@@ -84,7 +84,9 @@ impl World {
 
     /// A member's answer, if it accepts this kind of connection.
     pub fn answer(&self, contact: &Contact) -> Option<Report> {
-        let report = self.ask(&contact.address)?;
+        let Some(report) = self.ask(&contact.address) else {
+            return self.source.answer(&contact.address);
+        };
         let mut servers = self.ensemble.servers.values();
         let server = servers.find(|it| contact.address.starts_with(&format!("{}:", it.ip)))?;
         let accepts = match (&contact.tls, server.tls.stage.clients) {

@@ -6,10 +6,13 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use operator::kubernetes::Settings;
 
+use super::approvals::Approvals;
 use super::ensemble::{Disk, Ensemble};
 use super::kubelet::Run;
+use super::mutant::Mutant;
 use super::nodes::Machine;
 use super::random::Random;
+use super::source::Source;
 use super::store::Store;
 use super::tasks::Tasks;
 
@@ -28,6 +31,10 @@ pub struct World {
     pub runs: BTreeMap<String, Run>,
     pub ensemble: Ensemble,
     pub tasks: Tasks,
+    pub source: Source,
+    pub approvals: Approvals,
+    /// The bug that all operators have.
+    pub mutant: Option<Mutant>,
     /// The settings with which operators start.
     pub settings: Settings,
     /// Operators that are alive. Requests of dead ones have no effect.
@@ -77,6 +84,10 @@ pub struct Volume {
     pub full: bool,
     /// Ensemble and id of the member that first wrote to it.
     pub identity: Option<String>,
+    /// The data of an old server that was set aside.
+    pub aside: Option<Disk>,
+    /// True if a file has the name of the folder that an old server needs, so that it cannot start.
+    pub is_sealed: bool,
 }
 
 /// The point at which an operator dies.
@@ -117,6 +128,9 @@ impl World {
             runs: BTreeMap::new(),
             ensemble: Ensemble::default(),
             tasks: Tasks::default(),
+            source: Source::default(),
+            approvals: Approvals::default(),
+            mutant: None,
             settings: settings(),
             alive: BTreeSet::new(),
             shown: BTreeMap::new(),
@@ -149,7 +163,9 @@ impl World {
     pub fn tick(&mut self) {
         self.store.now += SignedDuration::from_secs(TICK_SECONDS);
         self.store.collect_garbage();
+        self.note_approvals();
         self.tick_cert_manager();
+        self.tick_stateful_set();
         self.tick_kubernetes();
         self.tick_ensemble();
         self.check_history();

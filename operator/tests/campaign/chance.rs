@@ -14,6 +14,25 @@ use super::scenarios::{delete_ensemble, spec};
 use super::sim::{Counts, Sim};
 use super::tally::{Tally, in_parallel};
 
+/// Something that happens to a server, a node or the operator.
+#[derive(Clone, Copy)]
+pub enum Fault {
+    PodDeleted,
+    Silence,
+    ClaimDeleted,
+    Damage,
+    /// Some of the operator's requests fail.
+    Requests,
+    Node,
+    Slowness,
+    Cut,
+    /// The operator dies during a request.
+    Crash,
+    Eviction,
+    /// The operator is killed between two passes.
+    Kill,
+}
+
 /// One story: an ensemble with random changes and faults.
 async fn story(seed: u64) -> Tally {
     let mut random = Random::new(seed);
@@ -49,17 +68,27 @@ async fn tell(sim: &mut Sim, mut now: Value, random: &mut Random) -> Result<(), 
             make_anew(sim, &now, random).await?;
         }
         for _ in 0..random.below(PASSES_BETWEEN_MAX) {
-            disturb(sim, random);
+            disturb(sim, random, &ALL_FAULTS);
             sim.step().await?;
         }
     }
-    calm(sim);
-    now["updatePolicy"]["pause"] = json!(false);
-    now["repair"]["replaceDamaged"] = json!(true);
-    sim.world.lock().edit_spec(|spec| *spec = now);
-    sim.converge().await?;
+    end(sim, now).await
+}
+
+/// Lets the ensemble settle, and expects it to send nothing more.
+pub async fn end(sim: &mut Sim, now: Value) -> Result<(), String> {
+    settle(sim, now).await?;
     sim.world.lock().ensemble.load = false;
     sim.rest().await
+}
+
+/// Ends all faults, and runs until the ensemble matches this spec.
+pub async fn settle(sim: &mut Sim, mut now: Value) -> Result<(), String> {
+    calm(sim);
+    (now["updatePolicy"]["pause"], now["suspended"]) = (json!(false), json!(false));
+    now["repair"]["replaceDamaged"] = json!(true);
+    sim.world.lock().edit_spec(|spec| *spec = now);
+    sim.converge().await
 }
 
 /// Deletes the ensemble and creates it again, at once or later; but not if that would delete its data.
@@ -84,8 +113,8 @@ async fn make_anew(sim: &mut Sim, spec: &Value, random: &mut Random) -> Result<(
     Ok(())
 }
 
-/// Injects a random fault now and then, but never so many that a majority loses its data or the quorum.
-fn disturb(sim: &mut Sim, random: &mut Random) {
+/// Injects one of these faults now and then, but never so many that a majority loses its data or the quorum.
+pub fn disturb(sim: &mut Sim, random: &mut Random, faults: &[Fault]) {
     if !random.chance(12) {
         return;
     }
@@ -95,27 +124,27 @@ fn disturb(sim: &mut Sim, random: &mut Random) {
     let Some(id) = random.pick(&ids).copied() else {
         return;
     };
-    match random.below(11) {
-        0 if world.spares(id) || !world.is_doomed(id) => {
+    match faults[random.below(faults.len())] {
+        Fault::PodDeleted if world.spares(id) || !world.is_doomed(id) => {
             world.note(format!("somebody deletes pod {id}"));
             let _ = world.store.delete(&World::pod_key(id), &Default::default());
         }
-        1 => {
+        Fault::Silence => {
             let ticks = 1 + random.below(10) as u32;
             world.note(format!("member {id} falls silent for {ticks}"));
             each_of(&mut world, id, |server| server.silent = ticks);
         }
-        2 if world.spares(id) => {
+        Fault::ClaimDeleted if world.spares(id) => {
             world.note(format!("somebody deletes the claim of member {id}"));
             let _ = world
                 .store
                 .delete(&World::claim_key(id), &Default::default());
         }
-        3 if world.spares(id) => {
+        Fault::Damage if world.spares(id) => {
             world.note(format!("the volume of member {id} is damaged"));
             world.damage(id);
         }
-        4 => {
+        Fault::Requests => {
             let percent = random.below(3) as u32 * 10;
             world.note(format!("{percent} of 100 requests fail"));
             world.trouble = Some(Trouble {
@@ -123,27 +152,27 @@ fn disturb(sim: &mut Sim, random: &mut Random) {
                 percent,
             });
         }
-        5 => lose_or_find_nodes(&mut world, random),
-        6 => {
+        Fault::Node => lose_or_find_nodes(&mut world, random),
+        Fault::Slowness => {
             let slow = random.below(5) as u32;
             each_of(&mut world, id, |server| server.slow = slow);
         }
-        7 if world.spares(id) => {
+        Fault::Cut if world.spares(id) => {
             let ticks = 1 + random.below(20) as u32;
             world.note(format!("member {id} is cut off from its peers for {ticks}"));
             each_of(&mut world, id, |server| server.cut = ticks);
             // Nobody can notice at once, so a moment passes before the operator is held responsible.
             world.tick();
         }
-        8 => {
+        Fault::Crash => {
             let after = random.below(12) as u64;
             let carried_out = random.chance(50);
             world.crash = Some(Crash { after, carried_out });
         }
-        9 if world.spares(id) || !world.is_doomed(id) => {
+        Fault::Eviction if world.spares(id) || !world.is_doomed(id) => {
             let _ = world.evict(&World::pod_key(id));
         }
-        10 => {
+        Fault::Kill => {
             world.note("the operator is killed");
             let version = world.store.version();
             let old = version - random.next() % (1 + version.min(40));
@@ -215,22 +244,32 @@ impl World {
     }
 }
 
-/// The number of stories; `CAMPAIGN_CASES` overrides it.
-fn cases() -> u64 {
-    let cases = std::env::var("CAMPAIGN_CASES")
-        .ok()
-        .and_then(|cases| cases.parse().ok());
-    cases.unwrap_or(depth::pick(2, 36))
+/// The seeds of the stories. `CAMPAIGN_CASES` overrides their number, and `CAMPAIGN_SEED` names a single one.
+pub fn seeds(cases: u64) -> Vec<u64> {
+    let number = |name| std::env::var(name).ok()?.parse().ok();
+    let all = 1..=number("CAMPAIGN_CASES").unwrap_or(cases);
+    number("CAMPAIGN_SEED").map_or_else(|| all.collect(), |seed| vec![seed])
 }
 
 #[test]
 fn random_changes_and_faults_end_as_the_last_spec_says() {
-    let only = std::env::var("CAMPAIGN_SEED").ok();
-    let only = only.and_then(|seed| seed.parse::<u64>().ok());
-    let seeds: Vec<u64> = only.map_or_else(|| (1..=cases()).collect(), |seed| vec![seed]);
+    let seeds = seeds(depth::pick(2, 36));
     in_parallel("random changes", &seeds, |seed| run(story(*seed))).finish();
 }
 
+const ALL_FAULTS: [Fault; 11] = [
+    Fault::PodDeleted,
+    Fault::Silence,
+    Fault::ClaimDeleted,
+    Fault::Damage,
+    Fault::Requests,
+    Fault::Node,
+    Fault::Slowness,
+    Fault::Cut,
+    Fault::Crash,
+    Fault::Eviction,
+    Fault::Kill,
+];
 const CHANGES: u64 = 60;
 const PASSES_BETWEEN_MAX: usize = 9;
 const NODES: usize = 5;

@@ -9,6 +9,7 @@ use operator::wanted::validate::validate;
 use serde_json::{Map, Value, json};
 
 use super::api_model::Random;
+use super::recovery::with_backup;
 
 /// Makes random changes of specs.
 pub struct Specs {
@@ -26,19 +27,10 @@ impl Specs {
             schema["properties"]["voters"].is_object(),
             "the schema of the spec is there"
         );
-        // These stop the ensemble or need a bucket, and have stories of their own.
-        let mut schema = schema.clone();
-        for (parent, fields) in [
-            (
-                "/properties",
-                &["backup", "restore", "suspended", "moveLeaderOfEpoch"][..],
-            ),
-            ("/properties/repair/properties", &["recoverFrom"]),
-        ] {
-            let parent = schema.pointer_mut(parent).unwrap().as_object_mut().unwrap();
-            parent.retain(|name, _| !fields.contains(&name.as_str()));
+        Self {
+            schema: schema.clone(),
+            refused: 0,
         }
-        Self { schema, refused: 0 }
     }
 
     /// A valid spec to which one may change from `before`.
@@ -72,7 +64,9 @@ fn change(value: &mut Value, schema: &Value, path: &str, random: &mut Random) {
     if value.is_null() {
         *value = json!({});
     }
-    let inner = field["properties"].is_object() && random.chance(80);
+    // The model has one bucket, and no other place to restore from.
+    let is_whole = ["spec.backup", "spec.restore"].contains(&path.as_str());
+    let inner = field["properties"].is_object() && random.chance(80) && !is_whole;
     if random.chance(20) {
         value.as_object_mut().unwrap().remove(name);
     } else if inner {
@@ -205,6 +199,11 @@ fn known(path: &str, random: &mut Random) -> Option<Value> {
         (_, "afterNodeLost") => one(random, &[json!("60s"), json!("2m"), json!("1h")]),
         // It cannot change, and has stories of its own.
         (_, "ephemeral") => Some(json!(false)),
+        (_, "suspended") => Some(json!(random.chance(30))),
+        ("spec.backup", _) => Some(with_backup()["backup"].take()),
+        ("spec.restore", _) => Some(json!({})),
+        (_, "moveLeaderOfEpoch") => Some(json!(1 + random.below(8))),
+        (_, "recoverFrom") => Some(json!({"member": 1 + random.below(3), "zxid": "0x100000000"})),
         (_, "pause") => Some(json!(random.chance(10))),
         (_, "replaceDamaged") => Some(json!(random.chance(90))),
         // The model's nodes have no labels to select by. Pods that fit on no node have their own scenario.

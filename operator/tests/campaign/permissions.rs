@@ -55,10 +55,6 @@ pub fn check_all_needed() {
         .filter(|(_, resource)| resource != "podmonitors")
         // Accesses have passes of their own.
         .filter(|(_, resource)| !resource.starts_with("zookeeperaccesses"))
-        // The same goes for aliases and take-overs.
-        .filter(|(_, resource)| {
-            resource != "endpointslices" && !resource.starts_with("statefulsets")
-        })
         .collect();
     assert!(idle.is_empty(), "allowed, and never called: {idle:?}");
 }

@@ -20,6 +20,7 @@ use operator::kubernetes::objects::monitor::PodMonitor;
 use operator::kubernetes::owned::{Owned, OwnedObject};
 use operator::kubernetes::pass::{Outcome, pass};
 use operator::kubernetes::seen::Seen;
+use operator::membership::ServerId;
 use operator::observed::State;
 use operator::observed::query::Report;
 use operator::reconfigure::{Change, ReconfigError};
@@ -67,6 +68,15 @@ impl Members for Reached {
 
     async fn get(&self, address: &str, path: &str) -> Option<String> {
         self.0.question(|world| world.page(address, path)).await
+    }
+
+    async fn read_config(&self, contact: &Contact) -> Result<(ServerId, String), String> {
+        let config = self.0.question(|world| world.config_at(&contact.address));
+        config.await.ok_or("it does not serve".into())
+    }
+
+    async fn leads_to(&self, host: &str, address: &str) -> bool {
+        self.0.question(|world| world.leads_to(host, address)).await
     }
 
     async fn reconfigure(

@@ -5,7 +5,10 @@ use serde_json::{Value, json};
 
 use super::api_model::{Key, World};
 use super::sim::ensemble_key;
-use super::{corrections, drains, losses, nodes, second_lives, specs, tls, volumes};
+use super::{
+    corrections, drains, losses, nodes, recovery, second_lives, specs, standby, take_over, tls,
+    volumes,
+};
 
 /// A scenario.
 #[derive(Clone)]
@@ -84,6 +87,9 @@ pub fn all() -> Vec<Scenario> {
         losses::during_changes(),
         second_lives::all(),
         tls::all(),
+        take_over::all(),
+        standby::all(),
+        recovery::all(),
     ]
     .concat()
 }

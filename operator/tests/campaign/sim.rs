@@ -1,16 +1,18 @@
 //! Runs an operator in a world, step by step and with injected faults.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
 use operator::crd::{ZooKeeperEnsemble, ZooKeeperEnsembleSpec};
 use operator::kubernetes::pass::Outcome;
 use operator::membership::{Membership, Role, ServerId};
+use operator::plan::{Plan, Reason};
 use operator::wanted::cluster::Cluster;
 use operator::wanted::validate::validate;
 use serde_json::{Value, json};
 
 use super::api_model::{CUSTOM, Key, Shared, World, bytes};
+use super::modes;
 use super::process::{Operator, Watch};
 
 /// Counts for the report.
@@ -40,6 +42,8 @@ pub struct Sim {
     pub watch: Watch,
     pub last: Option<Outcome>,
     pub counts: Counts,
+    /// The kinds of the steps that were taken.
+    pub kinds: BTreeSet<&'static str>,
     lives: u64,
 }
 
@@ -55,6 +59,7 @@ impl Sim {
             watch,
             last: None,
             counts: Counts::default(),
+            kinds: BTreeSet::new(),
             lives,
         }
     }
@@ -76,6 +81,12 @@ impl Sim {
                 .note(format!("the pass ends early: {error}"));
         }
         self.last = outcome.and_then(Result::ok);
+        let done = self
+            .last
+            .iter()
+            .filter(|it| matches!(it.done, Some(Ok(()))));
+        self.kinds
+            .extend(done.filter_map(|it| Some(it.plan.next.as_ref()?.kind())));
         self.counts.passes += 1;
         if !self.operator.lives() {
             self.restart(self.watch);
@@ -107,11 +118,9 @@ impl Sim {
         let mut why = String::new();
         for _ in 0..PASSES_MAX {
             self.step().await?;
-            let resting = self
-                .last
-                .as_ref()
-                .is_some_and(|last| last.plan.next.is_none() && last.plan.waiting.is_none());
-            if !resting {
+            let rests =
+                |plan: &Plan| plan.at_rest() && !matches!(plan.waiting, Some(Reason::Turn(_)));
+            if !self.last.as_ref().is_some_and(|last| rests(&last.plan)) {
                 continue;
             }
             match settled(&self.world.lock()) {
@@ -167,10 +176,12 @@ impl Sim {
         let before = self.world.lock().writes;
         self.steps(RESTING_PASSES).await?;
         let world = self.world.lock();
-        if world.writes == before {
+        let changed = world.store.last_change(&ensemble_key());
+        // The time up to which a backup is complete goes on, and is written every 30 seconds.
+        let is_progress = changed.iter().any(|it| it.contains("backup.completeUntil"));
+        if world.writes <= before + u64::from(is_progress) {
             return Ok(());
         }
-        let changed = world.store.last_change(&ensemble_key());
         Err(format!(
             "{} writes at rest; the ensemble's last change: {changed:?}",
             world.writes - before
@@ -301,6 +312,20 @@ pub fn ensemble_key() -> Key {
 /// Checks that the world matches the spec.
 pub fn settled(world: &World) -> Result<(), String> {
     let cluster = world.wanted()?;
+    let finish = cluster.take_over.as_ref().map(|it| it.finish);
+    match (finish, &world.ensemble.committed) {
+        (Some(false), _) => modes::settled_seats(world, &cluster)?,
+        (None, None) if cluster.follow.is_some() => modes::settled_standby(world, &cluster)?,
+        _ => settled_members(world, &cluster)?,
+    }
+    if finish == Some(true) {
+        modes::settled_placeholders(world)?;
+    }
+    modes::settled_aliases(world, &cluster)?;
+    settled_status(world)
+}
+
+fn settled_members(world: &World, cluster: &Cluster) -> Result<(), String> {
     let committed = world.ensemble.committed.clone().unwrap_or_default();
     for role in [Role::Voter, Role::Observer] {
         let members = world.members(role);
@@ -327,6 +352,7 @@ pub fn settled(world: &World) -> Result<(), String> {
         .store
         .all("pods")
         .filter(|(_, pod)| !stranded(pod))
+        .filter(|(key, _)| !modes::may_stay(world, cluster, key))
         .filter(|(key, _)| cluster.backup.is_none() || key.name != "demo-backup")
         .count();
     if pods != committed.servers.len() {
@@ -335,8 +361,11 @@ pub fn settled(world: &World) -> Result<(), String> {
             committed.servers.len()
         ));
     }
-    settled_objects(world, &cluster, &committed)?;
-    settled_shared(world, &cluster)?;
+    settled_objects(world, cluster, &committed)?;
+    settled_shared(world, cluster)
+}
+
+fn settled_status(world: &World) -> Result<(), String> {
     let status = &world.ensemble_object().ok_or("there is no ensemble")?["status"];
     let ready = status["conditions"].as_array().is_some_and(|conditions| {
         conditions
@@ -458,7 +487,9 @@ fn settled_shared(world: &World, cluster: &Cluster) -> Result<(), String> {
 
 /// Checks that each address for clients leads to a pod, and that of a member to its own.
 fn settled_addresses(world: &World) -> Result<(), String> {
-    let mut services = world.store.all("services");
+    let services = world.store.all("services");
+    // The aliases of a take-over lead to the members by slices, whatever they select.
+    let mut services = services.filter(|(key, _)| !key.name.starts_with("zk"));
     if let Some((key, _)) = services.find(|(key, _)| world.behind(&key.name).is_empty()) {
         return Err(format!("Service {} leads nowhere", key.name));
     }

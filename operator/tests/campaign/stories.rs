@@ -4,8 +4,10 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, OnceLock};
 
 use operator::membership::{Role, ServerId};
+use operator::plan::Step;
+use serde_json::Value;
 
-use super::api_model::World;
+use super::api_model::{Mutant, World};
 use super::process::Watch;
 use super::scenarios::{Scenario, Then, all};
 use super::sim::{Counts, Sim};
@@ -22,7 +24,21 @@ pub async fn installed(scenario: &Scenario) -> World {
     if let Some(world) = kept.lock().unwrap().get(&name) {
         return world.clone();
     }
+    let world = install(spec, None).await;
+    kept.lock().unwrap().insert(name, world.clone());
+    world
+}
+
+/// The same, from the beginning. The servers that the spec names are there first.
+pub async fn install(spec: &Value, mutant: Option<Mutant>) -> World {
     let mut world = World::new(NODES);
+    world.mutant = mutant;
+    if spec["takeOver"].is_object() {
+        world.install_chart();
+    }
+    if spec["follow"].is_object() {
+        world.install_source();
+    }
     world.create_ensemble(spec.clone());
     let mut sim = Sim::new(world, Watch::Fresh);
     if let Err(why) = sim.converge().await {
@@ -31,7 +47,6 @@ pub async fn installed(scenario: &Scenario) -> World {
     let mut world = sim.world.lock().clone();
     world.ensemble.load = true;
     world.forget();
-    kept.lock().unwrap().insert(name, world.clone());
     world
 }
 
@@ -67,6 +82,7 @@ async fn play(scenario: &Scenario, watch: Watch, crashes: bool) -> Tally {
     if let Err(why) = quiet(&mut sim).await {
         tally.failures.push(sim.tell(scenario.name, &why));
     }
+    tally.kinds.append(&mut sim.kinds);
     tally.counts += Counts {
         runs: 1,
         passes: sim.counts.passes,
@@ -208,8 +224,14 @@ fn every_scenario_survives_a_crash_after_every_request() {
         .collect();
     // In a quick run, the operator crashes only in the first scenario.
     let play = |it: &&Scenario| play_whole(it, everywhere || it.name == scenarios[0].name);
-    in_parallel("scenarios", &scenarios, play).finish();
+    let tally = in_parallel("scenarios", &scenarios, play);
+    tally.finish();
     super::permissions::check_all_allowed();
+    if scenarios.len() == all().len() {
+        let untaken = Vec::from_iter(Step::KINDS.iter().filter(|it| !tally.kinds.contains(*it)));
+        assert!(untaken.is_empty(), "no scenario takes {untaken:?}");
+        super::permissions::check_all_needed();
+    }
 }
 
 /// Without `CAMPAIGN_CRASHES`, the operator crashes at every ninth request.

@@ -1,5 +1,6 @@
 //! Counts what a campaign did, and collects its failures.
 
+use std::collections::BTreeSet;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Instant;
@@ -11,6 +12,8 @@ use super::sim::Counts;
 pub struct Tally {
     pub counts: Counts,
     pub failures: Vec<String>,
+    /// The kinds of the steps that were taken.
+    pub kinds: BTreeSet<&'static str>,
     name: String,
     seconds: f64,
 }
@@ -19,6 +22,7 @@ impl std::ops::AddAssign for Tally {
     fn add_assign(&mut self, other: Self) {
         self.counts += other.counts;
         self.failures.extend(other.failures);
+        self.kinds.extend(other.kinds);
     }
 }
 

@@ -6,12 +6,9 @@ use serde_json::{Value, json};
 use super::recovery::{consent, converge_with_crashes, lose_volumes, lost, voters};
 use super::{applied, play, running};
 use crate::campaign::process::Watch;
+use crate::campaign::recovery::with_backup;
 use crate::campaign::scenarios::{delete_ensemble, forget_ensemble, spec};
 use crate::campaign::sim::Sim;
-
-fn with_backup() -> Value {
-    json!({"backup": {"url": "s3://bucket/zk/", "envFrom": "keys"}})
-}
 
 /// Deletes an ensemble with its volumes, and applies `again`. Returns the number of writes in the backup, too.
 async fn after_disaster(again: Value) -> Result<(Sim, u64), String> {

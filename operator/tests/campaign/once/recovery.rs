@@ -4,19 +4,15 @@ use serde_json::{Value, json};
 
 use super::{play, running};
 use crate::api_model::World;
-use crate::campaign::losses::{delete_claim, empty};
+use crate::campaign::losses::empty;
 use crate::campaign::nodes::{find_nodes, lose_node};
 use crate::campaign::process::Watch;
-use crate::campaign::scenarios::{delete_ensemble, delete_pod, spec};
+use crate::campaign::recovery;
+use crate::campaign::scenarios::{delete_ensemble, spec};
 use crate::campaign::sim::Sim;
 
 pub(super) fn lose_volumes(sim: &Sim, ids: &[u32]) {
-    let mut world = sim.world.lock();
-    world.ensemble.robbed = true;
-    for id in ids {
-        delete_claim(&mut world, *id);
-        delete_pod(&mut world, *id);
-    }
+    recovery::lose_volumes(&mut sim.world.lock(), ids);
 }
 
 /// Lets 30 s pass, after which the status must say it. Returns the copies in words.
@@ -37,10 +33,7 @@ pub(super) async fn lost(sim: &mut Sim) -> Result<String, String> {
 
 /// Consents to the copy at this place in the list.
 pub(super) fn consent(sim: &Sim, place: usize) {
-    let copy = &sim.status()["copies"][place];
-    sim.edit(|spec| {
-        spec["repair"]["recoverFrom"] = json!({"member": copy["member"], "zxid": copy["zxid"]})
-    });
+    recovery::approve(&mut sim.world.lock(), place);
 }
 
 pub(super) fn voters(sim: &Sim) -> Vec<u32> {

@@ -1,0 +1,89 @@
+//! The ensemble elsewhere that a standby follows. It has three voters, and takes the clients' writes until the promotion.
+
+use operator::observed::query::Report;
+use operator::observed::{Answer, State};
+
+use super::ensemble::{Kind, Mode};
+use super::world::World;
+
+/// The source of a standby.
+#[derive(Clone, Debug, Default)]
+pub struct Source {
+    pub runs: bool,
+    /// True if nothing in this cluster reaches it. Its own clients still do.
+    pub is_cut_off: bool,
+    /// Its last transaction.
+    pub zxid: u64,
+}
+
+impl Source {
+    /// True if it serves, as far as this cluster can tell.
+    pub fn is_heard(&self) -> bool {
+        self.runs && !self.is_cut_off
+    }
+
+    /// The answer of one of its voters. The first one leads.
+    pub fn answer(&self, address: &str) -> Option<Report> {
+        let state = match address.strip_suffix(".example:2181")? {
+            "a" => State::Leader,
+            _ => State::Follower,
+        };
+        self.is_heard().then(|| Report {
+            id: None,
+            answer: Answer {
+                state,
+                zxid: self.zxid,
+                ..Answer::default()
+            },
+            membership: None,
+            certificates: Vec::new(),
+        })
+    }
+}
+
+impl World {
+    /// Starts the source, and its clients.
+    pub fn install_source(&mut self) {
+        (self.source.runs, self.source.zxid) = (true, 1 << 32);
+        (self.ensemble.epoch, self.ensemble.load) = (1, true);
+    }
+
+    /// Lets the source's clients write, and the standby's members copy that.
+    pub fn tick_source(&mut self) {
+        if self.source.runs && self.ensemble.load && self.ensemble.committed.is_none() {
+            self.source.zxid += 1;
+            self.ensemble.acknowledged += 1;
+        }
+        for (pod, server) in self.ensemble.servers.clone() {
+            if server.kind != Kind::Standby || matches!(server.mode, Mode::Starting(_)) {
+                continue;
+            }
+            let follows = self.source.is_heard() && self.connected(&server);
+            let mode = &mut self.ensemble.servers.get_mut(&pod).unwrap().mode;
+            *mode = Mode::Looking;
+            if let Some(volume) = self.volumes.get_mut(&server.volume).filter(|_| follows) {
+                *mode = Mode::Observing;
+                volume.disk.zxid = self.source.zxid;
+                volume.disk.held = self.ensemble.acknowledged;
+            }
+        }
+    }
+
+    /// Checks the first leader of a promoted standby, which has `held` writes. It serves only when the others have them, too.
+    pub fn leave_source(&mut self, held: u64) {
+        if self.source.runs {
+            self.violation(
+                "two ensembles serve under one name: the standby is promoted while its source runs",
+            );
+        }
+        if self.approvals.promotion.given == "latest" {
+            self.ensemble.acknowledged = held;
+        }
+        for server in self.ensemble.servers.values() {
+            let volume = self.volumes.get_mut(&server.volume);
+            if let Some(volume) = volume.filter(|it| it.disk.zxid > 0) {
+                volume.disk.held = held;
+            }
+        }
+    }
+}

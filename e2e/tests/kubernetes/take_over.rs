@@ -15,6 +15,68 @@ use crate::Stage;
 use crate::crash::CRASHED;
 
 #[test]
+fn one_seat_moves_in_and_back() -> Result<()> {
+    let Some(stage) = Stage::set("one seat, there and back", "seat")? else {
+        return Ok(());
+    };
+    if stage.operator.cluster.faults().is_none() {
+        return stage.passed();
+    }
+    let mut journey = Journey::begin(&stage, Source::Official, 3)?;
+    for seats in [1, 0] {
+        journey.go(&json!({"seats": seats}), || Ok(()))?;
+    }
+    for folder in ["/data/version-2.old", "/datalog/version-2.old"] {
+        stage.namespace().exec("zk-2", &["test", "-d", folder])?;
+    }
+    let servers = journey.addresses("app=zk")?;
+    let verdict = journey.load.finish(&servers)?;
+    ensure!(verdict.expired == 0, "{} sessions expired", verdict.expired);
+    stage.passed()
+}
+
+#[test]
+fn old_servers_cannot_start_after_finish() -> Result<()> {
+    let Some(stage) = Stage::set_for_all("old servers after finish", "seats-sealed")? else {
+        return Ok(());
+    };
+    if stage.operator.cluster.faults().is_none() {
+        return stage.passed();
+    }
+    let (operator, namespace) = (stage.operator, stage.namespace());
+    let mut journey = Journey::begin(&stage, Source::Official, 3)?;
+    journey.go(&json!({"finish": true}), || Ok(()))?;
+
+    operator.scale(0)?;
+    namespace.kubectl(&["scale", "statefulset/zk", "--replicas=3"])?;
+    for pod in OLD_PODS {
+        namespace.kubectl(&["delete", "pod", pod, "--wait=false"])?;
+    }
+    for pod in OLD_PODS {
+        namespace.wait("the old server to fail", ["pod", pod], MAX_WAIT, |it| {
+            let end = &it["status"]["containerStatuses"][0]["lastState"]["terminated"];
+            end["exitCode"].as_i64().filter(|code| *code != 0)
+        })?;
+    }
+
+    operator.restore()?;
+    for pod in OLD_PODS {
+        namespace.wait("its placeholder", ["pod", pod], MAX_WAIT, |it| {
+            (it["spec"]["containers"][0]["name"] == "placeholder").then_some(())
+        })?;
+    }
+    journey.ensemble.wait("the seals", MAX_WAIT, |it| {
+        let seals = namespace.list("pods", "app.kubernetes.io/name=zookeeper-seal");
+        let is_done = |pod: &Value| pod["status"]["phase"] == "Succeeded";
+        let are_done = seals.is_ok_and(|all| all.len() == 3 && all.iter().all(is_done));
+        (are_done && it.is_at_rest() && it.holds("OldStatefulSet")).then_some(())
+    })?;
+    journey.ensemble.wait_at_rest(MAX_WAIT)?;
+    journey.end()?;
+    stage.passed()
+}
+
+#[test]
 fn seats_move_in_and_back_while_dns_answers_are_cached_for_30_seconds() -> Result<()> {
     let Some(stage) = Stage::set_for_all("a take-over with slow DNS", "seats-dns")? else {
         return Ok(());
@@ -48,6 +110,7 @@ fn seats_move_in_and_back_though_the_operator_dies_and_the_old_set_is_scaled_up(
         "RecordTakeOver",
         "VacateSeat",
         "HoldSeat",
+        "SetOldDataAside",
         "CreateMember",
         "StartMembers",
     ];
@@ -77,7 +140,7 @@ fn seats_move_in_and_back_though_the_operator_dies_and_the_old_set_is_scaled_up(
         "ScaleStatefulSet",
     ];
     journey.go_crashing(operator, &json!({"seats": 0}), &way_back)?;
-    for pod in ["zk-0", "zk-1", "zk-2"] {
+    for pod in OLD_PODS {
         namespace.exec(pod, &["sh", "-c", "test -d /data/version-2.old"])?;
     }
     journey.go(&json!({"seats": 3}), || Ok(()))?;
@@ -209,6 +272,7 @@ impl<'a> Journey<'a> {
     }
 }
 
+const OLD_PODS: [&str; 3] = ["zk-0", "zk-1", "zk-2"];
 const VOTERS: &str = "zookeeper.ensemble.dev/role=voter";
 /// All operators have one name, so that none waits for its predecessor to answer.
 const OPERATOR: &str = "crashing";

@@ -9,7 +9,7 @@ use operator::certificates::Certificate;
 use operator::contact::Contact;
 use operator::observed::certificates::Loaded;
 use operator::observed::query::Report;
-use operator::stage::{Clients, Servers, Stage};
+use operator::stage::{Clients, Servers, TlsStage};
 use serde_json::Value;
 
 use super::ensemble::Server;
@@ -20,7 +20,7 @@ use super::world::World;
 /// A server's TLS.
 #[derive(Clone, Debug, Default)]
 pub struct Tls {
-    pub stage: Stage,
+    pub stage: TlsStage,
     pub loaded: Option<Arc<Mounted>>,
 }
 
@@ -84,7 +84,9 @@ impl World {
 
     /// A member's answer, if it accepts this kind of connection.
     pub fn answer(&self, contact: &Contact) -> Option<Report> {
-        let report = self.ask(&contact.address)?;
+        let Some(report) = self.ask(&contact.address) else {
+            return self.source.answer(&contact.address);
+        };
         let mut servers = self.ensemble.servers.values();
         let server = servers.find(|it| contact.address.starts_with(&format!("{}:", it.ip)))?;
         let accepts = match (&contact.tls, server.tls.stage.clients) {
@@ -122,9 +124,9 @@ impl World {
 }
 
 /// The stage that a `zoo.cfg` asks for.
-pub fn stage_in(file: &str) -> Stage {
+pub fn stage_in(file: &str) -> TlsStage {
     let has = |start: &str| file.lines().any(|line| line.starts_with(start));
-    Stage {
+    TlsStage {
         servers: match (has("sslQuorum=true"), has("portUnification=true")) {
             (false, false) => Servers::Plain,
             (false, true) => Servers::AcceptBoth,

@@ -5,9 +5,9 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::backup::BackupStatus;
-use super::follow::FollowStatus;
 use super::leader_changes::LeaderChanges;
 use super::recovery::{CopyStatus, RecoverFrom, RecoveryStatus};
+use super::standby::FollowStatus;
 use super::tls::TlsStatus;
 use crate::membership::{Address, Membership, Server, ServerId, with_roles};
 
@@ -32,7 +32,7 @@ pub struct ZooKeeperEnsembleStatus {
     pub bound_storage: Vec<String>,
 
     /// `Ready`, `Available`, `Reconciling`, `Stalled`, `Degraded`, `ScaleAllowed`, `ConfigInSync`. Only while they apply:
-    /// `ExpansionPending`, `QuorumOnOneNode`, `Ephemeral`, `BackedUp`, `RecoveryRefused`, `Standby`, `PromotionRefused`, `FollowIgnored`,
+    /// `ExpansionPending`, `QuorumOnOneNode`, `Ephemeral`, `BackedUp`, `RecoveryRefused`, `OldStatefulSet`, `Standby`, `PromotionRefused`, `FollowIgnored`,
     /// `SourceReturned`.
     #[schemars(extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["type"]))]
     pub conditions: Vec<Condition>,
@@ -135,6 +135,12 @@ pub struct ZooKeeperEnsembleStatus {
 }
 
 impl ZooKeeperEnsembleStatus {
+    /// The condition of this type, if it has this status.
+    pub fn condition(&self, kind: &str, status: &str) -> Option<&Condition> {
+        let mut all = self.conditions.iter();
+        all.find(|it| it.type_ == kind && it.status == status)
+    }
+
     /// True if the ensemble follows a source, and is not promoted yet.
     pub fn is_standby(&self) -> bool {
         self.follow.as_ref().is_some_and(FollowStatus::is_standby)
@@ -318,3 +324,6 @@ pub struct PlanStatus {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub upcoming: Vec<String>,
 }
+
+/// A condition without its time: type, status, reason, message.
+pub(crate) type Finding = (&'static str, bool, &'static str, String);

@@ -2,24 +2,25 @@
 
 pub mod backup;
 pub mod certificates;
-pub mod follow;
 mod pod;
 pub mod recovery;
-pub mod seats;
+pub mod standby;
+pub mod take_over;
 mod trouble;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::membership::{Address, Membership, Role, Server, ServerId};
-use crate::stage::Stage;
+use crate::stage::TlsStage;
 
 use self::backup::Backup;
 use self::certificates::Certificates;
-use self::follow::{Follow, Position};
 use self::recovery::{Disk, Recovery};
+use self::standby::{Follow, Position};
 
 pub use self::pod::{PodFacts, Resize, Services, Withdrawal};
 pub use self::trouble::{Condemned, Disruption, Trouble, TroubleKind};
+pub use self::{standby as follow, take_over as seats};
 
 /// The observations of one pass over an ensemble.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -55,7 +56,7 @@ pub struct Observed {
     /// The state of a standby, also after its promotion.
     pub follow: Option<Follow>,
     /// The state of a take-over.
-    pub seats: seats::Seats,
+    pub seats: take_over::Seats,
     /// The Services for clients.
     pub services: Services,
 }
@@ -106,7 +107,7 @@ pub struct Member {
     /// Hash of the template that its `zoo.cfg` was written from. It outlasts the pod.
     pub file_hash: Option<String>,
     /// The stage of TLS that it was started with, and that of its `zoo.cfg` if it differs. Empty if it has no pod or process.
-    pub stages: Vec<Stage>,
+    pub stages: Vec<TlsStage>,
     /// The pod's restart count when it was first seen serving with the current template still pending. If set, that
     /// template was not meant as a fix for this pod.
     pub served_outdated_at: Option<i32>,
@@ -237,22 +238,6 @@ impl Observed {
         if let Some(committed) = &mut self.committed {
             committed.servers.retain(|id, it| !is_external(*id, it));
         }
-    }
-
-    /// Takes the record of a recovery. It overrules whatever members of the old history say.
-    pub fn set_recovery(&mut self, recovery: Recovery) {
-        if recovery.under_way().is_some() {
-            self.committed = None;
-        }
-        for (id, member) in &mut self.members {
-            if recovery.under_way().is_some() || recovery.is_former(*id) {
-                member.answer = None;
-            }
-        }
-        // The member of an unfinished restore does not make an ensemble.
-        let is_new = !self.was_led() && self.members.values().all(Member::is_newcomer);
-        self.initial.take_if(|it| is_new && it.servers.is_empty());
-        self.recovery = recovery;
     }
 
     /// The leader. If several members say that they lead, the one with the newest epoch. `None` if some member serves

@@ -3,43 +3,26 @@
 //! The planner goes through a ranked list of concerns. Each one passes, names a step or names what to wait for. The
 //! search ends at the first that does not pass, so a later concern never overtakes an earlier one.
 //!
-//! 0. `migrate`: take the seats of a StatefulSet; `recovery`: begin a new history from a copy or a backup; `suspension`: stop all members
-//! 1. claims wait for a volume that the manifest no longer asks for: delete them; the ensemble has never been started: decide
-//!    its first members
-//! 2. `tls`: certificates must be made or changed, or all members are ready for the next stage of TLS
-//! 3. members are down: start them (without waiting for a quorum, since only starting them can restore it), and
-//!    delete pods that wait for a node but must not run
-//! 4. members serve nobody: give them the new template, which may be the cure
-//! 5. disks may be full: expand the volumes if the manifest says so, since everything else may wait for these members
-//! 6. there is no leader: wait
-//! 7. a `zoo.cfg` would not lead its member to the current voters: rewrite it
-//! 8. `repair`: replace members whose data is lost
-//! 9. `password`: no member knows the current superuser password: restart one
-//! 10. `membership`: leave, promote, join, create; while that waits, members that lag get the new template
-//! 11. `rollout`: restart members that run with an old template
-//! 12. discard the data of replaced members, grow volumes
-//! 13. all members are up: done; otherwise wait for the rest
-//! 14. restarts that only a new operator release requires, when this ensemble has an update slot; a leader that is to move
+//! The [`Mode`] picks the list.
 //!
-//! A standby has a list of its own, in `follow`.
 //! Several voters become one only when that one is ready with the current template. Until then all concerns aim at three.
 //!
 //! While the manifest says to pause, steps are planned but not taken. If the cluster refuses a volume, the step that needs
 //! it comes last.
 
 mod advertise;
-pub(crate) mod copies;
 mod departure;
-pub(crate) mod follow;
 mod forecast;
 mod membership;
-pub mod migrate;
+mod mode;
 mod password;
-mod recovery;
+pub(crate) mod recovery;
 mod repair;
 mod rollout;
 pub mod safety;
+pub(crate) mod standby;
 pub(crate) mod suspension;
+pub mod take_over;
 mod tls;
 mod words;
 
@@ -51,18 +34,21 @@ use crate::membership::{Membership, Role, ServerId};
 use crate::observed::certificates::{Awaited, CertStep};
 use crate::observed::{Condemned, Instance, Member, Observed, UpdateSlot};
 use crate::plan::safety::Unsafe;
-use crate::stage::Stage;
+use crate::stage::TlsStage;
 use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::Desired;
 
 use forecast::forecast;
+use recovery::copies;
 
 pub use advertise::written_by;
 pub use departure::out_of_services;
 pub use forecast::carry_out;
+pub use mode::Mode;
 pub use repair::Hindrance;
 pub use rollout::{is_for_release, is_proven, stays_behind};
 pub use suspension::wants_shipper;
+pub use take_over as migrate;
 pub use words::{QUORUM_LOST, SUSPENDED, are, renewal};
 
 /// The next step, or the reason why there is none.
@@ -180,7 +166,7 @@ pub enum Step {
     /// Change the stored certificates. Members load them without a restart.
     Certify(CertStep),
     /// Record the next stage of TLS in the status. The members are then restarted with it.
-    Shift(Stage),
+    Shift(TlsStage),
     /// Record the next phase of a recovery in the status.
     Recover(Box<RecoveryStatus>),
     /// Start `zke seed` on a member's home.
@@ -193,7 +179,7 @@ pub enum Step {
     /// Record in the status that a standby leaves its source for good.
     PromoteStandby,
     /// Go on with a take-over, or go back.
-    Seat(migrate::SeatStep),
+    Seat(take_over::SeatStep),
 }
 
 /// Why a plan has no step.
@@ -264,7 +250,7 @@ pub enum Reason {
     /// The ensemble matches its manifest, but its update to the operator's new release has to wait for these ensembles.
     Turn(Vec<String>),
     /// A take-over waits.
-    Seats(migrate::SeatWait),
+    Seats(take_over::SeatWait),
 }
 
 impl Plan {
@@ -273,7 +259,7 @@ impl Plan {
         self.next.is_none()
             && matches!(
                 self.waiting,
-                None | Some(Reason::Seats(migrate::SeatWait::Asked { .. }) | Reason::Turn(_))
+                None | Some(Reason::Seats(take_over::SeatWait::Asked { .. }) | Reason::Turn(_))
             )
     }
 }
@@ -288,37 +274,7 @@ enum Verdict {
     Wait(Reason),
 }
 
-/// The concerns by rank.
-const CONCERNS: &[fn(&Cluster, &Desired, &Observed) -> Verdict] = &[
-    migrate::concern,
-    recovery::begin,
-    recovery::proceed,
-    suspension::concern,
-    recovery::restore,
-    follow::convert,
-    repair::cancel_wrong_volumes,
-    bootstrap,
-    tls::certify,
-    tls::shift,
-    start,
-    stop_unscheduled,
-    rollout::cure,
-    grow_full,
-    lead,
-    render,
-    repair::concern,
-    password::concern,
-    membership::concern,
-    migrate::paced_rollout,
-    repair::discard,
-    grow,
-    rest,
-    repair::rest,
-    rollout::move_leader,
-    tls::rest,
-    rollout::update_slot,
-    migrate::end,
-];
+type Concern = fn(&Cluster, &Desired, &Observed) -> Verdict;
 
 /// Makes the plan, with a forecast of the steps that follow.
 pub fn plan(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Plan {
@@ -357,7 +313,7 @@ pub fn next(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Plan {
     }
     let mut plan = Plan::default();
     let (refused, mut postponed) = (observed.volume_refused, Vec::new());
-    for concern in observed.standby().map_or(CONCERNS, |_| follow::CONCERNS) {
+    for concern in Mode::of(cluster, observed).concerns() {
         match concern(cluster, desired, observed) {
             Verdict::Pass => {}
             Verdict::Do(Step::Restart { id }) if tls::lacks_certificate(desired, observed, id) => {

@@ -7,6 +7,7 @@ use crate::crd::status::Summary;
 use crate::observed::Observed;
 use crate::plan::QUORUM_LOST;
 use crate::plan::safety::healthy_voters;
+use crate::plan::take_over::status::{KEPT, OLD_STATEFUL_SET};
 use crate::wanted::cluster::Cluster;
 
 /// Sums up a status that has its conditions.
@@ -34,13 +35,7 @@ pub(super) fn summary(
 
 /// The reason to look at first. An outage comes before what is stuck, and that before what is in progress.
 pub(super) fn most_urgent(status: &ZooKeeperEnsembleStatus) -> String {
-    let reason = |kind: &str, value: &str| {
-        let found = status
-            .conditions
-            .iter()
-            .find(|it| it.type_ == kind && it.status == value);
-        found.map(|it| it.reason.as_str())
-    };
+    let reason = |kind, value| Some(status.condition(kind, value)?.reason.as_str());
     let has_served = status.membership.is_some() && !status.members.is_empty();
     let reasons = [
         reason("Stalled", "True").filter(|it| [QUORUM_LOST, "SeedFailed"].contains(it)),
@@ -48,6 +43,7 @@ pub(super) fn most_urgent(status: &ZooKeeperEnsembleStatus) -> String {
         // `Ready` says what takes so long.
         reason("Stalled", "True").filter(|it| *it != "DeadlineExceeded"),
         reason("Ready", "False"),
+        reason(OLD_STATEFUL_SET, "True").filter(|it| *it != KEPT),
         reason(BACKED_UP, "False").map(|_| "NotBackedUp"),
         reason(EXPANSION_PENDING, "True"),
         reason(QUORUM_ON_ONE_NODE, "True"),

@@ -2,14 +2,15 @@
 
 use std::collections::BTreeMap;
 
-use super::conditions::Fact;
 use super::summary::{EXPANSION_PENDING, QUORUM_ON_ONE_NODE};
+use crate::crd::status::Finding;
 use crate::membership::ServerId;
 use crate::observed::Observed;
 use crate::plan::are;
+use crate::plan::take_over::status::left_behind;
 use crate::wanted::cluster::Cluster;
 
-pub(super) fn warnings(cluster: &Cluster, observed: &Observed) -> impl Iterator<Item = Fact> {
+pub(super) fn warnings(cluster: &Cluster, observed: &Observed) -> impl Iterator<Item = Finding> {
     let mut members = observed.members.values().filter(|it| !it.retired);
     let all = [
         (
@@ -34,6 +35,7 @@ pub(super) fn warnings(cluster: &Cluster, observed: &Observed) -> impl Iterator<
     ];
     all.into_iter()
         .filter_map(|(kind, reason, words)| Some((kind, true, reason, words?)))
+        .chain(left_behind(&observed.seats))
 }
 
 /// Names a node without which there is no quorum. Fewer than three voters always have one.

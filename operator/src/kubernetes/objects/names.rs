@@ -10,7 +10,7 @@ pub use crate::crd::pod::CONTAINER;
 
 use crate::certificates::CertSecret;
 use crate::membership::{Address, Role, ServerId};
-use crate::stage::Stage;
+use crate::stage::TlsStage;
 
 /// Field manager of everything that the operator writes.
 pub const FIELD_MANAGER: &str = "zookeeper-operator";
@@ -203,7 +203,7 @@ pub(crate) fn in_all_forms(
 }
 
 /// Writes [`TLS_STAGE`] into annotations.
-pub(super) fn record_stage(annotations: &mut BTreeMap<String, String>, stage: Stage) {
+pub(super) fn record_stage(annotations: &mut BTreeMap<String, String>, stage: TlsStage) {
     let text = serde_json::to_string(&stage).expect("a stage is plain data");
     match stage.has_tls() {
         true => annotations.insert(TLS_STAGE.into(), text),
@@ -259,6 +259,11 @@ pub(crate) fn task_labels(ensemble: &str, task: &str) -> BTreeMap<String, String
         (NAME.into(), format!("zookeeper-{task}")),
         (ENSEMBLE.into(), ensemble.into()),
     ])
+}
+
+/// True if an object has the [`task_labels`] of this task.
+pub(crate) fn is_for(labels: &BTreeMap<String, String>, task: &str) -> bool {
+    labels.get(NAME) == Some(&format!("zookeeper-{task}"))
 }
 
 /// Selects the shipper.

@@ -18,7 +18,7 @@ use crate::kubernetes::objects::given::Given;
 use crate::kubernetes::objects::names;
 use crate::membership::{Role, ServerId};
 use crate::observed::certificates::Holder;
-use crate::stage::Stage;
+use crate::stage::TlsStage;
 use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::{Desired, hash_of};
 use crate::wanted::tls::Tls;
@@ -94,11 +94,11 @@ pub(crate) fn limit_to_mounts(pod: &Pod, tls: &mut Tls) {
     let mounts = |name: &str| volumes().any(|it| it.name == name);
     tls.by_default &= mounts(SECRETS_VOLUME);
     if !mounts(TLS_VOLUME) {
-        tls.stage = Stage::default();
+        tls.stage = TlsStage::default();
     }
 }
 
-pub(super) fn pod_spec(
+pub(crate) fn pod_spec(
     ensemble: &ZooKeeperEnsemble,
     cluster: &Cluster,
     settings: &Settings,
@@ -177,7 +177,7 @@ fn server(
     }
 }
 
-pub(super) fn mount(name: &str, path: &str) -> VolumeMount {
+pub(crate) fn mount(name: &str, path: &str) -> VolumeMount {
     VolumeMount {
         name: name.into(),
         mount_path: path.into(),
@@ -259,7 +259,7 @@ fn certificates(ensemble: &str, id: ServerId) -> Volume {
     )
 }
 
-pub(super) fn claim(name: &str, claim_name: String) -> Volume {
+pub(crate) fn claim(name: &str, claim_name: String) -> Volume {
     Volume {
         name: name.into(),
         persistent_volume_claim: Some(PersistentVolumeClaimVolumeSource {
@@ -283,7 +283,7 @@ pub(super) fn secret(name: &str, secret_name: String, items: Option<Vec<KeyToPat
 }
 
 /// The settings that the restricted Pod Security Standard requires of a container.
-pub(super) fn container_security() -> SecurityContext {
+pub(crate) fn container_security() -> SecurityContext {
     SecurityContext {
         allow_privilege_escalation: Some(false),
         capabilities: Some(Capabilities {

@@ -1,0 +1,436 @@
+//! `spec.takeOver`: members replace the servers of a StatefulSet under the same ids and host names, from its last pod down.
+//!
+//! ```text
+//!              Vacate           Hold                Seal, Create, Start
+//! old server ─────────► nobody ──────► placeholder ───────────────────────► member
+//!            ◄─────────        ◄──────             ◄───────────────────────
+//!              Scale           Release              SetAside, Stop, Retire
+//! ```
+//!
+//! A member runs only while a placeholder has the old pod's name, so no id is ever used twice. Anybody can delete a pod, so the
+//! old server's volumes are sealed, too. The state of a seat is recorded nowhere: it follows from the pods and claims, so the manifest
+//! may turn round at any moment.
+
+pub(super) mod forecast;
+pub mod resolve;
+pub(crate) mod status;
+mod words;
+
+use super::safety::Unsafe;
+use super::{Concern, Reason, Step, Verdict, rollout, tls};
+use crate::crd::spec::Retention;
+use crate::crd::take_over::{Phase, Record, TakeOver};
+use crate::membership::{Role, ServerId};
+use crate::observed::backup::Task;
+use crate::observed::take_over::Occupant;
+use crate::observed::{Instance, Member, Observed};
+use crate::wanted::cluster::Cluster;
+use crate::wanted::desired::Desired;
+
+/// A step of a take-over.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum SeatStep {
+    /// Write the record.
+    Record(Box<Record>),
+    /// Scale the StatefulSet down, so that this server stops.
+    Vacate(ServerId),
+    /// Create the placeholder.
+    Hold(ServerId),
+    /// Rename the folder `version-2` on the old server's volumes, and give its name to a file. The server then cannot start. Without
+    /// that file, old servers would elect a leader without any data.
+    Seal(ServerId),
+    /// Leave the old server's volumes without `version-2`. With its old log, it could pass on a history with a hole.
+    SetAside(ServerId),
+    /// Delete the placeholder.
+    Release(ServerId),
+    /// Give the StatefulSet as many replicas as it has seats.
+    Scale(u32),
+    /// Reconfigure from this version: give all members their own host names. They then elect a leader.
+    Rename(u64),
+    /// File the record away.
+    End,
+}
+
+/// The reason why a take-over has no step.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum SeatWait {
+    /// A person has to act.
+    Obstacle(String),
+    /// Caches may have the earlier addresses of these servers.
+    Dns(Vec<ServerId>),
+    /// The old data of this server is being set aside.
+    OldData(ServerId),
+    /// The manifest asks for no more.
+    Asked {
+        /// Seats that members have.
+        taken: u32,
+        /// All seats.
+        of: u32,
+    },
+}
+
+/// The concerns before the first seat moves, by rank.
+pub(super) const WATCHING: &[Concern] = &[survey, obstacle, begin, rest];
+
+/// The concerns while seats may go back.
+pub(super) const MOVING: &[Concern] = &[
+    fence,        // a member's seat has no placeholder
+    give_back,    // the next old server can return
+    keep_homes,   // a seat has no member, or its member no volume
+    keep_running, // members are down
+    obstacle,     // a person has to act
+    scale,        // the StatefulSet has other replicas than seats
+    seal_all,     // an old server could start beside its member
+    take_next,    // the manifest asks for another number of seats
+    roll,         // members run with an old template
+    rest,         // servers are not ready, or the phase is over
+];
+
+/// The concerns from then until the members have their own names.
+pub(super) const FINISHING: &[Concern] = &[fence, keep_homes, keep_running, seal_all, roll, rename];
+
+/// Keeps the servers of a StatefulSet that is left behind from starting. Nothing waits for that. Only `takeOver` proves the right to
+/// scale it.
+pub(super) fn guard(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
+    let seats = &observed.seats;
+    let Some(record) = &seats.left_behind else {
+        return Verdict::Pass;
+    };
+    let mut named = cluster.take_over.iter();
+    let may_scale = named.any(|it| it.stateful_set == record.stateful_set);
+    if may_scale && seats.replicas > 0 && seats.has_old_pods(record) {
+        return take(SeatStep::Scale(0));
+    }
+    let steps = record.ids().map(|id| match seats.pods.get(&id) {
+        None if may_scale => take(SeatStep::Hold(id)),
+        _ => seal(observed, id),
+    });
+    first_step(steps)
+}
+
+/// Comes last: the restarts for TLS still wait for DNS.
+pub(super) fn end(cluster: &Cluster, _: &Desired, _: &Observed) -> Verdict {
+    cluster
+        .take_over_record()
+        .map_or(Verdict::Pass, |_| take(SeatStep::End))
+}
+
+/// The usual rollout, but slow enough that clients always know the address of a server that runs.
+pub(super) fn paced_rollout(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
+    match rollout::concern(cluster, desired, observed) {
+        Verdict::Do(step @ Step::Restart { id }) => after_dns(observed, Some(id), step),
+        verdict => verdict,
+    }
+}
+
+/// Records the StatefulSet. All later concerns rely on that.
+fn survey(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
+    match (&observed.seats.survey, cluster.take_over_record()) {
+        (Some(found), _) => take(SeatStep::Record(Box::new(found.clone()))),
+        (None, Some(_)) => Verdict::Pass,
+        (None, None) => {
+            let why = observed.seats.obstacle.clone();
+            blocked(why.unwrap_or_else(|| "that is possible only on Kubernetes".into()))
+        }
+    }
+}
+
+fn obstacle(_: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
+    let why = observed.seats.obstacle.clone();
+    why.map_or(Verdict::Pass, blocked)
+}
+
+fn begin(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
+    let cx = Move::of(cluster, observed);
+    match cx.wanted.seats {
+        0 => Verdict::Pass,
+        _ => cx.enter(Phase::Moving),
+    }
+}
+
+/// Restores a placeholder that somebody has deleted. If the StatefulSet was quicker, its server must go first.
+fn fence(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
+    let (cx, seats) = (Move::of(cluster, observed), &observed.seats);
+    let ours = cx.record.ids().filter(|id| cx.member(*id).is_some());
+    first(ours.map(|id| match seats.pods.get(&id) {
+        Some(Occupant::Placeholder(_) | Occupant::Sealed(_)) => Verdict::Pass,
+        None => take(SeatStep::Hold(id)),
+        Some(Occupant::Server) if seats.replicas > cx.left => take(SeatStep::Scale(cx.left)),
+        Some(Occupant::Server) => Verdict::Wait(Reason::Stopping(vec![id])),
+    }))
+}
+
+/// Takes the next step of the way back. While there is none, the member is looked after like any other.
+fn give_back(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
+    match Move::of(cluster, observed).way_back() {
+        step @ Verdict::Do(_) if observed.seats.obstacle.is_none() => step,
+        _ => Verdict::Pass,
+    }
+}
+
+/// Creates members. One that has lost its volume begins again under the same id. A seal that fails holds up only the next seat.
+fn keep_homes(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
+    let (cx, role) = (Move::of(cluster, observed), Role::Voter);
+    let home = |id: ServerId| match (cx.member(id), observed.seats.pods.get(&id)) {
+        (Some(it), _) if it.retired || it.lost_its_volume() || it.waits_for_wrong_volume => {
+            cx.discard(id, it)
+        }
+        (None, Some(Occupant::Sealed(Task::Succeeded | Task::Failing(_))))
+            if cx.record.ordinal(id) >= cx.to_leave =>
+        {
+            Verdict::Do(Step::Create { id, role })
+        }
+        _ => Verdict::Pass,
+    };
+    first_step(cx.record.ids().map(home))
+}
+
+fn keep_running(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
+    let usual = [
+        tls::certify,
+        tls::shift,
+        super::start,
+        rollout::cure,
+        super::grow_full,
+    ];
+    first_step(usual.iter().map(|it| it(cluster, desired, observed)))
+}
+
+/// Brings an old server back, or undoes what somebody else has done to the replicas.
+fn scale(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
+    let (cx, replicas) = (Move::of(cluster, observed), observed.seats.replicas);
+    let vacates = cx.left > cx.to_leave && replicas + 1 == cx.left;
+    match replicas == cx.left || vacates {
+        true => Verdict::Pass,
+        false => take(SeatStep::Scale(cx.left)),
+    }
+}
+
+/// Seals all seats that are held, except for the one that is going back.
+fn seal_all(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
+    let cx = Move::of(cluster, observed);
+    let lowest = cx.left + u32::from(cx.left < cx.to_leave);
+    first((lowest..cx.record.seats).map(|it| seal(observed, cx.id(it))))
+}
+
+fn take_next(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
+    let (cx, seats) = (Move::of(cluster, observed), &observed.seats);
+    if cx.left <= cx.to_leave {
+        return cx.way_back();
+    }
+    let id = cx.id(cx.left - 1);
+    if seats.replicas == cx.left {
+        cx.without(id, Step::Seat(SeatStep::Vacate(id)))
+    } else if seats.pods.contains_key(&id) {
+        Verdict::Wait(Reason::Stopping(vec![id]))
+    } else {
+        take(SeatStep::Hold(id))
+    }
+}
+
+/// Rolls out changes of the manifest. The voters' budget counts no old server, and would refuse an eviction.
+fn roll(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
+    let cx = Move::of(cluster, observed);
+    match paced_rollout(cluster, desired, observed) {
+        Verdict::Do(Step::Restart { id }) if cx.left > 0 => {
+            cx.without(id, Step::Stop { ids: vec![id] })
+        }
+        Verdict::Pass => super::grow(cluster, desired, observed),
+        verdict => verdict,
+    }
+}
+
+fn rest(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
+    let cx = Move::of(cluster, observed);
+    let (of, taken) = (cx.record.seats, cx.record.seats - cx.left);
+    let asked = if cx.left == 0 && cx.wanted.finish {
+        cx.enter(Phase::Finishing)
+    } else if taken == 0 && cx.record.phase == Phase::Moving {
+        cx.enter(Phase::Watching)
+    } else if cx.wanted.finish {
+        // Ready would tell people to uninstall servers that still have the data.
+        blocked(format!(
+            "finish needs all {of} seats; raise spec.takeOver.seats, or remove finish"
+        ))
+    } else {
+        wait(SeatWait::Asked { taken, of })
+    };
+    first([cx.all_serve(), asked])
+}
+
+fn rename(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
+    let cx = Move::of(cluster, observed);
+    let step = match &observed.committed {
+        Some(it) if observed.seats.has_old_names => {
+            after_dns(observed, None, Step::Seat(SeatStep::Rename(it.version)))
+        }
+        _ => cx.enter(Phase::Renamed),
+    };
+    let update = rollout::update_slot(cluster, desired, observed);
+    first([cx.all_serve(), update, step])
+}
+
+/// A take-over that has its record.
+struct Move<'a> {
+    observed: &'a Observed,
+    wanted: &'a TakeOver,
+    record: &'a Record,
+    /// The number of seats that the StatefulSet has left.
+    left: u32,
+    /// The number that it should have left.
+    to_leave: u32,
+}
+
+impl<'a> Move<'a> {
+    fn of(cluster: &'a Cluster, observed: &'a Observed) -> Self {
+        let both = cluster.take_over.as_ref().zip(cluster.take_over_record());
+        let (wanted, record) = both.expect("the survey comes first");
+        let seats = &observed.seats;
+        let is_ours = |id: &ServerId| {
+            seats.pods.get(id).is_some_and(|it| *it != Occupant::Server)
+                || observed.members.contains_key(id) && !seats.foreign.contains(id)
+        };
+        Self {
+            observed,
+            wanted,
+            record,
+            left: record.ids().take_while(|id| !is_ours(id)).count() as u32,
+            to_leave: match cluster.is_mixed() {
+                true => record.seats.saturating_sub(wanted.seats),
+                false => 0,
+            },
+        }
+    }
+
+    /// The member serves until the old server is ready to return.
+    fn way_back(&self) -> Verdict {
+        let (id, seats) = (self.id(self.left), &self.observed.seats);
+        if self.left >= self.to_leave || seats.replicas != self.left {
+            return Verdict::Pass;
+        }
+        let task = match seats.pods.get(&id) {
+            Some(Occupant::Placeholder(task) | Occupant::Sealed(task @ Task::Stopping)) => task,
+            Some(Occupant::Sealed(_)) => &Task::Outdated,
+            Some(Occupant::Server) | None => return Verdict::Pass,
+        };
+        match (task, self.member(id)) {
+            (Task::Absent | Task::Outdated, _) => take(SeatStep::SetAside(id)),
+            (Task::Running | Task::Stopping, _) => wait(SeatWait::OldData(id)),
+            (Task::Failing(why), _) => blocked(format!(
+                "server {id} must not return with its old data, but {why}"
+            )),
+            (Task::Succeeded, Some(member)) => self.discard(id, member),
+            (Task::Succeeded, None) => self.without(id, Step::Seat(SeatStep::Release(id))),
+        }
+    }
+
+    fn discard(&self, id: ServerId, member: &Member) -> Verdict {
+        let data = Retention::Delete;
+        match member.instance {
+            Instance::Running => self.without(id, Step::Stop { ids: vec![id] }),
+            Instance::Stopping => Verdict::Wait(Reason::Stopping(vec![id])),
+            Instance::New | Instance::Stopped | Instance::Failed => {
+                self.without(id, Step::Retire { id, data })
+            }
+        }
+    }
+
+    fn all_serve(&self) -> Verdict {
+        match self.away(None) {
+            ids if ids.is_empty() => Verdict::Pass,
+            ids if self.observed.leader().is_none() => Verdict::Wait(Reason::NoLeader(ids)),
+            ids => Verdict::Wait(Reason::Starting(ids)),
+        }
+    }
+
+    /// Takes a step only if all other servers serve, and can be found. This one need not: its failure may be the reason.
+    fn without(&self, id: ServerId, step: Step) -> Verdict {
+        match self.away(Some(id)) {
+            ids if ids.is_empty() => after_dns(self.observed, Some(id), step),
+            ids => Verdict::Wait(Reason::Unsafe {
+                step: step.to_string(),
+                why: Unsafe::NotServing(ids),
+            }),
+        }
+    }
+
+    fn away(&self, except: Option<ServerId>) -> Vec<ServerId> {
+        self.record
+            .ids()
+            .filter(|id| Some(*id) != except && !self.observed.ready(*id))
+            .collect()
+    }
+
+    fn enter(&self, phase: Phase) -> Verdict {
+        take(SeatStep::Record(Box::new(Record {
+            phase,
+            ..self.record.clone()
+        })))
+    }
+
+    fn id(&self, ordinal: u32) -> ServerId {
+        ServerId(self.record.first_id + ordinal)
+    }
+
+    /// Our own member in a seat.
+    fn member(&self, id: ServerId) -> Option<&Member> {
+        self.observed
+            .members
+            .get(&id)
+            .filter(|_| !self.observed.seats.foreign.contains(&id))
+    }
+}
+
+/// Passes once the volumes behind a placeholder are sealed.
+fn seal(observed: &Observed, id: ServerId) -> Verdict {
+    match observed.seats.pods.get(&id) {
+        None | Some(Occupant::Server | Occupant::Sealed(Task::Succeeded)) => Verdict::Pass,
+        Some(Occupant::Sealed(Task::Failing(why))) => blocked(format!(
+            "the volumes of the old server {id} must be sealed, but {why}"
+        )),
+        Some(
+            Occupant::Sealed(Task::Running | Task::Stopping)
+            | Occupant::Placeholder(Task::Stopping),
+        ) => wait(SeatWait::OldData(id)),
+        Some(Occupant::Sealed(_) | Occupant::Placeholder(_)) => take(SeatStep::Seal(id)),
+    }
+}
+
+/// Takes a step once all servers can be found by their names, except for the one that `leaves`.
+fn after_dns(observed: &Observed, leaves: Option<ServerId>, step: Step) -> Verdict {
+    let (seats, stays) = (&observed.seats, |id: &ServerId| Some(*id) != leaves);
+    if let Some(id) = seats.nameless.iter().copied().find(stays) {
+        return blocked(format!(
+            "the old host name of server {id} does not lead to it; the cluster's DNS must read EndpointSlices, as CoreDNS does"
+        ));
+    }
+    match Vec::from_iter(seats.moved.iter().copied().filter(stays)) {
+        ids if ids.is_empty() => Verdict::Do(step),
+        ids => wait(SeatWait::Dns(ids)),
+    }
+}
+
+/// The first verdict that does not pass.
+fn first(verdicts: impl IntoIterator<Item = Verdict>) -> Verdict {
+    verdicts
+        .into_iter()
+        .find(|it| !matches!(it, Verdict::Pass))
+        .unwrap_or(Verdict::Pass)
+}
+
+/// The first verdict that has a step.
+fn first_step(verdicts: impl Iterator<Item = Verdict>) -> Verdict {
+    first(verdicts.filter(|it| matches!(it, Verdict::Do(_))))
+}
+
+fn take(step: SeatStep) -> Verdict {
+    Verdict::Do(Step::Seat(step))
+}
+
+fn wait(why: SeatWait) -> Verdict {
+    Verdict::Wait(Reason::Seats(why))
+}
+
+fn blocked(why: String) -> Verdict {
+    wait(SeatWait::Obstacle(why))
+}

@@ -87,6 +87,8 @@ pub async fn settle(sim: &mut Sim, mut now: Value) -> Result<(), String> {
     calm(sim);
     (now["updatePolicy"]["pause"], now["suspended"]) = (json!(false), json!(false));
     now["repair"]["replaceDamaged"] = json!(true);
+    // It names a Secret that nobody has created.
+    now["sasl"] = Value::Null;
     sim.world.lock().edit_spec(|spec| *spec = now);
     sim.converge().await
 }

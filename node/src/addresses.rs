@@ -9,7 +9,7 @@
 //! | "no such name" | count only while the server is connected there: a stranger may get the address of a deleted pod |
 //!
 //! DNS can be half a minute behind a pod's new address. So a call with TLS also goes to where the server [was seen](Addresses::seen_at).
-//! That lets nobody in, and proves nothing: the certificate does.
+//! Such an address lets nobody in: only the certificate proves who answers.
 //!
 //! Nothing is kept on disk.
 

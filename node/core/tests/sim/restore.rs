@@ -79,7 +79,7 @@ pub(crate) fn run(seed: u64, traced: bool) -> Outcome {
 /// The tree that a restore compares with.
 #[derive(Clone, Copy, Debug)]
 enum Way {
-    /// That of its server, as it changes.
+    /// The tree of its server, as it changes.
     Replica,
     /// A copy, for the subtree with this root.
     Copy(&'static str),

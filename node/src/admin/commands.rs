@@ -1,5 +1,5 @@
-//! The commands of the AdminServer, with Apache's names and keys (docs/reference/protocol.md §8.3). `snapshot` and `restore` need more than
-//! JSON, so the port handles them itself.
+//! The commands of the AdminServer, with Apache's names and keys (docs/reference/protocol.md §8.3). `snapshot`, `restore` and
+//! `shed_connections` check the caller, so the port handles them itself.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;

@@ -73,7 +73,7 @@ pub(crate) fn sight(shared: &Shared) -> Sight<'_> {
     }
 }
 
-fn process() -> Option<ProcessSight> {
+pub(super) fn process() -> Option<ProcessSight> {
     let stat = std::fs::read_to_string("/proc/self/stat").ok()?;
     // The program's name may hold anything. The fields after it begin with the third.
     let fields: Vec<&str> = stat.rsplit_once(") ")?.1.split(' ').collect();
@@ -241,6 +241,7 @@ fn tag(op: OpCode) -> &'static str {
         OpCode::Restore => "REST",
         OpCode::ReadSnapshot => "RSNP",
         OpCode::ReadLog => "RLOG",
+        OpCode::ShedClients => "SHED",
         OpCode::Sync => "SYNC",
         OpCode::SetWatches => "SETW",
         OpCode::SetWatches2 => "STW2",

@@ -210,6 +210,9 @@ fn summary(shared: &Shared, status: &Status) -> String {
     if let Some(write) = metrics.slow_write.lock().filter(|_| !status.standalone) {
         text += &write.line();
     }
+    if !status.standalone {
+        text += &super::usage::usage(shared, status).line();
+    }
     text + &status.own_lines()
 }
 

@@ -4,3 +4,5 @@
 pub mod commands;
 pub(crate) mod facts;
 pub mod four_letter;
+pub(crate) mod shedding;
+mod usage;

@@ -18,6 +18,7 @@ use node_core::limits::{self, Limit};
 use node_core::zxid::Zxid;
 use parking_lot::Mutex;
 use zoo::answers::SlowWrite;
+use zoo::usage::Usage;
 
 use crate::clients::warnings::Warnings;
 use crate::measure::{Counter, Distribution, Totals};
@@ -38,6 +39,7 @@ pub struct Metrics {
     pub(crate) files: Mutex<Files>,
     /// The last slow write that was logged.
     pub(crate) slow_write: Mutex<Option<SlowWrite>>,
+    pub(crate) usage: Mutex<Sampled>,
     /// The tree's digest at some recent zxids, oldest first.
     pub(crate) digests: Mutex<VecDeque<(Zxid, i64)>>,
     /// The mask of `stmk`. It has no effect.
@@ -62,6 +64,23 @@ pub(crate) struct Files {
     pub(crate) open: Option<usize>,
 }
 
+/// The last measurement of the usage.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Sampled {
+    /// The counters at the start of the previous period, and of the current one.
+    pub(crate) marks: [Requests; 2],
+    pub(crate) last: Option<(Instant, Usage)>,
+}
+
+/// The requests up to some time, and how long they took together.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Requests {
+    pub(crate) at: Instant,
+    pub(crate) reads: u64,
+    pub(crate) all: u64,
+    pub(crate) ms: f64,
+}
+
 /// Apache's default.
 const TRACE_MASK: i64 = 306;
 
@@ -69,6 +88,12 @@ impl Metrics {
     /// All metrics at zero, for a server that was started at this time.
     #[must_use]
     pub fn new(started: Instant) -> Self {
+        let none = Requests {
+            at: started,
+            reads: 0,
+            all: 0,
+            ms: 0.0,
+        };
         Self {
             counted: Counted::default(),
             started: (started, SystemTime::now() - started.elapsed()),
@@ -79,6 +104,10 @@ impl Metrics {
             leadership: Mutex::new(Leadership::new(started)),
             files: Mutex::default(),
             slow_write: Mutex::default(),
+            usage: Mutex::new(Sampled {
+                marks: [none; 2],
+                last: None,
+            }),
             digests: Mutex::default(),
             trace_mask: AtomicI64::new(TRACE_MASK),
             warnings: Warnings::default(),

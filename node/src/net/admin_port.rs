@@ -26,7 +26,7 @@ use tokio::time::timeout;
 use super::client::Numbers;
 use super::restore;
 use crate::admin::commands::{self, COMMANDS, framed};
-use crate::admin::facts;
+use crate::admin::{facts, shedding};
 use crate::clients::outbox::{Connection, address_id};
 use crate::config::Admin;
 use crate::inbox::{Message, Report};
@@ -41,6 +41,8 @@ const SNAPSHOT_WAIT: Duration = Duration::from_secs(1800);
 const UPLOAD_PAUSE: Duration = Duration::from_secs(30);
 
 const SMALL_BYTES: usize = 256 * 1024;
+
+const PARAMETER_BYTES: usize = 4096;
 
 const JSON: [(HeaderName, &str); 1] = [(header::CONTENT_TYPE, "application/json")];
 
@@ -108,6 +110,9 @@ async fn answer(
     };
     let (command, answer) = match &*name {
         "restore" | "rest" => ("restore", port.restore(caller, &request, body).await),
+        "shed_connections" | "shed" => {
+            ("shed_connections", port.shed(caller, &request, body).await)
+        }
         _ if request.method != Method::GET => {
             (&*name, refuse(StatusCode::METHOD_NOT_ALLOWED, "Use GET"))
         }
@@ -150,10 +155,27 @@ fn parameter<'a>(uri: &'a Uri, name: &str) -> Option<&'a str> {
     pairs.find_map(|pair| pair.strip_prefix(name)?.strip_prefix('='))
 }
 
+/// Reads the body of `shed_connections`. As with Apache, the number may be a string or have a fraction.
+async fn percentage(body: Body) -> Result<usize, Refusal> {
+    let bad = |error: &str| (StatusCode::BAD_REQUEST, error.to_owned());
+    let bytes = timeout(UPLOAD_PAUSE, axum::body::to_bytes(body, PARAMETER_BYTES)).await;
+    let fields = bytes
+        .ok()
+        .and_then(|it| serde_json::from_slice::<Value>(&it.ok()?).ok());
+    let fields = fields.ok_or_else(|| bad(r#"The body must be JSON, like {"percentage": 25}"#))?;
+    let field = fields.get("percentage");
+    let field = field.ok_or_else(|| bad("Missing required field: percentage"))?;
+    let number = field.as_f64().or_else(|| field.as_str()?.parse().ok());
+    let number = number.filter(|it| (0.0..=100.0).contains(it));
+    Ok(number.ok_or_else(|| bad("Percentage must be between 0 and 100"))? as usize)
+}
+
 impl Port {
     fn index(&self) -> Response {
         let names = COMMANDS.iter().map(|command| command.names[0]);
-        let mut names: Vec<&str> = names.chain(["restore", "snapshot"]).collect();
+        let mut names: Vec<&str> = names
+            .chain(["restore", "shed_connections", "snapshot"])
+            .collect();
         names.sort_unstable();
         let link = |name| {
             format!(
@@ -323,6 +345,26 @@ impl Port {
             "restore",
             Ok(json!({ "last_zxid": zxid.0 })),
         )))
+    }
+
+    async fn shed(
+        &self,
+        caller: SocketAddr,
+        request: &Parts,
+        body: Body,
+    ) -> Result<Response, Refusal> {
+        self.authorize(caller, request)?;
+        if request.method != Method::POST {
+            return refuse(StatusCode::METHOD_NOT_ALLOWED, "Use POST");
+        }
+        let percentage = percentage(body).await?;
+        let shed = move |shared: &Shared| {
+            shedding::shed(shared, false, |all| (all * percentage + 50) / 100)
+        };
+        let count = facts::long_report(&self.shared, shed).await;
+        let count = count.ok_or_else(|| failure("The server is stopping"))?;
+        let fields = json!({"connections_shed": count, "percentage_requested": percentage});
+        Ok(reply(&framed("shed_connections", Ok(fields))))
     }
 
     fn is_time_for_snapshot(&self) -> bool {

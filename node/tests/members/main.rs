@@ -38,6 +38,7 @@ mod quorum_port;
 mod regrowth;
 mod restore;
 mod rounds;
+mod shedding;
 mod shipping;
 mod slow_line;
 mod slow_writes;

@@ -4,4 +4,5 @@ pub mod answers;
 pub mod keys;
 pub mod network;
 pub mod server_list;
+pub mod usage;
 pub mod words;

@@ -11,6 +11,7 @@ use node_core::proto::code::ErrorCode;
 use node_core::proto::data::Id;
 use node_core::replica::acl;
 
+use crate::admin::shedding::shed;
 use crate::clients::outbox::Connection;
 use crate::net::shipping::Position;
 use crate::shared::Shared;
@@ -40,6 +41,9 @@ pub(super) async fn answer(
             }
             part.map(Response::Snapshot)
         }
+        Some(Ok(Request::ShedClients { count, newest })) => usize::try_from(count)
+            .map(|count| Response::Number(shed(shared, newest, |_| count) as i32))
+            .map_err(|_| ErrorCode::BAD_ARGUMENTS),
         Some(_) => Err(ErrorCode::MARSHALLING_ERROR),
     };
     // The events up to this zxid are in the outbox already.

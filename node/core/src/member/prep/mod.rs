@@ -378,6 +378,7 @@ impl Check<'_> {
             | Request::SetWatches(_)
             | Request::ReadSnapshot { .. }
             | Request::ReadLog { .. }
+            | Request::ShedClients { .. }
             | Request::WhoAmI
             | Request::Ping => Err(ErrorCode::UNIMPLEMENTED),
         }

@@ -238,6 +238,8 @@ operations! {
         ReadSnapshot = 9002: Read, Superuser, { not_after: Zxid, offset: i64 } -> Snapshot(SnapshotPart);
         /// Get committed transactions; see [`LogPart`].
         ReadLog = 9003: Read, Superuser, { from: Zxid } -> Log(LogPart);
+        /// Let up to this many clients go, the oldest or the newest connections first. The reply has their number.
+        ShedClients = 9005: Read, Superuser, { count: i32, newest: bool } -> Number(i32);
     }
     others {
         /// A failed transaction (only in the log).
@@ -304,6 +306,7 @@ impl Request {
             | Self::Reconfig { .. }
             | Self::ReadSnapshot { .. }
             | Self::ReadLog { .. }
+            | Self::ShedClients { .. }
             // These look at no node. A `sync` only repeats its path.
             | Self::Sync { .. }
             | Self::CreateSession { .. }

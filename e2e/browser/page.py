@@ -47,6 +47,11 @@ def kill_the_leader(page, pids):
     expect(page.locator("#verdict")).to_have_text("All members serve")
 
 
+def read_the_figures(page):
+    expect(page.locator("#facts")).to_contain_text(re.compile(r"Version\d.*Connect127\.0\.0\.1:.*Zxid0x.*BackupsOff"))
+    expect(page.locator("#rows tr").first).to_contain_text(re.compile(r" ms.* MiB"))
+
+
 def use_the_keyboard(page):
     def next_stop(locator):
         page.keyboard.press("Tab")
@@ -61,6 +66,7 @@ def use_the_keyboard(page):
     for scheme in ["dark", "light"]:
         page.keyboard.press("Space")
         expect(page.locator("html")).to_have_css("color-scheme", scheme)
+    next_stop(page.get_by_role("group", name="Members"))
     timeline = page.get_by_role("group", name="Leader changes and steps")
     next_stop(timeline)
     # The focus outlasts an update.
@@ -110,6 +116,7 @@ def main(url, *members):
         page.on("request", lambda request: request.url.startswith((url, "data:")) or problems.append(request.url))
         page.goto(url)
         kill_the_leader(page, pids)
+        read_the_figures(page)
         use_the_keyboard(page)
         if folder := os.environ.get("ZK_E2E_SCREENSHOTS"):
             take_screenshots(page, folder)

@@ -12,6 +12,7 @@ use crate::membership::{Server, ServerId};
 use crate::observed::Observed;
 use crate::observed::query::Report;
 use crate::plan::Step;
+use crate::plan::rebalance::Round;
 use crate::reconfigure::{Change, ReconfigError};
 use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::Desired;
@@ -38,6 +39,13 @@ pub trait Backend {
         observed: &Observed,
         step: &Step,
     ) -> impl Future<Output = Result<(), BackendError>>;
+
+    /// Tells members to let clients go. A backend that cannot do so refuses.
+    fn shed(&mut self, _: &Round) -> impl Future<Output = Result<(), BackendError>> {
+        std::future::ready(Err(BackendError::Refused(
+            "clients cannot be moved here".into(),
+        )))
+    }
 }
 
 /// The members that can change the membership. The leader is tried first, but may be configured not to serve clients.

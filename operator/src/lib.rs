@@ -22,6 +22,7 @@ pub mod check;
 pub mod permissions;
 
 mod earlier;
+mod shed;
 mod signals;
 
 use std::io::Read as _;

@@ -3,7 +3,7 @@
 use crate::backend::{Backend, BackendError};
 use crate::crd::ZooKeeperEnsembleStatus;
 use crate::observed::Observed;
-use crate::plan::{Plan, plan};
+use crate::plan::{Plan, plan, rebalance};
 use crate::status::{self, LastPass, Now};
 use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::desired;
@@ -17,7 +17,7 @@ pub struct Outcome {
     pub plan: Plan,
     /// The status that was published before the step.
     pub status: ZooKeeperEnsembleStatus,
-    /// The outcome of the step, if there was one.
+    /// The outcome of the step or of the round of rebalancing, if there was one.
     pub done: Option<Result<(), BackendError>>,
 }
 
@@ -52,12 +52,21 @@ pub(crate) async fn act<B: Backend>(
 ) -> Result<Outcome, BackendError> {
     let desired = desired(cluster);
     let plan = plan(cluster, &desired, &observed);
-    let status = status::compute(cluster, &desired, &observed, &plan, previous, trouble, now);
+    let mut status = status::compute(cluster, &desired, &observed, &plan, previous, trouble, now);
+    let round = rebalance::follow(
+        cluster,
+        &observed,
+        &plan,
+        &mut status.rebalance,
+        trouble,
+        now,
+    );
     backend.publish(&status).await?;
     say(&plan);
     let done = match &plan.next {
         Some(step) => Some(backend.execute(cluster, &desired, &observed, step).await),
-        None => None,
+        None if round.is_empty() => None,
+        None => Some(Box::pin(backend.shed(&round)).await),
     };
     Ok(Outcome {
         observed,

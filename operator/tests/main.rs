@@ -19,6 +19,7 @@ mod objects;
 mod offered;
 mod plan;
 mod promotions;
+mod rebalance;
 mod saved;
 mod seen;
 mod solr;

@@ -10,6 +10,7 @@ use crate::contact::Contact;
 use crate::membership::ServerId;
 use crate::observed::http;
 use crate::observed::query::{Report, ask, four_letter_word, read_config};
+use crate::plan::rebalance::Shed;
 use crate::reconfigure::{Change, ReconfigError, reconfigure};
 
 /// Access to the members.
@@ -53,6 +54,16 @@ pub trait Members {
         members: Vec<Endpoint>,
     ) -> impl Future<Output = Result<Client, node_client::Error>> {
         builder.connect_to(members)
+    }
+
+    /// Tells a member to let clients go.
+    fn shed(
+        &self,
+        contact: &Contact,
+        super_password: &str,
+        order: Shed,
+    ) -> impl Future<Output = Result<(), String>> {
+        crate::shed::one(contact, super_password, order)
     }
 
     /// Changes the membership through the first of `contacts` that accepts a session.

@@ -15,9 +15,10 @@ use crate::observed::recovery::Disk;
 use crate::observed::source::ask_source;
 use crate::observed::standby::mark_in;
 use crate::observed::{Instance, Member, Observed, PodFacts, State};
-use crate::plan::{Step, written_by};
+use crate::plan::{Step, rebalance::Round, written_by};
 use crate::reconfigure::{Change, reconfigure};
 use crate::resolve::{Facts, resolve};
+use crate::shed;
 use crate::stage::TlsStage;
 use crate::status::Now;
 use crate::wanted::cluster::Cluster;
@@ -511,6 +512,12 @@ impl Backend for LocalBackend {
             (*ensemble, self.status) = (next, status.clone());
         }
         Ok(())
+    }
+
+    async fn shed(&mut self, round: &Round) -> Result<(), BackendError> {
+        let (ways, password) = (self.contacts(), &self.super_password);
+        let told = shed::all(round, &ways, |it, order| shed::one(it, password, order));
+        told.await.map_err(BackendError::Refused)
     }
 
     async fn execute(

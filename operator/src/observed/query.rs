@@ -7,6 +7,7 @@ use futures::FutureExt;
 use futures::future::select_ok;
 use tokio::time::timeout;
 use zoo::answers::{CLIENT_TLS, Conf, Mode, QUORUM_TLS, SHUTDOWN_DELAY, Srvr};
+use zoo::usage::Usage;
 
 use super::standby::Position;
 use crate::contact::{Contact, close, endpoint};
@@ -73,6 +74,7 @@ pub async fn ask(contact: &Contact) -> Option<Report> {
             disk_blocked: Srvr(&srvr).is_disk_blocked(),
             loss: Srvr(&srvr).loss(),
             load: load_in(&srvr),
+            usage: Usage::parse(&srvr),
             slow_write: Srvr(&srvr).slow_write(),
             version: version_in(&srvr).map(str::to_owned),
             standby: position_in(&srvr),
@@ -162,7 +164,10 @@ fn load_in(srvr: &str) -> Option<Load> {
         rest.trim().parse().ok()
     };
     Some(Load {
-        connections: number("Connections:")?,
+        connections: match Usage::parse(srvr) {
+            Some(usage) => usage.sessions.unwrap_or(0),
+            None => number("Connections:")?,
+        },
         znodes: number("Node count:")?,
     })
 }

@@ -94,6 +94,8 @@ pub struct Ensemble {
     pub acknowledged: u64,
     /// True if a majority has lost its disks, which only a recovery repairs.
     pub robbed: bool,
+    /// The clients, if a story has any.
+    pub clients: Option<super::clients::Clients>,
     /// True while clients write.
     pub load: bool,
     /// Number of attempted changes of the membership based on an outdated version.
@@ -405,6 +407,7 @@ impl World {
             config_version: has_conf.then_some(server.view.version),
             standby: (server.kind == Kind::Standby).then_some(position),
             disk_blocked: full,
+            usage: self.ensemble.clients.as_ref().map(|it| it.usage(server.id)),
             version: self.version_of(server),
             stops_at_once: self.version_of(server).is_some_and(|it| it == ABRUPT_TAG),
             ..Answer::default()

@@ -9,6 +9,7 @@ mod approvals;
 mod cache;
 mod cert_manager;
 mod claims;
+pub mod clients;
 mod defaults;
 mod election;
 mod ensemble;

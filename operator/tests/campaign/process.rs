@@ -23,6 +23,7 @@ use operator::kubernetes::seen::Seen;
 use operator::membership::ServerId;
 use operator::observed::State;
 use operator::observed::query::Report;
+use operator::plan::rebalance::Shed;
 use operator::reconfigure::{Change, ReconfigError};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -77,6 +78,13 @@ impl Members for Reached {
 
     async fn leads_to(&self, host: &str, address: &str) -> bool {
         self.0.question(|world| world.leads_to(host, address)).await
+    }
+
+    async fn shed(&self, contact: &Contact, _: &str, order: Shed) -> Result<(), String> {
+        let told = self.0.request("shed clients", |world| {
+            world.shed(&contact.address, order.count)
+        });
+        told.await.ok_or("the answer was lost")?
     }
 
     async fn reconfigure(

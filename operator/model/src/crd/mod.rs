@@ -11,6 +11,7 @@ pub mod backup;
 pub mod leader_changes;
 pub mod maintenance;
 pub mod pod;
+pub mod rebalance;
 pub mod recovery;
 mod rules;
 pub mod sasl;

@@ -15,6 +15,7 @@ use super::access::{BudgetSpec, NetworkPolicySettings, PodMonitorSettings, Servi
 use super::backup::{BackupSpec, RestoreSpec};
 use super::maintenance::{RepairSpec, UpdatePolicy};
 use super::pod::PodSettings;
+use super::rebalance::RebalanceSpec;
 use super::rules::{same_class, same_log, same_log_class, same_medium};
 use super::sasl::SaslSpec;
 use super::schema;
@@ -173,6 +174,10 @@ pub struct ZooKeeperEnsembleSpec {
     /// Be a standby of an ensemble elsewhere: copy its data and serve clients, without voting. Only a new ensemble can begin this.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub follow: Option<FollowSpec>,
+
+    /// Spread the clients evenly after scaling and rollouts; `{}` turns it on. Those that move reconnect, and keep their sessions.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rebalance: Option<RebalanceSpec>,
 
     /// How changes are rolled out.
     #[serde(default)]

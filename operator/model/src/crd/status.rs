@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::backup::BackupStatus;
 use super::leader_changes::LeaderChanges;
+use super::rebalance::RebalanceStatus;
 use super::recovery::{CopyStatus, RecoverFrom, RecoveryStatus};
 use super::standby::FollowStatus;
 use super::tls::TlsStatus;
@@ -100,6 +101,10 @@ pub struct ZooKeeperEnsembleStatus {
     /// The state of the backup, if the manifest asks for one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub backup: Option<BackupStatus>,
+
+    /// The last rebalancing of the clients, if the manifest asks for that.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub rebalance: Option<RebalanceStatus>,
 
     /// The state of a standby, or the record of its promotion.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -255,6 +260,28 @@ pub struct MemberStatus {
     /// The last slow write that it has logged since its start.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub slow_write: Option<SlowWriteStatus>,
+    /// Its load, while it serves.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub usage: Option<UsageStatus>,
+}
+
+/// The load on a member, and what it takes up. Except for `sessions`, a figure stays until it is off by a tenth and more than noise.
+#[derive(JsonSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct UsageStatus {
+    /// Its clients, without the superuser, and so without the operator and the shipper.
+    pub sessions: i64,
+    /// Reads in a second, pings included.
+    pub reads_per_second: i64,
+    /// The mean time of a read or write, in microseconds.
+    pub latency_micros: i64,
+    /// Its resident memory.
+    pub memory_bytes: i64,
+    /// The size of its snapshots and logs.
+    pub disk_bytes: i64,
+    /// The room that is left for them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub disk_free_bytes: Option<i64>,
 }
 
 /// The stages of a write that took longer than `slowWriteThresholdMs`.

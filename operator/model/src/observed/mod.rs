@@ -177,6 +177,8 @@ pub struct Answer {
     pub loss: Option<zoo::answers::Loss>,
     /// Its load, if it reported that. No plan depends on it.
     pub load: Option<Load>,
+    /// Its clients and what it takes up, if it reported that.
+    pub usage: Option<zoo::usage::Usage>,
     /// The last slow write that it has logged. No plan depends on it.
     pub slow_write: Option<zoo::answers::SlowWrite>,
     /// The version of its program, if it reported that.
@@ -192,7 +194,7 @@ pub struct Answer {
 /// The load of a member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Load {
-    /// Open connections on its client port.
+    /// Its clients. A release before 0.3.0 counts all connections, also the operator's.
     pub connections: u64,
     /// Nodes in its tree.
     pub znodes: u64,

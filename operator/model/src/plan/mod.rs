@@ -16,6 +16,7 @@ mod forecast;
 mod membership;
 mod mode;
 mod password;
+pub mod rebalance;
 pub(crate) mod recovery;
 mod repair;
 mod rollout;

@@ -4,6 +4,7 @@ mod backup;
 mod conditions;
 mod leader_changes;
 mod summary;
+mod usage;
 mod warnings;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
@@ -53,7 +54,7 @@ pub fn compute(
         members: observed
             .members
             .iter()
-            .map(|(id, it)| member_status(desired, observed, *id, it))
+            .map(|(id, it)| member_status(desired, observed, previous, *id, it))
             .collect(),
         leader: observed.leader().map(|id| id.0),
         epoch: now_epoch.or(previous.epoch),
@@ -82,6 +83,7 @@ pub fn compute(
         connect_string: connect_string(observed),
         tls: tls(cluster, observed, plan),
         backup: backup::status(cluster, observed, previous.backup.as_ref()),
+        rebalance: previous.rebalance.clone(),
         follow: None,
         copies: copies(cluster, observed),
         recovery: previous.recovery.clone(),
@@ -131,6 +133,7 @@ fn plan_status(plan: &Plan, trouble: Option<&str>) -> PlanStatus {
 fn member_status(
     desired: &Desired,
     observed: &Observed,
+    previous: &ZooKeeperEnsembleStatus,
     id: ServerId,
     member: &Member,
 ) -> MemberStatus {
@@ -138,6 +141,8 @@ fn member_status(
         .answer
         .as_ref()
         .filter(|answer| answer.state != State::NotServing);
+    let before = previous.members.iter().find(|it| it.id == id.0);
+    let before = before.and_then(|it| it.usage.as_ref());
     MemberStatus {
         id: id.0,
         role: member.role.to_string(),
@@ -160,6 +165,7 @@ fn member_status(
         restarts: member.pod.name.as_ref().map(|_| member.pod.restarts),
         trouble: member.trouble.as_ref().map(ToString::to_string),
         slow_write: serving.and_then(|answer| slow_write(answer.slow_write?)),
+        usage: serving.and_then(|answer| Some(usage::usage(answer.usage?, before))),
     }
 }
 
@@ -287,6 +293,7 @@ pub fn worth_writing(
         status.observed_at = None;
         for member in status.members.iter_mut().filter(|_| !with_progress) {
             (member.zxid, member.lag, member.slow_write) = (None, None, None);
+            member.usage = None;
         }
         if let Some(record) = status.follow.as_mut().filter(|_| !with_progress) {
             standby::drop_progress(record);

@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use crate::crd::access::PodMonitorSettings;
 use crate::crd::backup::RestoreSpec;
 use crate::crd::pod::PodSettings;
+use crate::crd::rebalance::RebalanceSpec;
 use crate::crd::recovery::{RecoverFrom, RecoveryStatus};
 use crate::crd::sasl::SaslSpec;
 use crate::crd::sharing::AccessPolicy;
@@ -74,6 +75,9 @@ pub struct Cluster {
     /// The needs of clients outside the cluster.
     #[serde(default, skip_serializing_if = "Outside::is_unset")]
     pub outside: Outside,
+    /// The wish to spread the clients evenly.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rebalance: Option<RebalanceSpec>,
     /// The continuous backup.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub backup: Option<Backup>,

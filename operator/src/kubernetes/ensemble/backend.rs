@@ -17,6 +17,7 @@ use crate::kubernetes::objects::names;
 use crate::kubernetes::recovery;
 use crate::membership::{Role, ServerId, with_roles};
 use crate::observed::{Instance, Member, Observed};
+use crate::plan::rebalance::Round;
 use crate::plan::take_over::SeatStep;
 use crate::plan::{Step, written_by};
 use crate::reconfigure::{Change, NO_AUTH, ReconfigError};
@@ -69,6 +70,15 @@ impl<M: Members> Backend for KubernetesBackend<'_, M> {
         }
         self.memory.last_pass.note(status, cx.now);
         Ok(())
+    }
+
+    async fn shed(&mut self, round: &Round) -> Result<(), BackendError> {
+        let (cx, members) = (&self.cx, &self.ctx.members);
+        let password = secrets::super_password(cx).await?;
+        let ways = self.memory.certificates.contacts(cx);
+        cx.fence.check("moving clients")?;
+        let told = crate::shed::all(round, &ways, |it, order| members.shed(it, &password, order));
+        told.await.map_err(BackendError::Refused)
     }
 
     async fn execute(

@@ -10,6 +10,7 @@ use super::context::{Context, Memory};
 use super::failures::reason_of;
 use crate::backend::BackendError;
 use crate::crd::leader_changes::Cause;
+use crate::crd::rebalance::RebalanceState;
 use crate::crd::status::KeeperStatus;
 use crate::crd::{ZooKeeperEnsemble, ZooKeeperEnsembleStatus};
 use crate::kubernetes::api::events::Notice;
@@ -128,6 +129,18 @@ pub(crate) fn notices(
                 "an earlier ensemble of this name (uid {uid}) has left its volumes behind; this one takes them over"
             ),
             member: None,
+        });
+    }
+    let was = before.rebalance.as_ref().map(|it| it.state);
+    if let Some(it) = status.rebalance.as_ref().filter(|it| Some(it.state) != was) {
+        let notice = |reason| Notice::warning(reason, "Rebalance", it.message.clone());
+        all.extend(match it.state {
+            RebalanceState::Moving => None,
+            RebalanceState::Balanced => (it.rounds > 0).then(|| Notice {
+                warns: false,
+                ..notice("Rebalanced")
+            }),
+            RebalanceState::GaveUp => Some(notice("NotRebalanced")),
         });
     }
     let rival = before.keeper.as_ref().and_then(|it| it.asked_by.as_ref());

@@ -7,6 +7,7 @@ mod certificates;
 mod foreign_servers;
 mod in_place;
 mod neighbours;
+mod rebalance;
 mod recovery;
 mod releases;
 mod reports;

@@ -141,6 +141,7 @@ pub fn validate(ensemble: &ZooKeeperEnsemble) -> Result<Cluster, Vec<Problem>> {
         sasl: spec.sasl.clone(),
         access: spec.access.clone(),
         outside,
+        rebalance: spec.rebalance,
         backup,
         restore: spec.restore.clone(),
         follow: spec.follow.clone(),

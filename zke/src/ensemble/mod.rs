@@ -1,5 +1,5 @@
 //! The commands for an operator's ensembles, on Kubernetes and with `local`. They read the status and set fields of the manifest.
-//! The operator takes every step, so a command may be interrupted at any time.
+//! The operator takes every step but those of `rebalance`, and a command may be interrupted at any time.
 
 pub mod change;
 pub mod manifest;
@@ -15,6 +15,7 @@ mod complete;
 mod order;
 mod promote;
 mod reach;
+mod rebalance;
 mod report;
 mod show;
 
@@ -44,6 +45,13 @@ pub(crate) enum Command {
     Restart(Changed),
     /// Let the leader hand over to another voter, and restart it
     MoveLeader(Changed),
+    /// Spread the clients evenly over the members. Those that move reconnect, and keep their sessions
+    Rebalance {
+        #[command(flatten)]
+        named: Named,
+        #[command(flatten)]
+        rebalance: rebalance::Spread,
+    },
     /// After a lost quorum: list the copies of the data, and begin anew from the best one
     Recover {
         #[command(flatten)]
@@ -123,6 +131,11 @@ pub(crate) async fn run(
         Command::Why(named) => show::why(output, &look(named).await?),
         Command::Restart(changed) => order(changed).await?.restart().await,
         Command::MoveLeader(changed) => order(changed).await?.move_leader().await,
+        Command::Rebalance { named, rebalance } => {
+            let (place, ensemble) = find(named).await?;
+            let reach = reach::reach_at(&place, &ensemble, true).await?;
+            rebalance.run(output, &ensemble, &reach).await
+        }
         Command::Recover { changed, choice } => order(changed).await?.recover(choice).await,
         Command::MoveIn(command) => command.run(kube, output).await,
         Command::Promote { changed, proof } => order(changed).await?.promote(proof).await,

@@ -9,6 +9,7 @@ use k8s_openapi::api::core::v1::Pod;
 use kube::{Api, ResourceExt};
 use node_client::{Endpoint, Tls};
 use operator_model::certificates::TRUST_FILE;
+use operator_model::crd::ZooKeeperEnsemble;
 use operator_model::crd::status::{MemberStatus, ZooKeeperEnsembleStatus};
 use operator_model::plan::QUORUM_LOST;
 use operator_model::stage::Clients;
@@ -27,6 +28,8 @@ use crate::output;
 pub(crate) struct Reach {
     /// The members; those that serve come first.
     pub(crate) endpoints: Vec<Endpoint>,
+    /// The member behind each endpoint.
+    pub(crate) members: Vec<MemberStatus>,
     /// The superuser's password. It is read only on request.
     pub(crate) password: Option<String>,
     _forwards: JoinSet<()>,
@@ -35,8 +38,16 @@ pub(crate) struct Reach {
 /// Finds the members of an ensemble by its name or folder.
 pub(crate) async fn reach(kube: &Kube, name: &str, is_super: bool) -> Result<Reach> {
     let (place, ensemble) = Place::find(kube, name).await?;
+    reach_at(&place, &ensemble, is_super).await
+}
+
+pub(super) async fn reach_at(
+    place: &Place,
+    ensemble: &ZooKeeperEnsemble,
+    is_super: bool,
+) -> Result<Reach> {
     place.check_operator()?;
-    let (name, status) = (ensemble.name_any(), status_of(&ensemble)?);
+    let (name, status) = (ensemble.name_any(), status_of(ensemble)?);
     ensure!(
         !ensemble.spec.suspended,
         "{name} is suspended; resume it first"
@@ -50,7 +61,7 @@ pub(crate) async fn reach(kube: &Kube, name: &str, is_super: bool) -> Result<Rea
     let config = match status.tls.as_ref().map(|it| it.clients) {
         None | Some(Clients::Plain) => None,
         Some(Clients::AcceptBoth | Clients::TlsOnly) => Some(
-            identity(&place, &name)
+            identity(place, &name)
                 .await
                 .context("cannot load the client's certificate")?,
         ),
@@ -62,20 +73,16 @@ pub(crate) async fn reach(kube: &Kube, name: &str, is_super: bool) -> Result<Rea
         ),
         false => None,
     };
-    let members = members(status);
-    ensure!(
-        !members.is_empty(),
-        "{name} has no members; see the command `why`"
-    );
+    let members = members(&name, status)?;
     let (mut endpoints, mut forwards) = (Vec::new(), JoinSet::new());
-    for member in members {
+    for member in &members {
         let mut address = member.client_address.clone();
         let parts = address
             .rsplit_once(':')
             .and_then(|(host, port)| Some((host.to_owned(), port.parse().ok()?)));
         let (host, port) =
             parts.with_context(|| format!("the status has the invalid address {address:?}"))?;
-        if let Place::Cluster(cluster) = &place {
+        if let Place::Cluster(cluster) = place {
             let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))
                 .await
                 .context("cannot open a port on loopback")?;
@@ -98,12 +105,13 @@ pub(crate) async fn reach(kube: &Kube, name: &str, is_super: bool) -> Result<Rea
     }
     Ok(Reach {
         endpoints,
+        members,
         password,
         _forwards: forwards,
     })
 }
 
-fn members(status: &ZooKeeperEnsembleStatus) -> Vec<&MemberStatus> {
+fn members(name: &str, status: &ZooKeeperEnsembleStatus) -> Result<Vec<MemberStatus>> {
     // A member of an earlier history may still run, with other data.
     let is_former = |id| {
         status
@@ -115,9 +123,14 @@ fn members(status: &ZooKeeperEnsembleStatus) -> Vec<&MemberStatus> {
         .members
         .iter()
         .filter(|it| !is_former(&it.id))
+        .cloned()
         .collect();
     members.sort_by_key(|it| !["leader", "follower", "observer"].contains(&it.state.as_str()));
-    members
+    ensure!(
+        !members.is_empty(),
+        "{name} has no members; see the command `why`"
+    );
+    Ok(members)
 }
 
 async fn identity(place: &Place, name: &str) -> Result<Arc<ClientConfig>> {

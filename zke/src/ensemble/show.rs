@@ -76,6 +76,9 @@ pub(super) fn status(output: Output, ensemble: &ZooKeeperEnsemble) -> Result<()>
             )
         },
     );
+    let current = status.members.iter().filter(|it| it.lag == Some(0));
+    let foremost = current.min_by_key(|it| Some(it.id) != status.leader);
+    let rebalance = status.rebalance.as_ref();
     let facts = [
         (
             "serving",
@@ -91,31 +94,45 @@ pub(super) fn status(output: Output, ensemble: &ZooKeeperEnsemble) -> Result<()>
                 changes.unplanned
             ),
         ),
+        ("zxid", cell(foremost.and_then(|it| it.zxid.as_ref()))),
         ("clients", cell(status.connect_string.as_ref())),
         ("backup", backup),
         ("plan", status.plan.summary.clone()),
     ];
     let facts = facts
         .into_iter()
+        .chain(rebalance.map(|it| ("rebalance", it.message.clone())))
         .map(|(name, text)| vec![name.to_owned(), text]);
     output::table(&[], facts.chain(problems(status).map(problem_row)))?;
     output::line("")?;
-    let members = status.members.iter().map(|it| {
+    members(status)?;
+    slow_writes(status)
+}
+
+/// The members are asked one moment apart, so their zxids would differ even without any lag.
+fn members(status: &ZooKeeperEnsembleStatus) -> Result<()> {
+    let size = |bytes: i64| output::size(bytes.unsigned_abs());
+    let rows = status.members.iter().map(|it| {
+        let usage = it.usage.as_ref();
         vec![
             it.id.to_string(),
             it.role.clone(),
             it.state.clone(),
-            cell(it.zxid.as_ref()),
             cell(it.lag),
+            cell(usage.map(|it| it.sessions)),
+            cell(usage.map(|it| it.reads_per_second)),
+            cell(usage.map(|it| format!("{:.1} ms", it.latency_micros as f64 / 1000.0))),
+            cell(usage.map(|it| size(it.memory_bytes))),
+            cell(usage.map(|it| size(it.disk_bytes))),
+            cell(usage.and_then(|it| it.disk_free_bytes.map(size))),
             cell(it.restarts),
+            cell(it.zone.as_ref()),
             cell(it.node.as_ref()),
         ]
     });
-    output::table(
-        &["MEMBER", "ROLE", "STATE", "ZXID", "LAG", "RESTARTS", "NODE"],
-        members,
-    )?;
-    slow_writes(status)
+    let header =
+        "MEMBER ROLE STATE LAG SESSIONS READS/S LATENCY MEMORY DISK FREE RESTARTS ZONE NODE";
+    output::table(&Vec::from_iter(header.split(' ')), rows)
 }
 
 fn slow_writes(status: &ZooKeeperEnsembleStatus) -> Result<()> {

@@ -26,6 +26,7 @@ mod operator;
 mod pager;
 mod plugin;
 mod probes;
+mod rebalance;
 mod recover;
 mod release;
 mod resize;

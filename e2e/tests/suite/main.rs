@@ -12,6 +12,7 @@ mod operator;
 mod operator_tls;
 mod outside;
 mod page;
+mod rebalance;
 mod secure;
 mod sessions;
 mod slow_readers;

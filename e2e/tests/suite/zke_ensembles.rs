@@ -134,7 +134,7 @@ fn check_report(operator: &Operator) -> Result<()> {
 }
 
 /// Checks the exit code, and that either stream has these words. Returns stdout.
-fn says(operator: &Operator, line: &str, code: i32, words: &str) -> Result<String> {
+pub(crate) fn says(operator: &Operator, line: &str, code: i32, words: &str) -> Result<String> {
     let output = zke(operator, line)?.output()?;
     let (out, err) = (
         String::from_utf8(output.stdout)?,

@@ -1,0 +1,103 @@
+//! Tests that the operator spreads 300 real clients after scaling and after a restart, and otherwise leaves them alone.
+//! `ZK_E2E_CALM_SECONDS` is the time in which nobody may be moved (default 600).
+
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, ensure};
+use e2e::kube::bed::table::Table;
+use e2e::kube::bed::{Bed, Group, Plan};
+use e2e::kube::ensemble::{Ensemble, Wanted};
+use e2e::report::say;
+use serde_json::{Value, json};
+
+use crate::{AT_REST, Stage};
+
+#[test]
+fn new_observers_and_restarted_members_get_their_share_of_real_clients() -> Result<()> {
+    let Some(stage) = Stage::set_for_all("rebalancing", "rebalance")? else {
+        return Ok(());
+    };
+    let calm = std::env::var("ZK_E2E_CALM_SECONDS").map_or(Ok(600), |it| it.parse());
+    let calm = Duration::from_secs(calm.context("ZK_E2E_CALM_SECONDS must be a number")?);
+    let ensemble = &stage.ensemble_as(&Wanted {
+        // Curator would otherwise replace its hosts by those of the membership.
+        more: "  rebalance: {}\n  services: {advertiseMembers: false}\n  config: {maxClientCnxns: 0}\n".into(),
+        ..Wanted::new(3, 0)
+    })?;
+    let mut record = next_record(ensemble, &Value::Null)?;
+    // With only one address, the libraries would sleep for a second more.
+    let hosts = format!("{},{}", ensemble.connect()?, ensemble.service("client"));
+    let twice = [ensemble.service("client"), ensemble.service("client")].join(",");
+    let groups = [("mixed", hosts, 15), ("client", twice, 45)];
+    let groups = groups.map(|(address, hosts, clients)| Group {
+        address,
+        hosts,
+        clients,
+    });
+    let bed = Bed::start(
+        ensemble,
+        &Plan {
+            groups: groups.into(),
+            ..Plan::default()
+        },
+    )?;
+
+    let mut from = bed.started;
+    for change in [
+        json!({"observers": {"replicas": 3}}),
+        json!({"restartedAt": "now"}),
+    ] {
+        let mut begin = Instant::now();
+        ensemble.patch(&change)?;
+        ensemble.wait_at_rest(2 * AT_REST)?;
+        if change["restartedAt"].is_string() {
+            begin = Instant::now();
+        }
+        record = next_record(ensemble, &record)?;
+        let (took, spread) = (begin.elapsed(), sessions(ensemble)?);
+        let table = bed.since(from)?;
+        say(format!(
+            "{change}: {took:.0?}, {spread:?}, {}{table}",
+            record["message"]
+        ));
+        let is_even = spread.len() == 6 && spread.iter().all(|it| it.abs_diff(50) <= 10);
+        ensure!(is_even && took <= Duration::from_secs(120), "{record}");
+        check(&table)?;
+        from = table.to;
+    }
+
+    let table = bed.between(from, from + calm)?;
+    say(format!("{calm:?} of calm:{table}"));
+    ensure!(table.total().reconnects == 0, "clients were moved");
+    ensure!(ensemble.see()?.0["status"]["rebalance"] == record);
+    check(&bed.all_along()?)?;
+    bed.finish()?;
+    stage.passed()
+}
+
+/// Waits for the end of the rebalancing that follows this one.
+fn next_record(ensemble: &Ensemble<'_>, last: &Value) -> Result<Value> {
+    ensemble.wait("the end of the rebalancing", AT_REST, |seen| {
+        let record = &seen.0["status"]["rebalance"];
+        (record["occasion"] != last["occasion"] && record["state"] != "Moving")
+            .then(|| record.clone())
+    })
+}
+
+/// The sessions of each member. The status got them together with the end of the rebalancing.
+fn sessions(ensemble: &Ensemble<'_>) -> Result<Vec<u64>> {
+    let seen = ensemble.see()?;
+    let members = seen.0["status"]["members"].as_array().into_iter().flatten();
+    Ok(members
+        .filter_map(|it| it["usage"]["sessions"].as_u64())
+        .collect())
+}
+
+fn check(table: &Table) -> Result<()> {
+    let total = table.total();
+    ensure!(
+        total.lost_nothing() && total.longest_wait <= Duration::from_secs(2),
+        "{table}"
+    );
+    Ok(())
+}

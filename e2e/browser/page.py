@@ -95,6 +95,7 @@ def take_screenshots(page, folder):
     page.wait_for_timeout(40_000)
     for name, scheme, size in LOOKS:
         look(page, scheme, size)
+        page.evaluate("scrollTo(0, 0)")
         path = os.path.join(folder, f"page-{name}.png")
         page.screenshot(path=path, full_page=size is WALL)
         subprocess.run(["pngquant", "--force", "--nofs", "--output", path, path], check=True)

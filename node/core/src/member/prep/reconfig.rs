@@ -96,7 +96,9 @@ fn new_config(
     }
     for item in items(change.joining.as_deref()) {
         let (key, spec) = item.split_once('=').ok_or(bad)?;
-        let Ok(Some(Line::Server(id, member))) = Line::of(key.trim(), spec.trim()) else {
+        // Apache reads only the number, and scripts rely on that: some send a literal `\n` before `server.N`.
+        let key = format!("server.{}", key.rsplit('.').next().unwrap_or(key).trim());
+        let Ok(Some(Line::Server(id, member))) = Line::of(&key, spec.trim()) else {
             return Err(bad);
         };
         if member.client.is_none() && member.secure_client.is_none() {

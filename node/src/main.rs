@@ -77,7 +77,7 @@ enum Command {
         #[arg(value_name = "ADDRESS", default_value = CLIENT_PORT, value_parser = address)]
         address: String,
     },
-    /// Do the work of the scripts in the images that replace the official one and Bitnami's.
+    /// Do the work of the scripts in the images that replace the official one, Bitnami's and Confluent's.
     #[command(subcommand, after_help = IMAGE_HELP)]
     Image(Script),
     /// Print the script that completes this program's commands in a shell.
@@ -101,6 +101,12 @@ enum Script {
     Alive {
         /// Its configuration file.
         zoo_cfg: PathBuf,
+    },
+    /// Run a command of Apache's zkCli.sh, or those on standard input.
+    Cli {
+        /// The arguments of zkCli.sh, after `--`.
+        #[arg(last = true)]
+        arguments: Vec<String>,
     },
 }
 
@@ -145,6 +151,9 @@ fn image(script: Script) -> ExitCode {
             container::ask(Question::Ready, &zoo_cfg).map(|mode| say(format!("Mode: {mode}")))
         }
         Script::Alive { zoo_cfg } => container::ask(Question::Alive, &zoo_cfg).map(say),
+        Script::Cli { arguments } => {
+            return container::zk_cli(&arguments).map_or_else(|error| fail(&error), ExitCode::from);
+        }
     };
     done.map_or_else(|error| fail(&error), |()| ExitCode::SUCCESS)
 }
@@ -290,8 +299,8 @@ Exit code: 0 if the server would start; 1 if the check failed; 2 if the command 
 3 if the server would refuse its data; 4 if it would start without data and without a vote.";
 
 const IMAGE_HELP: &str = "\
-These images set ZOOKEEPER_NODE_CONTRACT to official or bitnami. With it, serve and check read their variables, too,
-such as JVMFLAGS.";
+These images set ZOOKEEPER_NODE_CONTRACT to official, bitnami or confluent. With it, serve and check read their
+variables, too, such as JVMFLAGS.";
 
 const PROBE_HELP: &str = "\
 Waits for at most 3 seconds. Prints the mode, or one line on standard error that says what is wrong.

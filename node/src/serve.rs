@@ -264,6 +264,7 @@ fn read_config(call: &Call) -> anyhow::Result<(Option<Home>, Config)> {
     let prepare = |dir: &PathBuf| Home::prepare(&call.zoo_cfg, dir, call.id);
     let home = call.home.as_ref().map(prepare).transpose()?;
     let config = image::read(home.as_ref().map_or(call.zoo_cfg.as_path(), Home::zoo_cfg))?;
+    image::check_data([&config.data_dir, &config.data_log_dir])?;
     let needed = config.sasl.environment();
     if needed
         .iter()

@@ -1,4 +1,4 @@
-//! The variables of the official image and of Bitnami's mean what they mean there, and never protect less.
+//! The variables of the official image, Bitnami's and Confluent's mean what they mean there, and never protect less.
 
 use std::fs;
 use std::io::{BufRead as _, BufReader};
@@ -85,6 +85,164 @@ fn the_official_variables_make_a_file() {
         tickTime=500
     "#]]
     .assert_eq(&written(&setup));
+}
+
+#[test]
+fn only_the_forms_of_3_4_get_a_client_port() {
+    let port = |given: &str| {
+        let text = written(&official(given));
+        let line = text.lines().find(|it| it.starts_with("clientPort="));
+        line.map(str::to_owned)
+    };
+    let old = "ZOO_SERVERS=server.1=a:2888:3888 server.2=b:2888:3888";
+    for (more, wanted) in [
+        ("", Some("clientPort=2181")),
+        ("ZOO_PORT=2182", Some("clientPort=2182")),
+        ("ZOO_PORT=tcp://10.0.0.1:2182", Some("clientPort=2181")),
+        ("ZOO_CFG_EXTRA=clientPort=7", Some("clientPort=7")),
+        ("ZOO_CFG_EXTRA=secureClientPort=2281", None),
+        ("JVMFLAGS=-Dzookeeper.secureClientPort=2281", None),
+        (
+            "ZOO_PORT=2182 & ZOO_SERVERS=server.1=a:2888:3888;2181",
+            None,
+        ),
+        ("ZOO_SERVERS=a:2888:3888 b:2888:3888", None),
+    ] {
+        assert_eq!(
+            port(&format!("{old} & {more}")).as_deref(),
+            wanted,
+            "{more}"
+        );
+    }
+    assert!(written(&official("ZOO_PORT=2182")).contains(":3888;2182\n"));
+}
+
+#[test]
+fn confluents_variables_make_a_file() {
+    let given = "ZOOKEEPER_SERVER_ID=2 & ZOOKEEPER_SERVERS=a:2888:3888; b:2888:3888; & ZOOKEEPER_GROUPS=1:2 & ZOOKEEPER_WEIGHTS=1;3 & \
+        ZOOKEEPER_SECURE_CLIENT_PORT=2182 & ZOOKEEPER_SYNC_LIMIT=2 & ZOOKEEPER_SSL_KEYSTORE_LOCATION=/keys & ZOOKEEPER_SSL_QUORUM=true & \
+        ZOOKEEPER_SSL_QUORUM_OCPS=true & ZOOKEEPER_4LW_COMMANDS_WHITELIST=ruok & ZOOKEEPER_ADMIN_SERVER_PORT=tcp://10.0.0.1:8080 & \
+        ZOOKEEPER_SERVICE_HOST=10.0.0.1 & JVMFLAGS=-Dzookeeper.skipACL=yes & EXTRA_ARGS=-Djute.maxbuffer=2 & \
+        KAFKA_OPTS=-Djute.maxbuffer=1 -Dzookeeper.admin.enableServer=false";
+    let variables = Variables::from_iter(variables("confluent", given));
+    let setup = translate(Contract::Confluent, &variables).unwrap();
+    assert_eq!(setup.my_id, "2");
+    expect![[r#"
+        4lw.commands.whitelist=ruok
+        dataDir=/var/lib/zookeeper/data
+        dataLogDir=/var/lib/zookeeper/log
+        group.1=1:2
+        initLimit=10
+        secureClientPort=2182
+        server.1=a:2888:3888
+        server.2=b:2888:3888
+        ssl.keyStore.location=/keys
+        ssl.quorum.ocsp=true
+        sslQuorum=true
+        syncLimit=2
+        weight.1=1
+        weight.2=3
+        jute.maxbuffer=2
+        admin.enableServer=false
+        autopurge.purgeInterval=0
+        electionPortBindRetry=0
+        quorum.allowFrom=0.0.0.0/0,::/0
+    "#]]
+    .assert_eq(&beside(&setup, &written(&setup)));
+}
+
+/// Runs `image prepare` of a tag in this folder. Returns its complaint, which is empty if it has none.
+fn prepare(dir: &TempDir, tag: &str, given: &str) -> String {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_zookeeper-node"));
+    command
+        .args(["image", "prepare"])
+        .current_dir(dir)
+        .env_clear();
+    command
+        .envs(variables(tag, given))
+        .envs([("ZOO_CONF_DIR", "."), ("ZOO_DATA_DIR", ".")]);
+    let output = command.output().unwrap();
+    assert_eq!(output.status.success(), output.stderr.is_empty());
+    String::from_utf8(output.stderr).unwrap()
+}
+
+#[test]
+fn the_variables_of_another_image_are_refused_before_anything_is_written() {
+    for (tag, given, cure) in [
+        ("official", "ZOOKEEPER_CLIENT_PORT=2181", "tag -confluent"),
+        (
+            "official",
+            "ZOO_MY_ID=1 & ZOO_SERVERS=a:1:2,b:1:2",
+            "tag -bitnami",
+        ),
+        (
+            "bitnami",
+            "ZOO_SERVERS=server.1=a:1:2;2181 server.2=b:1:2;2181",
+            "tag -official",
+        ),
+        (
+            "confluent",
+            "ZOOKEEPER_CLIENT_PORT=1 & ZOO_SERVERS=server.1=a:1:2 server.2=b:1:2",
+            "tag -official instead",
+        ),
+        (
+            "confluent",
+            "ZOOKEEPER_CLIENT_PORT=tcp://10.0.0.1:2181",
+            "set ZOOKEEPER_CLIENT_PORT",
+        ),
+        (
+            "confluent",
+            "ZOOKEEPER_CLIENT_PORT=1 & ZOOKEEPER_SERVERS=a:1:2",
+            "ZOOKEEPER_SERVER_ID is needed",
+        ),
+    ] {
+        let dir = tempfile::tempdir().unwrap();
+        let said = prepare(&dir, tag, given);
+        assert!(said.contains(cure), "{given}: {said}");
+        assert_eq!(fs::read_dir(&dir).unwrap().count(), 0);
+    }
+}
+
+#[test]
+fn a_stray_variable_stops_no_server_that_is_set_up_for_its_image() {
+    let services = "ZOOKEEPER_PORT=tcp://10.0.0.1:2181 & ZOOKEEPER_SERVICE_HOST=10.0.0.1 & ZOOKEEPER_CLIENT_PORT=tcp://10.0.0.2:2181";
+    for (tag, given, file) in [
+        ("official", services, "none"),
+        ("bitnami", services, "none"),
+        (
+            "official",
+            "ZOO_MY_ID=1 & ZOOKEEPER_CLIENT_PORT=2181",
+            "none",
+        ),
+        (
+            "bitnami",
+            "ALLOW_ANONYMOUS_LOGIN=yes & ZOO_SERVERS=server.1=a:1:2",
+            "none",
+        ),
+        ("official", "ZOOKEEPER_CLIENT_PORT=2181", "zoo.cfg"),
+        (
+            "official",
+            "ZOOKEEPER_CLIENT_PORT=2181",
+            "version-2/snapshot.0",
+        ),
+    ] {
+        let dir = tempfile::tempdir().unwrap();
+        fs::create_dir(dir.path().join("version-2")).unwrap();
+        fs::write(dir.path().join(file), "").unwrap();
+        assert_eq!(prepare(&dir, tag, given), "", "{given}");
+    }
+}
+
+#[test]
+fn confluents_files_follow_the_variables_at_every_start() {
+    let dir = tempfile::tempdir().unwrap();
+    for id in [1, 2] {
+        let given = format!("ZOOKEEPER_CLIENT_PORT={id} & ZOOKEEPER_SERVER_ID={id}");
+        assert_eq!(prepare(&dir, "confluent", &given), "");
+    }
+    let read = |name| fs::read_to_string(dir.path().join(name)).unwrap();
+    assert_eq!(read("myid"), "2\n");
+    assert!(read("zookeeper.properties").contains("clientPort=2\n"));
 }
 
 #[test]

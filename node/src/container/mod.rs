@@ -1,5 +1,5 @@
-//! `zookeeper-node image`: the work behind the scripts in `node/image`, for the images that stand in for the official one and
-//! Bitnami's.
+//! `zookeeper-node image`: the work behind the scripts in `node/image`, for the images that stand in for the official one,
+//! Bitnami's and Confluent's.
 
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
@@ -10,12 +10,17 @@ use node_client::{Acl, Client, ErrorCode, Id, Initiator, Password, perms};
 
 use crate::config::image::{self, CONTRACT, Setup};
 use crate::probe::{self, Question};
+pub use zk_cli::zk_cli;
+
+mod script;
+mod zk_cli;
 
 /// Writes the files that the variables describe.
 pub fn prepare() -> anyhow::Result<()> {
+    image::check_variables()?;
     let setup = Setup::of_this_process()?;
     Ok(setup
-        .with_context(|| format!("set {CONTRACT} to official or bitnami"))?
+        .with_context(|| format!("set {CONTRACT} to official, bitnami or confluent"))?
         .write()?)
 }
 

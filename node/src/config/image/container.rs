@@ -4,9 +4,13 @@ use std::fs::{self, File};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 
-use super::{Contract, ENVIRONMENT, NO_LINE, Setup, Variables, translate, wrong};
+use sasl::Initiator;
+use sasl::jaas::Jaas;
+
+use super::{Contract, ENVIRONMENT, JAAS_FILE, NO_LINE, Setup, Variables};
+use super::{confluent, tags, translate, wrong};
 use crate::config::values::{read_bytes, read_file};
-use crate::config::{Config, ConfigError, Problem, zoo_cfg};
+use crate::config::{Config, ConfigError, Problem, encoding, zoo_cfg};
 use crate::storage::dirs::VERSION_DIR;
 use crate::storage::{StorageError, replace_file, replace_file_like};
 
@@ -35,27 +39,78 @@ pub fn read(path: &Path) -> Result<Config, ConfigError> {
     result
 }
 
+/// Refuses to make a new server from variables that are meant for another image, or that lack something.
+pub fn check_variables() -> Result<(), ConfigError> {
+    let Some((contract, variables)) = environment()? else {
+        return Ok(());
+    };
+    let dir = |name| variables.required(name).map(Path::new);
+    let zoo_cfg = dir("ZOO_CONF_DIR")?.join(contract.file_name());
+    if !zoo_cfg.exists() && !has_data(dir("ZOO_DATA_DIR")?) {
+        tags::check(contract, &variables)?;
+    }
+    if contract == Contract::Confluent {
+        // The official image needs no variables, so only its data can tell of it.
+        check_data([dir("ZOO_DATA_DIR")?, dir("ZOO_DATA_LOG_DIR")?])?;
+        confluent::check(&variables)?;
+    }
+    Ok(())
+}
+
+/// Refuses to start with these folders if they are empty, and there is data where another image keeps it.
+pub fn check_data(own: [&Path; 2]) -> Result<(), ConfigError> {
+    let Some((contract, _)) = environment()? else {
+        return Ok(());
+    };
+    for (tag, dir) in tags::FOLDERS.map(|(tag, dir)| (tag, Path::new(dir))) {
+        if tag == contract || own.contains(&dir) || !has_data(dir) {
+            continue;
+        }
+        let (right, this, used) = (tag.name(), contract.name(), own[0].display());
+        let cure = format!("use the tag -{right} instead of -{this}, or take that volume away");
+        if !own.into_iter().any(has_data) {
+            let text = format!(
+                "here is the data of another image, and this one would start empty in {used}; {cure}"
+            );
+            return Err(ConfigError::Problems(vec![Problem::at(dir, None, text)]));
+        }
+        tracing::warn!(
+            "{} has data, but this server uses that in {used}; {cure}",
+            dir.display()
+        );
+    }
+    Ok(())
+}
+
 impl Setup {
     /// Translates this process's environment; `None` if that names no contract.
     pub fn of_this_process() -> Result<Option<Self>, ConfigError> {
-        let text = |it: std::ffi::OsString| it.to_string_lossy().into_owned();
-        let variables: Variables = std::env::vars_os()
-            .map(|(name, value)| (text(name), text(value)))
-            .collect();
-        match variables.get(CONTRACT) {
-            None => Ok(None),
-            Some("official") => translate(Contract::Official, &variables).map(Some),
-            Some("bitnami") => {
-                let variables = variables.with_files(|path| read_bytes(Path::new(path)))?;
-                translate(Contract::Bitnami, &variables).map(Some)
-            }
-            Some(other) => Err(wrong(format!(
-                "{CONTRACT} is {other:?}, but it must be official or bitnami"
-            ))),
-        }
+        let setup = environment()?.map(|(contract, variables)| translate(contract, &variables));
+        setup.transpose()
     }
 
-    /// Writes the JAAS file, and `zoo.cfg` and `myid` if they are missing.
+    /// The login of `zkCli.sh`: the section `Client` of the JAAS file, if there is one.
+    pub fn login(&self) -> Result<Option<Initiator>, ConfigError> {
+        let is_off = self
+            .defaults
+            .0
+            .get("sasl.client")
+            .is_some_and(|it| it == "false");
+        let Some(path) = self.overrides.0.get(JAAS_FILE).filter(|_| !is_off) else {
+            return Ok(None);
+        };
+        let text = match self.jaas.as_str() {
+            "" => String::from_utf8_lossy(&encoding::plain(&read_bytes(Path::new(path))?))
+                .into_owned(),
+            made => made.to_owned(),
+        };
+        let wrong = |line, text| ConfigError::Problems(vec![Problem::at(path, line, text)]);
+        let jaas = Jaas::parse(&text).map_err(|it| wrong(Some(it.line), it.to_string()))?;
+        let login = jaas.has("Client").then(|| jaas.initiator("Client"));
+        login.transpose().map_err(|why| wrong(None, why))
+    }
+
+    /// Writes the JAAS file, and `zoo.cfg` and `myid` if they are missing. Confluent's image also replaces them.
     pub fn write(&self) -> Result<(), StorageError> {
         for dir in [&self.conf_dir, &self.data_dir] {
             fs::create_dir_all(dir).map_err(StorageError::io("create the directory", dir))?;
@@ -77,14 +132,16 @@ impl Setup {
         {
             replace_file(&self.open_root_note(), b"")?;
         }
-        for (path, content) in [
-            (self.conf_dir.join("zoo.cfg"), self.zoo_cfg()),
-            (
-                self.data_dir.join("myid"),
-                format!("{}\n", self.my_id).into_bytes(),
-            ),
-        ] {
-            if !exists(&path)? {
+        let mut files = vec![(
+            self.conf_dir.join(self.contract.file_name()),
+            self.zoo_cfg(),
+        )];
+        if !self.my_id.is_empty() {
+            let line = format!("{}\n", self.my_id);
+            files.push((self.data_dir.join("myid"), line.into_bytes()));
+        }
+        for (path, content) in files {
+            if self.contract == Contract::Confluent || !exists(&path)? {
                 replace_file(&path, &content)?;
             }
         }
@@ -96,6 +153,32 @@ impl Setup {
     pub fn open_root_note(&self) -> PathBuf {
         self.data_dir.join("root-is-open")
     }
+}
+
+/// This process's contract and variables; `None` if it has no contract.
+fn environment() -> Result<Option<(Contract, Variables)>, ConfigError> {
+    let text = |it: std::ffi::OsString| it.to_string_lossy().into_owned();
+    let variables: Variables = std::env::vars_os()
+        .map(|(name, value)| (text(name), text(value)))
+        .collect();
+    match variables.get(CONTRACT) {
+        None => Ok(None),
+        Some("official") => Ok(Some((Contract::Official, variables))),
+        Some("confluent") => Ok(Some((Contract::Confluent, variables))),
+        Some("bitnami") => {
+            let variables = variables.with_files(|path| read_bytes(Path::new(path)))?;
+            Ok(Some((Contract::Bitnami, variables)))
+        }
+        Some(other) => Err(wrong(format!(
+            "{CONTRACT} is {other:?}, but it must be official, bitnami or confluent"
+        ))),
+    }
+}
+
+/// True if a server has written here. A folder that only another user may list counts, too.
+fn has_data(dir: &Path) -> bool {
+    let dir = dir.join(VERSION_DIR);
+    fs::read_dir(&dir).map_or(dir.is_dir(), |mut files| files.next().is_some())
 }
 
 fn exists(path: &Path) -> Result<bool, StorageError> {

@@ -1,10 +1,17 @@
 //! The options for Java. A property counts if Apache's server reads it; options for the heap, logging or agents do not.
 
-use super::{JAAS_FILE, Setup, Variables, wrong};
+use super::{Contract, JAAS_FILE, Setup, Variables, wrong};
 use crate::config::ConfigError;
 
 pub(super) fn translate(variables: &Variables, setup: &mut Setup) -> Result<(), ConfigError> {
-    for name in VARIABLES {
+    let own = match setup.contract {
+        Contract::Official | Contract::Bitnami => "SERVER_JVMFLAGS JVMFLAGS",
+        Contract::Confluent => {
+            "KAFKA_HEAP_OPTS KAFKA_JVM_PERFORMANCE_OPTS KAFKA_JMX_OPTS KAFKA_LOG4J_OPTS KAFKA_OPTS EXTRA_ARGS"
+        }
+    };
+    // In the order in which Java reads them. The last value counts.
+    for name in format!("JAVA_TOOL_OPTIONS JDK_JAVA_OPTIONS {own} _JAVA_OPTIONS").split(' ') {
         for word in variables.words(name) {
             if HIDING.iter().any(|start| word.starts_with(start)) {
                 return Err(wrong(format!(
@@ -33,15 +40,6 @@ pub(super) fn translate(variables: &Variables, setup: &mut Setup) -> Result<(), 
     }
     Ok(())
 }
-
-/// In the order in which Java reads them. The last value counts.
-const VARIABLES: [&str; 5] = [
-    "JAVA_TOOL_OPTIONS",
-    "JDK_JAVA_OPTIONS",
-    "SERVER_JVMFLAGS",
-    "JVMFLAGS",
-    "_JAVA_OPTIONS",
-];
 
 /// The beginnings of words that may hide a property for protection.
 const HIDING: [&str; 4] = ["\"-D", "'-D", "@", "-XX:VMOptionsFile"];

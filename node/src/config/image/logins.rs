@@ -37,6 +37,11 @@ fn clients(variables: &Variables, setup: &mut Setup) -> Result<(), ConfigError> 
     if !setup.overrides.has(JAAS_FILE) {
         setup.owners = users(variables, "ZOO_SERVER")?;
         setup.jaas += &accepting("Server", &setup.owners);
+        let [user, password] =
+            ["ZOO_CLIENT_USER", "ZOO_CLIENT_PASSWORD"].map(|it| variables.get(it));
+        if let Some((user, password)) = user.zip(password) {
+            setup.jaas += &calling("Client", user, password);
+        }
     }
     Ok(())
 }
@@ -47,12 +52,9 @@ fn servers(variables: &Variables, setup: &mut Setup) -> Result<(), ConfigError> 
     }
     if !setup.overrides.has(JAAS_FILE) {
         setup.jaas += &accepting("QuorumServer", &users(variables, "ZOO_QUORUM_SERVER")?);
-        let user = option("username", variables.required("ZOO_QUORUM_LEARNER_USER")?);
-        let password = option(
-            "password",
-            variables.required("ZOO_QUORUM_LEARNER_PASSWORD")?,
-        );
-        setup.jaas += &section("QuorumLearner", &(user + &password));
+        let user = variables.required("ZOO_QUORUM_LEARNER_USER")?;
+        let password = variables.required("ZOO_QUORUM_LEARNER_PASSWORD")?;
+        setup.jaas += &calling("QuorumLearner", user, password);
     }
     Ok(())
 }
@@ -78,6 +80,11 @@ fn accepting(name: &str, users: &[(String, Password)]) -> String {
         .iter()
         .map(|(user, password)| option(&format!("user_{user}"), &password.0));
     section(name, &options.collect::<String>())
+}
+
+fn calling(name: &str, user: &str, password: &str) -> String {
+    let options = option("username", user) + &option("password", password);
+    section(name, &options)
 }
 
 fn section(name: &str, options: &str) -> String {

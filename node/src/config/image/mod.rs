@@ -1,11 +1,11 @@
-//! The variables of the official ZooKeeper image and of Bitnami's, as settings (docs/reference/images.md).
+//! The variables of the official ZooKeeper image, Bitnami's and Confluent's, as settings (docs/reference/images.md).
 //!
 //! [`translate`] is pure; `container` reads the environment and writes the files. Settings come in three layers, because
 //! `zoo.cfg` may be mounted, or rewritten by a reconfiguration:
 //!
 //! ```text
 //! overrides   the switches for protection, and the Java properties that Apache never takes from zoo.cfg
-//! zoo.cfg     written from the variables if it is missing
+//! zoo.cfg     written from the variables if it is missing, and with Confluent's at every start
 //! defaults    the other Java properties, the stores for TLS, and Apache's defaults where ours differ
 //! ```
 
@@ -17,24 +17,48 @@ use sasl::Password;
 use super::dynamic::bare_key;
 use super::properties::{Entry, line_of};
 use super::{ConfigError, Problem};
-pub use container::{CONTRACT, read};
+pub use container::{CONTRACT, check_data, check_variables, read};
 pub use variables::Variables;
 
 mod bitnami;
+mod confluent;
 mod java;
 mod logins;
 mod official;
+mod tags;
 mod variables;
 
 mod container;
 
 /// The image whose variables count.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Contract {
     /// The official image, `zookeeper`.
+    #[default]
     Official,
     /// `bitnami/zookeeper`.
     Bitnami,
+    /// `confluentinc/cp-zookeeper`.
+    Confluent,
+}
+
+impl Contract {
+    /// The end of our image's tag.
+    fn name(self) -> &'static str {
+        match self {
+            Self::Official => "official",
+            Self::Bitnami => "bitnami",
+            Self::Confluent => "confluent",
+        }
+    }
+
+    /// The name of `zoo.cfg` in that image.
+    fn file_name(self) -> &'static str {
+        match self {
+            Self::Official | Self::Bitnami => "zoo.cfg",
+            Self::Confluent => "zookeeper.properties",
+        }
+    }
 }
 
 /// The meaning of a container's variables. It holds passwords.
@@ -44,12 +68,13 @@ pub struct Setup {
     pub conf_dir: PathBuf,
     /// The folder of `myid`.
     pub data_dir: PathBuf,
-    /// The content of `myid`, unless that exists.
+    /// The content of `myid`; empty if the server needs none.
     pub my_id: String,
     /// The content of the JAAS file; empty if there is none.
     pub jaas: String,
     /// The users who alone may use the root of a new tree; empty if it stays open.
     pub owners: Vec<(String, Password)>,
+    contract: Contract,
     overrides: Settings,
     file: Settings,
     defaults: Settings,
@@ -60,6 +85,7 @@ pub fn translate(contract: Contract, variables: &Variables) -> Result<Setup, Con
     let mut setup = Setup {
         conf_dir: variables.required("ZOO_CONF_DIR")?.into(),
         data_dir: variables.required("ZOO_DATA_DIR")?.into(),
+        contract,
         ..Setup::default()
     };
     for (key, value) in DEFAULTS {
@@ -69,12 +95,13 @@ pub fn translate(contract: Contract, variables: &Variables) -> Result<Setup, Con
     match contract {
         Contract::Official => official::translate(variables, &mut setup)?,
         Contract::Bitnami => bitnami::translate(variables, &mut setup)?,
+        Contract::Confluent => confluent::translate(variables, &mut setup)?,
     }
     Ok(setup)
 }
 
 impl Setup {
-    /// The content of `zoo.cfg`, unless that exists.
+    /// The content of `zoo.cfg`.
     #[must_use]
     pub fn zoo_cfg(&self) -> Vec<u8> {
         let settings = self.file.0.iter();
@@ -142,6 +169,8 @@ const ENVIRONMENT: &str = "environment";
 const NO_LINE: usize = 0;
 
 const JAAS_FILE: &str = "java.security.auth.login.config";
+
+const WHITELIST: &str = "4lw.commands.whitelist";
 
 const DEFAULTS: [(&str, &str); 4] = [
     ("admin.enableServer", "true"),

@@ -1,4 +1,5 @@
 //! A container's environment as a value. An empty variable counts as absent, as in the images' scripts.
+//! So does the address of a Service: for one named `zookeeper-client`, Kubernetes sets `ZOOKEEPER_CLIENT_PORT=tcp://…`.
 
 use std::collections::BTreeMap;
 
@@ -41,7 +42,8 @@ impl Variables {
     }
 
     pub(super) fn get(&self, name: &str) -> Option<&str> {
-        Some(self.0.get(name)?.trim()).filter(|value| !value.is_empty())
+        let is_service = |value: &str| name.ends_with("_PORT") && value.contains("://");
+        Some(self.0.get(name)?.trim()).filter(|value| !value.is_empty() && !is_service(value))
     }
 
     pub(super) fn required(&self, name: &str) -> Result<&str, ConfigError> {
@@ -61,7 +63,8 @@ impl Variables {
         match text.parse::<u64>() {
             Ok(id) => Ok(id.to_string()),
             Err(_) => Err(wrong(format!(
-                "{name} is {text:?}, but it must be this server's number in ZOO_SERVERS"
+                "{name} is {text:?}, but it must be this server's number in {}_SERVERS",
+                name.split('_').next().unwrap_or_default()
             ))),
         }
     }

@@ -5,6 +5,7 @@ mod backup;
 mod bad_input;
 mod click_house;
 mod client;
+mod images;
 mod kazoo;
 mod kill;
 mod mixed;

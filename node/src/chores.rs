@@ -18,6 +18,9 @@ pub(crate) fn start(shared: &Arc<Shared>, report: &Report) {
         tokio::spawn(purge(shared.clone(), report.clone(), interval));
     }
     repeat(shared, MEASURE_FILES_EVERY, facts::measure_files);
+    repeat(shared, limits::READ_STORES_EVERY, |shared| {
+        shared.passwords.reload()
+    });
     if shared.certificates.all().next().is_some() {
         repeat(shared, limits::READ_STORES_EVERY, |shared| {
             let stores = shared.certificates.all();

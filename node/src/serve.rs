@@ -33,7 +33,7 @@ use crate::chores;
 use crate::clients::admission::Admission;
 use crate::clients::memory::Memory;
 use crate::config::home::{self, Home};
-use crate::config::{Config, ConfigError, Role, dynamic, image};
+use crate::config::{Config, ConfigError, Passwords, Role, dynamic, image};
 use crate::disk::{self, Disk, Files};
 use crate::driver::{Driver, END_TIMEOUT};
 use crate::inbox::{Message, Report};
@@ -199,8 +199,7 @@ fn load(
     if config.quorum.is_some() && config.features.reconfig {
         dynamic::back_up(zoo_cfg)?;
     }
-    let tree_options = tree_options(&config);
-    let mut peer_config = peer_config(&config, &ensemble);
+    let (tree_options, mut peer_config) = (tree_options(&config), peer_config(&config, &ensemble));
     let proposed = proposed_config(&config)?;
     let keeps_disk = peer_config.keeps_disk(proposed.as_ref());
     peer_config.observer_keeps_disk |= keeps_disk;
@@ -241,6 +240,7 @@ fn load(
         metrics: metrics(started, start.effort),
         admission: Admission::new(&config.sessions),
         memory: Memory::on(&**files, config.sessions.client_memory),
+        passwords: Passwords::new(&config, &call.zoo_cfg),
         tree_options,
         config,
         certificates,

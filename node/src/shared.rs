@@ -22,7 +22,7 @@ use crate::clients::memory::{Memory, Part};
 use crate::clients::outbox::Connection;
 use crate::clients::unanswered::Outstanding;
 use crate::clients::write_queue::WriteQueue;
-use crate::config::Config;
+use crate::config::{Config, Passwords};
 use crate::metrics::Metrics;
 use crate::status::Status;
 use crate::storage::files::FileSystem;
@@ -38,6 +38,8 @@ pub struct Shared {
     pub config: Config,
     /// The certificates for TLS.
     pub certificates: Certificates,
+    /// The passwords that logins are checked against.
+    pub passwords: Passwords,
     /// File system with the server's data.
     pub files: Arc<dyn FileSystem>,
     /// Tree and sessions.

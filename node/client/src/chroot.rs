@@ -95,6 +95,7 @@ pub(crate) fn path_of(request: &mut Request) -> Option<&mut String> {
         | Request::GetChildren { path, .. }
         | Request::GetChildren2 { path, .. }
         | Request::GetAllChildrenNumber { path }
+        | Request::GetStoredStat { path }
         | Request::GetEphemerals { prefix: Some(path) }
         | Request::FilteredList { path, .. }
         | Request::DetailedList { path, .. }

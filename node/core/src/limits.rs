@@ -264,7 +264,7 @@ pub const TLS_HANDSHAKE_BYTES: usize = 40 * 1024;
 /// The most bytes of a key store or trust store. All public CAs take a fifth of it.
 pub const STORE_BYTES: u64 = 1024 * 1024;
 
-/// How often the stores are read, to see if they have changed.
+/// How often the stores and the passwords are read, to see if they have changed.
 pub const READ_STORES_EVERY: Duration = Duration::from_secs(1);
 
 /// Bytes of a quota's usage that are parsed for a change. Servers write fewer, but a client can put a megabyte there.

@@ -276,7 +276,7 @@ fn conf(shared: &Shared, status: &Status) -> String {
     }
     fingerprints(shared, &mut line);
     match config.access.confinement {
-        Confinement::Off => {}
+        Confinement::Off | Confinement::Auto => {}
         Confinement::Granted => line("confinement", &"granted"),
         Confinement::All => line("confinement", &"all"),
     }

@@ -159,6 +159,7 @@ impl Sasl {
 /// Minimum length of the secret, because a shorter one can be guessed.
 const SECRET_CHARACTERS: usize = 16;
 
+pub(super) const SUPER_DIGEST: &str = "DigestAuthenticationProvider.superDigest";
 const JAAS_FILE: &str = "java.security.auth.login.config";
 
 pub(super) fn access(values: &mut Values) -> Access {
@@ -222,7 +223,8 @@ fn confinement(values: &Values) -> Confinement {
     match values.word("confinement") {
         Some("granted") => Confinement::Granted,
         Some("all") => Confinement::All,
-        _ => Confinement::Off,
+        Some("off") => Confinement::Off,
+        _ => Confinement::Auto,
     }
 }
 
@@ -234,7 +236,7 @@ fn ensemble_names(values: &Values) -> Vec<String> {
 }
 
 /// The value of a key, or the content of the file that the key with `Path` at its end names.
-fn secret(values: &mut Values, key: &str) -> Option<String> {
+pub(super) fn secret(values: &mut Values, key: &str) -> Option<String> {
     let path_key = format!("{key}Path");
     let Some(path) = values.text(&path_key) else {
         return values.text(key);
@@ -249,16 +251,15 @@ fn text_of(values: &mut Values, key: &str, path: &Path) -> Option<String> {
 }
 
 fn digest(values: &mut Values) -> Option<DigestScheme> {
-    const KEY: &str = "DigestAuthenticationProvider.superDigest";
-    let super_digest = secret(values, KEY);
+    let super_digest = secret(values, SUPER_DIGEST);
     if super_digest
         .as_ref()
         .is_some_and(|digest| !digest.contains(':'))
     {
         let text = format!(
-            "{KEY} must have the form super:DIGEST, with the base64 of the SHA-1 of super:PASSWORD; nobody matches this one"
+            "{SUPER_DIGEST} must have the form super:DIGEST, with the base64 of the SHA-1 of super:PASSWORD; nobody matches this one"
         );
-        values.warn(values.line(KEY), text);
+        values.warn(values.line(SUPER_DIGEST), text);
     }
     let hash = match values.word("DigestAuthenticationProvider.digestAlg") {
         Some("SHA-256" | "SHA256") => Hash::Sha256,
@@ -356,15 +357,7 @@ pub(super) fn sasl(values: &mut Values, access: &Access, needs: &Needs) -> Sasl 
     };
     let has_clients =
         access.requires("sasl") || values.line("sasl.serverconfig").is_some() || jaas.has("Server");
-    let mut clients = has_clients
-        .then(|| section(values, "sasl.serverconfig", |name| jaas.acceptor(name)))
-        .flatten();
-    if let (Some(Acceptor::Digest(users)), Some(password)) = (
-        &mut clients,
-        values.text("SASLAuthenticationProvider.superPassword"),
-    ) {
-        users.insert("super".into(), Password(password));
-    }
+    let clients = has_clients.then(|| clients(values, &jaas)).flatten();
     let servers = is_enabled.then(|| {
         section(values, "quorum.auth.server.saslLoginContext", |name| {
             jaas.acceptor(name)
@@ -398,6 +391,17 @@ pub(super) fn sasl(values: &mut Values, access: &Access, needs: &Needs) -> Sasl 
     sasl
 }
 
+pub(super) fn clients(values: &mut Values, jaas: &Jaas) -> Option<Acceptor> {
+    let mut clients = section(values, "sasl.serverconfig", |name| jaas.acceptor(name))?;
+    if let (Acceptor::Digest(users), Some(password)) = (
+        &mut clients,
+        values.text("SASLAuthenticationProvider.superPassword"),
+    ) {
+        users.insert("super".into(), Password(password));
+    }
+    Some(clients)
+}
+
 fn rules(values: &mut Values) -> Rules {
     const KEY: &str = "security.auth_to_local";
     let parsed = values.text(KEY).map(|text| Rules::parse(&text));
@@ -428,7 +432,7 @@ fn sasl_of_servers(values: &mut Values, needs: &Needs) -> [bool; 3] {
     switches.map(|is_on| is_on && needs.ensemble)
 }
 
-fn jaas(values: &mut Values, is_needed: bool) -> Option<Jaas> {
+pub(super) fn jaas(values: &mut Values, is_needed: bool) -> Option<Jaas> {
     let Some(path) = values.text(JAAS_FILE).map(PathBuf::from) else {
         if is_needed {
             values.problem(

@@ -20,6 +20,7 @@ use crate::storage::StorageError;
 use crate::storage::snapshot::Compression;
 use crate::storage::txn_log::LogOptions;
 pub use access::{Access, Sasl};
+pub use passwords::Passwords;
 pub use servers::ServerSpec;
 pub use zoo::server_list::{HostPort, Role};
 
@@ -30,6 +31,7 @@ mod ensemble;
 pub mod home;
 pub mod image;
 mod members;
+mod passwords;
 pub mod properties;
 mod rule;
 mod servers;

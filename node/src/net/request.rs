@@ -246,9 +246,8 @@ impl OneRequest<'_> {
 
     /// The identities of an auth packet; `None` if it proves nothing.
     fn proved(&self, scheme: &str, auth: &[u8]) -> Option<Vec<Id>> {
-        let digest = self.shared.config.access.digest.as_ref();
         match scheme {
-            "digest" => Some(digest?.authenticate(auth)),
+            "digest" => Some(self.shared.passwords.digest()?.authenticate(auth)),
             // The connection has these from its start, or never.
             "ip" | "x509" if self.ids.iter().any(|id| id.scheme == scheme) => Some(Vec::new()),
             _ => None,

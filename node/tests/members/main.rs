@@ -43,6 +43,7 @@ mod slow_line;
 mod slow_writes;
 mod stale_dns;
 mod stopping;
+mod tenants;
 mod time;
 mod turns;
 mod warnings;

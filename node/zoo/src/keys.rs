@@ -427,7 +427,7 @@ keys! {
     "jute.maxbuffer", "1048575", "bytes", Number(1024, INT), Used, "The size of the largest request and the largest znode. Raising it also allows more operations in a `multi`, longer lists of children and of watches, longer ACLs, more identities, and more unread events.";
     "jute.maxbuffer.extrasize", "", "bytes", Number(0, INT), Meaningless("servers always take transactions that are up to 64 MiB larger than jute.maxbuffer"), "How much larger than jute.maxbuffer a stored record may be; the same again if absent.";
     "enforceQuota", "false", "", TrueFalse, Used, "If true, writes that exceed a hard quota are refused, and those that exceed a soft one are logged. The leader decides, so set it on all servers.";
-    "confinement", "off", "", OneOf(&["off", "granted", "all"]), Used, "Unless it is `off`, each child of `/zookeeper/grants` reserves a subtree for some identities, and keeps them inside it. Other clients keep the rest of the tree with `granted`, and reach nothing with `all`. Set it on all servers. Apache's server does not know this key.";
+    "confinement", "auto", "", OneOf(&["auto", "off", "granted", "all"]), Used, "Unless it is `off`, each child of `/zookeeper/grants` reserves a subtree for some identities, and keeps them inside it. Other clients keep the rest of the tree with `granted`, and reach nothing with `all`. `auto` acts as `granted` while the tree has a grant. Set it on all servers. Apache's server does not know this key.";
     "clickHouseExtensions", "false", "", TrueFalse, Used, "If true, the server has the operations of ClickHouse Keeper, and announces them to ClickHouse. Apache's server does not know this key.";
     "skipACL", "no", "", YesNo, Used, "If yes, ACLs are not checked.";
     "enableEagerACLCheck", "false", "", TrueFalse, Meaningless("only the leader checks a write, because only it knows the ACLs that are about to change"), "If true, a follower checks ACLs before it forwards a write.";
@@ -441,7 +441,7 @@ keys! {
     "znode.container.maxNeverUsedIntervalMs", "300000", "milliseconds", Number(0, LONG), Used, "The time after which a container that never had a child is deleted; 0 means never.";
     "4lw.commands.whitelist", "srvr", "", Text, Used, "The four-letter words that are answered, separated by commas; * means all.";
     "DigestAuthenticationProvider.enabled", "true", "", TrueFalse, Used, "If true, clients can authenticate with name and password.";
-    "DigestAuthenticationProvider.superDigest", "", "", Text, Used, "The name and digest (super:base64) of the user who may do everything.";
+    "DigestAuthenticationProvider.superDigest", "", "", Text, Used, "The name and digest (super:base64) of the user who may do everything. A change takes effect while the server runs.";
     "DigestAuthenticationProvider.superDigestPath", "", "", Text, Used, "A file with that value. It overrides the key above. Apache's server does not know this key.";
     "DigestAuthenticationProvider.digestAlg", "SHA1", "", HASHES, Used, "The hash algorithm for passwords. ACLs that were made with another one no longer match.";
     "sessionSecret", "", "", Text, Used, "The secret from which session passwords are derived; it must be the same on all servers. Without it, as with Apache's servers, they are derived from the session ids, and anyone who sees an id can end that session. Do not set it while one of Apache's servers is in the ensemble: those do not know this key.";

@@ -236,7 +236,8 @@ fn set_config(
                 clients.identities(connection),
                 replica.tree().options().skip_acl,
             );
-            replica.reach(&ids).may_read(path) && (skip_acl || acl::permits(acl, perms::READ, &ids))
+            let reach = replica.reach(&ids);
+            reach.may_read(path) && (skip_acl || acl::permits(acl, perms::READ, &reach.acl_ids()))
         },
         &mut fired,
     );
@@ -322,7 +323,7 @@ fn notify(
             std::slice::from_ref(change),
             |connection, acl, path| {
                 let ids = || clients.identities(connection);
-                if replica.grants().is_some() && !replica.reach(&ids()).may_read(path) {
+                if replica.confines() && !replica.reach(&ids()).may_read(path) {
                     return false;
                 }
                 events += 1;
@@ -334,7 +335,12 @@ fn notify(
                     missing.insert(connection);
                     return false;
                 }
-                skip_acl || checked.permits(connection, acl, perms::READ, ids)
+                let acl_ids = || replica.reach(&ids()).acl_ids().into_owned();
+                skip_acl
+                    || match replica.confines() {
+                        true => checked.permits(connection, acl, perms::READ, acl_ids),
+                        false => checked.permits(connection, acl, perms::READ, ids),
+                    }
             },
             &mut fired,
         );

@@ -17,6 +17,9 @@ pub const SUPER: &str = "super";
 /// The scheme of [`any_sasl_id`]. Clients never see it.
 pub(crate) const ANY_SASL: &str = "sasl-any";
 
+/// The scheme of [`digest_user`]. No connection has it.
+const DIGEST_USER: &str = "digest-user";
+
 /// Up to this number of identities, or of entries in an ACL, all pairs are compared. Hardly any client has more.
 const FEW_IDENTITIES: usize = 4;
 
@@ -35,8 +38,12 @@ pub fn permits(acl: &[Acl], wanted: i32, ids: &[Id]) -> bool {
     let mut sorted: Vec<_> = ids.iter().map(end_first).collect();
     sorted.sort_unstable();
     let others: Vec<_> = ids.iter().filter(|id| id.scheme != "digest").collect();
+    let users: Vec<_> = ids.iter().filter(|id| id.scheme == DIGEST_USER).collect();
     entries.any(|Acl { id: entry, .. }| match entry.scheme.as_str() {
-        "digest" | "x509" => sorted.binary_search(&end_first(entry)).is_ok(),
+        "digest" | "x509" => {
+            sorted.binary_search(&end_first(entry)).is_ok()
+                || users.iter().any(|id| matches(entry, id))
+        }
         _ => is_world(entry) || others.iter().any(|id| matches(entry, id)),
     })
 }
@@ -194,6 +201,19 @@ pub fn any_sasl_id(name: &str) -> Id {
     }
 }
 
+/// The identity that matches all entries for the user of a `digest`, whatever their password.
+pub(super) fn digest_user(id: &Id) -> Option<Id> {
+    let name = id
+        .id
+        .split_inclusive(':')
+        .next()
+        .filter(|_| id.scheme == "digest")?;
+    Some(Id {
+        scheme: DIGEST_USER.into(),
+        id: name.into(),
+    })
+}
+
 /// The settings of the scheme `digest`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DigestScheme {
@@ -264,7 +284,11 @@ fn end_first(id: &Id) -> (&[u8], &Id) {
 /// True if an ACL entry names the caller's identity.
 fn matches(entry: &Id, caller: &Id) -> bool {
     if entry.scheme != caller.scheme {
-        return caller.scheme == ANY_SASL && entry.scheme == "sasl" && entry.id == caller.id;
+        return match caller.scheme.as_str() {
+            ANY_SASL => entry.scheme == "sasl" && entry.id == caller.id,
+            DIGEST_USER => entry.scheme == "digest" && entry.id.starts_with(&caller.id),
+            _ => false,
+        };
     }
     match entry.scheme.as_str() {
         "digest" | "x509" => end_first(entry) == end_first(caller),
@@ -381,6 +405,8 @@ mod tests {
             (id("ip", "11.1.2.3"), 0),
             (id("digest", "bob:x"), perms::WRITE),
             (id("digest", "bob"), 0),
+            (digest_user(&id("digest", "bob:y")).unwrap(), perms::WRITE),
+            (digest_user(&id("digest", "bo:x")).unwrap(), 0),
         ];
         for (caller, may) in callers {
             for others in [0, FEW_IDENTITIES, 60] {

@@ -3,6 +3,7 @@
 //! The rule depends on paths and identities alone, and is checked before the tree is looked at. So a refusal does not tell whether a
 //! node exists. Nothing is remembered for a connection, so a changed grant also holds for the watches that were set before.
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -11,7 +12,7 @@ use crate::proto::data::Id;
 use crate::proto::txn::{CreateTxn, Txn};
 use crate::replica::grant::{Grant, is_grant};
 use crate::replica::path::{self, is_within};
-use crate::replica::tree::DataTree;
+use crate::replica::tree::{DataTree, Node};
 use crate::replica::{acl, click_house};
 
 /// The values of `confinement`.
@@ -20,6 +21,8 @@ pub enum Confinement {
     /// Grants mean nothing.
     #[default]
     Off,
+    /// Like `Granted` while a grant names a subtree, and otherwise like `Off`. So a tree stays confined wherever it is copied to.
+    Auto,
     /// Clients without a grant keep the rest of the tree.
     Granted,
     /// Clients without a grant reach nothing.
@@ -31,14 +34,21 @@ pub enum Confinement {
 pub(crate) struct Reach<'a> {
     /// `None` if it reaches everything.
     grants: Option<&'a Grants>,
+    /// True if a first grant would confine everybody.
+    is_dormant: bool,
     ids: &'a [Id],
 }
 
 impl<'a> Reach<'a> {
     #[inline]
     pub(crate) fn new(grants: Option<&'a Grants>, ids: &'a [Id]) -> Self {
-        let grants = grants.filter(|_| !ids.iter().any(|id| id.scheme == acl::SUPER));
-        Self { grants, ids }
+        let is_dormant = grants.is_some_and(Grants::is_dormant);
+        let grants = grants.filter(|_| !is_dormant && !is_super(ids));
+        Self {
+            grants,
+            is_dormant,
+            ids,
+        }
     }
 
     pub(crate) fn is_everything(self) -> bool {
@@ -56,10 +66,26 @@ impl<'a> Reach<'a> {
     pub(crate) fn admit_write(self, path: &str) -> Result<(), ErrorCode> {
         let lets_write =
             |it: &Grants| !is_within(path, path::ZOOKEEPER) && it.is_open(self.ids, path);
-        self.grants
-            .is_none_or(lets_write)
-            .then_some(())
-            .ok_or(ErrorCode::NO_AUTH)
+        let is_allowed = match self.is_dormant {
+            true => !is_within(path, path::GRANTS) || is_super(self.ids),
+            false => self.grants.is_none_or(lets_write),
+        };
+        is_allowed.then_some(()).ok_or(ErrorCode::NO_AUTH)
+    }
+
+    /// The identities to check ACLs against. A granted password also stands for the earlier ones of its user.
+    pub(crate) fn acl_ids(self) -> Cow<'a, [Id]> {
+        let user = |id| self.grants?.users.get(id).cloned();
+        match Vec::from_iter(self.ids.iter().filter_map(user)) {
+            users if users.is_empty() => self.ids.into(),
+            users => [self.ids, &users].concat().into(),
+        }
+    }
+
+    /// True if a node's ACL gives the client one of the permission bits in `wanted`.
+    #[inline]
+    pub(crate) fn permits(self, node: Node<'_>, wanted: i32) -> bool {
+        node.permits(wanted, self.ids) || node.permits(wanted, &self.acl_ids())
     }
 
     /// The number of nodes below `top` that the client cannot find by listing. It can find the root of a closed subtree.
@@ -86,6 +112,8 @@ pub(crate) struct Grants {
     /// The length of the longest key of `subtrees`.
     longest: usize,
     confined: BTreeSet<Id>,
+    /// The [user](acl::digest_user) of each granted digest, unless the grants have several passwords for that name.
+    users: BTreeMap<Id, Id>,
 }
 
 impl Grants {
@@ -97,6 +125,12 @@ impl Grants {
             .flat_map(|top| top.child_nodes());
         let nodes = nodes.map(|(_, node)| (node.path(), Grant::parse(node.data()).into()));
         Self::new(mode, nodes.collect())
+    }
+
+    /// True if they confine nobody yet.
+    #[inline]
+    pub(crate) fn is_dormant(&self) -> bool {
+        self.mode == Confinement::Auto && self.subtrees.len() == 1
     }
 
     /// The grants after a transaction, if it writes any.
@@ -134,10 +168,25 @@ impl Grants {
                     .push(grant.clone());
             }
         }
+        let confined: BTreeSet<Id> = nodes.values().flat_map(|it| &it.ids).cloned().collect();
+        let mut passwords = BTreeMap::new();
+        for (user, id) in confined
+            .iter()
+            .filter_map(|id| Some((acl::digest_user(id)?, id)))
+        {
+            passwords
+                .entry(user)
+                .and_modify(|only| *only = None)
+                .or_insert(Some(id));
+        }
+        let users = passwords
+            .into_iter()
+            .filter_map(|(user, only)| Some((only?.clone(), user)));
         Self {
             mode,
+            users: users.collect(),
             longest: subtrees.keys().map(String::len).max().unwrap_or(0),
-            confined: nodes.values().flat_map(|it| &it.ids).cloned().collect(),
+            confined,
             subtrees,
             nodes,
         }
@@ -160,11 +209,31 @@ impl Grants {
             Some(grants) => grants
                 .iter()
                 .any(|it| ids.iter().any(|id| it.ids.contains(id))),
-            None => self.mode == Confinement::Granted && !self.confines(ids),
+            None => self.mode != Confinement::All && !self.confines(ids),
         }
     }
 
     fn confines(&self, ids: &[Id]) -> bool {
         ids.iter().any(|id| self.confined.contains(id))
     }
+}
+
+/// The grants of the `wanted` tree that protect some node at or below `root`, and whose subtrees no grant of the `present` tree
+/// names. Without them, a restore of `root` would open those nodes to everybody.
+#[must_use]
+pub fn lost_grants(wanted: &DataTree, present: &DataTree, root: &str) -> Vec<String> {
+    let [old, now] = [wanted, present].map(|tree| Grants::of(tree, Confinement::Granted));
+    let around = path::ancestors(root).find(|it| old.subtrees.contains_key(*it));
+    let is_lost = |subtree: &str| {
+        (is_within(subtree, root) || Some(subtree) == around) && !now.subtrees.contains_key(subtree)
+    };
+    let lost = old
+        .nodes
+        .iter()
+        .filter(|(_, it)| it.subtree.as_deref().is_some_and(is_lost));
+    lost.map(|(node, _)| node.clone()).collect()
+}
+
+fn is_super(ids: &[Id]) -> bool {
+    ids.iter().any(|id| id.scheme == acl::SUPER)
 }

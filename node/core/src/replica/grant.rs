@@ -37,8 +37,9 @@ impl Grant {
 }
 
 /// True if the node at this path is a grant.
+#[inline]
 pub(crate) fn is_grant(path: &str) -> bool {
-    path::parent(path) == path::GRANTS
+    path.starts_with(path::GRANTS) && path::parent(path) == path::GRANTS
 }
 
 fn identity(line: &str) -> Option<Id> {

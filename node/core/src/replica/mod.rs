@@ -72,6 +72,11 @@ impl Replica {
         self.grants.as_deref()
     }
 
+    /// True if some clients cannot reach the whole tree.
+    pub(crate) fn confines(&self) -> bool {
+        self.grants().is_some_and(|it| !it.is_dormant())
+    }
+
     #[inline]
     pub(crate) fn reach<'a>(&'a self, ids: &'a [Id]) -> Reach<'a> {
         Reach::new(self.grants(), ids)
@@ -134,7 +139,7 @@ impl Replica {
                         path,
                         data,
                         version,
-                    } if self.grants.is_none() => {
+                    } if !is_grant(path) => {
                         self.tree
                             .replay_set(header, path, data.as_deref(), *version);
                         self.last_zxid = self.last_zxid.max(header.zxid);

@@ -5,7 +5,7 @@
 
 mod reply;
 
-use bytes::{BufMut, BytesMut};
+use bytes::{BufMut, Bytes, BytesMut};
 
 use crate::jute::{self, Jute};
 use crate::limits;
@@ -14,7 +14,7 @@ use crate::proto::client::{
     EventType, Names, OpCode, ReplyHeader, Request, Response, SetWatches, write_frame,
 };
 use crate::proto::code::ErrorCode;
-use crate::proto::data::{Id, perms};
+use crate::proto::data::{Id, Stat, perms};
 use crate::replica::Replica;
 use crate::replica::tree::Node;
 use crate::replica::watch::{ConnectionId, WatchKind, WatchTable, WatcherType};
@@ -75,6 +75,7 @@ pub fn needs_watches(request: &Request) -> bool {
         | Request::SetWatches(_)
         | Request::SetWatches2 { .. } => true,
         Request::GetAcl { .. }
+        | Request::GetStoredStat { .. }
         | Request::GetAllChildrenNumber { .. }
         | Request::GetEphemerals { .. }
         | Request::MultiRead(_)
@@ -116,6 +117,7 @@ pub fn read(
         | Request::FilteredList { .. }
         | Request::DetailedList { .. } => children(replica, watches, caller, request),
         Request::GetAcl { path } => get_acl(replica, caller, path),
+        Request::GetStoredStat { path } => readable(replica, caller, path).map(stored_stat),
         Request::GetAllChildrenNumber { path } => {
             let count = readable(replica, caller, path)?.descendant_count();
             let count = count - reach.hidden_below(replica.tree(), path);
@@ -162,8 +164,16 @@ fn readable<'a>(
     path: &str,
 ) -> Result<Node<'a>, ErrorCode> {
     let node = replica.tree().get(path).ok_or(ErrorCode::NO_NODE)?;
-    let may_read = node.permits(perms::READ, caller.ids);
+    let may_read = replica.reach(caller.ids).permits(node, perms::READ);
     may_read.then_some(node).ok_or(ErrorCode::NO_AUTH)
+}
+
+fn stored_stat(node: Node<'_>) -> Response {
+    let ephemeral_owner = node.persisted().ephemeral_owner;
+    Response::Stat(Stat {
+        ephemeral_owner,
+        ..node.stat()
+    })
 }
 
 /// True if the data at this path comes from a setting.
@@ -186,7 +196,7 @@ fn children(
     Ok(response)
 }
 
-/// Drops the watches that are out of the client's reach, because missed events would tell it about those nodes.
+/// Leaves out the watches that are [out of the client's reach](out_of_reach), because missed events would tell it about those nodes.
 fn set_watches(
     replica: &Replica,
     watches: &mut WatchTable,
@@ -199,21 +209,59 @@ fn set_watches(
     if reach.is_everything() {
         return watches.set_watches(tree, caller.connection, set, persistent, recursive);
     }
-    let kept =
-        |paths: &[String]| Vec::from_iter(paths.iter().filter(|it| reach.may_read(it)).cloned());
+    let (set, persistent, recursive) =
+        select(set, persistent, recursive, |path| reach.may_read(path));
+    watches.set_watches(tree, caller.connection, &set, &persistent, &recursive)
+}
+
+/// The part of a `setWatches` with this body that [`read`] leaves out, if there is one. Java's client sends its watches before it logs
+/// in with SASL, so read that part again when the client has a new identity.
+#[must_use]
+pub fn out_of_reach(replica: &Replica, ids: &[Id], op: OpCode, body: Bytes) -> Option<Request> {
+    let reach = replica.reach(ids);
+    if reach.is_everything() {
+        return None;
+    }
+    let is_closed = |path: &str| !reach.may_read(path);
+    let (watches, persistent, recursive) = match Request::decode(op, body).ok()? {
+        Request::SetWatches(watches) => select(&watches, &[], &[], is_closed),
+        Request::SetWatches2 {
+            watches,
+            persistent,
+            recursive,
+        } => select(&watches, &persistent, &recursive, is_closed),
+        _ => return None,
+    };
+    let lists = [
+        &watches.data,
+        &watches.exist,
+        &watches.child,
+        &persistent,
+        &recursive,
+    ];
+    let has_any = lists.iter().any(|paths| !paths.is_empty());
+    has_any.then_some(Request::SetWatches2 {
+        watches,
+        persistent,
+        recursive,
+    })
+}
+
+fn select(
+    set: &SetWatches,
+    persistent: &[String],
+    recursive: &[String],
+    is_wanted: impl Fn(&str) -> bool,
+) -> (SetWatches, Vec<String>, Vec<String>) {
+    let wanted =
+        |paths: &[String]| Vec::from_iter(paths.iter().filter(|it| is_wanted(it)).cloned());
     let set = SetWatches {
         relative_zxid: set.relative_zxid,
-        data: kept(&set.data),
-        exist: kept(&set.exist),
-        child: kept(&set.child),
+        data: wanted(&set.data),
+        exist: wanted(&set.exist),
+        child: wanted(&set.child),
     };
-    watches.set_watches(
-        tree,
-        caller.connection,
-        &set,
-        &kept(persistent),
-        &kept(recursive),
-    )
+    (set, wanted(persistent), wanted(recursive))
 }
 
 /// Matches the prefix as text, not by path segments.
@@ -261,7 +309,7 @@ fn exists(
         return Err(ErrorCode::BAD_ARGUMENTS);
     }
     let node = replica.tree().get(path);
-    if node.is_some_and(|node| !node.permits(perms::READ, caller.ids)) {
+    if node.is_some_and(|node| !replica.reach(caller.ids).permits(node, perms::READ)) {
         return Err(ErrorCode::NO_AUTH);
     }
     if watch {
@@ -273,10 +321,11 @@ fn exists(
 
 fn get_acl(replica: &Replica, caller: &Caller<'_>, path: &str) -> Result<Response, ErrorCode> {
     let node = replica.tree().get(path).ok_or(ErrorCode::NO_NODE)?;
-    if !node.permits(perms::READ | perms::ADMIN, caller.ids) {
+    let reach = replica.reach(caller.ids);
+    if !reach.permits(node, perms::READ | perms::ADMIN) {
         return Err(ErrorCode::NO_AUTH);
     }
-    let list = if node.permits(perms::ADMIN, caller.ids) {
+    let list = if reach.permits(node, perms::ADMIN) {
         node.acl().to_vec()
     } else {
         acl::masked(node.acl())
@@ -419,10 +468,11 @@ pub fn read_plainly(replica: &Replica, ids: &[Id], frame: &[u8], out: &mut Bytes
     if is_list && node.is_some_and(|node| node.num_children() > limits::LONG_LIST) {
         return false;
     }
+    let reach = replica.reach(ids);
     let result = match node {
-        _ if !replica.reach(ids).may_read(path) => Err(ErrorCode::NO_AUTH),
+        _ if !reach.may_read(path) => Err(ErrorCode::NO_AUTH),
         None => Err(ErrorCode::NO_NODE),
-        Some(node) if !node.permits(perms::READ, ids) => Err(ErrorCode::NO_AUTH),
+        Some(node) if !reach.permits(node, perms::READ) => Err(ErrorCode::NO_AUTH),
         Some(node) => Ok(node),
     };
     let err = result.as_ref().err().map_or(0, |code| code.0);

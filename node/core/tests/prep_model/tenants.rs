@@ -164,6 +164,9 @@ fn no_write_crosses_the_border_of_a_grant() {
         (Confinement::All, STRANGER, "/b", false),
         (Confinement::All, TENANT, "/a/t/x", true),
         (Confinement::All, SUPER, "/a/t/x", true),
+        (Confinement::Auto, TENANT, "/a/t/x", true),
+        (Confinement::Auto, TENANT, "/a/tx", false),
+        (Confinement::Auto, STRANGER, "/a/t", false),
         (Confinement::Off, STRANGER, "/a/t/x", true),
     ] {
         let mut both = Both::with_grant(mode);
@@ -175,6 +178,23 @@ fn no_write_crosses_the_border_of_a_grant() {
                 "{mode:?} {client} {request:?}"
             );
         }
+    }
+}
+
+#[test]
+fn without_a_grant_only_the_first_one_is_kept_from_other_clients() {
+    let mut both = Both::with_grant(Confinement::Auto);
+    both.finish();
+    assert_eq!(
+        both.code(SUPER, &set("/zookeeper/grants/t", "-")),
+        ErrorCode::OK
+    );
+    for (path, code) in [
+        ("/a/t/x", ErrorCode::OK),
+        ("/zookeeper/quota/a", ErrorCode::OK),
+        ("/zookeeper/grants/mine", ErrorCode::NO_AUTH),
+    ] {
+        assert_eq!(both.code(STRANGER, &node(path, "/")), code, "{path}");
     }
 }
 

@@ -8,8 +8,9 @@ use node_core::proto::client::click_house::Filter;
 use node_core::proto::client::multi::name_errors;
 use node_core::proto::client::{ConnectResponse, EventType, SetWatches};
 use node_core::proto::txn::TxnEntry;
-use node_core::replica::confinement::Confinement;
+use node_core::replica::confinement::{Confinement, lost_grants};
 use node_core::replica::long_read::LongRead;
+use node_core::replica::read::out_of_reach;
 
 use super::*;
 
@@ -168,7 +169,7 @@ fn reads(path: &str) -> Vec<(BytesMut, Request)> {
 
 #[test]
 fn every_read_with_a_path_is_confined() {
-    use Confinement::{All, Granted, Off};
+    use Confinement::{All, Auto, Granted, Off};
     assert!(reads("/").len() >= 11);
     for (mode, user, open, closed) in [
         (
@@ -190,6 +191,8 @@ fn every_read_with_a_path_is_confined() {
             "/apps/ann /apps/ann/none /apps/ann/bob/x /zookeeper/grants",
         ),
         (All, "eve", "-", " / /apps/anna /zookeeper/config"),
+        (Auto, "eve", "/apps/anna", "/apps/ann /zookeeper/grants"),
+        (Auto, "ann", "/apps/ann", "/apps/anna"),
         (Off, "eve", "/apps/ann /zookeeper/grants", "-"),
     ] {
         let paths = open
@@ -283,4 +286,50 @@ fn a_returning_client_hears_only_what_it_has_missed_within_its_reach() {
         reader.ask(&request).unwrap();
         assert_eq!(reader.set("/apps/ann", ""), ["/apps/anna"; 3]);
     }
+}
+
+#[test]
+fn what_is_out_of_reach_before_a_login_is_set_after_it() {
+    let paths = Vec::from(["/apps/ann", "/apps/ann/bob", "/apps/anna"].map(String::from));
+    let request = Request::SetWatches2 {
+        watches: SetWatches {
+            relative_zxid: Zxid::ZERO,
+            data: paths.clone(),
+            exist: Vec::new(),
+            child: Vec::new(),
+        },
+        persistent: paths,
+        recursive: Vec::new(),
+    };
+    let mut body = BytesMut::new();
+    request.encode(&mut body);
+    let rest = |it: &Reader| {
+        out_of_reach(
+            &it.replica,
+            &it.client.ids,
+            request.op(),
+            body.clone().into(),
+        )
+    };
+    assert_eq!(rest(&Reader::new(Confinement::Off, "eve")), None);
+    let rest = rest(&Reader::new(Confinement::Granted, "eve")).unwrap();
+    let mut reader = Reader::new(Confinement::Granted, "ann");
+    reader.ask(&rest).unwrap();
+    assert_eq!(reader.set("/apps/ann", ""), ["/apps/ann"; 2]);
+    assert!(reader.set("/apps/ann/bob", "").is_empty());
+}
+
+#[test]
+fn a_restore_needs_the_grants_that_decide_on_its_nodes() {
+    const BOBS: &str = "/zookeeper/grants/bob";
+    let [wanted, mut present] = [""; 2].map(|it| Reader::new(Confinement::Off, it));
+    let lost =
+        |present: &Reader, root| lost_grants(wanted.replica.tree(), present.replica.tree(), root);
+    assert!(lost(&present, "/apps").is_empty());
+    present.set(GRANT, "-");
+    present.set(BOBS, "-");
+    assert_eq!(lost(&present, "/apps"), [GRANT, BOBS]);
+    assert_eq!(lost(&present, "/apps/ann/lock"), [GRANT]);
+    assert_eq!(lost(&present, "/apps/ann/bob/x"), [BOBS]);
+    assert!(lost(&present, "/apps/anna").is_empty());
 }

@@ -147,7 +147,7 @@ impl Task {
 
     /// Returns the token for the client. Like Apache's, a server without SASL answers with none.
     async fn sasl_step(&mut self, body: Bytes) -> Result<Option<Vec<u8>>, Failure> {
-        let Some(acceptor) = self.shared.config.sasl.clients.clone() else {
+        let Some(acceptor) = self.shared.passwords.sasl() else {
             return Ok(None);
         };
         let login = self.login.take();

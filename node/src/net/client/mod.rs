@@ -30,6 +30,7 @@ use tokio::sync::Notify;
 use tokio::time::Sleep;
 
 use self::identity::Login;
+use self::set_watches::HeldBack;
 use self::socket::Socket;
 use self::wait::{Facts, Output, Pause, Pings, State, Timeout};
 use crate::clients::admission::Place;
@@ -114,6 +115,7 @@ pub async fn listen(
             unread: 0,
             unreadable: None,
             parts_done: 0,
+            held_back: HeldBack::default(),
             is_long_read: false,
         };
         let ended = ended.clone();
@@ -191,6 +193,7 @@ struct Task {
     unreadable: Option<i32>,
     /// The parts of the next request that are done, if it is a large `setWatches`.
     parts_done: usize,
+    held_back: HeldBack,
     /// True if the next request is a read whose reply has turned out to be too long for one step.
     is_long_read: bool,
 }
@@ -426,6 +429,7 @@ impl Task {
         let buffers = unsent.held()
             + self.input.len()
             + self.socket.held()
+            + self.held_back.bytes
             + ids_len(&self.connection.ids.lock());
         self.shared
             .count_memory(&self.connection, Part::Buffers, buffers);

@@ -225,6 +225,13 @@ impl Task {
                     None => self.end(),
                 };
             }
+            if self.has_watches_to_resume() {
+                drop(slow_line);
+                return match Box::pin(self.resume_watches()).await {
+                    Some(()) => Pause::Sending,
+                    None => self.end(),
+                };
+            }
             if self.input.is_empty() && self.unreadable.is_none() {
                 return pause_for(&self.connection.outbox.lock()).unwrap_or(Pause::Input);
             }
@@ -413,11 +420,13 @@ impl Task {
         match set_watches::part(op, whole, self.parts_done) {
             Some(part) if self.parts_done < set_watches::last_part(whole) => {
                 self.parts_done += 1;
+                self.held_back.note(replica, request.ids, op, &part);
                 request.read_part(op, part, replica)
             }
             last => {
                 self.parts_done = 0;
                 let frame = last.unwrap_or_else(|| self.copy_frame());
+                self.held_back.note(replica, request.ids, op, &frame);
                 match request.read(op, frame, replica, &mut taken.reads)? {
                     true => self.skip_frame(),
                     false => self.is_long_read = true,

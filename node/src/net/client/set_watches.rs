@@ -1,8 +1,74 @@
 //! Splits a large `setWatches`, so that others are served in between. Java's client does the same before it sends one.
+//!
+//! Watches that are out of a client's reach are held back until it logs in. Then they are set, and it gets the events that it has missed.
 
-use bytes::{BufMut, Bytes};
+use std::collections::VecDeque;
+use std::pin::pin;
+
+use bytes::{BufMut, Bytes, BytesMut};
 use node_core::limits::LARGE_REQUEST_BYTES;
 use node_core::proto::client::OpCode;
+use node_core::proto::data::Id;
+use node_core::replica::{Replica, read};
+
+use super::Task;
+use crate::net::request::OneRequest;
+use crate::threads;
+
+/// The watches that a connection has asked for, and may not have with the identities that it had then.
+#[derive(Default)]
+pub(super) struct HeldBack {
+    /// Frames of `setWatches2`, each with the number of those identities. A connection never loses one.
+    frames: VecDeque<(usize, Bytes)>,
+    /// The memory that they take.
+    pub(super) bytes: usize,
+}
+
+impl HeldBack {
+    /// Keeps what a frame of `setWatches` has out of the client's reach. Ignores other operations.
+    pub(super) fn note(&mut self, replica: &Replica, ids: &[Id], op: OpCode, frame: &Bytes) {
+        if matches!(op, OpCode::SetWatches | OpCode::SetWatches2)
+            && let Some(rest) = read::out_of_reach(replica, ids, op, frame.slice(8..))
+        {
+            let mut kept = BytesMut::from(&frame[..8]);
+            rest.encode(&mut kept);
+            self.bytes += ENTRY_BYTES + kept.len();
+            self.frames
+                .push_back((ids.len(), Bytes::copy_from_slice(&kept)));
+        }
+    }
+}
+
+impl Task {
+    /// True if the client has logged in since some of its watches were held back.
+    pub(super) fn has_watches_to_resume(&self) -> bool {
+        let is_due = |(ids, _): &(usize, Bytes)| *ids < self.connection.ids.lock().len();
+        self.held_back.frames.front().is_some_and(is_due) && self.shared.is_serving()
+    }
+
+    /// Tries the oldest of them again. `None` if the connection is to close.
+    pub(super) async fn resume_watches(&mut self) -> Option<()> {
+        let _first = self.in_line(pin!(threads::join_slow_line())).await?;
+        let began = self.in_line(pin!(threads::join_round())).await?;
+        let (_, frame) = self.held_back.frames.pop_front()?;
+        self.held_back.bytes -= ENTRY_BYTES + frame.len();
+        let (ids, op) = (self.connection.ids.lock().clone(), OpCode::SetWatches2);
+        let replica = self.shared.replica.read();
+        self.held_back.note(&replica, &ids, op, &frame);
+        let mut request = OneRequest {
+            connection: &self.connection,
+            shared: &self.shared,
+            outbox: &mut self.connection.outbox.lock(),
+            ids: &ids,
+        };
+        let outcome = request.read_part(op, frame, &replica);
+        threads::count_costly(began.elapsed());
+        outcome.ok()
+    }
+}
+
+/// The memory for a frame besides its bytes, with the spare room of the queue.
+const ENTRY_BYTES: usize = 2 * size_of::<(usize, Bytes)>();
 
 /// The bytes before the lists of paths: xid, operation and zxid.
 const HEAD: usize = 16;

@@ -362,6 +362,7 @@ impl Check<'_> {
             | Request::Exists { .. }
             | Request::GetData { .. }
             | Request::GetAcl { .. }
+            | Request::GetStoredStat { .. }
             | Request::GetChildren { .. }
             | Request::GetChildren2 { .. }
             | Request::GetAllChildrenNumber { .. }
@@ -407,7 +408,10 @@ impl Check<'_> {
             *self.reached = Some(Limit::Acl);
             return Err(ErrorCode::THROTTLED_OP);
         }
-        if self.checked.permits(perms, &node.acl, perms, || self.ids) {
+        if self
+            .checked
+            .permits(perms, &node.acl, perms, || self.reach.acl_ids())
+        {
             Ok(())
         } else {
             Err(ErrorCode::NO_AUTH)

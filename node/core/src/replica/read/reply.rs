@@ -117,9 +117,9 @@ impl<'a> Reply<'a> {
 
     fn permits(&mut self, node: Node<'_>) -> bool {
         self.replica.tree().options().skip_acl
-            || self
-                .checked
-                .permits((), node.acl(), perms::READ, || self.ids)
+            || self.checked.permits((), node.acl(), perms::READ, || {
+                self.replica.reach(self.ids).acl_ids()
+            })
     }
 
     /// Counts a child that is looked at, even if the reply leaves it out.

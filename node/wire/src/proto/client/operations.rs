@@ -238,6 +238,8 @@ operations! {
         ReadSnapshot = 9002: Read, Superuser, { not_after: Zxid, offset: i64 } -> Snapshot(SnapshotPart);
         /// Get committed transactions; see [`LogPart`].
         ReadLog = 9003: Read, Superuser, { from: Zxid } -> Log(LogPart);
+        /// Get a node's stat with the stored `ephemeralOwner`, which tells containers and TTL nodes. Apache's servers do not know this.
+        GetStoredStat = 9004: Read, Alone, { path: String } -> Stat(Stat);
     }
     others {
         /// A failed transaction (only in the log).
@@ -280,6 +282,7 @@ impl Request {
             | Self::GetData { path, .. }
             | Self::SetData { path, .. }
             | Self::GetAcl { path }
+            | Self::GetStoredStat { path }
             | Self::SetAcl { path, .. }
             | Self::GetChildren { path, .. }
             | Self::GetChildren2 { path, .. }

@@ -159,6 +159,9 @@ fn a_data_directory_without_its_log_is_not_intact() {
         apache: DAMAGED
           damage  the log of apache, which may be in a dataLogDir of its own (--log-dir), is missing. Put it back, or choose an earlier zxid or history
         [7]
+        $ zke -s apache ls
+        warning: apache has no log, so this is only a snapshot. If the server has a dataLogDir, name that too
+        zookeeper
         $ zke -s apache history
         error: apache has no log. If the server has a dataLogDir, add --log-dir
         [3]

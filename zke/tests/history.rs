@@ -70,7 +70,7 @@ fn a_deleted_subtree_comes_back() {
         + /app/conf/db.json
         + /app/conf/two words
         ~ /app/conf
-        would create 2 nodes, change 1, delete 0
+        about to create 2 nodes, change 1, delete 0
         to undo it: restore /app/conf --at 0x12 --prune
         restored /app/conf to 0x3: created 2 nodes, changed 1, deleted 0
         $ zke --super diff --before 0x4
@@ -146,5 +146,39 @@ fn a_time_in_the_future_is_refused() {
     ] {
         let (code, said) = stage.run(&format!("zke {command} {soon}"));
         assert!(code == 3 && said.contains("in the future"), "{said}");
+    }
+}
+
+#[test]
+fn an_erased_tenant_comes_back_closed_to_others_and_open_to_itself_in_either_order() {
+    let stage = Stage::new();
+    let grant = |password: &str| {
+        let id = node_core::replica::acl::digest_id(&format!("ann:{password}"));
+        format!("$'/ann\\ndigest:{id}'")
+    };
+    let (first, second) = (grant("first"), grant("second"));
+    stage.ok(&format!(
+        "zke create /ann; zke --super create -p /zookeeper/grants/ann {first}; export ZKE_PASSWORD=first
+         zke --digest ann create /ann/open open; zke --digest ann create /ann/own own --acl auth::cdrwa"
+    ));
+    let good = stage.json("zke --super stat /ann/own -o json")["stat"]["czxid"].take();
+    let erase = "zke --super rm -ry /ann; zke --super rm -y /zookeeper/grants/ann";
+    let restore = format!("zke --super restore /ann --at {good} -y");
+    let create = format!("zke --super create /zookeeper/grants/ann {second}");
+    let set = format!("zke --super set /zookeeper/grants/ann {second}");
+    for steps in [[&restore, &set], [&create, &restore]] {
+        stage.ok(erase);
+        for step in steps {
+            stage.ok(step);
+            let (code, said) = stage.run("zke get /ann/open");
+            assert_eq!(code, 4, "{step}\n{said}");
+        }
+        stage.ok("export ZKE_PASSWORD=second; zke --digest ann get /ann/own; zke --digest ann set /ann/open x");
+        assert_eq!(
+            stage
+                .run("ZKE_PASSWORD=first zke --digest ann get /ann/own")
+                .0,
+            4
+        );
     }
 }

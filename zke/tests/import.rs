@@ -192,3 +192,33 @@ fn an_odd_node_is_named() {
         digest:bob:plain:r
     "#]]);
 }
+
+#[test]
+fn a_copy_that_would_not_last_is_refused() {
+    let stage = Stage::new();
+    stage.ok("zke create -p /app/a x; zke create /box --container; zke create /brief; zke create /brief/a x --ttl 1h");
+    stage.write("file", r#"{"path": "/box", "data": "x"}"#);
+    stage.replay(expect![[r#"
+        $ zke cp /app /box -y
+        error: nothing was changed: the servers would delete the copy in 1 node, first /box, which is a container or has a TTL. Remove it first
+        [5]
+        $ zke cp /app /brief -y
+        error: nothing was changed: the servers would delete the copy in 1 node, first /brief/a, which is a container or has a TTL. Remove it first
+        [5]
+        $ zke import file -y
+        error: nothing was changed: the servers would delete the copy in 1 node, first /box, which is a container or has a TTL. Remove it first
+        [5]
+        $ zke cp /app /zookeeper/app
+        error: nothing was written: ephemeral nodes and those in /zookeeper cannot be copied. Choose other nodes, or another place
+        [1]
+        $ zke tree /box
+        /box
+        $ zke cp /app /box/app
+        + /box/app
+        + /box/app/a
+        created 2 nodes, changed 0
+        $ zke export /brief | sed 's/"x"/"y"/' | zke import - -y
+        ~ /brief/a
+        created 0 nodes, changed 1
+    "#]]);
+}

@@ -396,7 +396,7 @@ fn one_snapshot_is_a_source_under_any_name() {
         $ zke rm -y /app/raw; zke --super restore /app/raw --from plain -y | tail -1
         deleted 1 node
         + /app/raw
-        would create 1 node, change 0, delete 0
+        about to create 1 node, change 0, delete 0
         to undo it: restore /app/raw --at 0x8 --prune
         restored /app/raw to 0x3: created 1 node, changed 0, deleted 0
         $ zke -s plain history

@@ -115,7 +115,7 @@ fn undo_mistakes(terminal: &mut Terminal) -> Result<()> {
     terminal.replace("0x500001a2c", zxid.context(history.clone())?);
     shows(
         &terminal.run("--before")?,
-        &["would create 2 nodes", "undo"],
+        &["about to create 2 nodes", "undo"],
     )?;
     shows(&terminal.shell(&get)?, &["precious"])?;
 

@@ -7,11 +7,13 @@ use anyhow::{Result, bail, ensure};
 use futures::StreamExt;
 use node_backup::in_place::{self, Plan, Preview, Scope};
 use node_backup::{Point, Source};
+use node_client::{CreateMode, CreateOptions, Request, op};
+use node_core::replica::confinement::lost_grants;
 use node_core::replica::tree::{DataTree, Floors, Owner};
 use node_core::replica::{Replica, path};
 use serde_json::json;
 
-use super::changes::preview;
+use super::changes::{preview, send};
 use crate::context::{self, Context};
 use crate::output::{self, Exit, Progress, count};
 use crate::servers::Servers;
@@ -43,17 +45,18 @@ impl Restore {
         let wanted = self.wanted(cx, &root, &mut floors).await?;
         let present = cx.replica(Point::Latest).await?;
         note_floors(&mut floors, &cx.source().await?, &wanted, &root).await?;
-        let plan = Plan::new(
-            wanted.tree(),
-            present.tree(),
-            Scope {
-                root: &root,
-                prune: self.prune,
-                floors: &floors,
-            },
-        )?;
+        let scope = Scope {
+            root: &root,
+            prune: self.prune,
+            floors: &floors,
+        };
         let progress = Progress::start("comparing the trees");
+        let grants = grants_for(wanted.tree(), present.tree(), &root)?;
+        let plan = Plan::new(wanted.tree(), present.tree(), scope)?;
         let mut all = plan.preview();
+        all.create
+            .extend(grants.iter().map(|(path, _)| path.clone()));
+        all.create.sort_unstable();
         let doomed = block_short_lived(&mut all, wanted.tree(), present.tree(), &root);
         drop(progress);
         let (from, undo) = (
@@ -69,7 +72,7 @@ impl Restore {
             return cx.output.result(&result, summary);
         }
         // A restore of `/` that broke off may have sessions left to end.
-        if all.steps == 0 && !all.ends_sessions {
+        if all.steps == 0 && grants.is_empty() && !all.ends_sessions {
             refuse_doomed(&doomed)?;
             let hint = match (self.prune, all.blocked.len()) {
                 (false, _) => "; --prune would delete any newer nodes",
@@ -86,7 +89,7 @@ impl Restore {
             "to undo it: restore {} --at {undo} --prune",
             shlex::try_quote(&path)?
         ));
-        apply(&servers, plan, all.steps).await?;
+        apply(&servers, grants, plan, all.steps).await?;
         refuse_doomed(&doomed)?;
         let text = format!("restored {path} to {from}: {}", done(&all));
         cx.output.result(&result, text)
@@ -137,8 +140,12 @@ impl Restore {
                 preview(sign, paths, self.dry_run)?;
             }
         }
+        let mood = match cx.output.yes && !self.dry_run {
+            true => "about to",
+            false => "would",
+        };
         let mut text = format!(
-            "would create {}, change {}, delete {}",
+            "{mood} create {}, change {}, delete {}",
             count(all.create.len(), "node"),
             all.change.len(),
             all.delete.len()
@@ -170,6 +177,29 @@ fn done(all: &Preview) -> String {
         all.delete.len(),
     );
     format!("created {created}, changed {changed}, deleted {deleted}{kept}")
+}
+
+/// The grants that must come back before a subtree does, because its nodes would be open to everybody. `/` has them in it.
+fn grants_for(wanted: &DataTree, present: &DataTree, root: &str) -> Result<Vec<(String, Request)>> {
+    if is_within(path::GRANTS, root) {
+        return Ok(Vec::new());
+    }
+    let mut lost = lost_grants(wanted, present, root);
+    if let Some(taken) = lost.iter().find(|it| present.get(it).is_some()) {
+        bail!(Exit::Conflict.because(format!(
+            "nothing was changed: {taken} has protected these nodes, but names another subtree now. Create a grant for them first"
+        )));
+    }
+    if !lost.is_empty() && present.get(path::GRANTS).is_none() {
+        lost.insert(0, path::GRANTS.into());
+    }
+    let create = |path: String| {
+        let node = wanted.get(&path).expect("it is from this tree");
+        let options = CreateOptions::from(CreateMode::Persistent).acl(node.acl().clone());
+        let request = op::create(&path, node.data_bytes().unwrap_or_default(), options);
+        (path, request)
+    };
+    Ok(lost.into_iter().map(create).collect())
 }
 
 /// Finds the nodes of the old tree that stay of another kind, which the servers delete in time, and adds them to the blocked ones.
@@ -236,7 +266,12 @@ async fn note_floors(
 }
 
 /// Takes a session of its own, whose end frees the ensemble for the next restore.
-async fn apply(servers: &Servers, plan: Plan<'_>, steps: u64) -> Result<()> {
+async fn apply(
+    servers: &Servers,
+    grants: Vec<(String, Request)>,
+    plan: Plan<'_>,
+    steps: u64,
+) -> Result<()> {
     let (client, progress) = (servers.session().await?, Progress::start("restoring"));
     let report = |state| match state {
         in_place::Progress::Written(done) => {
@@ -244,8 +279,12 @@ async fn apply(servers: &Servers, plan: Plan<'_>, steps: u64) -> Result<()> {
         }
         in_place::Progress::EndingSessions => progress.set("waiting for the old sessions to end"),
     };
+    let write = async {
+        send(&client, grants.into_iter().map(|(_, create)| create), None).await?;
+        anyhow::Ok(plan.apply(&client, report).await?)
+    };
     let result = tokio::select! {
-        applied = plan.apply(&client, report) => applied.map_err(Into::into),
+        written = write => written,
         Ok(()) = tokio::signal::ctrl_c() => Err(Exit::Interrupted.because("interrupted. A part may be done: run it again").into()),
     };
     context::close(client).await;

@@ -9,6 +9,7 @@ use node_client::{CreateMode, CreateOptions};
 use node_core::proto::data::AclList;
 use node_core::replica::path;
 use serde::{Deserialize, Deserializer};
+use serde_json::Value;
 
 use super::sequence;
 use crate::data::record::Kind;
@@ -24,6 +25,15 @@ pub(super) struct Node {
     pub(super) options: Option<CreateOptions>,
     /// The least number for its next sequential child.
     pub(super) sequence: i32,
+    /// `None` for a parent that the file leaves out.
+    pub(super) original: Option<Original>,
+}
+
+/// The node that the file describes.
+pub(super) struct Original {
+    pub(super) kind: Kind,
+    /// The zxid that has created it, as text; empty if the file has none.
+    pub(super) czxid: String,
 }
 
 #[derive(Deserialize)]
@@ -43,10 +53,11 @@ struct Object {
     stat: Option<Counts>,
 }
 
-/// The part of a stat that tells the next sequence number.
+/// The parts of a stat that tell the node's origin and its next sequence number.
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 struct Counts {
+    czxid: Value,
     cversion: i32,
     num_children: i32,
 }
@@ -111,7 +122,11 @@ fn node(object: Object) -> Result<Node> {
         acl.as_ref().is_none_or(|acl| !acl.is_empty()),
         "its ACL is empty"
     );
-    let options = match (object.kind.unwrap_or_default(), object.ttl_ms) {
+    let (kind, stat) = (
+        object.kind.unwrap_or_default(),
+        object.stat.unwrap_or_default(),
+    );
+    let options = match (kind, object.ttl_ms) {
         (Kind::Ttl, Some(ms)) => {
             Some(CreateOptions::from(CreateMode::PersistentTtl).ttl(Duration::from_millis(ms)))
         }
@@ -127,9 +142,11 @@ fn node(object: Object) -> Result<Node> {
         data,
         acl,
         options,
-        sequence: object
-            .stat
-            .map_or(0, |it| sequence::next(it.cversion, it.num_children)),
+        sequence: sequence::next(stat.cversion, stat.num_children),
+        original: Some(Original {
+            kind,
+            czxid: stat.czxid.as_str().unwrap_or_default().into(),
+        }),
     })
 }
 

@@ -2,6 +2,7 @@
 //! be repeated.
 
 mod file;
+mod kinds;
 mod sequence;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -15,13 +16,13 @@ use node_core::replica::path;
 use serde_json::json;
 
 use super::changes::{preview, read_file, send};
-use super::record::Record;
+use super::record::{Kind, Record};
 use crate::acl;
 use crate::context::Context;
 use crate::output::{self, Exit, Progress, count};
 use crate::view::{Detail, Entry, Root, View, hidden, is_within};
 use crate::walk::{self, BATCH, Walk};
-use file::Node;
+use file::{Node, Original};
 
 #[derive(clap::Args)]
 pub(crate) struct Import {
@@ -95,6 +96,10 @@ impl Writing {
         nodes.retain(|node| {
             node.options.is_some() && !is_within(&cx.root.enter(&node.path), path::ZOOKEEPER)
         });
+        ensure!(
+            nodes.iter().any(|node| node.original.is_some()),
+            "nothing was written: ephemeral nodes and those in /zookeeper cannot be copied. Choose other nodes, or another place"
+        );
         if nodes.len() < all {
             output::note(format!(
                 "left out, as ephemeral or in /zookeeper: {}",
@@ -116,6 +121,7 @@ impl Writing {
             ));
         }
         let mut plan = Plan::new(&client, &nodes).await?;
+        kinds::refuse_short_lived(cx, &plan.reused).await?;
         plan.lacks.retain(|_, lack| *lack > 0 && !self.no_sequence);
         if !(self.dry_run && cx.output.is_json()) {
             preview('+', &plan.create, self.dry_run)?;
@@ -155,6 +161,8 @@ impl Writing {
 struct Plan {
     create: Vec<String>,
     change: Vec<String>,
+    /// The existing nodes that stand in for others, with the kinds of those.
+    reused: Vec<(String, Kind)>,
     writes: Vec<Request>,
     /// The distance from each node's sequence number after the writes to the wanted one.
     lacks: BTreeMap<String, usize>,
@@ -206,7 +214,11 @@ impl Plan {
     fn update(
         &mut self,
         Node {
-            path, data, acl, ..
+            path,
+            data,
+            acl,
+            original,
+            ..
         }: &Node,
         present: &Entry,
     ) -> Result<()> {
@@ -220,6 +232,9 @@ impl Plan {
                 "{path} is an ephemeral node of a running client. Stop that client, or leave the node out"
             ))
         );
+        let is_other = |it: &&Original| it.czxid != present.stat.czxid.to_string() && path != "/";
+        let other = original.as_ref().filter(is_other);
+        self.reused.extend(other.map(|it| (path.clone(), it.kind)));
         let shown = present.acl.as_deref().unwrap_or_default();
         let data = data
             .clone()
@@ -260,6 +275,7 @@ fn sorted(mut nodes: Vec<Node>) -> Result<Vec<Node>> {
         acl: None,
         options: Some(CreateMode::Persistent.into()),
         sequence: 0,
+        original: None,
     };
     let parents: Vec<_> = above
         .filter(|path| known.insert(path))

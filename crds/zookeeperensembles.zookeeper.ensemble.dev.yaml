@@ -1838,7 +1838,7 @@ spec:
                   secretName:
                     description: |-
                       A Secret with the label `zookeeper.ensemble.dev/ensemble: NAME`. Each key is a user, and its value the password. For
-                      Kerberos, the keys are `keytab` and `krb5.conf`. Members read it when they start.
+                      Kerberos, the keys are `keytab` and `krb5.conf`. Members follow its changes.
                     maxLength: 253
                     pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
                     type: string

@@ -9,7 +9,7 @@ use serde_json::json;
 use crate::stage::{CHANGE, Stage};
 
 #[test]
-fn on_the_cluster_users_come_from_a_secret_and_change_with_a_restart() -> Result<()> {
+fn on_the_cluster_users_come_from_a_secret_and_passwords_change_without_a_restart() -> Result<()> {
     let Some((stage, mut terminal)) = Stage::set_long("sasl")? else {
         return Ok(());
     };
@@ -21,11 +21,20 @@ fn on_the_cluster_users_come_from_a_secret_and_change_with_a_restart() -> Result
     terminal.open("docs/guide/sasl.md")?;
     terminal.run("create secret")?;
     ensure!(logs_in("FIRST-PASSWORD")? && !logs_in("SECOND-PASSWORD")?);
-    terminal.run("restartedAt")?;
-    stage.at_rest()?;
-    ensure!(logs_in("SECOND-PASSWORD")? && !logs_in("FIRST-PASSWORD")?);
-
     let before = pods::look(&stage.namespace, "demo")?;
+    terminal.run("patch secret")?;
+    terminal
+        .shell(r#"kubectl patch secret demo-super -p '{"stringData":{"password":"NEW-SUPER"}}'"#)?;
+    let is_superuser = || -> Result<bool> {
+        let forward = Forward::start(&stage.namespace, "service/demo-client", 2181)?;
+        let zke = Zke::on(&forward.address.to_string()).password("NEW-SUPER");
+        Ok(zke.attempt(&["--super", "history"])?.is_ok())
+    };
+    stage.demo().wait("the new passwords", CHANGE, |_| {
+        (logs_in("SECOND-PASSWORD").ok()? && is_superuser().ok()?).then_some(())
+    })?;
+    ensure!(!logs_in("FIRST-PASSWORD")?);
+
     stage
         .demo()
         .patch(&json!({"sasl": {"secretName": "typo"}}))?;

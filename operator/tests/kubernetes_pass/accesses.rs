@@ -102,6 +102,58 @@ async fn the_secret_and_the_nodes_of_others_are_left_alone() {
 }
 
 #[tokio::test]
+async fn an_application_that_has_made_its_own_subtree_in_a_new_ensemble_gets_its_grant() {
+    let scene = Scene::new(plain()).await;
+    scene.pass().await;
+    let ensemble = scene.api.object(ENSEMBLE);
+    for (loses_status, generation, neighbour, reason) in [
+        (false, 2, None, "Granted"),
+        (false, 2, Some("/shop/legacy"), "Granted"),
+        (true, 1, None, "Granted"),
+        // The Secret may have been planted before the namespace was allowed.
+        (true, 2, None, "PathTaken"),
+    ] {
+        scene.api.lose(ENSEMBLE);
+        assert_eq!(scene.pass().await, "NoEnsemble");
+        scene.api.put(ENSEMBLE, ensemble.clone());
+        scene.api.edit(ENSEMBLE, |it| {
+            it["metadata"]["generation"] = json!(generation)
+        });
+        if loses_status {
+            scene.api.edit(ACCESS, |it| it["status"] = json!(null));
+        }
+        scene.start_afresh().await;
+        scene.create(neighbour.as_slice()).await;
+        assert_eq!(scene.pass().await, reason);
+        let is_granted = reason == "Granted";
+        assert_eq!(scene.node(GRANT).await.is_some(), is_granted);
+        let is_marked = scene.node("/shop").await.unwrap() == "ZooKeeperAccess";
+        assert_eq!(is_marked, is_granted && neighbour.is_none());
+    }
+}
+
+#[tokio::test]
+async fn a_subtree_that_is_older_than_the_access_is_not_its_own() {
+    let scene = Scene::new(plain()).await;
+    scene.pass().await;
+    scene.start_afresh().await;
+    scene.api.edit(ACCESS, |it| {
+        it["metadata"]["creationTimestamp"] = json!("9000-01-01T00:00:00Z")
+    });
+    assert_eq!(scene.pass().await, "PathTaken");
+}
+
+#[tokio::test]
+async fn accesses_are_kept_while_the_members_have_the_superusers_last_password() {
+    let scene = Scene::new(plain()).await;
+    scene.pass().await;
+    scene.api.edit("secrets/demo-super", |it| {
+        it["data"]["password"] = json!("bmV3")
+    });
+    assert_eq!(scene.pass().await, "Granted");
+}
+
+#[tokio::test]
 async fn nothing_is_handed_out_while_an_earlier_grant_could_let_others_in() {
     let scene = Scene::new(plain()).await;
     scene.create(&["/zookeeper/grants"]).await;
@@ -308,6 +360,16 @@ impl Scene {
             it["metadata"]["deletionTimestamp"] = json!("2026-01-01T00:00:00Z")
         });
         self.pass().await;
+    }
+
+    /// Leaves only the nodes that the application makes on its own.
+    async fn start_afresh(&self) {
+        for path in [GRANT, "/shop/cart", "/shop/legacy", "/shop"] {
+            if self.node(path).await.is_some() {
+                self.zk.delete(path, None).await.unwrap();
+            }
+        }
+        self.create(&["/shop", "/shop/cart"]).await;
     }
 
     async fn create(&self, paths: &[&str]) {

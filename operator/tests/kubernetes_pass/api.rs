@@ -109,6 +109,12 @@ impl Api {
         self.0.lock().unwrap().objects.contains_key(key)
     }
 
+    /// The number of events with this reason.
+    pub(super) fn events(&self, reason: &str) -> usize {
+        let all: Vec<Arc<Value>> = self.0.lock().unwrap().all("events/");
+        all.iter().filter(|it| it["reason"] == reason).count()
+    }
+
     pub(super) fn lose(&self, key: &str) {
         self.0.lock().unwrap().objects.remove(key).unwrap();
     }

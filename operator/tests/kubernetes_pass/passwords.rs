@@ -188,15 +188,15 @@ impl Members for Single {
     }
 }
 
-#[tokio::test]
-async fn the_only_voter_is_not_restarted_after_the_secret_was_restored() {
+fn scale(api: &Api, observers: u32) {
+    api.edit(ENSEMBLE, |it| {
+        it["spec"]["observers"] = json!({"replicas": observers})
+    });
+}
+
+async fn single_with_observer() -> (Api, Context<Single>, Memory) {
     let (api, ctx) = begin();
-    let scale = |count: u32| {
-        api.edit(ENSEMBLE, |it| {
-            it["spec"]["observers"] = json!({"replicas": count})
-        })
-    };
-    scale(1);
+    scale(&api, 1);
     let mut memory = Memory::default();
     step(&api, &ctx, &mut memory).await;
     step(&api, &ctx, &mut memory).await;
@@ -209,16 +209,22 @@ async fn the_only_voter_is_not_restarted_after_the_secret_was_restored() {
         let full = json!({"type": "PodScheduled", "status": "False", "reason": "Unschedulable"});
         it["status"] = json!({"conditions": [full]});
     });
-    let backup = api.object("secrets/demo-super");
-    let secret: Secret = serde_json::from_value(backup.clone()).unwrap();
+    let secret: Secret = serde_json::from_value(api.object("secrets/demo-super")).unwrap();
     let single = Single {
         password: secret.data.unwrap().into_values().next().unwrap().0,
         has_observer: Cell::new(true),
     };
     let ctx = Context::new(api.client(), single, ctx.settings.clone());
+    (api, ctx, memory)
+}
+
+#[tokio::test]
+async fn the_only_voter_is_not_restarted_after_the_secret_was_restored() {
+    let (api, ctx, mut memory) = single_with_observer().await;
+    let backup = api.object("secrets/demo-super");
     // The observer finds no node and is scaled away. That is rejected until the Secret is restored.
     api.lose("secrets/demo-super");
-    scale(0);
+    scale(&api, 0);
     for _ in 0..3 {
         one_pass(&api, &ctx, &mut memory).await.unwrap();
     }
@@ -229,8 +235,27 @@ async fn the_only_voter_is_not_restarted_after_the_secret_was_restored() {
     api.lose("pods/demo-2");
     api.lose("persistentvolumeclaims/data-demo-2");
     // Later there is room for it.
-    scale(1);
+    scale(&api, 1);
     one_pass(&api, &ctx, &mut memory).await.unwrap();
     let next = one_pass(&api, &ctx, &mut memory).await.unwrap().plan.next;
     assert!(matches!(next, Some(Step::Join { .. })), "{next:?}");
+}
+
+#[tokio::test]
+async fn the_membership_changes_while_the_members_still_have_the_last_password() {
+    let (api, ctx, mut memory) = single_with_observer().await;
+    for second in [1_000_000, 1_000_031] {
+        let later = Timestamp::from_second(second).unwrap();
+        pass(&ctx, api.ensemble(), api.view(), &mut memory, later)
+            .await
+            .unwrap();
+    }
+    api.edit("secrets/demo-super", |it| {
+        it["data"]["password"] = json!("bmV3")
+    });
+    scale(&api, 0);
+    for _ in 0..3 {
+        one_pass(&api, &ctx, &mut memory).await.unwrap();
+    }
+    assert!(!ctx.members.has_observer.get() && api.has("pods/demo-1"));
 }

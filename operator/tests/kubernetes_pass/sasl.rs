@@ -1,14 +1,21 @@
 //! Passes over ensembles with fields that change what members get: SASL, observers behind followers, names outside.
 
 use base64::prelude::{BASE64_STANDARD, Engine};
+use k8s_openapi::jiff::Timestamp;
 use node_client::{Client, Initiator, Password};
 use operator::certificates::Certificate;
 use operator::kubernetes::context::Memory;
+use operator::kubernetes::pass::pass;
+use operator::wanted::cluster::Cluster;
+use operator::wanted::render::{SUPER_DIGEST, super_digest};
+use operator::wanted::working::Working;
 use serde_json::{Value, json};
 
 use super::accesses::{Server, start, text};
 use super::api::{Api, ENSEMBLE};
 use super::{begin, one_pass, step};
+
+const CONFIG: &str = "configmaps/demo-1.zoo.cfg";
 
 fn give(api: &Api, sasl: Value, files: &[(&str, &str)]) {
     api.edit(ENSEMBLE, |it| it["spec"]["sasl"] = sasl);
@@ -46,6 +53,85 @@ async fn a_server_takes_the_password_as_it_was_meant_and_a_lost_secret_keeps_no_
     api.lose("secrets/mine");
     api.lose("pods/demo-1");
     start(&api, &ctx).await;
+}
+
+#[tokio::test]
+async fn new_passwords_reach_the_files_of_running_members() {
+    let ((api, ctx), mut memory) = (begin(), Memory::default());
+    let sasl = || json!({"secretName": "mine"});
+    give(&api, sasl(), &[("bob", "first")]);
+    start(&api, &ctx).await;
+    api.edit("pods/demo-1", |it| {
+        it["status"] = json!({"podIP": "10.0.0.1"})
+    });
+    let mut now = 1_000_000;
+    let mut later = async || {
+        now += 31;
+        api.take_requests();
+        let now = Timestamp::from_second(now).unwrap();
+        pass(&ctx, api.ensemble(), api.view(), &mut memory, now)
+            .await
+            .unwrap();
+        api.take_requests()
+    };
+    later().await;
+    give(&api, sasl(), &[("bob", "second")]);
+    api.edit("secrets/demo-super", |it| {
+        it["data"]["password"] = json!(BASE64_STANDARD.encode("new"))
+    });
+    // The first release has put the digest there.
+    let file = |digest: &str| format!("{SUPER_DIGEST}={digest}\n");
+    api.edit(CONFIG, |it| {
+        it["data"]["zoo.cfg"] = json!(file("super:old") + it["data"]["zoo.cfg"].as_str().unwrap())
+    });
+    let session_secret = text(&api, "secrets/demo-servers", "sessionSecret");
+    let requests = later().await;
+    assert!(
+        requests.contains(&"PATCH pods/demo-1".into()),
+        "{requests:?}"
+    );
+    let users = || text(&api, "secrets/demo.sasl-digest", "jaas.conf");
+    assert!(users().contains("second") && api.has("pods/demo-1"));
+    assert_eq!(
+        text(&api, "secrets/demo-servers", SUPER_DIGEST),
+        super_digest("new")
+    );
+    assert_eq!(
+        text(&api, "secrets/demo-servers", "sessionSecret"),
+        session_secret
+    );
+    assert!(
+        api.object(CONFIG)["data"]["zoo.cfg"]
+            .as_str()
+            .unwrap()
+            .starts_with(&file(&super_digest("new")))
+    );
+
+    give(&api, sasl(), &[]);
+    for _ in 0..2 {
+        later().await;
+        assert_eq!(api.events("PasswordsOutdated"), 1);
+    }
+    assert!(users().contains("second"));
+}
+
+#[tokio::test]
+async fn a_lost_pod_is_made_again_although_the_secret_has_never_been_there() {
+    let (api, ctx) = begin();
+    start(&api, &ctx).await;
+    let outcome = one_pass(&api, &ctx, &mut Memory::default()).await;
+    let worked: Cluster = outcome.unwrap().cluster.unwrap();
+    api.edit(ENSEMBLE, |it| {
+        it["status"]["workingTemplate"] = json!(Working::record(&worked));
+        it["spec"]["sasl"] = json!({"secretName": "missing"});
+    });
+    for _ in 0..2 {
+        api.lose("pods/demo-1");
+        start(&api, &ctx).await;
+        for object in ["pods/demo-1", CONFIG] {
+            assert!(!api.object(object).to_string().contains("zookeeper-sasl"));
+        }
+    }
 }
 
 #[tokio::test]

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 #[serde(rename_all = "camelCase")]
 pub struct SaslSpec {
     /// A Secret with the label `zookeeper.ensemble.dev/ensemble: NAME`. Each key is a user, and its value the password. For
-    /// Kerberos, the keys are `keytab` and `krb5.conf`. Members read it when they start.
+    /// Kerberos, the keys are `keytab` and `krb5.conf`. Members follow its changes.
     #[schemars(length(max = 253), regex(pattern = "^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$"))]
     pub secret_name: String,
 

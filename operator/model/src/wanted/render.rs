@@ -122,6 +122,16 @@ pub fn with_log_level(zoo_cfg: &str, template: &Template) -> Option<String> {
     (own.last().copied() != wanted.as_deref()).then(|| lines.join("\n") + "\n")
 }
 
+/// An existing `zoo.cfg` with this digest of the superuser. `None` if it has that one, or names a file for it.
+pub fn with_super_digest(zoo_cfg: &str, digest: &str) -> Option<String> {
+    let mut pairs = zoo_cfg.lines().filter_map(|line| line.split_once('='));
+    let (_, own) = pairs.find(|(key, own)| *key == SUPER_DIGEST && *own != digest)?;
+    Some(zoo_cfg.replace(
+        &format!("{SUPER_DIGEST}={own}"),
+        &format!("{SUPER_DIGEST}={digest}"),
+    ))
+}
+
 /// The lines of an existing `zoo.cfg` that define the membership.
 pub fn membership_lines(zoo_cfg: &str) -> Vec<String> {
     let lines = zoo_cfg.lines().map(str::trim);

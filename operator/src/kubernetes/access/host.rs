@@ -12,6 +12,7 @@ use crate::certificates::Store;
 use crate::contact::{Contact, endpoint};
 use crate::kubernetes::api::ensemble::EnsembleApi;
 use crate::kubernetes::ensemble::certificates::CertCache;
+use crate::kubernetes::ensemble::context::Context;
 use crate::kubernetes::ensemble::secrets;
 use crate::kubernetes::members::Members;
 use crate::membership::ServerId;
@@ -27,8 +28,9 @@ pub(super) struct Host<'a> {
 impl<'a> Host<'a> {
     pub(super) async fn open(
         cx: &'a EnsembleApi<'a>,
-        members: &impl Members,
+        ctx: &Context<impl Members>,
     ) -> Result<Self, NotReady> {
+        let members = &ctx.members;
         let mut certificates = CertCache::default();
         Box::pin(certificates.read(cx)).await.map_err(failed)?;
         let best = |(id, ways): (ServerId, Vec<Contact>)| {
@@ -50,9 +52,12 @@ impl<'a> Host<'a> {
         let password = secrets::stored_password(cx).await.map_err(failed)?;
         let password = password.ok_or_else(|| NotReady::new(UNAVAILABLE, WRONG_PASSWORD))?;
         let ways = enforcement.enforcing.iter().flat_map(|id| &contacts[id]);
-        let builder = Client::builder()
+        let mut builder = Client::builder()
             .connect_timeout(CONNECT_TIMEOUT)
             .digest("super", &password);
+        if let Some(previous) = ctx.passwords.before(cx, &password) {
+            builder = builder.digest("super", &previous);
+        }
         let session = members.session(builder, ways.map(endpoint).collect()).await;
         Ok(Self {
             cx,
@@ -92,7 +97,6 @@ fn unavailable(error: node_client::Error) -> NotReady {
 }
 
 const UNAVAILABLE: &str = "EnsembleUnavailable";
-const WRONG_PASSWORD: &str =
-    "the superuser's password is lost or has changed; restart the ensemble with spec.restartedAt";
+const WRONG_PASSWORD: &str = "the members do not have the superuser's new password yet; if that lasts for minutes, restart them with spec.restartedAt";
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(4);
 const WORK_TIMEOUT: Duration = Duration::from_secs(10);

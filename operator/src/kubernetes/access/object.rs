@@ -61,7 +61,8 @@ pub(super) async fn set_finalizer<M>(
     written.map(drop).map_err(failed)
 }
 
-/// Writes the outcome of a pass into the status, if that changes it. A passing trouble keeps the record of what was handed out.
+/// Writes the outcome of a pass into the status, if that changes it. A passing trouble keeps the record of what was handed out,
+/// and any trouble that of the subtree.
 pub(super) async fn report<M>(
     ctx: &Context<M>,
     access: &ZooKeeperAccess,
@@ -79,7 +80,13 @@ pub(super) async fn report<M>(
         Err(NotReady {
             reason: reason @ (NOT_ALLOWED | NO_ENSEMBLE),
             message,
-        }) => (ZooKeeperAccessStatus::default(), "False", reason, message),
+        }) => {
+            let subtree = ZooKeeperAccessStatus {
+                path: before.path.clone(),
+                ..ZooKeeperAccessStatus::default()
+            };
+            (subtree, "False", reason, message)
+        }
         Err(NotReady { reason, message }) => (before.clone(), "False", reason, message),
     };
     let same = before.conditions.first().filter(|it| it.status == value);

@@ -49,7 +49,7 @@ pub async fn pass<M: Members>(
         seen,
         now,
     };
-    let host = Box::pin(Host::open(&cx, &ctx.members)).await;
+    let host = Box::pin(Host::open(&cx, ctx)).await;
     let mut pause = pause_at_rest(&cluster);
     let locked_out = match &host {
         Ok(host) => Box::pin(lock_out_others(host, accesses)).await,
@@ -159,7 +159,11 @@ async fn hand_out<M>(
         true => host.enforcement.check_for_renewal()?,
         false => check_for_new(host, tenant).await?,
     }
-    if !host.run(tree::claim_parent(&host.session, tenant)).await? {
+    let promised = promised_since(&cx.ensemble, access, &secret);
+    if !host
+        .run(tree::claim(&host.session, tenant, promised))
+        .await?
+    {
         let (parent, mark) = (tenant.parent(), tree::MARK);
         let message = format!(
             "{parent} was made by another client; if all below it may belong to this namespace, the ensemble's owner can set its data to {mark:?}"
@@ -179,6 +183,23 @@ async fn hand_out<M>(
         secret_name: Some(secret.name()),
         quota: Some(quota),
     })
+}
+
+/// The time, in ms, since which an application may have used its subtree; `None` if it was never told of it.
+///
+/// A restore of the access loses its status, but brings the Secret. Anybody can make such a Secret. So it counts only if the ensemble has
+/// always allowed the namespace, which would have got the subtree in any case.
+fn promised_since(
+    ensemble: &ZooKeeperEnsemble,
+    access: &ZooKeeperAccess,
+    secret: &AccessSecret,
+) -> Option<i64> {
+    let was_ready = access.status.iter().any(|it| it.path.is_some());
+    let is_restored = secret.kind().is_some() && ensemble.metadata.generation == Some(1);
+    let created = access
+        .creation_timestamp()
+        .map_or(0, |it| it.0.as_millisecond());
+    (was_ready || is_restored).then_some(created)
 }
 
 /// Checks that a new identity would be alone in its subtree.

@@ -14,10 +14,36 @@ use node_client::{Acl, Client, CreateMode, CreateOptions, Error, ErrorCode, Id, 
 use crate::crd::sharing::Quota;
 use crate::tenant::Tenant;
 
-/// Makes sure that the node of the tenant's namespace is the operator's. False if it holds somebody else's data.
-pub(super) async fn claim_parent(zk: &Client, tenant: &Tenant) -> Result<bool, Error> {
-    let found = create_if_missing(zk, &tenant.parent(), MARK, perms::READ).await?;
-    Ok(found.trim() == MARK)
+/// False if the tenant's subtree may hold somebody else's data. It does not if the node of its namespace is the operator's, or if
+/// the subtree is newer than the time, in ms, since which it has been `promised` to the tenant.
+pub(super) async fn claim(
+    zk: &Client,
+    tenant: &Tenant,
+    promised: Option<i64>,
+) -> Result<bool, Error> {
+    let parent = create_if_missing(zk, &tenant.parent(), MARK, perms::READ).await?;
+    if parent.trim() == MARK {
+        return Ok(true);
+    }
+    let root = zk.exists(&tenant.path()).await?;
+    Ok(promised.is_some_and(|since| root.is_none_or(|it| it.ctime >= since)))
+}
+
+/// Takes over the node of a namespace that applications have made on the way to their subtrees, once it holds nothing else.
+async fn mark_parent(zk: &Client, tenant: &Tenant) -> Result<(), Error> {
+    let parent = tenant.parent();
+    if read(zk, &parent).await?.as_deref() != Some("") {
+        return Ok(());
+    }
+    for name in children(zk, &parent).await? {
+        match Tenant::new(tenant.namespace(), &name) {
+            Some(other) if zk.exists(&grant_node(&other)).await?.is_some() => {}
+            _ => return Ok(()),
+        }
+    }
+    zk.set_acl(&parent, acl("world", "anyone", perms::READ), None)
+        .await?;
+    zk.set(&parent, MARK, None).await.map(drop)
 }
 
 /// A grant for some of the tenant's subtree that the operator cannot rely on. Anybody could make one before the servers confined clients.
@@ -66,7 +92,7 @@ pub(super) async fn grant(
         zk.set_acl(&path, own, None).await?;
         put(zk, &node, &text, NOTHING).await?;
     }
-    Ok(())
+    mark_parent(zk, tenant).await
 }
 
 /// The tenants whose grant has an identity.

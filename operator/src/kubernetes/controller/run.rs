@@ -26,6 +26,7 @@ use crate::kubernetes::api::lease::{Keeper, LeaseLost, LeaseName};
 use crate::kubernetes::api::traffic::{DEFAULT_RATE, Traffic};
 use crate::kubernetes::api::{ApiError, call};
 use crate::kubernetes::ensemble::context::{Context, Crash};
+use crate::kubernetes::ensemble::password::Passwords;
 use crate::kubernetes::members::Network;
 use crate::kubernetes::{Settings, access, solr};
 
@@ -120,6 +121,7 @@ pub async fn run(options: Options) -> Result<(), RunError> {
         let _ = released.await;
     }));
     let turns = UpdateSlots::new(options.updates_at_once);
+    let passwords = Passwords::default();
     let context = |client: Client| Context {
         events: Events::new(client.clone(), &options.identity),
         client,
@@ -128,6 +130,7 @@ pub async fn run(options: Options) -> Result<(), RunError> {
         fence: fence.clone(),
         turns: turns.clone(),
         crash: options.crash.clone(),
+        passwords: passwords.clone(),
     };
     let lanes = Lanes {
         leaderless: context(client(options.api_rate)?),

@@ -78,7 +78,9 @@ impl<M: Members> Backend for KubernetesBackend<'_, M> {
         observed: &Observed,
         step: &Step,
     ) -> Result<(), BackendError> {
-        Box::pin(sasl::prepare_for(&self.cx, step)).await?;
+        if matches!(step, Step::Restart { .. }) {
+            Box::pin(sasl::update(&self.cx)).await?;
+        }
         self.tell_step(step).await;
         self.ctx.crash.before(step.kind());
         // Without optimization, nested futures are large enough to overflow a stack.
@@ -201,8 +203,7 @@ impl<M: Members> KubernetesBackend<'_, M> {
         pods::check_all_stay(cx).await?;
         let password = secrets::super_password(cx).await?;
         let contacts = self.contacts_for_change(leader_first(observed))?;
-        let members = &self.ctx.members;
-        match members.reconfigure(&contacts, &password, change).await {
+        match self.as_superuser(&contacts, &password, change).await {
             Err(ReconfigError::Refused(NO_AUTH)) => {
                 self.memory.password.note(cx, observed, password);
                 if observed.password_overdue {
@@ -246,10 +247,28 @@ impl<M: Members> KubernetesBackend<'_, M> {
         }
         let password = secrets::super_password(&self.cx).await?;
         let leader = self.contacts_for_change(observed.leader().into_iter())?;
-        let outcome = self.ctx.members.reconfigure(&leader, &password, &change);
-        match outcome.await {
+        match self.as_superuser(&leader, &password, &change).await {
             Err(ReconfigError::Refused(_)) => Ok(()),
             outcome => Ok(outcome?),
+        }
+    }
+
+    /// Sends a change with this password, and with the one before if the members refuse it.
+    async fn as_superuser(
+        &self,
+        contacts: &[Contact],
+        password: &str,
+        change: &Change,
+    ) -> Result<(), ReconfigError> {
+        let members = &self.ctx.members;
+        let outcome = members.reconfigure(contacts, password, change).await;
+        match (outcome, self.ctx.passwords.before(&self.cx, password)) {
+            (Err(ReconfigError::Refused(NO_AUTH)), Some(previous))
+                if self.cx.fence.check("changing the membership").is_ok() =>
+            {
+                members.reconfigure(contacts, &previous, change).await
+            }
+            (outcome, _) => outcome,
         }
     }
 

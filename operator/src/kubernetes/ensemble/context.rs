@@ -8,8 +8,9 @@ use kube::{Client, ResourceExt};
 use super::aliases::Aliases;
 use super::certificates::CertCache;
 use super::failures::Failures;
+use super::logins::Logins;
 use super::owned::Owned;
-use super::password::Rejection;
+use super::password::{Passwords, Rejection};
 use super::pods::Pods;
 use super::shared::SharedObjects;
 use super::tasks::ShipperPod;
@@ -39,6 +40,7 @@ pub struct Context<M> {
     pub turns: UpdateSlots,
     /// Where to crash, for tests.
     pub crash: Crash,
+    pub(crate) passwords: Passwords,
 }
 
 impl<M> Context<M> {
@@ -52,6 +54,7 @@ impl<M> Context<M> {
             fence: Fence::open(),
             turns: UpdateSlots::new(1),
             crash: Crash::default(),
+            passwords: Passwords::default(),
         }
     }
 }
@@ -83,6 +86,7 @@ pub struct Memory {
     pub(crate) failures: Failures,
     pub(crate) certificates: CertCache,
     pub(crate) password: Rejection,
+    pub(crate) logins: Logins,
     pub(crate) pods: Pods,
     pub(crate) volumes: Volumes,
     pub(crate) shared: SharedObjects,

@@ -10,7 +10,7 @@ use crate::kubernetes::api::ApiError;
 use crate::kubernetes::api::ensemble::EnsembleApi;
 use crate::kubernetes::objects::{names, pod, requests};
 use crate::kubernetes::seen::by_name;
-use crate::membership::ServerId;
+use crate::membership::{Role, ServerId};
 use crate::observed::{Observed, Withdrawal};
 use crate::plan::out_of_services;
 use crate::wanted::render::with_log_level;
@@ -84,6 +84,18 @@ pub(crate) async fn update_log_levels(
     cx: &EnsembleApi<'_>,
     observed: &Observed,
 ) -> Result<(), BackendError> {
+    edit_files(cx, observed, |file, role| {
+        with_log_level(file, cx.desired.template(role))
+    })
+    .await
+}
+
+/// Replaces the `zoo.cfg` of each member that may run by its `edited` one, if there is one.
+pub(crate) async fn edit_files(
+    cx: &EnsembleApi<'_>,
+    observed: &Observed,
+    edited: impl Fn(&str, Role) -> Option<String>,
+) -> Result<(), BackendError> {
     for (id, member) in observed.members.iter().filter(|(_, it)| it.may_run()) {
         let name = names::member_config(&cx.cluster.name, *id);
         let Some(config) = by_name(&cx.seen.configs, &name).filter(|it| cx.owns(*it)) else {
@@ -93,8 +105,7 @@ pub(crate) async fn update_log_levels(
             .data
             .as_ref()
             .and_then(|it| it.get(names::CONFIG_KEY));
-        let wanted = cx.desired.template(member.role);
-        let Some(file) = file.and_then(|it| with_log_level(it, wanted)) else {
+        let Some(file) = file.and_then(|it| edited(it, member.role)) else {
             continue;
         };
         let patch = Patch::Merge(json!({

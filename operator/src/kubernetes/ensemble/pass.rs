@@ -340,6 +340,12 @@ async fn finish<M: Members>(
                 let notice = Notice::warning("BackupFailed", "Ship", error.to_string());
                 backend.ctx.events.tell(&cx.ensemble, notice).await;
             }
+            let logins = memory.logins.update(cx, &observed, &backend.ctx.passwords);
+            if let Some(error) = Box::pin(logins).await {
+                tracing::warn!(%error, "the members keep their old passwords");
+                let notice = Notice::warning("PasswordsOutdated", "Update", error.to_string());
+                backend.ctx.events.tell(&cx.ensemble, notice).await;
+            }
             let shared = shared.and(Box::pin(memory.seats.tidy(cx)).await);
             let shared = shared.and(pods::update(cx, &observed).await);
             shared.and(Box::pin(in_place::update_log_levels(cx, &observed)).await)

@@ -1,6 +1,8 @@
-//! Remembers that the members have rejected the superuser's password. Members started later should know it, so one is restarted.
+//! Keeps the operator's access while the superuser's password changes. It also tries the one before. If the members reject both,
+//! one is restarted.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use kube::ResourceExt;
@@ -10,6 +12,26 @@ use crate::kubernetes::api::ensemble::EnsembleApi;
 use crate::kubernetes::seen::health;
 use crate::observed::{Member, Observed};
 use crate::status::Now;
+
+/// The last two passwords that this process has read for each ensemble, by its UID.
+#[derive(Clone, Default)]
+pub(crate) struct Passwords(Arc<Mutex<BTreeMap<Option<String>, LastTwo>>>);
+
+type LastTwo = (String, Option<String>);
+
+impl Passwords {
+    /// Notes the `current` password, and returns the one before, which members have until their files are updated.
+    pub(crate) fn before(&self, cx: &EnsembleApi<'_>, current: &str) -> Option<String> {
+        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let (last, before) = all
+            .entry(cx.ensemble.uid())
+            .or_insert((current.into(), None));
+        if last != current {
+            *before = Some(std::mem::replace(last, current.into()));
+        }
+        before.clone()
+    }
+}
 
 /// The rejection of a password, if there is one.
 #[derive(Debug, Default)]

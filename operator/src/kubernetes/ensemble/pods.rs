@@ -8,6 +8,7 @@ use kube::ResourceExt;
 use serde_json::{Value, json};
 
 use super::claims;
+use super::sasl::prepare_start;
 use super::secrets::ServerSecrets;
 use crate::backend::{BackendError, Class};
 use crate::crd::spec::Retention;
@@ -104,9 +105,10 @@ impl Pods {
         ids: &[ServerId],
         secrets: &ServerSecrets,
     ) -> Result<(), BackendError> {
-        let mut outcome = Ok(());
+        let instead = Box::pin(prepare_start(cx, observed)).await?;
+        let (instead, mut outcome) = (instead.as_deref(), Ok(()));
         for id in ids {
-            let started = self.start_one(cx, observed, *id, secrets).await;
+            let started = self.start_one(cx, observed, *id, secrets, instead).await;
             let tries = self.refused.remove(id).map_or(0, |it| it.tries + 1);
             if let (Err(error), Some(member)) = (&started, observed.members.get(id))
                 && error.class() == Class::Refused
@@ -124,12 +126,14 @@ impl Pods {
         outcome
     }
 
+    /// Makes the pod from the manifest `instead`, if there is one.
     async fn start_one(
         &mut self,
         cx: &EnsembleApi<'_>,
         observed: &Observed,
         id: ServerId,
         secrets: &ServerSecrets,
+        instead: Option<&Cluster>,
     ) -> Result<(), BackendError> {
         if let Some(pod) = cx.pod_seen(id) {
             if requests::are_in_the_way(pod) {
@@ -146,7 +150,8 @@ impl Pods {
             return delete(cx, id).await;
         }
         let spared = spared(cx, observed, id).filter(|_| !self.updating.contains(&id));
-        let cluster = spared.as_ref().unwrap_or(cx.cluster);
+        let spared = instead.or(spared.as_ref());
+        let cluster = spared.unwrap_or(cx.cluster);
         write_config(cx, cluster.clone(), observed, id, secrets).await?;
         // Recorded before the start: a member that may have run must never be mistaken for a new one.
         claims::note_started(cx, id).await?;

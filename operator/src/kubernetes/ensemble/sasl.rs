@@ -3,34 +3,50 @@
 use k8s_openapi::api::core::v1::Secret;
 
 use super::secrets;
-use crate::backend::BackendError;
+use crate::backend::{BackendError, Class};
 use crate::certificates::Files;
 use crate::crd::sasl::SaslSpec;
 use crate::kubernetes::api::ensemble::EnsembleApi;
 use crate::kubernetes::objects::names;
 use crate::kubernetes::objects::sasl::secret_name;
-use crate::plan::Step;
+use crate::kubernetes::seen::templates;
+use crate::observed::Observed;
+use crate::wanted::cluster::Cluster;
 use crate::wanted::sasl::{files, kerberos_image};
 
-/// Updates the files before a step after which a member reads them. While the user's Secret is wrong, no member is restarted,
-/// and one that is down starts with the last good files.
-pub(crate) async fn prepare_for(cx: &EnsembleApi<'_>, step: &Step) -> Result<(), BackendError> {
-    let (Some(sasl), Step::Start { .. } | Step::Restart { .. }) = (&cx.cluster.sasl, step) else {
+/// Makes the members' files like the user's Secret. No member is restarted while that fails.
+pub(crate) async fn update(cx: &EnsembleApi<'_>) -> Result<(), BackendError> {
+    let Some(sasl) = &cx.cluster.sasl else {
         return Ok(());
     };
     let name = secret_name(&cx.cluster.name, sasl);
+    let files = wanted(cx, sasl).await?;
     let before = secrets::find(cx, &name).await?;
-    match wanted(cx, sasl).await {
-        Ok(files) if before.iter().any(|it| secrets::files(it) == files) => Ok(()),
-        Ok(files) => {
-            let before = before.as_ref().map(|it| &it.metadata);
-            secrets::write(cx, &name, before, files).await.map(drop)
-        }
-        Err(error) if before.is_some() && matches!(step, Step::Start { .. }) => {
-            tracing::warn!(%error, "starting with the last good files for SASL");
-            Ok(())
-        }
-        Err(error) => Err(error),
+    if !before.iter().any(|it| secrets::files(it) == files) {
+        let before = before.as_ref().map(|it| &it.metadata);
+        secrets::write_mounted(cx, &name, before, files).await?;
+    }
+    Ok(())
+}
+
+/// Updates the files for a member that is down. While the user's Secret is wrong, it starts with the last good ones. If there are
+/// none, this returns the last manifest that worked, to make its pod from.
+pub(crate) async fn prepare_start(
+    cx: &EnsembleApi<'_>,
+    observed: &Observed,
+) -> Result<Option<Box<Cluster>>, BackendError> {
+    let mounted = |it: &Cluster| it.sasl.as_ref().map(|sasl| secret_name(&it.name, sasl));
+    let (Some(name), Err(error)) = (mounted(cx.cluster), update(cx).await) else {
+        return Ok(None);
+    };
+    if secrets::metadata(cx, &name).await?.is_some() {
+        tracing::warn!(%error, "starting with the last good files for SASL");
+        return Ok(None);
+    }
+    let working = templates::last_working(&cx.ensemble, cx.cluster, &cx.seen, observed);
+    match working.filter(|it| mounted(it).as_ref() != Some(&name)) {
+        Some(working) if error.class() == Class::Refused => Ok(Some(working.into())),
+        _ => Err(error),
     }
 }
 

@@ -11,6 +11,7 @@ use crate::kubernetes::api::ensemble::{EnsembleApi, Namespaced, post};
 use crate::kubernetes::api::{ApiError, call};
 use crate::kubernetes::objects::names;
 use crate::kubernetes::seen::adoption::is_of_earlier_ensemble;
+use crate::kubernetes::seen::ask_at;
 use crate::reconfigure::new_password;
 use crate::wanted::render::{
     SESSION_SECRET, SUPER_DIGEST, kept_session_secret, session_secret, super_digest,
@@ -49,7 +50,7 @@ pub(crate) async fn for_servers(cx: &EnsembleApi<'_>) -> Result<ServerSecrets, B
     ];
     let wanted = Files::from(wanted.map(|(key, value)| (key.to_owned(), value.into_bytes())));
     if has_files && wanted != stored {
-        write(cx, &name, before.as_ref().map(|it| &it.metadata), wanted).await?;
+        write_mounted(cx, &name, before.as_ref().map(|it| &it.metadata), wanted).await?;
     }
     Ok(ServerSecrets {
         super_digest,
@@ -132,6 +133,22 @@ pub(crate) async fn write(
         }
         written => Ok(written?),
     }
+}
+
+/// Like [`write()`], for a Secret whose files running members follow.
+pub(crate) async fn write_mounted(
+    cx: &EnsembleApi<'_>,
+    name: &str,
+    before: Option<&ObjectMeta>,
+    files: Files,
+) -> Result<(), BackendError> {
+    let version = write(cx, name, before, files).await?.resource_version();
+    for id in ask_at(&cx.seen).into_keys().filter(|_| before.is_some()) {
+        if let Err(error) = cx.wake_kubelet(id, names::CONFIG_VERSION, &version).await {
+            tracing::info!(%error, "member {id} gets the new Secret {name} only in a minute or two");
+        }
+    }
+    Ok(())
 }
 
 /// The metadata of one of this ensemble's Secrets, if it exists.

@@ -80,7 +80,7 @@ pub(crate) const RESIZED: &str = "zookeeper.ensemble.dev/resized";
 pub(crate) const SPARED: &str = "zookeeper.ensemble.dev/spared";
 /// Annotation of pods: when [`STAYS`] became `false`.
 pub(crate) const WITHDRAWN_AT: &str = "zookeeper.ensemble.dev/withdrawn-at";
-/// Annotation of pods: changes together with their log level, so that the kubelet looks at their `zoo.cfg`.
+/// Annotation of pods: changes together with their log level or passwords, so that the kubelet looks at their files.
 pub(crate) const CONFIG_VERSION: &str = "zookeeper.ensemble.dev/config-version";
 /// Annotation of pods: the labels and annotations that the manifest gave it, as JSON. Of claims: the keys of such annotations.
 pub const GIVEN: &str = "zookeeper.ensemble.dev/given";

@@ -1,0 +1,94 @@
+//! Passes changes of the superuser's password and of the users for SASL on to the files of running members, which follow them.
+//!
+//! Secrets are not watched, so their versions are read now and then. This is no step of the plan, and its errors fail no pass.
+
+use std::time::Duration;
+
+use k8s_openapi::api::core::v1::Secret;
+use kube::ResourceExt;
+
+use super::password::Passwords;
+use super::{in_place, sasl, secrets};
+use crate::backend::{BackendError, Class};
+use crate::kubernetes::api::ensemble::EnsembleApi;
+use crate::kubernetes::objects::names;
+use crate::kubernetes::seen::health;
+use crate::observed::Observed;
+use crate::status::Now;
+use crate::wanted::render::with_super_digest;
+
+/// The memory of an ensemble's Secrets with passwords.
+#[derive(Debug, Default)]
+pub(crate) struct Logins {
+    looked_at: Option<Now>,
+    /// The versions of the Secrets that the members' files were last made from.
+    versions: Vec<Option<String>>,
+    /// The error of the last look.
+    failure: Option<String>,
+}
+
+impl Logins {
+    /// Looks at the Secrets if it is time to. Returns an error unless it is the same as last time.
+    pub(crate) async fn update(
+        &mut self,
+        cx: &EnsembleApi<'_>,
+        observed: &Observed,
+        passwords: &Passwords,
+    ) -> Option<BackendError> {
+        let looked_at = *self.looked_at.get_or_insert(cx.now);
+        if health::elapsed(looked_at, cx.now) < LOOK_EVERY
+            || !observed.members.values().any(|it| it.may_run())
+        {
+            return None;
+        }
+        self.looked_at = Some(cx.now);
+        let outcome = self.follow(cx, observed, passwords).await;
+        let error = outcome.err().filter(|it| it.class() != Class::Outdated);
+        let before = std::mem::replace(&mut self.failure, error.as_ref().map(ToString::to_string));
+        error.filter(|_| self.failure != before)
+    }
+
+    async fn follow(
+        &mut self,
+        cx: &EnsembleApi<'_>,
+        observed: &Observed,
+        passwords: &Passwords,
+    ) -> Result<(), BackendError> {
+        let (own, spec) = (
+            names::super_secret(&cx.cluster.name),
+            cx.cluster.sasl.as_ref(),
+        );
+        let mut versions = Vec::new();
+        for name in Vec::from_iter(
+            [Some(&own), spec.map(|it| &it.secret_name)]
+                .into_iter()
+                .flatten(),
+        ) {
+            versions.push(
+                cx.metadata::<Secret>(name)
+                    .await?
+                    .and_then(|it| it.resource_version()),
+            );
+        }
+        if versions == self.versions {
+            return Ok(());
+        }
+        let superuser = follow_superuser(cx, observed, passwords).await;
+        superuser.and(sasl::update(cx).await)?;
+        // A Secret that was missing has been made, and may be missing again the next time.
+        self.versions = versions.into_iter().filter(Option::is_some).collect();
+        Ok(())
+    }
+}
+
+async fn follow_superuser(
+    cx: &EnsembleApi<'_>,
+    observed: &Observed,
+    passwords: &Passwords,
+) -> Result<(), BackendError> {
+    passwords.before(cx, &secrets::super_password(cx).await?);
+    let digest = secrets::for_servers(cx).await?.super_digest;
+    in_place::edit_files(cx, observed, |file, _| with_super_digest(file, &digest)).await
+}
+
+const LOOK_EVERY: Duration = Duration::from_secs(30);

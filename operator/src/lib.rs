@@ -34,6 +34,10 @@ use wanted::cluster::Cluster;
 /// If a file has several ensembles, they are paired by namespace and name. The file `-` is the standard input.
 pub fn plan_between(from: Option<&Path>, to: &Path) -> Result<String, Vec<String>> {
     let to = read_manifests(to)?;
+    let mut restores = to.iter().flat_map(|it| &it.restore);
+    if let Some(problem) = restores.find_map(|it| it.refuse_future(status::Now::now())) {
+        return Err(vec![problem]);
+    }
     let from = from.map(read_manifests).transpose()?.unwrap_or_default();
     if let ([only], [] | [_]) = (to.as_slice(), from.as_slice()) {
         return Ok(steps_between(from.first().cloned(), only.clone()));
@@ -53,6 +57,7 @@ fn steps_between(from: Option<Cluster>, mut to: Cluster) -> String {
         .take_if(|_| from.iter().any(|it| it.follow.is_none()));
     let mut to = resume(to);
     let mut world = observed::Observed::default();
+    world.recovery.now = status::Now::now();
     let mut renewal: &[&str] = &[];
     if let Some(from) = from.map(resume) {
         to.tls.stage = from.tls.stage;

@@ -7,6 +7,7 @@ use jiff::tz::TimeZone;
 use jiff::{Span, SpanRelativeTo, Timestamp, Zoned, civil};
 use node_backup::Point;
 use node_client::Zxid;
+use operator_model::time::{UTC, exact};
 
 use crate::output::Exit;
 
@@ -34,7 +35,8 @@ impl When {
 }
 
 pub(crate) fn point(text: &str) -> Result<Point> {
-    if let Some(time) = exact(text.trim()) {
+    let zoned = text.trim().parse::<Zoned>().ok().map(|it| it.timestamp());
+    if let Some(time) = zoned.or_else(|| exact(text.trim())) {
         return Ok(Point::Time(time));
     }
     match text.trim() {
@@ -47,7 +49,7 @@ pub(crate) fn point(text: &str) -> Result<Point> {
 }
 
 /// Requires `0x`, because the names of files have hex digits without it, and clients print decimal ones.
-fn zxid(text: &str) -> Result<Zxid> {
+pub(crate) fn zxid(text: &str) -> Result<Zxid> {
     let number = text
         .strip_prefix("0x")
         .and_then(|digits| i64::from_str_radix(digits, 16).ok());
@@ -55,35 +57,6 @@ fn zxid(text: &str) -> Result<Zxid> {
         .filter(|number| *number >= 0)
         .map(Zxid)
         .context("a zxid is written in hex, like 0x500001a2c")
-}
-
-/// Reads a time that needs neither this machine's clock nor its zone.
-fn exact(text: &str) -> Option<Timestamp> {
-    let number = text.trim_start_matches('@');
-    if let Ok(value) = number.parse::<f64>() {
-        // Other lengths are rather zxids in decimal, and so is a number with an epoch in its upper half.
-        return match number.find('.').unwrap_or(number.len()) {
-            10 if value < f64::from(u32::MAX) => {
-                Timestamp::from_millisecond((value * 1e3).round() as i64).ok()
-            }
-            13 => Timestamp::from_millisecond(value as i64).ok(),
-            _ => None,
-        };
-    }
-    let offset = |zone| if UTC.contains(&zone) { "Z" } else { zone };
-    let joined = match text.split_whitespace().collect::<Vec<_>>()[..] {
-        // Go adds the name of the zone.
-        [date, clock, zone] | [date, clock, zone, _] => format!("{date}T{clock}{}", offset(zone)),
-        [time, zone] if time.contains(':') => format!("{time}{}", offset(zone)),
-        _ => text.into(),
-    };
-    // The forms of `kubectl describe`, and of `date` and zkCli.
-    let of_date = |time: civil::DateTime| TimeZone::UTC.to_timestamp(time);
-    (text.parse::<Zoned>().map(|it| it.timestamp()))
-        .or_else(|_| joined.parse())
-        .or_else(|_| jiff::fmt::rfc2822::parse(text).map(|it| it.timestamp()))
-        .or_else(|_| civil::DateTime::strptime("%a %b %e %T UTC %Y", text).and_then(of_date))
-        .ok()
 }
 
 fn time(now: &Zoned, text: &str) -> Result<Timestamp> {
@@ -143,9 +116,9 @@ pub(crate) fn local(time_ms: i64) -> String {
     in_zone(time_ms, "%F %T")
 }
 
-/// The same with milliseconds, for the ends of a range: a rounded one could lie outside.
+/// The same for the ends of a range: with milliseconds, because a rounded one could lie outside, and with the offset, for manifests.
 pub(crate) fn local_exact(time_ms: i64) -> String {
-    in_zone(time_ms, "%F %T%.3f")
+    in_zone(time_ms, "%F %T%.3f%:z")
 }
 
 fn in_zone(time_ms: i64, form: &str) -> String {
@@ -153,7 +126,8 @@ fn in_zone(time_ms: i64, form: &str) -> String {
         let time = time.to_zoned(TimeZone::system());
         // When the clocks go back, an hour comes twice.
         let twice = time.time_zone().to_ambiguous_timestamp(time.datetime());
-        let offset = if twice.is_ambiguous() { "%:z" } else { "" };
+        let lacks_offset = twice.is_ambiguous() && !form.ends_with("%:z");
+        let offset = if lacks_offset { "%:z" } else { "" };
         time.strftime(&[form, offset].concat()).to_string()
     };
     Timestamp::from_millisecond(time_ms).map_or_else(|_| time_ms.to_string(), show)
@@ -165,5 +139,4 @@ pub(crate) fn utc(time_ms: i64) -> String {
         .map_or_else(|_| time_ms.to_string(), |time| format!("{time:.3}"))
 }
 
-const UTC: [&str; 3] = ["UTC", "GMT", "utc"];
 const FORMS: &str = "write a zxid or time like 0x500001a2c, 14:00, '10m ago', '2026-01-31 14:00' or 2026-01-31T14:00Z";

@@ -123,6 +123,23 @@ fn the_shipper_ships_a_last_piece() {
 }
 
 #[test]
+fn the_times_that_are_shown_of_an_idle_backup_can_be_restored_anywhere() {
+    let stage = Stage::new();
+    let ship = Shipping::start(&stage, "--interval 50ms");
+    ship.wait(|it| it.proved.is_some() && it.recorded_until < it.complete_until);
+    let state: Shipper = serde_json::from_str(&ship.get("/state")).unwrap();
+    stage.ok(&format!(
+        "zke -s backup ls / --at {}",
+        state.recorded_until.unwrap()
+    ));
+    let end = |zone| {
+        let line = stage.ok(&format!("TZ={zone} zke -s backup check | grep '^  from'"));
+        operator_model::time::exact(line.split("  ").nth(3).unwrap()).expect(&line)
+    };
+    assert_eq!(end("CET-1"), end("UTC"));
+}
+
+#[test]
 fn only_its_owner_can_read_a_backup_in_a_folder() {
     let stage = with_nodes();
     let backup = "umask 022; zke --super backup --to backup > said";

@@ -125,8 +125,33 @@ spec:
                     minimum: 1.0
                     nullable: true
                     type: integer
+                  ca:
+                    description: The certificates of a private CA that signs the bucket's endpoint.
+                    nullable: true
+                    properties:
+                      configMapName:
+                        description: Name of the ConfigMap that has it.
+                        maxLength: 253
+                        nullable: true
+                        pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
+                        type: string
+                      key:
+                        default: ca.crt
+                        description: The key.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                      secretName:
+                        description: Name of the Secret that has it. Set either this or `configMapName`.
+                        maxLength: 253
+                        nullable: true
+                        pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
+                        type: string
+                    type: object
                   envFrom:
-                    description: Name of a Secret with the bucket's keys as environment variables. `local` passes on its own environment.
+                    description: |-
+                      Name of a Secret with the bucket's keys as environment variables. A change takes effect within a minute. `local` passes on its own
+                      environment in place of this, `region` and `ca`.
                     maxLength: 253
                     minLength: 1
                     nullable: true
@@ -143,8 +168,21 @@ spec:
                     maxLength: 8
                     pattern: ^[0-9]+(s|m|h|d)$
                     type: string
+                  podLabels:
+                    additionalProperties:
+                      maxLength: 4096
+                      type: string
+                    description: 'Additional labels of the pods that use the bucket, such as `azure.workload.identity/use: "true"`.'
+                    maxProperties: 100
+                    type: object
+                  region:
+                    description: The region of an S3 bucket. It wins over `envFrom`, and over the cluster's own region that EKS sets.
+                    maxLength: 64
+                    nullable: true
+                    pattern: ^[-_a-zA-Z0-9]+$
+                    type: string
                   resources:
-                    description: CPU and memory of the shipper. A proof takes the memory of one member.
+                    description: CPU and memory of the shipper, and of a restore if the voters name none. A proof takes the memory of one member.
                     properties:
                       claims:
                         items:
@@ -1799,6 +1837,29 @@ spec:
                 description: Begin with the data of a backup; `{}` means the ensemble's own, if there is one. It has no effect on an ensemble that has volumes.
                 nullable: true
                 properties:
+                  ca:
+                    description: The private CA of `url`. Defaults to `backup.ca`.
+                    nullable: true
+                    properties:
+                      configMapName:
+                        description: Name of the ConfigMap that has it.
+                        maxLength: 253
+                        nullable: true
+                        pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
+                        type: string
+                      key:
+                        default: ca.crt
+                        description: The key.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                      secretName:
+                        description: Name of the Secret that has it. Set either this or `configMapName`.
+                        maxLength: 253
+                        nullable: true
+                        pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
+                        type: string
+                    type: object
                   envFrom:
                     description: Name of a Secret with the keys for `url`. Defaults to `backup.envFrom`.
                     maxLength: 253
@@ -1812,15 +1873,34 @@ spec:
                     minimum: 1.0
                     nullable: true
                     type: integer
+                  podLabels:
+                    additionalProperties:
+                      maxLength: 4096
+                      type: string
+                    description: Additional labels of the pod that reads `url`. They are merged over `backup.podLabels`.
+                    maxProperties: 100
+                    type: object
+                  region:
+                    description: The region of `url`. Defaults to `backup.region`.
+                    maxLength: 64
+                    nullable: true
+                    pattern: ^[-_a-zA-Z0-9]+$
+                    type: string
+                  serviceAccountName:
+                    description: The service account that has access to `url`. It has the default and the rule of `backup.serviceAccountName`.
+                    maxLength: 253
+                    minLength: 1
+                    nullable: true
+                    type: string
                   until:
-                    description: 'The last point to restore: a time such as `2026-12-27T14:02:00Z`, or a zxid such as `"0x500001a2c"`. Defaults to the end.'
+                    description: 'The last point to restore: a past time with its zone, such as `2026-12-27T14:02:00Z`, or a zxid such as `"0x500001a2c"`. Defaults to the end.'
                     maxLength: 64
                     nullable: true
                     type: string
                   url:
                     description: |-
-                      The backup to clone, with namespace and name: `s3://backups/zookeeper/prod/demo`. Once the clone has a backup of its own, the
-                      end of that one is restored instead.
+                      The backup to clone, with namespace and name: `s3://backups/zookeeper/prod/demo`. If the ensemble has a backup of its own,
+                      too, it waits for you to choose.
                     maxLength: 1024
                     minLength: 1
                     nullable: true
@@ -2873,8 +2953,18 @@ spec:
                 description: The state of the backup, if the manifest asks for one.
                 nullable: true
                 properties:
+                  beganEmptyAt:
+                    description: The time at which `spec.restore` found no backup in this place, so that the ensemble began empty.
+                    format: date-time
+                    nullable: true
+                    type: string
+                  checkedAt:
+                    description: The last time at which it was found to lack nothing.
+                    format: date-time
+                    nullable: true
+                    type: string
                   completeUntil:
-                    description: It has every write that was acknowledged before this time.
+                    description: It has every write that was acknowledged before this time, and can be restored to it. While nobody writes, it lags by a minute.
                     format: date-time
                     nullable: true
                     type: string
@@ -2919,7 +3009,7 @@ spec:
                 default: []
                 description: |-
                   `Ready`, `Available`, `Reconciling`, `Stalled`, `Degraded`, `ScaleAllowed`, `ConfigInSync`. Only while they apply:
-                  `ExpansionPending`, `QuorumOnOneNode`, `Ephemeral`, `BackedUp`, `RecoveryRefused`, `OldStatefulSet`, `Standby`, `PromotionRefused`, `FollowIgnored`,
+                  `ExpansionPending`, `QuorumOnOneNode`, `Ephemeral`, `BackedUp`, `NotRestored`, `RecoveryRefused`, `OldStatefulSet`, `Standby`, `PromotionRefused`, `FollowIgnored`,
                   `SourceReturned`.
                 items:
                   description: Condition contains details for one aspect of the current state of this API Resource.
@@ -2992,7 +3082,7 @@ spec:
                       nullable: true
                       type: string
                     zxid:
-                      description: Its last transaction. Only a copy that has one can be chosen.
+                      description: Its last transaction. Only an `intact` copy can be chosen.
                       nullable: true
                       type: string
                   type: object
@@ -3518,7 +3608,7 @@ spec:
                     - Done
                     type: string
                   prefersOwnBackup:
-                    description: True if the ensemble's own backup is restored in place of `spec.restore.url`.
+                    description: True if the ensemble's own backup is restored in place of `spec.restore.url`. Only release 0.2.0 begins such a restore.
                     type: boolean
                   servesAt:
                     description: The time by which all old sessions have timed out. No member starts before.

@@ -80,8 +80,8 @@ spec:
     {{- range $name, $object := dict "bucket" "object" "bucketBefore" "oldObject" }}
     - name: {{ $name }}
       expression: >-
-        {{ $object }} == null ? ['', '', '', '', ''] : [
-        {{- range $at, $field := list "backup.?url" "backup.?envFrom" "backup.?serviceAccountName" "restore.?url" "restore.?envFrom" }}
+        {{ $object }} == null ? ['', '', '', '', '', '', '', ''] : [
+        {{- range $at, $field := list "backup.?url" "backup.?envFrom" "backup.?serviceAccountName" "backup.?ca.?secretName" "restore.?url" "restore.?envFrom" "restore.?serviceAccountName" "restore.?ca.?secretName" }}
         {{ if $at }}, {{ end }}string({{ $object }}.spec.?{{ $field }}.orValue(''))
         {{- end }}]
     {{- end }}
@@ -115,7 +115,7 @@ spec:
         variables.bucket == variables.bucketBefore ||
         authorizer.group('').resource('pods').namespace(object.metadata.namespace).check('create').allowed()
       reason: Forbidden
-      message: "url, envFrom and serviceAccountName of backup and restore: only users who may create pods in this namespace may change them"
+      message: "url, envFrom, serviceAccountName and ca.secretName of backup and restore: only users who may create pods in this namespace may change them"
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding

@@ -237,6 +237,7 @@ fn check_overrides(namespace: &Namespace<'_>) -> Result<()> {
     let words = "only users who may create pods in this namespace may change them";
     for lending in [
         r#"{"spec": {"backup": {"volume": {"size": "1Gi"}, "envFrom": "keys"}}}"#,
+        r#"{"spec": {"backup": {"volume": {"size": "1Gi"}, "ca": {"secretName": "keys"}}}}"#,
         r#"{"spec": {"restore": {"url": "s3://backups/other/demo"}}}"#,
     ] {
         refused(lending, patch(lending), words)?;

@@ -3,6 +3,7 @@
 pub mod crd;
 pub mod membership;
 pub mod stage;
+pub mod time;
 
 pub mod observed;
 pub mod wanted;

@@ -38,10 +38,11 @@ impl Process {
         &mut self,
         program: &Path,
         args: &[String],
+        variable: Option<(&str, &String)>,
         log: &Path,
     ) -> Result<(), BackendError> {
         let mut command = launcher("launch-task", program)?;
-        command.arg("--").args(args);
+        command.arg("--").args(args).envs(variable);
         self.spawn(program, command, log)
     }
 

@@ -1,5 +1,6 @@
 //! The processes that run `zke`: the shipper and the seed. They share the operator's environment and current folder.
 
+use std::fs;
 use std::path::PathBuf;
 
 use super::home::{Dir, last_words};
@@ -13,8 +14,9 @@ use crate::observed::http::{get, shipper_in};
 use crate::observed::{Instance, Observed};
 use crate::plan::wants_shipper;
 use crate::stage::Clients;
-use crate::wanted::backup::{SeedPlace, ShipPlace};
+use crate::wanted::backup::{OWNER, SeedPlace, ShipPlace};
 use crate::wanted::cluster::Cluster;
+use crate::wanted::desired::hash_of;
 
 /// Both processes.
 pub(super) struct Tasks {
@@ -29,6 +31,8 @@ pub(super) struct Tasks {
 pub(super) struct Run {
     process: Process,
     log: PathBuf,
+    /// The value of [`OWNER`].
+    owner: Option<String>,
     /// The arguments that it should have; `None` if it should not run.
     wanted: Option<Vec<String>>,
     /// The arguments that it was started with; `None` after it was stopped.
@@ -65,19 +69,24 @@ impl Tasks {
         }
         let address = format!("127.0.0.1:{}", self.port.unwrap_or_default());
         let wanted = ship_args(dir, &address, cluster, observed);
-        let (mut task, mut shipper) = (self.shipper.state(wanted), None);
+        let (mut task, mut answer) = (self.shipper.state(wanted), None);
+        if matches!(task, Task::Running | Task::Outdated) {
+            answer = shipper_in(get(&address, "/state").await);
+        }
         match task {
-            Task::Running => shipper = shipper_in(get(&address, "/state").await),
             _ if cluster.paused => {}
             Task::Absent => {
+                // Only this folder has the password. A new one may get it later, and has nothing to ship until then.
+                let password = fs::read(dir.path().join("super-password")).ok();
+                self.shipper.owner = password.as_ref().map(hash_of);
                 if let Err(error) = self.shipper.start() {
                     task = Task::Failing(error.to_string());
                 }
             }
             Task::Outdated | Task::Succeeded => self.shipper.stop(),
-            Task::Failing(_) | Task::Stopping => {}
+            Task::Running | Task::Failing(_) | Task::Stopping => {}
         }
-        (seed, Backup { task, shipper })
+        (seed, Backup::of(task, answer))
     }
 
     /// Ends both. Call it while the members run, so that the shipper gets its last piece.
@@ -99,7 +108,12 @@ impl Run {
     pub(super) fn start(&mut self) -> Result<(), BackendError> {
         if let Some(args) = &self.wanted {
             let zke = server::zke().map_err(BackendError::Refused)?;
-            self.process.start_task(&zke, args, &self.log)?;
+            self.process.start_task(
+                &zke,
+                args,
+                self.owner.as_ref().map(|it| (OWNER, it)),
+                &self.log,
+            )?;
             (self.args, self.end) = (Some(args.clone()), None);
         }
         Ok(())

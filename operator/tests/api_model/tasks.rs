@@ -1,6 +1,7 @@
 //! The pods that run `zke`, the bucket, and the pages that an operator reads over HTTP.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use k8s_openapi::jiff::Timestamp;
 use operator::membership::Membership;
@@ -116,6 +117,8 @@ impl World {
             Some((disk, until)) => {
                 (state.bucket, state.history) = (Bucket::HasBackup, Some(1));
                 (state.last_zxid, state.complete_until) = (Some(disk.zxid), Some(*until));
+                state.recorded_until = Some(*until - Duration::from_secs(60));
+                state.oldest = Timestamp::from_millisecond(1500).ok();
             }
         }
         state

@@ -1,10 +1,13 @@
 //! Recovery, restore and suspension.
 
+use std::time::Duration;
+
 use expect_test::expect;
 use operator::observed::backup::{Bucket, Shipper};
 use operator::observed::recovery::Disk;
 use operator::observed::{Answer, Condemned, Observed};
 use operator::plan::{Step, next};
+use operator::status::Now;
 use operator::wanted::backup::Source;
 use operator::wanted::desired::desired;
 use operator::wanted::validate::validate_all;
@@ -55,8 +58,8 @@ fn a_quorum_is_lost_only_with_the_data_of_a_majority() {
         spec,
         survivors(&[]),
         expect![[r#"
-        too few voters have data to elect a leader; status.copies lists the copies; none of them can be read now
-    "#]],
+            too few voters have data to elect a leader; status.copies lists the copies; none of them can be used now; bring a member or the bucket back, and run zke recover
+        "#]],
     );
     let new = |world: &mut Observed| {
         survivors(&[])(world);
@@ -70,6 +73,51 @@ fn a_quorum_is_lost_only_with_the_data_of_a_majority() {
         waiting for members 1, 2 and 3 to elect a leader
     "#]],
     );
+}
+
+#[test]
+fn an_incomplete_copy_is_neither_offered_nor_taken() {
+    let newer_but_incomplete = |world: &mut Observed| {
+        survivors(&[(1, 0x100000005), (2, 0x100000009)])(world);
+        member(world, 2).disk.as_mut().unwrap().can_vote = false;
+    };
+    let consent = "repair: {recoverFrom: {member: 2, zxid: '0x100000009'}}";
+    check_now(
+        "",
+        consent,
+        newer_but_incomplete,
+        expect![[r#"
+        too few voters have data to elect a leader; status.copies lists the copies; to go on from the best one, run zke recover, or set spec.repair.recoverFrom: {member: 1, zxid: "0x100000005"}
+    "#]],
+    );
+}
+
+#[test]
+fn until_takes_each_form_of_a_time_that_has_a_zone() {
+    let moment: Now = "2026-12-27T14:02:00Z".parse().unwrap();
+    for form in [
+        "2026-12-27T14:02Z",
+        "2026-12-27 15:02:00.000+01:00",
+        "2026-12-27 14:02:00 UTC",
+        "2026-12-27 15:02:00 +0100",
+        "2026-12-27 15:02:00 +0100 CET",
+        "Sun, 27 Dec 2026 14:02:00 +0000",
+        "Sun Dec 27 14:02:00 UTC 2026",
+        "1798380120",
+        "@1798380120",
+        "1798380120000",
+    ] {
+        let restore = cluster(&format!("restore: {{url: 's3://b', until: '{form}'}}"))
+            .restore
+            .unwrap();
+        assert_eq!(restore.refuse_future(moment), None, "{form}");
+        assert!(
+            restore
+                .refuse_future(moment - Duration::from_millis(1))
+                .is_some(),
+            "{form}"
+        );
+    }
 }
 
 #[test]
@@ -147,7 +195,7 @@ fn the_bucket_and_the_manifest_decide_how_a_new_ensemble_begins() {
         backup: {url: 's3://b'}, restore: {url: 's3://b/default/demo-2'}
           Unknown: waiting for the shipper to look for a backup
           Empty: restore a backup
-          HasBackup: restore the ensemble's own backup, in place of spec.restore.url
+          HasBackup: this ensemble is new, and has a backup of its own besides spec.restore.url; to restore that URL, set spec.backup.abandonHistory: 2; to restore its own, set spec.restore: {}
         backup: {url: 's3://b'}, restore: {url: 's3://b/default/demo/history.000001'}
           Unknown: waiting for the shipper to look for a backup
           Empty: restore a backup
@@ -176,10 +224,12 @@ fn a_point_in_the_own_backup_counts_only_in_its_newest_history_unless_another_is
         (clone, clone, (None, None)),
         (clone, until, (Some(2), Some("0x5"))),
     ] {
-        let (first, corrected) = (with(first), with(corrected));
-        let Some(Step::Recover(record)) = next(&first, &desired(&first), &world).next else {
+        let (begun, corrected) = (with(until), with(corrected));
+        let Some(Step::Recover(mut record)) = next(&begun, &desired(&begun), &world).next else {
             panic!("nothing is restored");
         };
+        // Release 0.2.0 may have begun it in this way.
+        record.prefers_own_backup = first == clone;
         let source = corrected.source(&record);
         assert!(
             matches!(source, Some(Source::Own(_, history, until)) if (history, until) == wanted),
@@ -217,7 +267,9 @@ fn a_wrong_backup_or_restore_is_refused_with_its_cure() {
         "backup: {}",
         "backup: {url: 'ftp://b', interval: 0s, keep: 0d}",
         "backup: {url: 's3://key:secret@b'}",
+        "backup: {url: 's3://b', ca: {}, podLabels: {zookeeper.ensemble.dev/role: voter}}",
         "restore: {until: yesterday}",
+        "restore: {url: 's3://b', until: '2026-12-27 14:02:11'}",
         "repair: {recoverFrom: {zxid: latest}}",
         "suspended: true, storage: {ephemeral: true}",
     ] {
@@ -232,8 +284,11 @@ fn a_wrong_backup_or_restore_is_refused_with_its_cure() {
         spec.backup.keep: "0d" is not a duration; write for example "90s", "10m" or "2h"
         spec.backup.interval: "0s" is not a duration; write for example "90s", "10m" or "2h"
         spec.backup.url: must not contain "@", "?" or "$"; keys belong into the Secret of envFrom
+        spec.backup.ca: set either secretName or configMapName
+        spec.backup.podLabels.zookeeper.ensemble.dev/role: managed by the operator, which finds members by it; remove it
         spec.restore: names no backup; set its url, or spec.backup
-        spec.restore.until: "yesterday" is not a point; write for example "2026-12-27T14:02:00Z" or "0x500001a2c"
+        spec.restore.until: "yesterday" is no zxid and no time with its zone; write for example "2026-12-27T14:02:00Z" or "0x500001a2c"
+        spec.restore.until: "2026-12-27 14:02:11" is no zxid and no time with its zone; write for example "2026-12-27T14:02:00Z" or "0x500001a2c"
         spec.repair.recoverFrom.zxid: is not a zxid; take it from status.copies
         spec.suspended: needs voters with volumes, and these have storage.ephemeral; remove it
     "#]].assert_eq(&table);

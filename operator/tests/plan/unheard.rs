@@ -2,7 +2,7 @@
 
 use operator::membership::ServerId;
 use operator::observed::{Answer, Instance, Member, Observed, State, UpdateSlot};
-use operator::plan::next;
+use operator::plan::{next, plan};
 use operator::wanted::desired::desired;
 
 use crate::demo::{self, cluster};
@@ -162,6 +162,25 @@ fn a_voter_that_is_leaving_is_no_spare_for_a_restart_with_the_password() {
     assert_eq!(step(&world, ""), "restart member 2");
     answer(&mut world, 3).proposes = true;
     assert_eq!(step(&world, ""), "remove member 1 from the ensemble");
+}
+
+#[test]
+fn only_a_silence_that_no_restart_explains_is_blamed_on_a_network_policy() {
+    for (instance, is_joining, is_blamed) in [
+        (Instance::Stopping, false, false),
+        (Instance::Running, true, false),
+        (Instance::Running, false, true),
+    ] {
+        let (mut world, cluster) = (at_rest(""), cluster(""));
+        let it = member(&mut world, 1);
+        (it.answer, it.pod.ready) = (None, Some(true));
+        (it.instance, it.pod.is_joining) = (instance, is_joining);
+        let plan = plan(&cluster, &desired(&cluster), &world);
+        assert_eq!(
+            plan.blocked_by.concat().contains("network policy"),
+            is_blamed
+        );
+    }
 }
 
 /// The steps if all answers of a member are lost, and if only the one to `conf` is.

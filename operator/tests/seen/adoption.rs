@@ -110,7 +110,7 @@ fn pods_of_the_earlier_ensemble_go_and_hold_nobody_up() {
     scene.pod(1, owned_by("u-0"));
     scene.pod(3, owned_by("u-0"));
     scene.check_plan(expect![[r#"
-        waiting for members 1, 2 and 3 to elect a leader; member 1: its pod is ready, but it does not answer the operator; if this lasts, a network policy may be in the way; member 2: its pod is ready, but it does not answer the operator; if this lasts, a network policy may be in the way; member 3: its pod is ready, but it does not answer the operator; if this lasts, a network policy may be in the way
+        waiting for members 1, 2 and 3 to elect a leader
     "#]]);
     // Nobody deletes this pod.
     scene.pod(3, json!({"metadata": {"ownerReferences": null}}));

@@ -47,6 +47,7 @@ impl Facts {
             bucket: Content::HasBackup,
             history: shipped.history,
             last_zxid: shipped.last_zxid.map(|zxid| zxid.0.cast_unsigned()),
+            recorded_until: shipped.recorded_until,
             complete_until: shipped.complete_until,
             proved: shipped.proved,
             oldest: shipped.oldest,

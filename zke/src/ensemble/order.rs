@@ -136,7 +136,7 @@ impl Order {
             .iter()
             .filter(|it| !is_chosen || it.member == choice.from_member);
         let from = copies.find_map(CopyStatus::consent);
-        let from = from.context("found no such copy with a zxid; bring its member or the bucket back, or choose another")?;
+        let from = from.context("found no such copy that is intact; bring its member or the bucket back, or choose another")?;
         ensure!(
             status.spent_consent.as_ref() != Some(&from),
             "the consent {from} is spent; remove spec.repair.recoverFrom, and try again"

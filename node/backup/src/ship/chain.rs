@@ -129,6 +129,11 @@ impl Chain {
         Ok(())
     }
 
+    /// The latest time that readers accept, by the stored head.
+    pub(super) fn recorded_until(&self) -> Option<Timestamp> {
+        self.written.map(|head| head.until.max(head.last.time))
+    }
+
     /// Passes the pieces of other shippers, and own ones whose answers were lost. Returns true if there were any.
     pub(super) async fn follow(&mut self) -> Result<bool> {
         let before = self.head;

@@ -56,6 +56,8 @@ pub struct ShipState {
     pub last_zxid: Option<Zxid>,
     /// It has every write that was acknowledged before this. That also advances while nobody writes.
     pub complete_until: Option<Timestamp>,
+    /// The latest time that a restore accepts. While nobody writes, it is up to a minute behind.
+    pub recorded_until: Option<Timestamp>,
     /// The last proof that succeeded. That also advances while nobody writes.
     pub proved: Option<Timestamp>,
     /// It can be restored to any time from this on. Known after the first proof.
@@ -191,6 +193,7 @@ impl Shipper {
             }
             state.last_zxid = Some(chain.head.last.zxid);
             state.complete_until = state.complete_until.max(Some(now));
+            state.recorded_until = chain.recorded_until().or(state.recorded_until);
         });
         Ok((chain.folder.clone(), chain.head.last.zxid, member))
     }

@@ -33,7 +33,7 @@ pub struct CopyStatus {
     /// The epoch of its history.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub epoch: Option<i64>,
-    /// Its last transaction. Only a copy that has one can be chosen.
+    /// Its last transaction. Only an `intact` copy can be chosen.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub zxid: Option<String>,
     /// `intact`, `incomplete` (it was catching up after a loss), `unknown` (no answer), `empty`, `damaged` or `gone`.
@@ -52,7 +52,7 @@ pub struct RecoveryStatus {
     /// The chosen copy. Not set for `spec.restore`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub from: Option<RecoverFrom>,
-    /// True if the ensemble's own backup is restored in place of `spec.restore.url`.
+    /// True if the ensemble's own backup is restored in place of `spec.restore.url`. Only release 0.2.0 begins such a restore.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub prefers_own_backup: bool,
     /// The newest history of that backup at the beginning.
@@ -92,7 +92,7 @@ impl CopyStatus {
     /// The consent that chooses this copy; `None` if it cannot be chosen.
     pub fn consent(&self) -> Option<RecoverFrom> {
         let (member, zxid) = (self.member, self.zxid.clone()?);
-        Some(RecoverFrom { member, zxid })
+        (self.state == INTACT).then_some(RecoverFrom { member, zxid })
     }
 }
 
@@ -112,3 +112,6 @@ impl fmt::Display for RecoverFrom {
         }
     }
 }
+
+/// The state of a copy that has all writes up to its zxid.
+pub(crate) const INTACT: &str = "intact";

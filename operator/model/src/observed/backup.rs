@@ -15,6 +15,8 @@ pub struct Shipper {
     pub last_zxid: Option<u64>,
     /// It has every write that was acknowledged before this.
     pub complete_until: Option<Timestamp>,
+    /// The latest time that a restore accepts, if that may be earlier.
+    pub recorded_until: Option<Timestamp>,
     /// The last proof that succeeded.
     pub proved: Option<Timestamp>,
     /// The earliest time that can be restored.
@@ -44,7 +46,7 @@ pub enum Bucket {
 pub struct Backup {
     /// The shipper's pod or process.
     pub task: Task,
-    /// Its answer; `None` if it did not answer, or runs with other settings than the manifest has.
+    /// Its answer; `None` if it did not answer.
     pub shipper: Option<Shipper>,
 }
 
@@ -66,6 +68,13 @@ pub enum Task {
     Succeeded,
 }
 
+impl Shipper {
+    /// The latest time that a restore accepts.
+    pub(crate) fn end(&self) -> Option<Timestamp> {
+        self.recorded_until.or(self.complete_until)
+    }
+}
+
 impl Task {
     /// True if it is about to be stopped, or to end.
     pub(crate) fn is_ending(&self) -> bool {
@@ -74,6 +83,19 @@ impl Task {
 }
 
 impl Backup {
+    /// Combines a shipper's state with its answer. One that is ending may have other settings, so only its error counts.
+    pub fn of(task: Task, answer: Option<Shipper>) -> Self {
+        let shipper = match task {
+            Task::Running => answer,
+            Task::Outdated | Task::Stopping => answer.map(|it| Shipper {
+                last_error: it.last_error,
+                ..Shipper::default()
+            }),
+            Task::Absent | Task::Failing(_) | Task::Succeeded => None,
+        };
+        Self { task, shipper }
+    }
+
     /// The content of the bucket.
     pub fn bucket(&self) -> Bucket {
         self.shipper

@@ -231,6 +231,8 @@ pub enum Reason {
     BackupUnknown(Option<String>),
     /// A new ensemble has a backup with this history, and the manifest does not say what to do with it.
     BackupFound(Option<u32>),
+    /// A new ensemble has a backup with this history, and the manifest names another one.
+    TwoBackups(Option<u32>),
     /// The shipper is ending.
     LastPiece,
     /// The first voter is being seeded.
@@ -487,7 +489,7 @@ fn lead(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
     if copies::is_quorum_lost(cluster, observed) {
         let copies = copies::copies(cluster, observed);
         return Verdict::Wait(Reason::QuorumLost(
-            copies.first().and_then(|it| it.consent()),
+            copies.iter().find_map(|it| it.consent()),
         ));
     }
     Verdict::Wait(Reason::NoLeader(observed.with_role(Role::Voter).collect()))

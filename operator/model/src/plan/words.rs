@@ -7,7 +7,7 @@ use crate::crd::recovery::{Phase, RecoverFrom, RecoveryStatus};
 use crate::crd::spec::Retention;
 use crate::membership::{Role, ServerId};
 use crate::observed::certificates::{Awaited, CertStep, Holder};
-use crate::observed::{Member, Observed, VolumeRequest};
+use crate::observed::{Instance, Member, Observed, VolumeRequest};
 use crate::wanted::tls::Tls;
 
 /// `member 3`, `members 3 and 4`, `members 3, 4 and 5`.
@@ -271,7 +271,10 @@ fn lost_words(best: Option<&RecoverFrom>) -> String {
         Some(best) => format!(
             "to go on from the best one, run zke recover, or set spec.repair.recoverFrom: {best}"
         ),
-        None => "none of them can be read now".into(),
+        None => {
+            "none of them can be used now; bring a member or the bucket back, and run zke recover"
+                .into()
+        }
     };
     format!("too few voters have data to elect a leader; status.copies lists the copies; {cure}")
 }
@@ -282,6 +285,15 @@ fn found_words(history: Option<u32>) -> String {
     });
     format!(
         "this ensemble is new, but its backup exists; to restore that, set spec.restore: {{}}; to begin empty, {empty}"
+    )
+}
+
+fn two_backups_words(history: Option<u32>) -> String {
+    let other = history.map_or("choose another place for spec.backup".into(), |it| {
+        format!("set spec.backup.abandonHistory: {it}")
+    });
+    format!(
+        "this ensemble is new, and has a backup of its own besides spec.restore.url; to restore that URL, {other}; to restore its own, set spec.restore: {{}}"
     )
 }
 
@@ -360,7 +372,7 @@ impl Reason {
             Self::AllLost => "AllDataLost",
             Self::QuorumLost(_) => QUORUM_LOST,
             Self::BackupUnknown(_) => "BackupUnknown",
-            Self::BackupFound(_) => "BackupFound",
+            Self::BackupFound(_) | Self::TwoBackups(_) => "BackupFound",
             Self::LastPiece => "ShipperStopping",
             Self::Seeding | Self::Sessions(_) => "Recovering",
             Self::SeedFailed(_) => "SeedFailed",
@@ -423,6 +435,7 @@ impl fmt::Display for Reason {
             }
             Self::BackupUnknown(Some(why)) => write!(f, "cannot tell if there is a backup: {why}"),
             Self::BackupFound(history) => f.write_str(&found_words(*history)),
+            Self::TwoBackups(history) => f.write_str(&two_backups_words(*history)),
             Self::LastPiece => f.write_str("waiting for the shipper to end"),
             Self::Seeding => f.write_str("waiting for the seed to end"),
             Self::SeedFailed(why) => write!(f, "cannot seed the first voter: {why}"),
@@ -462,7 +475,7 @@ pub(super) fn troubles(observed: &Observed) -> Vec<String> {
     let words = |member: &Member| match (&member.trouble, &member.answer) {
         (Some(trouble), _) => Some(trouble.to_string()),
         (None, Some(answer)) if answer.disk_blocked => Some(DISK_BLOCKED.into()),
-        (None, None) if member.pod.ready == Some(true) => Some(UNHEARD.into()),
+        (None, None) if should_answer(member) => Some(UNHEARD.into()),
         (None, _) => None,
     };
     let members = observed.members.iter();
@@ -470,6 +483,11 @@ pub(super) fn troubles(observed: &Observed) -> Vec<String> {
     troubled
         .filter_map(|(id, member)| Some(format!("member {id}: {}", words(member)?)))
         .collect()
+}
+
+/// True if no restart explains a member's silence. A pod stays ready for a moment while its server ends.
+fn should_answer(member: &Member) -> bool {
+    member.instance == Instance::Running && member.pod.ready == Some(true) && !member.pod.is_joining
 }
 
 impl fmt::Display for Plan {

@@ -1,27 +1,41 @@
-//! `status.backup` and the condition `BackedUp`. Neither affects `Ready`.
+//! `status.backup`, and the conditions `BackedUp` and `NotRestored`. None affects `Ready`.
+
+use std::time::Duration;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
 use super::Now;
-use super::summary::BACKED_UP;
+use super::summary::{BACKED_UP, SUSPENDED_BEHIND};
+use crate::crd::ZooKeeperEnsembleStatus;
 use crate::crd::backup::BackupStatus;
 use crate::crd::status::Finding;
-use crate::observed::Observed;
 use crate::observed::backup::Bucket;
-use crate::plan::SUSPENDED;
+use crate::observed::{Observed, epoch};
 use crate::plan::suspension::suspends;
+use crate::plan::{Plan, SUSPENDED, Step};
 use crate::wanted::cluster::Cluster;
 
 /// The shipper's report, filled up with what an earlier one knew of the same backup.
 pub(super) fn status(
     cluster: &Cluster,
     observed: &Observed,
+    plan: &Plan,
     previous: Option<&BackupStatus>,
+    now: Now,
 ) -> Option<BackupStatus> {
     let url = cluster.backup.as_ref()?.url();
     let shipper = observed.backup.shipper.clone().unwrap_or_default();
-    let before = previous.filter(|it| it.url == url && shipper.bucket != Bucket::Empty);
-    let before = before.cloned().unwrap_or_default();
+    let (previous, is_empty) = (
+        previous.filter(|it| it.url == url),
+        shipper.bucket == Bucket::Empty,
+    );
+    let before = previous.filter(|_| !is_empty).cloned().unwrap_or_default();
+    let begins = matches!(plan.next, Some(Step::Bootstrap { .. }));
+    let finds_none = begins && is_empty && cluster.restore.is_some();
+    // The status drops fractions of a second, and both ends must stay within the range.
+    let oldest = shipper
+        .oldest
+        .map(|it| it + Duration::from_nanos(999_999_999));
     let time = |at: Option<Now>| Now::from_second(at?.as_second()).ok().map(Time);
     Some(BackupStatus {
         url,
@@ -30,9 +44,15 @@ pub(super) fn status(
             .last_zxid
             .map(|it| format!("{it:#x}"))
             .or(before.zxid),
-        complete_until: time(shipper.complete_until).or(before.complete_until),
+        complete_until: time(shipper.end()).or(before.complete_until.clone()),
+        checked_at: time(shipper.complete_until)
+            .or(before.checked_at)
+            .or(before.complete_until),
         proved_at: time(shipper.proved).or(before.proved_at),
-        oldest: time(shipper.oldest).or(before.oldest),
+        oldest: time(oldest).or(before.oldest),
+        began_empty_at: previous
+            .and_then(|it| it.began_empty_at.clone())
+            .or(time(finds_none.then_some(now))),
     })
 }
 
@@ -40,37 +60,112 @@ pub(super) fn backed_up(
     cluster: &Cluster,
     observed: &Observed,
     status: Option<&BackupStatus>,
+    previous: &ZooKeeperEnsembleStatus,
     now: Now,
 ) -> Option<Finding> {
     let interval_s = cluster.backup.as_ref()?.interval.as_secs() as i64;
-    let until = status?.complete_until.as_ref();
+    let until = status?.checked_at.as_ref();
+    let until = until.filter(|_| is_of_this_history(observed, status, previous));
+    if suspends(cluster, observed) {
+        return Some(suspended(observed, previous));
+    }
+    let shipper = observed.backup.shipper.as_ref();
     let is_late =
         |by_s| until.is_none_or(|it| now.as_second() - it.0.as_second() > interval_s + by_s);
-    let shipper = observed.backup.shipper.as_ref();
     let (reason, words) = match (
         observed.backup.trouble(),
         shipper.and_then(|it| it.proof_error.as_ref()),
     ) {
-        _ if suspends(cluster, observed) => (
-            SUSPENDED,
-            "nothing is shipped while the ensemble is suspended",
-        ),
         _ if observed.recovery.under_way().is_some() => {
-            ("Recovering", "nothing is shipped during a recovery")
+            (RECOVERING, "nothing is shipped during a recovery")
         }
-        (Some(why), _) if is_late(FAILING_S) => ("ShippingFails", why.as_str()),
-        _ if until.is_none() || !observed.was_led() => ("Starting", "waiting for the first upload"),
+        (Some(why), _) if is_late(FAILING_S) => (SHIPPING_FAILS, why.as_str()),
+        _ if until.is_none() || !observed.was_led() => (STARTING, "waiting for the first upload"),
         _ if is_late(SILENT_S) => (
-            "Behind",
+            BEHIND,
             "the shipper reports no progress; see its log, and whether the operator can reach it",
         ),
-        (_, Some(why)) => ("ProofFailed", why.as_str()),
+        (_, Some(why)) => (PROOF_FAILED, why.as_str()),
         (_, None) => (SHIPPING, "the backup is up to date"),
     };
     Some((BACKED_UP, reason == SHIPPING, reason, words.into()))
 }
 
+/// True if the backup's end is this ensemble's. After a restore it is that of the old history, or of a source that still runs.
+fn is_of_this_history(
+    observed: &Observed,
+    status: Option<&BackupStatus>,
+    previous: &ZooKeeperEnsembleStatus,
+) -> bool {
+    let saved =
+        status.and_then(|it| u64::from_str_radix(it.zxid.as_ref()?.strip_prefix("0x")?, 16).ok());
+    match saved.zip(observed.leader_zxid()) {
+        Some((saved, own)) => epoch(saved).abs_diff(epoch(own)) < EPOCHS_APART,
+        None => previous
+            .condition(BACKED_UP, "False")
+            .is_none_or(|it| ![RECOVERING, STARTING, SHIPPING_FAILS].contains(&it.reason.as_str())),
+    }
+}
+
+/// Keeps the failure with which a suspension has begun, because no shipper is left to repeat it.
+fn suspended(observed: &Observed, previous: &ZooKeeperEnsembleStatus) -> Finding {
+    let before = previous.condition(BACKED_UP, "False");
+    if let Some(kept) = before.filter(|it| it.reason == SUSPENDED_BEHIND) {
+        return (BACKED_UP, false, SUSPENDED_BEHIND, kept.message.clone());
+    }
+    let failed =
+        before.filter(|it| [SHIPPING_FAILS, BEHIND, PROOF_FAILED].contains(&it.reason.as_str()));
+    let (reason, words) = match failed.map(|it| &it.message).or(observed.backup.trouble()) {
+        Some(why) => (
+            SUSPENDED_BEHIND,
+            format!(
+                "the last writes before the suspension may not be in the backup, so keep the volumes: {why}"
+            ),
+        ),
+        None => (
+            SUSPENDED,
+            "nothing is shipped while the ensemble is suspended".into(),
+        ),
+    };
+    (BACKED_UP, false, reason, words)
+}
+
+/// Says that the ensemble has other data than `spec.restore` asks for.
+pub(super) fn not_restored(
+    cluster: &Cluster,
+    status: &ZooKeeperEnsembleStatus,
+    now: Now,
+) -> Option<Finding> {
+    let restore = cluster.restore.as_ref()?;
+    // A lost quorum may be recovered with `until`.
+    if status.recovery.is_some() || status.initial.is_none() || !status.copies.is_empty() {
+        return None;
+    }
+    if restore.url.is_some() || restore.until.is_some() || restore.history.is_some() {
+        let words = "spec.restore has no effect, because the ensemble has volumes; to restore, delete it with its claims, and apply it again";
+        return Some((NOT_RESTORED, true, "HasVolumes", words.into()));
+    }
+    let backup = status.backup.as_ref()?;
+    let age_s = now.as_second() - backup.began_empty_at.as_ref()?.0.as_second();
+    let words = format!(
+        "found no backup at {}, so the ensemble began empty; if it should have data, delete it with its claims, and set spec.restore.url",
+        backup.url.as_deref().unwrap_or("its volume")
+    );
+    (age_s < BEGAN_EMPTY_S).then_some((NOT_RESTORED, true, "NoBackupFound", words))
+}
+
+/// The condition of an ensemble that has not begun with the data of `spec.restore`.
+pub const NOT_RESTORED: &str = "NotRestored";
 const SHIPPING: &str = "Shipping";
+const STARTING: &str = "Starting";
+const RECOVERING: &str = "Recovering";
+const SHIPPING_FAILS: &str = "ShippingFails";
+const BEHIND: &str = "Behind";
+const PROOF_FAILED: &str = "ProofFailed";
+/// More than the elections between two uploads, and less than the leap of a seed.
+const EPOCHS_APART: u64 = 500;
+/// The warning ends after a day, because every first ensemble with `restore: {}` gets it.
+const BEGAN_EMPTY_S: i64 = 24 * 3600;
 /// Longer than an election, during which rounds fail.
 const FAILING_S: i64 = 15;
 /// Longer than a restart of the shipper, and the time by which the status may lag.

@@ -336,7 +336,7 @@ fn stalled(
         Some(Reason::Seats(SeatWait::Dns(_))) => return None,
         Some(Reason::NoFreeId) => return Some("NoFreeServerId"),
         Some(Reason::AllLost) => return Some("AllDataLost"),
-        Some(Reason::BackupFound(_)) => return Some("BackupFound"),
+        Some(Reason::BackupFound(_) | Reason::TwoBackups(_)) => return Some("BackupFound"),
         Some(Reason::Paused(_) | Reason::Suspended | Reason::Sessions(_)) => return None,
         _ => {}
     }

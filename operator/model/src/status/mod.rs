@@ -25,6 +25,7 @@ use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::Desired;
 use crate::wanted::working::Working;
 
+pub use backup::NOT_RESTORED;
 pub use conditions::blocked;
 pub use conditions::{INVALID_SPEC, WAITS_FOR_TURN, with_wrong_manifest};
 pub use leader_changes::LastPass;
@@ -81,7 +82,7 @@ pub fn compute(
         )),
         connect_string: connect_string(observed),
         tls: tls(cluster, observed, plan),
-        backup: backup::status(cluster, observed, previous.backup.as_ref()),
+        backup: backup::status(cluster, observed, plan, previous.backup.as_ref(), now),
         follow: None,
         copies: copies(cluster, observed),
         recovery: previous.recovery.clone(),
@@ -96,7 +97,8 @@ pub fn compute(
     let mut facts = conditions::facts(cluster, desired, observed, plan, &status, previous, now);
     facts.extend(warnings::warnings(cluster, observed));
     let shipped = status.backup.as_ref();
-    facts.extend(backup::backed_up(cluster, observed, shipped, now));
+    facts.extend(backup::backed_up(cluster, observed, shipped, previous, now));
+    facts.extend(backup::not_restored(cluster, &status, now));
     facts.extend(recovery::refused(cluster, observed, &status));
     standby::amend(cluster, observed, &mut facts);
     status.conditions = conditions::dated(facts, &status, previous, now);
@@ -292,7 +294,7 @@ pub fn worth_writing(
             standby::drop_progress(record);
         }
         if let Some(backup) = status.backup.as_mut().filter(|_| !with_progress) {
-            (backup.zxid, backup.complete_until) = (None, None);
+            (backup.zxid, backup.complete_until, backup.checked_at) = (None, None, None);
         }
         status
     };

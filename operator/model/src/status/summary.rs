@@ -39,6 +39,7 @@ pub(super) fn most_urgent(status: &ZooKeeperEnsembleStatus) -> String {
     let has_served = status.membership.is_some() && !status.members.is_empty();
     let reasons = [
         reason("Stalled", "True").filter(|it| [QUORUM_LOST, "SeedFailed"].contains(it)),
+        reason(BACKED_UP, "False").filter(|it| *it == SUSPENDED_BEHIND),
         reason("Available", "False").filter(|_| has_served),
         // `Ready` says what takes so long.
         reason("Stalled", "True").filter(|it| *it != "DeadlineExceeded"),
@@ -58,5 +59,6 @@ pub(super) fn most_urgent(status: &ZooKeeperEnsembleStatus) -> String {
 }
 
 pub(super) const BACKED_UP: &str = "BackedUp";
+pub(super) const SUSPENDED_BEHIND: &str = "SuspendedBehind";
 pub(super) const EXPANSION_PENDING: &str = "ExpansionPending";
 pub(super) const QUORUM_ON_ONE_NODE: &str = "QuorumOnOneNode";

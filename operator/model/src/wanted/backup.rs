@@ -1,12 +1,15 @@
 //! The backup that a manifest asks for, and the arguments of `zke` that ship it and seed from it. Pure.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
+use k8s_openapi::jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use crate::crd::backup::{BackupSpec, RestoreSpec};
+use crate::crd::backup::{BackupSpec, BucketCa, RestoreSpec};
 use crate::crd::recovery::RecoveryStatus;
 use crate::membership::{Address, ServerId};
+use crate::time::exact;
 
 /// `spec.backup`, validated.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -18,6 +21,21 @@ pub struct Backup {
     pub folder: String,
     /// The time between two uploads.
     pub interval: Duration,
+}
+
+/// The means by which a pod gets into a bucket.
+#[derive(Clone, Debug, Default)]
+pub struct Login {
+    /// The Secret with variables.
+    pub env_from: Option<String>,
+    /// The pod's account.
+    pub service_account_name: Option<String>,
+    /// The region.
+    pub region: Option<String>,
+    /// The private CA.
+    pub ca: Option<BucketCa>,
+    /// The pod's additional labels.
+    pub pod_labels: BTreeMap<String, String>,
 }
 
 /// The surroundings of a shipper.
@@ -65,6 +83,18 @@ impl Backup {
         self.spec.url.as_ref().map(|url| self.below(url))
     }
 
+    /// The way into its bucket.
+    pub fn login(&self) -> Login {
+        let it = self.spec.clone();
+        Login {
+            env_from: it.env_from,
+            service_account_name: it.service_account_name,
+            region: it.region,
+            ca: it.ca,
+            pod_labels: it.pod_labels,
+        }
+    }
+
     /// The arguments of the shipper.
     pub fn ship_args(&self, place: &ShipPlace<'_>) -> Vec<String> {
         let mut args = vec![
@@ -95,6 +125,28 @@ impl Backup {
 
     fn below(&self, root: &str) -> String {
         format!("{}/{}", root.trim_end_matches('/'), self.folder)
+    }
+}
+
+impl RestoreSpec {
+    /// The way to `url`. The ensemble's own backup supplies the defaults.
+    pub fn login(&self, backup: Option<&Backup>) -> Login {
+        let (it, own) = (self.clone(), backup.map(Backup::login).unwrap_or_default());
+        Login {
+            env_from: it.env_from.or(own.env_from),
+            service_account_name: it.service_account_name.or(own.service_account_name),
+            region: it.region.or(own.region),
+            ca: it.ca.or(own.ca),
+            pod_labels: own.pod_labels.into_iter().chain(it.pod_labels).collect(),
+        }
+    }
+
+    /// The complaint about an `until` that has not come yet.
+    pub fn refuse_future(&self, now: Timestamp) -> Option<String> {
+        let until = exact(self.until.as_ref()?).filter(|it| *it > now)?;
+        Some(format!(
+            "spec.restore.until is {until}, which is in the future; check its zone, or remove it to restore the end"
+        ))
     }
 }
 
@@ -152,7 +204,12 @@ impl<'a> Source<'a> {
             format!("--above-epoch={}", record.above_epoch),
             "--set-aside".into(),
         ];
-        args.extend(until.map(|point| format!("--at={point}")));
+        // The text of a time may end with any word, in which a kubelet would replace `$(NAME)`.
+        let plain = |point: &str| exact(point).map_or_else(|| point.into(), |it| it.to_string());
+        args.extend(until.map(|point| format!("--at={}", plain(point))));
         args
     }
 }
+
+/// The variable that names a shipper's ensemble, but no copy of it. So after a recovery, the shipper does not wait for its forerunner.
+pub const OWNER: &str = "ZKE_BACKUP_OWNER";

@@ -189,3 +189,5 @@ impl Cluster {
 pub const OBSERVER_PORT: &str = "observerMasterPort";
 /// The key by which servers keep each identity in its subtree. They repeat it in their answer to `conf`.
 pub const CONFINEMENT: &str = "confinement";
+/// Maximum length of an ensemble's name.
+pub(super) const NAME_MAX: usize = 40;

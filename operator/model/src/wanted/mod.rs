@@ -3,6 +3,7 @@
 pub mod backup;
 pub mod cluster;
 pub mod desired;
+pub mod drill;
 pub mod earlier;
 pub mod render;
 pub mod sasl;

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use kube::{Client, ResourceExt};
 
 use super::aliases::Aliases;
+use super::bucket_keys::BucketKeys;
 use super::certificates::CertCache;
 use super::failures::Failures;
 use super::owned::Owned;
@@ -87,6 +88,7 @@ pub struct Memory {
     pub(crate) volumes: Volumes,
     pub(crate) shared: SharedObjects,
     pub(crate) shipper: ShipperPod,
+    pub(crate) seed_keys: BucketKeys,
     pub(crate) aliases: Aliases,
     pub(crate) seats: Source,
 }

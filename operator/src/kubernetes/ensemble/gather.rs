@@ -45,8 +45,8 @@ pub(super) async fn gather(
     let known = resolve(cx.cluster, &cx.status(), &facts);
     facts.source = ask_source(cx.cluster, &known, async |it| members.ask(&it).await).await;
     facts.disks = recovery::disks(cx, members, &known).await;
-    facts.seed = recovery::seed_state(cx, &known);
-    facts.backup = memory.shipper.state(cx, &known, shipper);
+    facts.seed = Box::pin(recovery::seed_state(cx, &known, &mut memory.seed_keys)).await;
+    facts.backup = Box::pin(memory.shipper.state(cx, &known, shipper)).await;
     reports.retain(|id, _| known.members.get(id).and_then(Member::state).is_some());
     let loaded = reports.into_iter().map(|(id, it)| (id, it.certificates));
     facts.certificates = memory.certificates.review(cx, &known, &loaded.collect());

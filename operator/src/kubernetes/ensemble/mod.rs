@@ -3,6 +3,7 @@
 
 mod aliases;
 mod backend;
+pub(super) mod bucket_keys;
 pub(super) mod certificates;
 pub(super) mod claims;
 pub mod context;

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use kube::api::{Patch, PatchParams};
 use kube::{Api, ResourceExt};
+use operator_model::status::NOT_RESTORED;
 use serde_json::{Value, json};
 
 use super::context::{Context, Memory};
@@ -138,9 +139,11 @@ pub(crate) fn notices(
         );
         all.push(Notice::warning("AnotherOperator", "Keep", note));
     }
-    if let [None, Some(condition)] = [before, status].map(|it| it.condition("Stalled", "True")) {
-        let note = format!("{}: {}", condition.reason, condition.message);
-        all.push(Notice::warning("Stalled", "Wait", note));
+    for (kind, action) in [("Stalled", "Wait"), (NOT_RESTORED, "Restore")] {
+        if let [None, Some(condition)] = [before, status].map(|it| it.condition(kind, "True")) {
+            let note = format!("{}: {}", condition.reason, condition.message);
+            all.push(Notice::warning(kind, action, note));
+        }
     }
     all
 }

@@ -7,6 +7,7 @@ use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
 use kube::ResourceExt;
 use serde_json::json;
 
+use super::bucket_keys::{self, BucketKeys};
 use super::{claims, secrets};
 use crate::backend::{BackendError, Class};
 use crate::crd::backup::BackupVolume;
@@ -26,25 +27,25 @@ use crate::wanted::validate::bytes;
 pub(crate) struct ShipperPod {
     /// The error of the last attempt to create or delete it, and its time.
     failure: Option<(String, Now)>,
+    keys: BucketKeys,
 }
 
 impl ShipperPod {
     /// Its state, with its `answer`.
-    pub(crate) fn state(
-        &self,
+    pub(crate) async fn state(
+        &mut self,
         cx: &EnsembleApi<'_>,
         observed: &Observed,
         answer: Option<String>,
     ) -> Backup {
         let deleted =
             pod_seen(cx, names::SHIPPER).and_then(|it| it.metadata.deletion_timestamp.as_ref());
-        let task = match (shipper_state(cx, observed), &self.failure) {
+        let task = match (self.task(cx, observed).await, &self.failure) {
             (Task::Absent | Task::Outdated, Some((why, _))) => Task::Failing(why.clone()),
             _ if cx.seen.lasts(deleted, health::ENDING, cx.now) => Task::Failing(STUCK.into()),
             (task, _) => task,
         };
-        let shipper = shipper_in(answer.filter(|_| task == Task::Running));
-        Backup { task, shipper }
+        Backup::of(task, shipper_in(answer))
     }
 
     /// Creates the shipper, or deletes one that is outdated. Returns an error unless it is the same as last time.
@@ -60,7 +61,7 @@ impl ShipperPod {
         {
             return None;
         }
-        let outcome = match shipper_state(cx, observed) {
+        let outcome = match self.task(cx, observed).await {
             Task::Absent => start_shipper(cx, observed).await,
             Task::Outdated | Task::Succeeded => delete(cx, names::SHIPPER).await,
             Task::Running | Task::Failing(_) | Task::Stopping => Ok(()),
@@ -69,6 +70,21 @@ impl ShipperPod {
         let before = self.failure.take().map(|(why, _)| why);
         self.failure = error.as_ref().map(|it| (it.to_string(), cx.now));
         error.filter(|it| Some(it.to_string()) != before)
+    }
+
+    async fn task(&mut self, cx: &EnsembleApi<'_>, observed: &Observed) -> Task {
+        let Some(pod) = pod_seen(cx, names::SHIPPER) else {
+            return Task::Absent;
+        };
+        let state = task::state(pod, pods(cx, observed).shipper().as_ref());
+        match state {
+            Task::Running | Task::Failing(_)
+                if !cx.cluster.paused && self.keys.have_changed(cx, pod).await =>
+            {
+                Task::Outdated
+            }
+            state => state,
+        }
     }
 }
 
@@ -85,11 +101,6 @@ pub(crate) async fn delete(cx: &EnsembleApi<'_>, task: &str) -> Result<(), Backe
     }
 }
 
-fn shipper_state(cx: &EnsembleApi<'_>, observed: &Observed) -> Task {
-    let state = |pod| task::state(pod, pods(cx, observed).shipper().as_ref());
-    pod_seen(cx, names::SHIPPER).map_or(Task::Absent, state)
-}
-
 async fn start_shipper(cx: &EnsembleApi<'_>, observed: &Observed) -> Result<(), BackendError> {
     let Some(pod) = pods(cx, observed).shipper().map(Box::new) else {
         return Ok(());
@@ -101,10 +112,10 @@ async fn start_shipper(cx: &EnsembleApi<'_>, observed: &Observed) -> Result<(), 
         .as_ref()
         .and_then(|it| it.spec.volume.as_ref())
     else {
-        return create(cx, &pod).await;
+        return create_task(cx, pod, RESOURCES).await;
     };
     let claim = find_claim(cx, volume).await?;
-    create(cx, &pod).await?;
+    create_task(cx, pod, RESOURCES).await?;
     if storage::requested(&claim).and_then(bytes) >= bytes(&volume.size) {
         return Ok(());
     }
@@ -128,6 +139,26 @@ async fn find_claim(
             names::BACKUP_OF
         ))),
     }
+}
+
+/// Creates the shipper or the seed. `resources` names the field that gives it CPU and memory.
+pub(crate) async fn create_task(
+    cx: &EnsembleApi<'_>,
+    mut pod: Box<Pod>,
+    resources: &str,
+) -> Result<(), BackendError> {
+    if let Some(versions) = bucket_keys::versions(cx, &pod).await? {
+        pod.annotations_mut()
+            .insert(names::KEY_VERSIONS.into(), versions);
+    }
+    create(cx, &pod)
+        .await
+        .map_err(|error| match error.to_string() {
+            words if words.contains(" quota") => BackendError::Refused(format!(
+                "{words}; raise the quota, or fit {resources} to it"
+            )),
+            _ => error,
+        })
 }
 
 pub(crate) async fn create(cx: &EnsembleApi<'_>, pod: &Pod) -> Result<(), BackendError> {
@@ -164,5 +195,6 @@ pub(crate) fn pods<'a>(cx: &'a EnsembleApi<'_>, observed: &'a Observed) -> TaskP
     }
 }
 
+const RESOURCES: &str = "spec.backup.resources";
 const RETRY_AFTER: Duration = Duration::from_secs(10);
 const STUCK: &str = "the shipper's pod cannot terminate; it is safe to delete it with --force";

@@ -86,6 +86,8 @@ pub(crate) const CONFIG_VERSION: &str = "zookeeper.ensemble.dev/config-version";
 pub const GIVEN: &str = "zookeeper.ensemble.dev/given";
 /// Annotation of pods: hash of everything that the pod was created with, including what does not justify a restart.
 pub const POD_HASH: &str = "zookeeper.ensemble.dev/pod-hash";
+/// Annotation of the shipper and the seed: the versions of the objects that their variables come from.
+pub(crate) const KEY_VERSIONS: &str = "zookeeper.ensemble.dev/key-versions";
 /// Annotation of a member's pod and ConfigMap: the stage of TLS that it was made for, as JSON. Missing without TLS.
 pub const TLS_STAGE: &str = "zookeeper.ensemble.dev/tls-stage";
 /// Annotation of pods: changes together with their certificates, so that the kubelet looks at them.

@@ -5,8 +5,8 @@
 use std::collections::BTreeMap;
 
 use k8s_openapi::api::core::v1::{
-    Container, EnvFromSource, PersistentVolumeClaim, PersistentVolumeClaimSpec, Pod, PodSpec,
-    SecretEnvSource, Volume,
+    ConfigMapKeySelector, Container, EnvFromSource, EnvVar, EnvVarSource, PersistentVolumeClaim,
+    PersistentVolumeClaimSpec, Pod, PodSpec, SecretEnvSource, SecretKeySelector, Volume,
 };
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::{Resource, ResourceExt};
@@ -17,13 +17,13 @@ use super::names;
 use super::pod::{self, DATA, LOG, SECRETS, TLS};
 use crate::certificates::CertSecret;
 use crate::crd::ZooKeeperEnsemble;
-use crate::crd::backup::BackupVolume;
+use crate::crd::backup::{BackupVolume, BucketCa};
 use crate::kubernetes::Settings;
 use crate::membership::{Role, ServerId};
 use crate::observed::Observed;
 use crate::plan::wants_shipper;
 use crate::stage::Clients;
-use crate::wanted::backup::{SeedPlace, ShipPlace, Source};
+use crate::wanted::backup::{Login, OWNER, SeedPlace, ShipPlace, Source};
 use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::hash_of;
 
@@ -76,7 +76,7 @@ impl TaskPods<'_> {
         };
         let container = Container {
             args: Some(backup.ship_args(&place)),
-            env_from: backup.spec.env_from.as_deref().map(keys),
+            env: variable(OWNER, self.ensemble.uid()).map(|it| vec![it]),
             ports: Some(vec![pod::container_port(
                 "http-metrics",
                 names::METRICS_PORT,
@@ -87,10 +87,9 @@ impl TaskPods<'_> {
         let spec = PodSpec {
             affinity: None,
             topology_spread_constraints: None,
-            service_account_name: backup.spec.service_account_name.clone(),
             ..self.spec(container, mounts)
         };
-        Some(self.pod(names::SHIPPER, spec))
+        Some(self.pod(names::SHIPPER, spec, backup.login()))
     }
 
     /// The pod that seeds the first voter, if that is due. It is scheduled like a voter, because the volume may stay on its node.
@@ -102,22 +101,18 @@ impl TaskPods<'_> {
             .get(&id)
             .filter(|it| !it.retired && !it.lost_its_volume())?;
         let mut mounts = self.home(id, [DATA, LOG])?;
-        let (backup, restore) = (
-            cluster.backup.as_ref().map(|it| &it.spec),
-            cluster.restore.as_ref(),
-        );
-        let own_keys = backup.and_then(|it| it.env_from.as_deref());
-        let (from, from_log, secret) = match source {
-            Source::Member(from) if from == id => (DATA, Some(LOG), None),
+        let backup = cluster.backup.as_ref();
+        let (from, from_log, login) = match source {
+            Source::Member(from) if from == id => (DATA, Some(LOG), Login::default()),
             Source::Member(from) => {
                 mounts.extend(self.home(from, [FROM, FROM_LOG])?);
-                (FROM, Some(FROM_LOG), None)
+                (FROM, Some(FROM_LOG), Login::default())
             }
-            Source::Own(..) => {
+            Source::Own(own, ..) => {
                 mounts.extend(self.backup_volume());
-                (BACKUP, None, own_keys)
+                (BACKUP, None, own.login())
             }
-            Source::Url(..) => (BACKUP, None, restore?.env_from.as_deref().or(own_keys)),
+            Source::Url(..) => (BACKUP, None, cluster.restore.as_ref()?.login(backup)),
         };
         let place = SeedPlace {
             from,
@@ -132,17 +127,15 @@ impl TaskPods<'_> {
         }
         let container = Container {
             args: Some(args),
-            env_from: secret.map(keys),
-            resources: cluster.voters.resources.clone(),
+            resources: (cluster.voters.resources.clone())
+                .or_else(|| backup?.spec.resources.clone()),
             ..Container::default()
         };
-        let account = backup.and_then(|it| it.service_account_name.clone());
         let spec = PodSpec {
             restart_policy: Some("OnFailure".into()),
-            service_account_name: account.filter(|_| record.source_member().is_none()),
             ..self.spec(container, mounts)
         };
-        Some(self.pod(names::SEED, spec))
+        Some(self.pod(names::SEED, spec, login))
     }
 
     /// A member's volumes, to be mounted at these paths.
@@ -193,9 +186,18 @@ impl TaskPods<'_> {
         }
     }
 
-    fn pod(&self, task: &str, spec: PodSpec) -> Pod {
+    fn pod(&self, task: &str, mut spec: PodSpec, login: Login) -> Pod {
         let cluster = self.cluster;
+        let container = &mut spec.containers[0];
+        // EKS adds the cluster's own region unless `env` has one, and that wins over `envFrom`.
+        let region = variable("AWS_REGION", login.region);
+        for it in region.into_iter().chain(login.ca.map(ca)) {
+            container.env.get_or_insert_default().push(it);
+        }
+        container.env_from = login.env_from.as_deref().map(keys);
+        spec.service_account_name = login.service_account_name;
         let mut given = Given::of(cluster, Role::Voter);
+        given.labels.extend(login.pod_labels);
         given.labels.extend(names::task_labels(&cluster.name, task));
         let mut pod = Pod {
             metadata: ObjectMeta {
@@ -255,6 +257,36 @@ fn keys(secret: &str) -> Vec<EnvFromSource> {
         secret_ref: Some(SecretEnvSource { name, optional }),
         ..EnvFromSource::default()
     }]
+}
+
+fn variable(name: &str, value: Option<String>) -> Option<EnvVar> {
+    Some(EnvVar {
+        name: name.into(),
+        value: Some(value?),
+        value_from: None,
+    })
+}
+
+fn ca(ca: BucketCa) -> EnvVar {
+    let (key, optional) = (ca.key, None);
+    let source = EnvVarSource {
+        secret_key_ref: ca.secret_name.map(|name| SecretKeySelector {
+            name,
+            key: key.clone(),
+            optional,
+        }),
+        config_map_key_ref: ca.config_map_name.map(|name| ConfigMapKeySelector {
+            name,
+            key,
+            optional,
+        }),
+        ..EnvVarSource::default()
+    };
+    EnvVar {
+        name: "ZKE_BUCKET_CA".into(),
+        value: None,
+        value_from: Some(source),
+    }
 }
 
 const PROGRAM: &str = "/zke";

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use super::api::ApiError;
 use super::api::ensemble::EnsembleApi;
+use super::ensemble::bucket_keys::BucketKeys;
 use super::ensemble::tasks;
 use super::members::Members;
 use super::objects::names::{METRICS_PORT, SEED};
@@ -27,15 +28,26 @@ pub(super) async fn disks(
     ask_disks(observed, metrics).await
 }
 
-pub(super) fn seed_state(cx: &EnsembleApi<'_>, observed: &Observed) -> Task {
-    let state = |pod| task::state(pod, tasks::pods(cx, observed).seed().as_ref());
-    tasks::pod_seen(cx, SEED).map_or(Task::Absent, state)
+/// New keys replace only a seed that fails, so they never interrupt a long download.
+pub(super) async fn seed_state(
+    cx: &EnsembleApi<'_>,
+    observed: &Observed,
+    keys: &mut BucketKeys,
+) -> Task {
+    let Some(pod) = tasks::pod_seen(cx, SEED) else {
+        return Task::Absent;
+    };
+    let state = task::state(pod, tasks::pods(cx, observed).seed().as_ref());
+    match state {
+        Task::Failing(_) if keys.have_changed(cx, pod).await => Task::Outdated,
+        state => state,
+    }
 }
 
 pub(super) async fn seed(cx: &EnsembleApi<'_>, observed: &Observed) -> Result<(), BackendError> {
     let pod = tasks::pods(cx, observed).seed().map(Box::new);
     let pod = pod.ok_or_else(|| ApiError::outdated("seeding", "a volume is gone"))?;
-    tasks::create(cx, &pod).await
+    tasks::create_task(cx, pod, "spec.resources, or else spec.backup.resources").await
 }
 
 pub(super) async fn withdraw_seed(cx: &EnsembleApi<'_>) -> Result<(), BackendError> {

@@ -6,12 +6,12 @@ use serde_json::{Value, json};
 use super::recovery::{consent, converge_with_crashes, lose_volumes, lost, voters};
 use super::{applied, play, running};
 use crate::campaign::process::Watch;
-use crate::campaign::recovery::with_backup;
+use crate::campaign::recovery::{OFFER, with_backup};
 use crate::campaign::scenarios::{delete_ensemble, forget_ensemble, spec};
 use crate::campaign::sim::Sim;
 
 /// Deletes an ensemble with its volumes, and applies `again`. Returns the number of writes in the backup, too.
-async fn after_disaster(again: Value) -> Result<(Sim, u64), String> {
+pub(super) async fn after_disaster(again: Value) -> Result<(Sim, u64), String> {
     let mut sim = running(with_backup()).await;
     sim.steps(5).await?;
     lose_volumes(&sim, &[1, 2, 3]);
@@ -147,6 +147,7 @@ fn a_backup_on_a_volume_grows_is_a_copy_and_outlives_the_ensemble() {
             lost(&mut sim).await?,
             "backup intact, 1 gone, 2 gone, 3 gone"
         );
+        assert!(sim.warning("Stalled").unwrap().contains(OFFER));
         consent(&sim, 0);
         sim.converge().await?;
         assert_eq!(voters(&sim), [4, 5, 6]);

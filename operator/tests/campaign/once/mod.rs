@@ -3,6 +3,7 @@
 
 mod addresses;
 mod backup;
+mod buckets;
 mod certificates;
 mod foreign_servers;
 mod in_place;

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
-use crate::crd::recovery::CopyStatus;
+use crate::crd::recovery::{CopyStatus, INTACT};
 use crate::membership::{Role, ServerId};
 use crate::observed::backup::Bucket;
 use crate::observed::{Condemned, Instance, Member, Observed, epoch};
@@ -83,7 +83,7 @@ enum Data {
 impl Data {
     fn word(self) -> &'static str {
         match self {
-            Self::Intact => "intact",
+            Self::Intact => INTACT,
             Self::Incomplete => "incomplete",
             Self::Unknown => "unknown",
             Self::Empty => "empty",
@@ -145,7 +145,7 @@ fn of_backup(observed: &Observed) -> (Option<u64>, CopyStatus) {
         epoch: zxid.map(|it| epoch(it) as i64),
         zxid: zxid.map(|it| format!("{it:#x}")),
         state: data.word().into(),
-        until: shipper.complete_until.map(Time),
+        until: shipper.end().map(Time),
     };
     (zxid, copy)
 }

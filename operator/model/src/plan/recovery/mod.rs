@@ -52,7 +52,7 @@ pub(super) fn begin(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verd
     {
         return Verdict::Pass;
     }
-    decide(cluster, observed, consent.clone(), false)
+    decide(cluster, observed, consent.clone())
 }
 
 /// Withdraws the seed, stops the members, and retires the former ones. After a recovery, that concerns only those that return.
@@ -143,10 +143,13 @@ pub(super) fn restore(cluster: &Cluster, _: &Desired, observed: &Observed) -> Ve
                 own.iter()
                     .any(|own| format!("{url}/").starts_with(&format!("{own}/")))
             };
-            decide(cluster, observed, None, !restore.url.iter().all(is_own))
+            match restore.url.iter().all(is_own) {
+                true => decide(cluster, observed, None),
+                false => Verdict::Wait(Reason::TwoBackups(history)),
+            }
         }
         (Bucket::Empty, Some(it)) if it.url.is_some() || it.until.is_some() => {
-            decide(cluster, observed, None, false)
+            decide(cluster, observed, None)
         }
         (Bucket::Empty, _) => Verdict::Pass,
     }
@@ -159,12 +162,7 @@ pub(super) fn is_first_voter(observed: &Observed, id: ServerId) -> bool {
 }
 
 /// Chooses the first voter, and writes off all other members.
-fn decide(
-    cluster: &Cluster,
-    observed: &Observed,
-    from: Option<RecoverFrom>,
-    prefers_own_backup: bool,
-) -> Verdict {
+fn decide(cluster: &Cluster, observed: &Observed, from: Option<RecoverFrom>) -> Verdict {
     let recovery = &observed.recovery;
     let all_ids = || (1..=SERVER_ID_MAX).map(ServerId);
     let mut former: BTreeSet<ServerId> = voters(observed);
@@ -187,7 +185,7 @@ fn decide(
     Verdict::Do(Step::Recover(Box::new(RecoveryStatus {
         phase: Phase::Stopping,
         from,
-        prefers_own_backup,
+        prefers_own_backup: false,
         history: observed
             .backup
             .shipper
@@ -218,6 +216,13 @@ fn seed(cluster: &Cluster, observed: &Observed, record: &RecoveryStatus) -> Verd
         return failed(
             "the manifest names no backup any more; put spec.backup or spec.restore back",
         );
+    }
+    let restore = cluster
+        .restore
+        .as_ref()
+        .filter(|_| record.source_member().is_none());
+    if let Some(why) = restore.and_then(|it| it.refuse_future(observed.recovery.now)) {
+        return failed(&why);
     }
     let Some(member) = observed.members.get(&id) else {
         let role = Role::Voter;

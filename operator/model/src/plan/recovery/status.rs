@@ -51,7 +51,10 @@ pub(crate) fn refused(
             "it was set before this loss; remove it, and then set it anew",
         )
     } else if status.copies.iter().all(|it| it.consent() != consent) {
-        ("NoSuchCopy", "it matches none of status.copies; correct it")
+        (
+            "NoSuchCopy",
+            "it matches no intact copy in status.copies; correct it",
+        )
     } else {
         return None;
     };

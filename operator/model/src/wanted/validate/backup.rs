@@ -1,10 +1,11 @@
 //! Validates `backup`, `restore`, `suspended` and `repair.recoverFrom`.
 
-use k8s_openapi::jiff::Timestamp;
-
 use super::{Problem, duration, storage};
+use crate::crd::pod::is_own;
 use crate::crd::{ZooKeeperEnsemble, ZooKeeperEnsembleSpec};
+use crate::time::exact;
 use crate::wanted::backup::Backup;
+use crate::wanted::drill;
 
 /// Lists what works only with `local`, and what lends more rights than the operator allows.
 pub fn backup_on_kubernetes(ensemble: &ZooKeeperEnsemble, any_account: bool) -> Vec<Problem> {
@@ -13,23 +14,39 @@ pub fn backup_on_kubernetes(ensemble: &ZooKeeperEnsemble, any_account: bool) -> 
     let mut problems: Vec<Problem> = folders
         .map(|(path, _)| Problem::new(path, message.into()))
         .collect();
-    let own = format!(
-        "{}-backup",
-        ensemble.metadata.name.as_deref().unwrap_or_default()
+    let (name, spec) = (
+        ensemble.metadata.name.as_deref().unwrap_or_default(),
+        &ensemble.spec,
     );
-    let backup = ensemble.spec.backup.as_ref();
-    let account = backup.and_then(|it| it.service_account_name.as_ref());
-    if !any_account && account.is_some_and(|it| *it != own) {
-        let message = format!(
-            "may be meant for others; use an account called {own}, or start the operator with --any-pod-overrides (anyPodOverrides in its chart)"
-        );
-        problems.push(Problem::new("spec.backup.serviceAccountName", message));
+    let backup = spec
+        .backup
+        .iter()
+        .map(|it| ("backup", &it.service_account_name));
+    let restore = spec
+        .restore
+        .iter()
+        .map(|it| ("restore", &it.service_account_name));
+    for (field, account) in backup.chain(restore).filter(|_| !any_account) {
+        let Some(account) = account else { continue };
+        // The copy of a drill reads the backup with the account of its source.
+        let may_use =
+            |owner: &str| owner == name || field == "restore" && drill::name(owner) == name;
+        if !account.strip_suffix("-backup").is_some_and(may_use) {
+            let message = format!(
+                "may be meant for others; use an account called {name}-backup, or start the operator with --any-pod-overrides (anyPodOverrides in its chart)"
+            );
+            problems.push(Problem::new(
+                &format!("spec.{field}.serviceAccountName"),
+                message,
+            ));
+        }
     }
     problems
 }
 
 pub(super) fn check(ensemble: &ZooKeeperEnsemble, problems: &mut Vec<Problem>) -> Option<Backup> {
     check_urls(&ensemble.spec, problems);
+    check_logins(&ensemble.spec, problems);
     check_points(&ensemble.spec, problems);
     check_volumes(&ensemble.spec, problems);
     let spec = ensemble.spec.backup.clone()?;
@@ -100,6 +117,30 @@ fn check_urls(spec: &ZooKeeperEnsembleSpec, problems: &mut Vec<Problem>) {
     }
 }
 
+fn check_logins(spec: &ZooKeeperEnsembleSpec, problems: &mut Vec<Problem>) {
+    let backup = spec
+        .backup
+        .iter()
+        .map(|it| ("backup", &it.ca, &it.pod_labels));
+    let restore = spec
+        .restore
+        .iter()
+        .map(|it| ("restore", &it.ca, &it.pod_labels));
+    for (field, ca, labels) in backup.chain(restore) {
+        if ca
+            .iter()
+            .any(|it| it.secret_name.is_some() == it.config_map_name.is_some())
+        {
+            let message = "set either secretName or configMapName";
+            problems.push(Problem::new(&format!("spec.{field}.ca"), message.into()));
+        }
+        for key in labels.keys().filter(|key| is_own(key)) {
+            let path = format!("spec.{field}.podLabels.{key}");
+            problems.push(Problem::new(&path, super::pod::OWN.into()));
+        }
+    }
+}
+
 fn check_points(spec: &ZooKeeperEnsembleSpec, problems: &mut Vec<Problem>) {
     let is_zxid = |text: &str| {
         text.strip_prefix("0x")
@@ -107,10 +148,10 @@ fn check_points(spec: &ZooKeeperEnsembleSpec, problems: &mut Vec<Problem>) {
     };
     if let Some(until) = spec.restore.as_ref().and_then(|it| it.until.as_ref())
         && !is_zxid(until)
-        && until.parse::<Timestamp>().is_err()
+        && exact(until).is_none()
     {
         let message = format!(
-            "{until:?} is not a point; write for example \"2026-12-27T14:02:00Z\" or \"0x500001a2c\""
+            "{until:?} is no zxid and no time with its zone; write for example \"2026-12-27T14:02:00Z\" or \"0x500001a2c\""
         );
         problems.push(Problem::new("spec.restore.until", message));
     }

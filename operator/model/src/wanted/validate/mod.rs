@@ -27,7 +27,7 @@ use crate::crd::pod::PodSettings;
 use crate::crd::spec::{RoleStorageSpec, ZooKeeperEnsembleSpec};
 use crate::crd::{API_VERSION, KIND, Setting, ZooKeeperEnsemble, spec_schema};
 use crate::membership::SERVER_ID_MAX;
-use crate::wanted::cluster::{Cluster, RoleSpec};
+use crate::wanted::cluster::{Cluster, NAME_MAX, RoleSpec};
 
 pub use backup::backup_on_kubernetes;
 pub use config::keys_yaml;
@@ -359,6 +359,3 @@ impl fmt::Display for Problem {
 }
 
 type Config = BTreeMap<String, Setting>;
-
-/// Maximum length of an ensemble's name.
-const NAME_MAX: usize = 40;

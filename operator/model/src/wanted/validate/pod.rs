@@ -141,6 +141,6 @@ fn lost(given: &Map<String, Value>, understood: &Value, path: &str) -> Vec<Strin
     fields
 }
 
-const OWN: &str = "managed by the operator, which finds members by it; remove it";
+pub(super) const OWN: &str = "managed by the operator, which finds members by it; remove it";
 const OWN_VOLUMES: [&str; 3] = ["data", "log", "config"];
 const OWN_PATHS: [&str; 3] = ["/data", "/log", "/etc/zookeeper"];

@@ -11,7 +11,7 @@ use crate::context::{Context, Place};
 use crate::output::{self, Output};
 use crate::servers::Login;
 use crate::time::When;
-use crate::{backups, data, ensemble, exit, shell, zk_cli};
+use crate::{backups, data, drill, ensemble, exit, shell, zk_cli};
 
 /// Read, change, back up and restore ZooKeeper's data, and look after its ensembles
 #[derive(Parser)]
@@ -42,6 +42,8 @@ enum Command {
     Backups(backups::Command),
     #[command(flatten)]
     Ensembles(ensemble::Command),
+    /// Restore the backup into a throw-away ensemble, compare that with the source, and remove it
+    Drill(drill::Command),
     /// Print a script that completes commands and flags
     Completions {
         /// The shell that will read it
@@ -110,18 +112,17 @@ fn run(runtime: &Runtime, cli: Cli) -> Result<()> {
         Command::Data(command) => runtime.block_on(command.run(&mut cx)),
         Command::Backups(command) => runtime.block_on(command.run(&mut cx)),
         Command::Ensembles(command) => {
-            cx.refuse_point()?;
-            ensure!(
-                cx.place.source.is_none(),
-                output::Exit::Usage
-                    .because("this command takes an ensemble's name or folder, and no --source")
-            );
+            refuse_source(&cx)?;
             runtime.block_on(ensemble::run(
                 &cx.place.kube,
                 cx.output,
                 cx.place.ensemble.as_deref(),
                 command,
             ))
+        }
+        Command::Drill(command) => {
+            refuse_source(&cx)?;
+            runtime.block_on(command.run(&mut cx))
         }
         Command::Shell { name } => {
             cx.place.ensemble = name.or(cx.place.ensemble.take());
@@ -135,6 +136,16 @@ fn run(runtime: &Runtime, cli: Cli) -> Result<()> {
     };
     runtime.block_on(cx.close());
     result
+}
+
+fn refuse_source(cx: &Context) -> Result<()> {
+    cx.refuse_point()?;
+    ensure!(
+        cx.place.source.is_none(),
+        output::Exit::Usage
+            .because("this command takes an ensemble's name or folder, and no --source")
+    );
+    Ok(())
 }
 
 const EXAMPLES: &str = "Examples:

@@ -84,6 +84,16 @@ impl Context {
         }
     }
 
+    /// Another ensemble of the same cluster, as its superuser.
+    pub(crate) fn other_ensemble(&self, name: String) -> Self {
+        let place = Place {
+            ensemble: Some(name),
+            kube: self.place.kube.clone(),
+            ..Place::default()
+        };
+        Self::new(place, self.login.only_super(), None, self.output)
+    }
+
     /// Makes a path absolute, and resolves `.` and `..`.
     pub(crate) fn path(&self, given: &str) -> Result<String> {
         // An unset variable in a script must not mean the root.

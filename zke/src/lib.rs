@@ -23,6 +23,7 @@ mod walk;
 
 mod backups;
 mod data;
+mod drill;
 mod shell;
 
 mod cli;

@@ -54,6 +54,20 @@ pub(crate) struct Login {
 }
 
 impl Login {
+    /// The superuser alone, for an ensemble that knows none of the user's own identities.
+    pub(crate) fn only_super(&self) -> Self {
+        Self {
+            is_super: true,
+            digest: None,
+            sasl: None,
+            ca: None,
+            cert: None,
+            key: None,
+            server_name: None,
+            ..self.clone()
+        }
+    }
+
     fn password(&self) -> Result<String> {
         let Some(file) = &self.password_file else {
             let missing = |_| {

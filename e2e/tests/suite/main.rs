@@ -5,6 +5,7 @@ mod backup;
 mod bad_input;
 mod click_house;
 mod client;
+mod drill;
 mod kazoo;
 mod kill;
 mod mixed;

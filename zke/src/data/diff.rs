@@ -6,6 +6,8 @@ use std::path::PathBuf;
 use anyhow::{Result, ensure};
 use node_backup::Point;
 use node_core::replica::acl::masked;
+use node_core::replica::path::{CONFIG, QUOTA};
+use node_core::replica::tree::Owner;
 use serde_json::json;
 
 use super::record::Record;
@@ -15,7 +17,7 @@ use crate::view::{Detail, Entry, View, is_within, missing};
 use crate::walk::{self, Walk};
 use crate::{acl, time};
 
-#[derive(clap::Args)]
+#[derive(Default, clap::Args)]
 pub(crate) struct Diff {
     /// The top of the subtree
     #[arg(default_value = ".")]
@@ -32,6 +34,9 @@ pub(crate) struct Diff {
     /// Show the lines of data and ACLs, from the first difference to the last
     #[arg(short, long)]
     patch: bool,
+    /// True if the second tree was seeded from the first.
+    #[arg(skip)]
+    is_seeded: bool,
 }
 
 impl Diff {
@@ -41,6 +46,21 @@ impl Diff {
             Exit::Usage.because("both sides are the same: give --at, --before or --with")
         );
         self.path = cx.path(&self.path)?;
+        ensure!(!self.differs(cx).await?, Exit::Different.because(""));
+        Ok(())
+    }
+
+    /// Prints the differences between a tree and its restored copy. Returns true if there are any.
+    pub(crate) async fn of_restore(cx: &Context, source: View, copy: View) -> Result<bool> {
+        let whole = Self {
+            path: "/".into(),
+            is_seeded: true,
+            ..Self::default()
+        };
+        whole.compare(cx, source, copy).await
+    }
+
+    async fn differs(mut self, cx: &mut Context) -> Result<bool> {
         let old = cx.view().await?;
         let Some(with) = self.with.take() else {
             // Only a snapshot tells the kinds of nodes.
@@ -55,7 +75,7 @@ impl Diff {
         compared
     }
 
-    async fn compare(&self, cx: &Context, old: View, new: View) -> Result<()> {
+    async fn compare(&self, cx: &Context, old: View, new: View) -> Result<bool> {
         let has_kinds = matches!((&old, &new), (View::Stored(..), View::Stored(..)));
         let mut olds = Walk::start(old, &self.path, Detail::Acl, None).await?;
         let mut news = Walk::start(new, &self.path, Detail::Acl, None).await?;
@@ -99,8 +119,7 @@ impl Diff {
         }
         lines.flush()?;
         olds.refuse_hidden().and(news.refuse_hidden())?;
-        ensure!(!differs, Exit::Different.because(""));
-        Ok(())
+        Ok(differs)
     }
 
     /// Returns true if the sides differ.
@@ -113,6 +132,7 @@ impl Diff {
         has_kinds: bool,
     ) -> Result<bool> {
         let (change, line) = match sides {
+            [Some(old), new] if self.is_seeded && is_seeds_work(old, new) => return Ok(false),
             [None, _] => ("created", format!("+ {path}")),
             [_, None] => ("deleted", format!("- {path}")),
             [Some(old), Some(new)] => match &differences(old, new, has_kinds)[..] {
@@ -136,6 +156,16 @@ impl Diff {
             }
         }
         Ok(true)
+    }
+}
+
+/// True if a seed changes this node: it ends all sessions, which frees their share of quotas, and replaces the membership.
+fn is_seeds_work(old: &Entry, new: Option<&Entry>) -> bool {
+    match new {
+        None => matches!(old.owner, Owner::Session(_)),
+        Some(_) => {
+            old.path == CONFIG || is_within(&old.path, QUOTA) && old.name() == "zookeeper_stats"
+        }
     }
 }
 

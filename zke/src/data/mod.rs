@@ -19,6 +19,8 @@ use anyhow::Result;
 
 use crate::context::Context;
 
+pub(crate) use self::diff::Diff;
+
 #[derive(clap::Subcommand)]
 pub(crate) enum Command {
     /// List a node's children
@@ -36,7 +38,7 @@ pub(crate) enum Command {
     /// Print a subtree as sorted JSON lines, with data, ACLs and stats
     Export(subtree::Export),
     /// Compare a subtree at --at or --before with a later point, or with another source
-    Diff(diff::Diff),
+    Diff(Diff),
     /// Show which session has changed a subtree, and when
     History(history::History),
     /// Show who holds a lock or leads an election, and who waits

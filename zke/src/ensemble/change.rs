@@ -115,7 +115,7 @@ impl Change {
 }
 
 /// The status, if it answers the present spec.
-pub(super) fn current(ensemble: &ZooKeeperEnsemble) -> Option<&ZooKeeperEnsembleStatus> {
+pub(crate) fn current(ensemble: &ZooKeeperEnsemble) -> Option<&ZooKeeperEnsembleStatus> {
     let status = ensemble.status.as_ref();
     status.filter(|it| it.observed_generation == ensemble.metadata.generation)
 }

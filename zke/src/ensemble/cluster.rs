@@ -35,7 +35,7 @@ pub(crate) struct Kube {
 }
 
 /// One namespace of a cluster.
-pub(super) struct Cluster {
+pub(crate) struct Cluster {
     pub(super) client: Client,
     /// Namespace and server, for messages.
     pub(super) title: String,

@@ -14,7 +14,7 @@ use super::change::Change;
 use super::manifest;
 use crate::output::Exit;
 
-pub(super) struct Folder(pub(super) PathBuf);
+pub(crate) struct Folder(pub(crate) PathBuf);
 
 impl Folder {
     pub(super) fn read(&self) -> Result<ZooKeeperEnsemble> {

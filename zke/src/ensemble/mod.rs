@@ -17,6 +17,7 @@ mod promote;
 mod reach;
 mod report;
 mod show;
+mod throw_away;
 
 use std::path::PathBuf;
 
@@ -26,12 +27,14 @@ use crate::output::{Exit, Output};
 
 use self::cluster::Cluster;
 use self::order::{Choice, Order, Wait};
-use self::place::Place;
 
+pub(crate) use self::change::current;
 pub(crate) use self::cluster::Kube;
 pub(crate) use self::complete::complete;
+pub(crate) use self::place::Place;
 pub(crate) use self::proxy::tidy_no_proxy;
 pub(crate) use self::reach::{Reach, reach};
+pub(crate) use self::throw_away::ThrowAway;
 
 // The commands. A doc comment here would replace the program's own line in the help.
 #[derive(Clone, Debug, clap::Subcommand)]

@@ -10,14 +10,14 @@ use super::folder::{self, Folder};
 use super::manifest::flow;
 use crate::output::{self, Exit, Progress};
 
-pub(super) enum Place {
+pub(crate) enum Place {
     Cluster(Cluster),
     Folder(Folder),
 }
 
 impl Place {
     /// Finds an ensemble. No name on Kubernetes has a dot or a slash.
-    pub(super) async fn find(kube: &Kube, name: &str) -> Result<(Self, ZooKeeperEnsemble)> {
+    pub(crate) async fn find(kube: &Kube, name: &str) -> Result<(Self, ZooKeeperEnsemble)> {
         let place = match name.contains(['.', '/']) {
             _ if kube.all_namespaces => bail!(Exit::Usage.because("-A is for `status` without a name; choose a namespace with -n")),
             true if *kube != Kube::default() => bail!(Exit::Usage.because(format!("{name} means a folder; leave out -n, --context and --kubeconfig, or give the bare name"))),

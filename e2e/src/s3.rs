@@ -35,7 +35,7 @@ impl S3 {
         let dir = TempDir::with_prefix_in("s3-", tools::work_dir()?)?;
         let identity = json!({
             "name": "test",
-            "credentials": [{"accessKey": KEY, "secretKey": SECRET}],
+            "credentials": [{"accessKey": KEY, "secretKey": SECRET}, {"accessKey": NEXT_KEYS[0], "secretKey": NEXT_KEYS[1]}],
             "actions": ["Admin", "Read", "Write", "List"],
         });
         let config = json!({"identities": [identity]});
@@ -164,6 +164,8 @@ impl Drop for S3 {
     }
 }
 
+/// A second pair of keys that the server takes, for a rotation.
+pub const NEXT_KEYS: [&str; 2] = ["nextkey", "nextsecret"];
 const BUCKET: &str = "backups";
 const KEY: &str = "testkey";
 const SECRET: &str = "testsecret";

@@ -1,52 +1,84 @@
-//! A namespace is deleted with its volumes, and the same manifest brings the data back from a real S3 server.
+//! A namespace is deleted with its volumes, and the same manifest brings the data back from a real S3 server. And a backup
+//! keeps its history through ordinary life.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs::File;
+use std::fs::{self, File};
 use std::net::{Ipv4Addr, SocketAddr};
 use std::os::fd::AsFd;
+use std::process::{Child, Command};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
 use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use e2e::client::{Client, Request};
-use e2e::kube::ensemble::{CLIENT_PORT, Ensemble, Wanted};
+use e2e::kube::ensemble::{CLIENT_PORT, Ensemble, KIND, Wanted};
 use e2e::kube::fault::Faults;
+use e2e::kube::load::{Load, Plan};
 use e2e::kube::namespace::Namespace;
+use e2e::kube::program::run;
 use e2e::report::say;
-use e2e::s3::S3;
+use e2e::s3::{NEXT_KEYS, S3};
+use e2e::servers::wait_for;
+use e2e::tools;
+use e2e::zke::Zke;
 use node_core::proto::data::Acl;
 use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
-use serde_json::json;
+use serde_json::{Value, json};
+use tempfile::TempDir;
 
 use crate::{AT_REST, Stage};
 
 /// The network of the project's cluster, and this machine's address in it, as in `e2e/cluster/lib`.
 const NETWORK: &str = "/run/netns/zke2e";
 const CONTROL: Ipv4Addr = Ipv4Addr::new(10, 245, 0, 1);
-const NAMESPACE: &str = "disaster";
 const LOSS_MAX: Duration = Duration::from_secs(10);
 const TIMEOUT: Duration = Duration::from_secs(4);
 
 #[test]
 fn a_deleted_namespace_comes_back_by_the_same_manifest() -> Result<()> {
-    let Some(stage) =
-        Stage::set_for_all("a namespace is deleted under load, and restored", NAMESPACE)?
-    else {
+    beside_the_pods(
+        "a namespace is deleted under load, and restored",
+        "disaster",
+        lose_and_restore,
+    )
+}
+
+#[test]
+fn the_history_survives_new_keys_restarts_a_twin_and_a_drill() -> Result<()> {
+    beside_the_pods(
+        "a backup through ordinary life",
+        "day-two",
+        |namespace, _| live_through(namespace),
+    )
+}
+
+/// Runs a test in the cluster's network, where pods reach its S3 server.
+fn beside_the_pods(
+    title: &str,
+    namespace: &str,
+    test: fn(&Namespace<'_>, Faults) -> Result<()>,
+) -> Result<()> {
+    let Some(stage) = Stage::set_for_all(title, namespace)? else {
         return Ok(());
     };
     let Some(faults) = stage.operator.cluster.faults() else {
         return stage.passed();
     };
-    // That network has no way out, so this must be fetched first.
-    e2e::tools::packaged("weed")?;
+    // That network has no way out, so these must be fetched or built first.
+    let _ = (
+        tools::packaged("weed")?,
+        tools::zke()?,
+        tools::operator()?,
+        tools::node()?,
+    );
     let namespace = stage.namespace();
     let inside = || {
         move_into_link_name_space(
             File::open(NETWORK)?.as_fd(),
             Some(LinkNameSpaceType::Network),
         )?;
-        lose_and_restore(namespace, faults)
+        test(namespace, faults)
     };
     thread::scope(|scope| scope.spawn(inside).join().expect("the test does not panic"))?;
     stage.passed()
@@ -118,21 +150,139 @@ fn lose_and_restore(namespace: &Namespace<'_>, faults: Faults) -> Result<()> {
     })
 }
 
+fn live_through(namespace: &Namespace<'_>) -> Result<()> {
+    let s3 = S3::start_on(CONTROL.into())?;
+    let ensemble = apply(namespace, &s3)?;
+    wait_backed_up(&ensemble)?;
+    let program = tools::zke()?.to_string_lossy();
+    let zke = |line: &str| {
+        let mut command = namespace
+            .cluster
+            .command(&program, &["-e", "demo", "--yes", "-n", &namespace.name]);
+        run(command.args(line.split(' ')), "")
+    };
+    let plan = Plan {
+        pace: Duration::from_millis(200),
+        ..Plan::steady(&ensemble.headless_service())
+    };
+    let load = Load::start(namespace, "load", &plan)?;
+    zke("create /precious gold")?;
+    let stat: Value = zke("stat /precious -o json")?.parse()?;
+    let zxid = stat["stat"]["czxid"].as_str().context("no zxid")?;
+    zke("rm /precious")?;
+
+    rotate_keys(&ensemble, &s3)?;
+    for _ in 0..2 {
+        let epoch = || anyhow::Ok(ensemble.see()?.0["status"]["epoch"].as_i64());
+        let before = epoch()?;
+        zke("restart --max-wait 5m")?;
+        ensure!(epoch()? > before, "the leader has not restarted");
+    }
+    wait_backed_up(&ensemble)?;
+    let twin = Twin::start(namespace, &s3)?;
+    let report = zke("drill --max-wait 5m -o json")?;
+    say(format!("the drill: {}", report.trim()));
+    ensure!(report.parse::<Value>()?["equal"] == true);
+    let left = namespace.kubectl(&["get", &format!("{KIND},pvc"), "--output=name"])?;
+    ensure!(!left.contains("drill"), "the drill has left {left}");
+    twin.wait_until_it_waits()?;
+
+    wait_backed_up(&ensemble)?;
+    let backup = Zke::on(&s3.url(&format!("zookeeper/{}/demo", namespace.name))).bucket(&s3);
+    let histories = backup.run(&["check", "-o", "json"])?;
+    ensure!(histories.lines().count() == 1, "{histories}");
+    ensure!(backup.run(&["get", "/precious", "--at", zxid])? == "gold");
+    zke(&format!("--super restore /precious --at {zxid}"))?;
+    ensure!(zke("get /precious")? == "gold");
+    load.finish(&ensemble.addresses()?).map(drop)
+}
+
+/// The old keys stay valid, so only wrong ones in between show that the Secret is read.
+fn rotate_keys(ensemble: &Ensemble<'_>, s3: &S3) -> Result<()> {
+    for ([key, secret], reason) in [
+        (["wrong", "wrong"], "ShippingFails"),
+        (NEXT_KEYS, "Shipping"),
+    ] {
+        let (mut keys, begin) = (BTreeMap::from(s3.env()), Instant::now());
+        keys.extend([
+            ("AWS_ACCESS_KEY_ID", key.into()),
+            ("AWS_SECRET_ACCESS_KEY", secret.into()),
+        ]);
+        apply_keys(ensemble.namespace, &keys)?;
+        ensemble.wait(reason, AT_REST, |seen| {
+            (seen.condition("BackedUp")?["reason"] == reason).then_some(())
+        })?;
+        say(format!(
+            "{reason} {:.1?} after the change of the keys",
+            begin.elapsed()
+        ));
+    }
+    Ok(())
+}
+
+/// The same manifest in a second cluster, for which `zookeeper-operator local` stands in.
+struct Twin(Child, TempDir);
+
+impl Twin {
+    fn start(namespace: &Namespace<'_>, s3: &S3) -> Result<Self> {
+        let dir = TempDir::new_in(tools::work_dir()?)?;
+        let metadata = format!("metadata:\n  namespace: {}\n", namespace.name);
+        fs::write(
+            dir.path().join("demo.yaml"),
+            wanted(s3)
+                .manifest("demo")
+                .replace("metadata:\n", &metadata),
+        )?;
+        let child = Command::new(tools::operator()?)
+            .args(["local", "demo.yaml", "--dir", ".", "--node-binary"])
+            .arg(tools::node()?)
+            .current_dir(&dir)
+            .env_clear()
+            .envs(s3.env())
+            .env("ZKE", tools::zke()?)
+            .spawn()?;
+        Ok(Self(child, dir))
+    }
+
+    fn wait_until_it_waits(self) -> Result<()> {
+        let why = || Zke::default().run(&["why", &self.1.path().to_string_lossy()]);
+        let waits =
+            |said: &String| said.contains("At rest") && said.contains("another ensemble ships");
+        wait_for("the twin's shipper to wait", AT_REST, || {
+            Ok(why().ok().filter(waits))
+        })
+        .map(say)
+        .with_context(|| format!("{:?}", why()))
+    }
+}
+
+impl Drop for Twin {
+    fn drop(&mut self) {
+        // Its members die with it. A process that cannot be killed is already gone.
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
+}
+
 fn apply<'a>(namespace: &'a Namespace<'a>, s3: &S3) -> Result<Ensemble<'a>> {
-    let keys = json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "keys"}, "stringData": BTreeMap::from(s3.env())});
-    namespace.apply(&keys.to_string())?;
+    apply_keys(namespace, &s3.env().into())?;
+    Ensemble::create(namespace, "demo", &wanted(s3))
+}
+
+fn apply_keys(namespace: &Namespace<'_>, keys: &BTreeMap<&str, String>) -> Result<()> {
+    let secret = json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "keys"}, "stringData": keys});
+    namespace.apply(&secret.to_string()).map(drop)
+}
+
+fn wanted(s3: &S3) -> Wanted {
     let more = format!(
         "  backup: {{url: '{}', envFrom: keys}}\n  restore: {{}}\n",
         s3.url("zookeeper")
     );
-    Ensemble::create(
-        namespace,
-        "demo",
-        &Wanted {
-            more,
-            ..Wanted::new(3, 0)
-        },
-    )
+    Wanted {
+        more,
+        ..Wanted::new(3, 0)
+    }
 }
 
 pub(crate) fn wait_backed_up(ensemble: &Ensemble<'_>) -> Result<()> {

@@ -105,6 +105,7 @@ fn undo_mistakes(terminal: &mut Terminal) -> Result<()> {
     terminal.shell(&format!("{delete}; zke -e demo create /later"))?;
     terminal.until(&format!("{backup} stat /later"))?;
     terminal.open(PAGE)?;
+    shows(&terminal.run("drill")?, &["equal to the source"])?;
     shows(&terminal.run("demo check")?, &["intact", "schema"])?;
 
     let history = terminal.run("--since 1h")?;

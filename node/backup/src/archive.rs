@@ -123,8 +123,11 @@ pub(crate) fn replay(
     if replica.last_zxid() == point.limit() {
         return Ok(());
     }
+    let mut until = archive.until();
     for record in archive.records(replica.last_zxid())? {
         let record = record?;
+        // A backup's head may be behind its log.
+        until = until.map(|until| until.max(record.time));
         if !point.includes(record.zxid, record.time) {
             return Ok(());
         }
@@ -139,7 +142,7 @@ pub(crate) fn replay(
         }
     }
     let last = replica.last_zxid();
-    let what = match (point, archive.until()) {
+    let what = match (point, until) {
         (Point::Time(time), Some(until)) if time > until => {
             format!("it ends with {last}, and is complete only until {until}")
         }

@@ -2,23 +2,20 @@
 
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::Duration;
 
 use bytes::Bytes;
 use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryStreamExt};
 use node_storage::StorageError;
-use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey};
-use object_store::azure::{AzureConfigKey, MicrosoftAzureBuilder};
-use object_store::gcp::{GoogleCloudStorageBuilder, GoogleConfigKey};
+use object_store::buffered::BufWriter;
 use object_store::local::LocalFileSystem;
 use object_store::path::Path;
-use object_store::{
-    ClientConfigKey, ObjectStore, ObjectStoreExt, PutMode, RetryConfig, WriteMultipart,
-};
+use object_store::{GetOptions, GetResult, GetResultPayload, ObjectStore, ObjectStoreExt, PutMode};
+use tokio::io::AsyncWriteExt;
 use url::Url;
 
-use crate::error::{Error, Result};
+use crate::cloud;
+use crate::error::{Error, NO_HARD_LINK, Result, cure};
 
 /// The place of one ensemble's backup. Clones share their connections.
 #[derive(Clone)]
@@ -41,7 +38,7 @@ impl Bucket {
             None => {
                 let parsed = Url::parse(url).map_err(|error| invalid(&error))?;
                 (
-                    cloud(&parsed).map_err(|error| invalid(&*error))?,
+                    cloud::open(&parsed).map_err(|error| invalid(&*error))?,
                     Path::from_url_path(parsed.path()),
                 )
             }
@@ -96,7 +93,7 @@ impl Bucket {
 
     /// The content of an object; `None` if the store says that there is none.
     pub(crate) async fn get(&self, name: &str) -> Result<Option<Bytes>> {
-        match async { self.store.get(&self.path(name)).await?.bytes().await }.await {
+        match async { self.read(name).await?.bytes().await }.await {
             Err(object_store::Error::NotFound { .. }) => Ok(None),
             got => got.map(Some).map_err(self.failed("read", name)),
         }
@@ -105,7 +102,7 @@ impl Bucket {
     /// The content of a large object.
     pub(crate) async fn download(&self, name: &str) -> Result<BoxStream<'static, Result<Bytes>>> {
         let failed = self.failed("read", name);
-        match self.store.get(&self.path(name)).await {
+        match self.read(name).await {
             Ok(object) => Ok(object.into_stream().map_err(failed).boxed()),
             Err(object_store::Error::NotFound { .. }) => Err(Error::Missing {
                 place: self.place(name),
@@ -127,6 +124,16 @@ impl Bucket {
             .await
         {
             Err(object_store::Error::AlreadyExists { .. }) => Ok(false),
+            // In a folder, this is how `object_store` reports the link that gives the file its name.
+            Err(error)
+                if let Some((_, why)) = error.to_string().split_once("Unable to rename file") =>
+            {
+                Err(Error::Bucket {
+                    act: "write",
+                    place: self.place(name),
+                    reason: format!("{NO_HARD_LINK}{why}"),
+                })
+            }
             put => put.map(|_| true).map_err(self.failed("write", name)),
         }
     }
@@ -137,25 +144,17 @@ impl Bucket {
         name: &str,
         mut content: BoxStream<'_, Result<Bytes>>,
     ) -> Result<()> {
-        let failed = self.failed("write", name);
-        let mut upload = WriteMultipart::new(
-            self.store
-                .put_multipart(&self.path(name))
-                .await
-                .map_err(&failed)?,
-        );
+        let mut upload = BufWriter::with_capacity(self.store.clone(), self.path(name), PART_BYTES)
+            .with_max_concurrency(PARTS_IN_FLIGHT);
         let written = async {
             while let Some(bytes) = content.try_next().await? {
-                upload
-                    .wait_for_capacity(PARTS_IN_FLIGHT)
-                    .await
-                    .map_err(&failed)?;
-                upload.put(bytes);
+                let put = upload.put(bytes).await;
+                put.map_err(self.failed("write", name))?;
             }
             Ok(())
         };
         let Err(error) = written.await else {
-            return upload.finish().await.map(drop).map_err(failed);
+            return upload.shutdown().await.map_err(self.failed("write", name));
         };
         if let Err(error) = upload.abort().await {
             tracing::warn!(%error, object = self.place(name), "the parts of a failed upload stay in the bucket");
@@ -201,23 +200,25 @@ impl Bucket {
         Path::from_iter(path.prefix_match(&self.prefix).into_iter().flatten()).into()
     }
 
-    fn failed(
+    async fn read(&self, name: &str) -> object_store::Result<GetResult> {
+        let object = self.store.get(&self.path(name)).await?;
+        Ok(resuming(self.store.clone(), self.path(name), object))
+    }
+
+    fn failed<E: std::error::Error>(
         &self,
         act: &'static str,
         name: &str,
-    ) -> impl Fn(object_store::Error) -> Error + use<> {
+    ) -> impl Fn(E) -> Error + use<E> {
         let place = self.place(name);
         move |error| {
             // The last cause says "connection refused" or "unknown issuer".
             let mut reason = error.to_string();
-            let causes =
-                std::iter::successors(std::error::Error::source(&error), |cause| cause.source());
-            if let Some(cause) = causes
-                .last()
-                .map(ToString::to_string)
-                .filter(|cause| !reason.contains(cause))
-            {
-                reason = format!("{reason}: {cause}");
+            let causes = std::iter::successors(error.source(), |cause| cause.source());
+            match causes.last().map(ToString::to_string) {
+                Some(cause) if cure(&cause).is_some() => reason = cause,
+                Some(cause) if !reason.contains(&cause) => reason = format!("{reason}: {cause}"),
+                _ => {}
             }
             Error::Bucket {
                 act,
@@ -240,7 +241,8 @@ fn gist(answer: &str) -> Option<String> {
     let message = field("Message").unwrap_or_default();
     let sentence = message.split(". ").next()?.trim_end_matches(['.', '\r']);
     let text = format!("the store has answered {}: {sentence}", field("Code")?);
-    Some(text.trim_end_matches([':', ' ']).to_owned())
+    let text = text.trim_end_matches([':', ' ']);
+    Some(text.replace("&#39;", "'").replace("&apos;", "'"))
 }
 
 /// The folder that a path or a `file:` URL names.
@@ -266,60 +268,35 @@ fn resolve(folder: &std::path::Path) -> Result<PathBuf> {
     }
 }
 
-fn cloud(url: &Url) -> std::result::Result<Arc<dyn ObjectStore>, Box<dyn std::error::Error>> {
-    // This fails only if the program has chosen its provider already.
-    let _ = rustls::crypto::ring::default_provider().install_default();
-    // The shipper tries again by itself, and its errors must show soon.
-    let retry = RetryConfig {
-        max_retries: 4,
-        retry_timeout: Duration::from_secs(20),
-        ..RetryConfig::default()
+/// Goes on where a download breaks, as long as each try brings something. The client itself does that only in the first seconds.
+fn resuming(store: Arc<dyn ObjectStore>, path: Path, mut object: GetResult) -> GetResult {
+    let GetResultPayload::Stream(body) = object.payload else {
+        return object;
     };
-    macro_rules! build {
-        ($builder:expr, $key:path) => {
-            // A snapshot may take long, as long as it moves.
-            Arc::new(
-                $builder
-                    .with_url(url.as_str())
-                    .with_retry(retry)
-                    .with_config($key(ClientConfigKey::Timeout), "1h")
-                    .with_config($key(ClientConfigKey::ReadTimeout), "30s")
-                    .build()?,
-            )
-        };
-    }
-    Ok(match url.scheme() {
-        "s3" => build!(s3()?, AmazonS3ConfigKey::Client),
-        "gs" => build!(
-            GoogleCloudStorageBuilder::from_env(),
-            GoogleConfigKey::Client
-        ),
-        "az" => build!(MicrosoftAzureBuilder::from_env(), AzureConfigKey::Client),
-        _ => return Err("a backup is in s3://, gs://, az://, file:/// or a folder".into()),
-    })
+    let tag = object.meta.e_tag.clone();
+    let resumed = stream::try_unfold((body, 0, 0), move |(mut body, mut began, at)| {
+        let (store, path, tag) = (store.clone(), path.clone(), tag.clone());
+        async move {
+            loop {
+                match body.try_next().await {
+                    Ok(Some(bytes)) => {
+                        let at = at + bytes.len() as u64;
+                        return Ok(Some((bytes, (body, began, at))));
+                    }
+                    Err(_) if at > began => began = at,
+                    end => return end.map(|_| None),
+                }
+                let rest = GetOptions::new().with_range(Some(at..));
+                let rest = store.get_opts(&path, rest.with_if_match(tag.clone()));
+                body = rest.await?.into_stream();
+            }
+        }
+    });
+    object.payload = GetResultPayload::Stream(resumed.boxed());
+    object
 }
 
-/// Obeys `AWS_EC2_METADATA_DISABLED`, as Amazon's tools do. Without keys, `object_store` asks the metadata service.
-fn s3() -> std::result::Result<AmazonS3Builder, &'static str> {
-    let is_disabled = std::env::var("AWS_EC2_METADATA_DISABLED")
-        .is_ok_and(|value| value.eq_ignore_ascii_case("true"));
-    let ways: [&[&str]; 4] = [
-        &["AWS_ACCESS_KEY_ID"],
-        &["AWS_WEB_IDENTITY_TOKEN_FILE", "AWS_ROLE_ARN"],
-        &["AWS_CONTAINER_CREDENTIALS_RELATIVE_URI"],
-        &[
-            "AWS_CONTAINER_CREDENTIALS_FULL_URI",
-            "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE",
-        ],
-    ];
-    let has_keys = ways
-        .iter()
-        .any(|names| names.iter().all(|name| std::env::var(name).is_ok()));
-    if is_disabled && !has_keys {
-        return Err("there are no keys: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY");
-    }
-    Ok(AmazonS3Builder::from_env())
-}
-
-/// Parts of 5 MiB that are uploaded at the same time.
+/// The size of an upload's parts. A smaller object takes one request.
+const PART_BYTES: usize = 5 << 20;
+/// Parts that are uploaded at the same time.
 const PARTS_IN_FLIGHT: usize = 4;

@@ -15,7 +15,7 @@ use node_storage::StorageError;
 pub enum Error {
     #[error("cannot use {given:?}: {what}")]
     Invalid { given: String, what: String },
-    #[error("cannot {act} {place}: {reason}. Check the address, the keys and their permissions")]
+    #[error("cannot {act} {place}: {reason}. {}", cure(reason).unwrap_or("Check the address, the keys and their permissions"))]
     Bucket {
         act: &'static str,
         place: String,
@@ -56,6 +56,10 @@ pub enum Error {
         found: Zxid,
         what: &'static str,
     },
+    #[error(
+        "another ensemble ships to {place}, so this one waits and writes nothing there. If the other one is gone, shipping begins by itself within minutes, or at once if you abandon history {history} (backup.abandonHistory, or --abandon). If this one is a drill or a copy, turn its backup off, or ship to another place"
+    )]
+    Alive { place: String, history: u32 },
     #[error("{} has data already. Choose an empty directory, or have the data set aside", dir.display())]
     Occupied { dir: PathBuf },
     #[error("the work was stopped before its end")]
@@ -103,6 +107,47 @@ impl Error {
         Self::Invalid { given, what }
     }
 }
+
+/// The next step after a store's error, unless that is to check address and keys.
+pub(crate) fn cure(reason: &str) -> Option<&'static str> {
+    let fits = |signs: &[&str]| signs.iter().any(|sign| reason.contains(sign));
+    CURES.iter().find(|(signs, _)| fits(signs)).map(|it| it.1)
+}
+
+const CURES: [(&[&str], &str); 6] = [
+    (
+        &["UnknownIssuer", "certificate: BadSignature"],
+        "Give the CA that has signed the store's certificate: `ca` in the manifest, or a PEM file in AWS_CA_BUNDLE",
+    ),
+    (
+        &["invalid peer certificate"],
+        "The store needs a certificate from a CA that is valid today, and names the endpoint's host",
+    ),
+    (
+        &[
+            "; the region",
+            "PermanentRedirect",
+            "IllegalLocationConstraint",
+            "InvalidRegion",
+            "configured region",
+        ],
+        "Give the bucket's region: `region` in the manifest, or AWS_REGION",
+    ),
+    (
+        &["NotImplemented", "501 Not Implemented"],
+        "Use a store that has conditional writes (If-None-Match). If it only lacks checksums, set AWS_CHECKSUM_ALGORITHM=none",
+    ),
+    (
+        &[NO_HARD_LINK],
+        "Use a file system that has hard links, or a bucket",
+    ),
+    (
+        &["timed out"],
+        "Check the store, the link to it, and any proxy (HTTPS_PROXY)",
+    ),
+];
+
+pub(crate) const NO_HARD_LINK: &str = "the folder has refused a hard link";
 
 pub(crate) type Result<T> = std::result::Result<T, Error>;
 

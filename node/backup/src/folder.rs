@@ -111,18 +111,19 @@ impl Folder {
         Ok(listing)
     }
 
-    /// Stores a snapshot file. Download, compression and upload run side by side.
+    /// Stores a snapshot file. Download, compression and upload run side by side. A member ends a download that stalls, so
+    /// what a slow link has not taken yet waits in memory. That is less than the tree which the proof needs afterwards.
     pub(crate) async fn put_snapshot(
         &self,
         progress: &Progress,
         zxid: Zxid,
         file: BoxStream<'static, Result<Bytes>>,
     ) -> Result<()> {
-        let (sender, mut receiver) = tokio::sync::mpsc::channel(4);
+        let (sender, mut receiver) = tokio::sync::mpsc::unbounded_channel();
         let compress = Work::run(progress, move |cx| {
             let send = |bytes: Vec<u8>| {
                 sender
-                    .blocking_send(Ok(Bytes::from(bytes)))
+                    .send(Ok(Bytes::from(bytes)))
                     .map_err(|_| Error::Stopped)
             };
             let mut gzip = GzEncoder::new(Vec::new(), Compression::fast());

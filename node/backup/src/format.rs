@@ -90,6 +90,16 @@ pub(crate) struct Head {
     pub(crate) piece: Zxid,
     /// The chain has every write that was acknowledged before this time.
     pub(crate) until: Timestamp,
+    /// `None` if a release before 0.3.0 has written it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) lease: Option<Lease>,
+}
+
+/// A shipper's sign of life. No other ensemble begins a history while it lasts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Lease {
+    pub(crate) owner: u32,
+    pub(crate) ends: Timestamp,
 }
 
 impl Head {
@@ -99,6 +109,7 @@ impl Head {
             last: first,
             piece: first.zxid,
             until: first.time,
+            lease: None,
         }
     }
 }

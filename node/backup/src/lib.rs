@@ -18,6 +18,7 @@ mod member;
 mod single;
 
 mod bucket;
+mod cloud;
 mod folder;
 mod format;
 mod stored;

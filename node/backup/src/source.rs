@@ -361,10 +361,11 @@ impl Part {
                     Some((folder.number, stored.beginning()?.origin)),
                     Some(stored.listing.bytes),
                 );
+                let (last, until) = stored.end()?;
                 Ok(History {
                     origin,
                     bytes,
-                    ..range(&stored, stored.head()?.last.zxid, stored.until())?
+                    ..range(&stored, last, until)?
                 })
             }
             Self::Single(single) => range(single, single.oldest(), None),

@@ -68,6 +68,34 @@ impl Stored {
         })
     }
 
+    /// Fails if the listing lacks a snapshot that a restore would use, or one of the `known` pieces that has not expired.
+    pub(crate) fn ensure_listed(&self, known: &BTreeSet<Zxid>) -> Result<()> {
+        let Listing {
+            snapshots, pieces, ..
+        } = &self.listing;
+        if let Some(lost) = self.snapshots.difference(snapshots).next() {
+            return Err(self.folder.missing(Object::Snapshot(*lost)));
+        }
+        let first = pieces.range(..=self.oldest()).next_back();
+        let mut needed = known.range(first.map_or(Zxid::ZERO, |(name, _)| *name)..);
+        match needed.find(|name| !pieces.contains_key(name)) {
+            Some(lost) => Err(self.folder.missing(Object::Piece(*lost))),
+            None => Ok(()),
+        }
+    }
+
+    /// The last transaction, and the time until which nothing is missing. The head may be behind the pieces.
+    pub(crate) fn end(&self) -> Result<(Zxid, Option<Timestamp>)> {
+        let (mut last, mut until) = (self.head()?.last.zxid, self.until());
+        if let Some((name, _)) = self.listing.pieces.range(last..).next_back() {
+            for record in self.records(*name)? {
+                let record = record?;
+                (last, until) = (record.zxid, until.max(Some(record.time)));
+            }
+        }
+        Ok((last, until))
+    }
+
     pub(crate) fn head(&self) -> Result<Head> {
         let what = "it is missing or broken, so the end of the backup is unknown";
         self.head

@@ -1,9 +1,10 @@
 //! A damaged backup gives the right tree or an error, and never an older tree.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use bytes::Bytes;
-use node_backup::{Error, Origin, Point, Progress};
+use node_backup::{Error, Origin, Point, Progress, ShipOptions};
 use node_core::proto::txn::Txn;
 use node_core::zxid::Zxid;
 
@@ -14,6 +15,7 @@ use crate::store::Store;
 async fn backup() -> (Model, BTreeMap<String, Bytes>, Vec<(Point, Zxid)>) {
     let (model, store, mut points) = (Model::new(), Store::default(), Vec::new());
     let shipper = store.shipper(&model);
+    model.0.lock().is_back = true;
     for round in 0..7 {
         model.elect(1);
         model.work(1);
@@ -122,6 +124,50 @@ async fn a_proof_notices_a_log_that_leads_to_another_tree() {
     );
     assert_eq!(store.origins().await, [Origin::First, Origin::Damage]);
     model.is_in(&store.source(), last).await;
+}
+
+#[tokio::test]
+async fn a_running_shipper_replaces_what_vanishes_without_waiting_for_a_proof() {
+    for lost in [
+        "snapshot.100000002.gz",
+        "log.100000003",
+        "history.json",
+        "head.json",
+    ] {
+        let (model, store) = (Model::new(), Store::default());
+        let options = ShipOptions {
+            interval: Duration::from_millis(2),
+            ..ShipOptions::default()
+        };
+        let shipper = store.shipper_with(&model, options);
+        let mut state = shipper.state();
+        let story = async {
+            state.wait_for(|it| it.proved.is_some()).await.unwrap();
+            for _ in 0..3 {
+                let last = Some(model.work(1));
+                state.wait_for(|it| it.last_zxid == last).await.unwrap();
+            }
+            store.remove(lost).await;
+            while read(&store.source(), Point::Latest).await.is_err()
+                || store
+                    .source()
+                    .check(&Progress::default())
+                    .await
+                    .unwrap()
+                    .pop()
+                    .is_some_and(|it| !it.damage.is_empty())
+            {
+                state.changed().await.unwrap();
+            }
+        };
+        let run = tokio::time::timeout(Duration::from_secs(50), shipper.run(story));
+        run.await.expect(lost).unwrap();
+        model.is_in(&store.source(), model.last()).await;
+        assert_eq!(
+            shipper.state().borrow().gaps,
+            u64::from(lost != "head.json")
+        );
+    }
 }
 
 /// The sample has a name and a content on each line. Binary content is in hex. It must never change.

@@ -19,6 +19,7 @@ fn keeping(hours: u64) -> ShipOptions {
 async fn there_is_a_gap_only_if_no_member_has_the_log_and_all_shippers_move_on() {
     let (model, store) = (Model::new(), Store::default());
     let (shipper, second) = (store.shipper(&model), store.shipper(&model));
+    model.0.lock().is_back = true;
     shipper.ship(model.now()).await.unwrap();
     second.ship(model.now()).await.unwrap();
     let before = model.work(3);
@@ -42,6 +43,38 @@ async fn there_is_a_gap_only_if_no_member_has_the_log_and_all_shippers_move_on()
         read(&store.source(), Point::Zxid(lost)).await,
         Err(Error::OutOfRange { .. })
     ));
+}
+
+#[tokio::test]
+async fn a_gap_waits_for_an_absent_member_but_not_for_ever_and_is_reported() {
+    for comes_back in [true, false] {
+        let (model, store) = (Model::new(), Store::default());
+        let (shipper, began) = (store.shipper(&model), model.now() - Duration::from_secs(1));
+        shipper.back_up(model.now()).await.unwrap();
+        let last = model.work(2);
+        model.0.lock().oldest = [last; 2];
+        for seconds in [0, 170] {
+            let waited = shipper.ship(model.now() + Duration::from_secs(seconds));
+            let error = waited.await.unwrap_err().to_string();
+            assert!(error.contains("an absent one may"), "{error}");
+        }
+        if comes_back {
+            let mut state = model.0.lock();
+            (state.is_back, state.oldest[0]) = (true, Default::default());
+        }
+        model.pass(1);
+        shipper.back_up(model.now()).await.unwrap();
+        let state = shipper.state().borrow().clone();
+        assert_eq!(state.gaps, u64::from(!comes_back));
+        assert_eq!(
+            state.warning.is_some_and(|it| it.contains("gap")),
+            !comes_back
+        );
+        assert_eq!(state.oldest, Some(began), "the older history counts");
+        model.pass(1);
+        shipper.ship(model.now()).await.unwrap();
+        assert_eq!(shipper.state().borrow().warning, None);
+    }
 }
 
 #[tokio::test]

@@ -9,6 +9,8 @@ mod damage;
 mod directories;
 mod histories;
 mod in_place;
+mod protected;
+mod rivals;
 mod s3;
 mod seeds;
 mod servers;

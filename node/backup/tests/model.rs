@@ -28,6 +28,10 @@ pub(crate) struct State {
     pub(crate) trees: BTreeMap<Zxid, (Timestamp, Dump)>,
     /// The beginning of the log on each of two members.
     pub(crate) oldest: [Zxid; 2],
+    /// True if the server `down` answers, with the log of member 0.
+    pub(crate) is_back: bool,
+    /// The rest of the last snapshot. `None` before the first one.
+    pub(crate) unsent: Option<Bytes>,
     now: Timestamp,
     next: Zxid,
 }
@@ -49,6 +53,8 @@ impl Model {
             log: BTreeMap::new(),
             trees: BTreeMap::new(),
             oldest: [Zxid::ZERO; 2],
+            is_back: false,
+            unsent: None,
             now: "2020-01-01T00:00:00Z".parse().unwrap(),
             next: Zxid::new(Epoch(1), 1),
         })));
@@ -96,6 +102,20 @@ impl Model {
     pub(crate) fn elect(&self, epochs: i64) {
         let mut state = self.0.lock();
         state.next = Zxid::new(Epoch(state.next.epoch().0 + epochs), 1);
+    }
+
+    /// Another ensemble with the same tree, which begins this many epochs later and has no older log.
+    pub(crate) fn copy(&self, epochs: i64) -> Self {
+        let copy = Self::empty();
+        for bytes in self.0.lock().log.values().skip(1) {
+            copy.write(TxnEntry::decode(bytes.clone()).unwrap().txn);
+        }
+        copy.elect(epochs);
+        let first = copy.work(1);
+        let mut state = copy.0.lock();
+        (state.oldest, state.is_back) = ([first; 2], true);
+        drop(state);
+        copy
     }
 
     pub(crate) fn pass(&self, hours: u64) {
@@ -169,13 +189,21 @@ impl State {
             ),
             Request::ReadSnapshot {
                 not_after: SnapshotPart::NOW,
-                offset: 0,
-            } => Response::Snapshot(SnapshotPart {
-                zxid: newest,
-                estimated_bytes: 0,
-                bytes: self.snapshot().into(),
-                is_last: true,
-            }),
+                offset,
+            } => {
+                let mut rest = match offset {
+                    0 => self.snapshot().into(),
+                    _ => self.unsent.take().unwrap(),
+                };
+                let bytes = rest.split_to(rest.len().min(512 << 10));
+                let is_last = self.unsent.insert(rest).is_empty();
+                Response::Snapshot(SnapshotPart {
+                    zxid: newest,
+                    estimated_bytes: 0,
+                    bytes,
+                    is_last,
+                })
+            }
             Request::ReadLog { from } => {
                 let (start, count) = match from {
                     _ if from < oldest => (LogStart::TooOld, 0),
@@ -208,6 +236,8 @@ impl Ensemble for Model {
 
     fn connect<'a>(&'a self, server: &'a str) -> BoxFuture<'a, Result<Member, Error>> {
         let state = self.0.clone();
+        let is_back = server == "down" && state.lock().is_back;
+        let server = if is_back { "0" } else { server };
         let member =
             |index| Member::new(move |request| ready(Ok(state.lock().answer(index, request))));
         ready(server.parse().map(member).map_err(Error::ensemble)).boxed()

@@ -72,7 +72,10 @@ impl Server {
         Shipper::new(
             Arc::new(servers),
             Bucket::open(folder.to_str().unwrap()).unwrap(),
-            ShipOptions::default(),
+            ShipOptions {
+                owner: Some("demo".into()),
+                ..ShipOptions::default()
+            },
         )
     }
 }

@@ -11,8 +11,9 @@ use node_backup::{Bucket, Origin, ShipOptions, Shipper, Source};
 use object_store::memory::InMemory;
 use object_store::path::Path;
 use object_store::{
-    CopyOptions, GetOptions, GetResult, ListResult, MultipartUpload, ObjectMeta, ObjectStore,
-    ObjectStoreExt, PutMultipartOptions, PutOptions, PutPayload, PutResult, Result,
+    CopyOptions, GetOptions, GetResult, GetResultPayload, ListResult, MultipartUpload, ObjectMeta,
+    ObjectStore, ObjectStoreExt, PutMode, PutMultipartOptions, PutOptions, PutPayload, PutResult,
+    Result,
 };
 use parking_lot::Mutex;
 
@@ -22,6 +23,8 @@ use crate::model::Model;
 pub(crate) struct Store {
     memory: Arc<InMemory>,
     pub(crate) faults: Arc<Mutex<Faults>>,
+    /// An upload in parts waits for this lock.
+    pub(crate) link: Arc<tokio::sync::Mutex<()>>,
 }
 
 #[derive(Debug, Default)]
@@ -32,6 +35,14 @@ pub(crate) struct Faults {
     pub(crate) left: Option<usize>,
     pub(crate) overwrites: bool,
     pub(crate) listings: usize,
+    /// Objects can be neither replaced nor deleted.
+    pub(crate) retains: bool,
+    /// Each create-only put fails with these words.
+    pub(crate) refusal: Option<&'static str>,
+    /// A larger put times out.
+    pub(crate) most_bytes: Option<usize>,
+    /// Each download breaks after this many bytes.
+    pub(crate) breaks_after: Option<usize>,
 }
 
 impl Store {
@@ -60,6 +71,16 @@ impl Store {
             .try_collect()
             .await
             .unwrap()
+    }
+
+    /// Deletes the first object whose name ends like this.
+    pub(crate) async fn remove(&self, end: &str) {
+        let name = self
+            .objects()
+            .await
+            .into_keys()
+            .find(|it| it.ends_with(end));
+        self.memory.delete(&name.unwrap().into()).await.unwrap();
     }
 
     pub(crate) fn bucket(&self) -> Bucket {
@@ -91,10 +112,7 @@ impl Store {
         let mut faults = self.faults.lock();
         let throw = faults.random.as_mut().map(|random| random.usize(..30));
         if faults.left == Some(0) || throw == Some(0) {
-            return Err(object_store::Error::Generic {
-                store: "test",
-                source: "no answer".into(),
-            });
+            return Err(failure("no answer"));
         }
         faults.left = faults.left.map(|left| left - 1);
         Ok(throw.unwrap_or(0))
@@ -105,6 +123,13 @@ impl Store {
             tokio::task::yield_now().await;
         }
         Ok(())
+    }
+}
+
+fn failure(words: &str) -> object_store::Error {
+    object_store::Error::Generic {
+        store: "test",
+        source: words.into(),
     }
 }
 
@@ -123,6 +148,19 @@ impl ObjectStore for Store {
         mut options: PutOptions,
     ) -> Result<PutResult> {
         self.travel().await?;
+        let is_replaced = options.mode != PutMode::Create && self.memory.head(path).await.is_ok();
+        match *self.faults.lock() {
+            Faults { retains: true, .. } if is_replaced => return Err(failure("it is retained")),
+            Faults {
+                refusal: Some(words),
+                ..
+            } if options.mode == PutMode::Create => return Err(failure(words)),
+            Faults {
+                most_bytes: Some(most),
+                ..
+            } if payload.content_length() > most => return Err(failure("timed out")),
+            _ => {}
+        }
         if self.faults.lock().overwrites {
             options = PutOptions::default();
         }
@@ -136,11 +174,21 @@ impl ObjectStore for Store {
         options: PutMultipartOptions,
     ) -> Result<Box<dyn MultipartUpload>> {
         self.travel().await?;
+        drop(self.link.lock().await);
         self.memory.put_multipart_opts(path, options).await
     }
 
     async fn get_opts(&self, path: &Path, options: GetOptions) -> Result<GetResult> {
-        let answer = self.memory.get_opts(path, options).await;
+        let mut answer = self.memory.get_opts(path, options).await;
+        let breaks_after = self.faults.lock().breaks_after;
+        if let (Ok(object), Some(most)) = (&mut answer, breaks_after)
+            && let GetResultPayload::Stream(body) = &mut object.payload
+        {
+            let mut bytes = body.try_next().await?.unwrap_or_default();
+            let broken = (bytes.len() > most).then(|| Err(failure("reset")));
+            bytes.truncate(most);
+            *body = futures::stream::iter([Ok(bytes)].into_iter().chain(broken)).boxed();
+        }
         self.travel().await.and(answer)
     }
 
@@ -149,6 +197,9 @@ impl ObjectStore for Store {
         paths: BoxStream<'static, Result<Path>>,
     ) -> BoxStream<'static, Result<Path>> {
         let store = self.clone();
+        if self.faults.lock().retains {
+            return paths.map(|_| Err(failure("it is retained"))).boxed();
+        }
         self.memory
             .delete_stream(paths.map(move |path| store.luck().and(path)).boxed())
     }

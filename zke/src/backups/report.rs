@@ -37,6 +37,15 @@ struct Facts {
 impl Facts {
     fn state(&self) -> Shipper {
         let (shipped, found) = (self.shipped.borrow().clone(), self.found.borrow().clone());
+        if shipped.history.is_none() && shipped.is_waiting {
+            // The bucket's times are another ensemble's. The operator shows an error of a proof at once.
+            return Shipper {
+                complete_until: None,
+                proof_error: shipped.last_error.clone(),
+                last_error: shipped.last_error,
+                ..found
+            };
+        }
         if shipped.history.is_none() {
             return Shipper {
                 last_error: found.last_error.or(shipped.last_error),
@@ -49,9 +58,9 @@ impl Facts {
             last_zxid: shipped.last_zxid.map(|zxid| zxid.0.cast_unsigned()),
             complete_until: shipped.complete_until,
             proved: shipped.proved,
-            oldest: shipped.oldest,
+            oldest: shipped.oldest.or(found.oldest),
             last_error: shipped.last_error,
-            proof_error: shipped.proof_error,
+            proof_error: shipped.proof_error.or(shipped.warning),
         }
     }
 
@@ -72,7 +81,7 @@ impl Facts {
             ),
             (
                 "zookeeper_backup_oldest_timestamp_seconds",
-                "The earliest time of the current history that can be restored.",
+                "The earliest time that can be restored, in any history.",
                 state.oldest,
             ),
         ] {
@@ -136,15 +145,14 @@ async fn look(source: &Source) -> Shipper {
         last_error: error.map(|it| it.to_string()),
         ..Shipper::default()
     };
-    match source
-        .histories()
-        .await
-        .map(|mut all| all.pop().expect("a backup has a history"))
-    {
+    let all = source.histories().await;
+    let oldest = all.iter().flatten().flatten().find_map(|it| it.since);
+    match all.map(|mut all| all.pop().expect("a backup has a history")) {
         Ok(Ok(newest)) => Shipper {
             history: newest.origin.map(|(number, _)| number),
             last_zxid: Some(newest.last.0.cast_unsigned()),
             complete_until: newest.until,
+            oldest,
             ..with(Content::HasBackup, None)
         },
         Ok(Err(error)) => with(Content::HasBackup, Some(error)),

@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
-use std::{fs, io};
+use std::{env, fs, io};
 
 use anyhow::{Context as _, Result, ensure};
 use jiff::Timestamp;
@@ -61,6 +61,7 @@ impl Backup {
                 "the present tree is saved, but the backup has a gap before history {history}, which `check` shows. Back up more often, or run `ship`"
             ))
         );
+        state.warning.iter().for_each(output::warn);
         Ok(())
     }
 
@@ -82,6 +83,9 @@ impl Backup {
             ShipOptions {
                 keep: self.keep,
                 abandon: self.abandon,
+                owner: env::var("ZKE_BACKUP_OWNER")
+                    .ok()
+                    .filter(|it| !it.is_empty()),
                 ..options
             },
         ))

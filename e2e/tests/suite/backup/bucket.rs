@@ -129,7 +129,8 @@ fn writes_go_on_while_the_bucket_is_away_and_shipping_catches_up() -> Result<()>
 }
 
 #[test]
-fn an_ensemble_whose_backup_a_copy_has_taken_over_is_told_first_how_to_get_it_back() -> Result<()> {
+fn a_copy_takes_a_living_backup_only_by_force_and_the_loser_is_told_how_to_get_it_back()
+-> Result<()> {
     let _alone = crate::alone("a restored copy ships into the original's backup");
     let (original, dir) = (Ensemble::start(&voters(Kind::Ours, 1))?, TempDir::new()?);
     let (live, folder) = (
@@ -138,14 +139,19 @@ fn an_ensemble_whose_backup_a_copy_has_taken_over_is_told_first_how_to_get_it_ba
     );
     let (backup, back_up) = (Zke::on(&folder), ["backup", "--to", &folder]);
     live.run(&["create", "/early"])?;
-    live.run(&back_up)?;
+    let shipper = Shipper::start(&live, &folder)?;
     let copy = seeded(&backup, Kind::Ours)?;
-    Zke::superuser(&copy.addresses()).run(&back_up)?;
+    let drill = Zke::superuser(&copy.addresses());
+    let message = drill.attempt(&back_up)?.err().context("no error")?;
+    ensure!(message.contains("another ensemble ships"), "{message}");
+    shipper.stop()?;
+    drill.with(&["--abandon", "1"]).run(&back_up)?;
     copy.passed()?;
 
     live.run(&["create", "/later"])?;
     let message = live.attempt(&back_up)?.err().context("no error")?;
     println!("{message}");
+    ensure!(message.contains("has taken it over"), "{message}");
     // A restore would lose `/later`.
     let (first, _) = message.split_once("restore it").context(message.clone())?;
     ensure!(first.contains("abandon history 2"), "{message}");

@@ -1,10 +1,15 @@
 //! The growing end of a history. Any number of shippers may hold it, and each may stop at any moment: all want the same name for
 //! the next piece, a create-only put lets one win, and the others go on behind it.
 
-use jiff::{SignedDuration, Timestamp};
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use jiff::Timestamp;
 use node_core::proto::client::LogStart;
 use node_core::zxid::Zxid;
+use tokio::time::Instant;
 
+use super::tenure::{IDLE_HEAD, Tenure};
 use crate::error::{Error, Result};
 use crate::folder::Folder;
 use crate::format::{self, Beginning, Head, Mark, Object, Origin, Piece};
@@ -15,7 +20,13 @@ pub(super) struct Chain {
     pub(super) folder: Folder,
     pub(super) head: Head,
     /// The head that this shipper has written last.
-    written: Option<Head>,
+    pub(super) written: Option<Head>,
+    /// The reason why the stored head is behind.
+    pub(super) head_error: Option<String>,
+    /// The pieces that this shipper has written, passed or listed.
+    pub(super) pieces: BTreeSet<Zxid>,
+    /// The next piece ends once it has this size.
+    piece_bytes: usize,
 }
 
 /// The outcome of an attempt to continue a chain.
@@ -63,6 +74,9 @@ impl Chain {
             folder,
             head,
             written: None,
+            head_error: None,
+            pieces: BTreeSet::new(),
+            piece_bytes: FIRST_BYTES,
         };
         if head.last != first && chain.end_of(head.piece).await? != Some(head.last) {
             return Err(Error::damaged(
@@ -75,9 +89,14 @@ impl Chain {
     }
 
     /// Ships every write that was acknowledged before `now`.
-    pub(super) async fn extend(&mut self, now: Timestamp, member: &Member) -> Result<Extended> {
+    pub(super) async fn extend(
+        &mut self,
+        now: Timestamp,
+        tenure: Tenure,
+        member: &Member,
+    ) -> Result<Extended> {
         member.sync().await?;
-        let mut target = None;
+        let (mut target, began) = (None, Instant::now());
         while target.is_none_or(|target| self.head.last.zxid < target) {
             let (part, records) = member.log(self.head.last.zxid).await?;
             let target = *target.get_or_insert(part.newest);
@@ -94,8 +113,9 @@ impl Chain {
                     return Ok(Extended::Stuck(Origin::Gap));
                 }
             };
+            self.head.lease = Some(tenure.lease(now + began.elapsed()));
             records.for_each(|record| piece.push(record));
-            while piece.last.zxid < target && piece.bytes.len() < PIECE_BYTES {
+            while piece.last.zxid < target && piece.bytes.len() < self.piece_bytes {
                 let mut records = member.log(piece.last.zxid).await?.1.into_iter();
                 if records.len() < 2 || records.next().as_ref() != Some(&piece.last) {
                     return Err(Error::ensemble(format!(
@@ -114,17 +134,25 @@ impl Chain {
         Ok(Extended::Complete)
     }
 
-    /// Writes the head if the chain has grown, or if its time is more than `slack` behind.
-    pub(super) async fn write_head(&mut self, slack: SignedDuration) -> Result<()> {
+    /// Writes the head if the chain has grown, or if its time is more than `slack` behind. If the store only keeps an older head,
+    /// as one with a retention policy does, that is noted in `head_error`: readers find the pieces behind it.
+    pub(super) async fn write_head(&mut self, slack: Duration) -> Result<()> {
         let head = self.head;
-        if self.written.is_none_or(|written| {
-            written.last != head.last || head.until.duration_since(written.until) > slack
+        if self.written.is_some_and(|written| {
+            let behind = head.until.duration_since(written.until).unsigned_abs();
+            written.last == head.last && behind <= slack
         }) {
-            self.folder
-                .bucket
-                .put(&Object::Head.name(), format::encode_note(&head))
-                .await?;
-            self.written = Some(head);
+            return Ok(());
+        }
+        let (name, note) = (Object::Head.name(), format::encode_note(&head));
+        match self.folder.bucket.put(&name, note).await {
+            Ok(()) => (self.written, self.head_error) = (Some(head), None),
+            Err(error) if self.folder.has(Object::Head).await? => {
+                self.head_error = Some(format!(
+                    "the log is shipped, but the backup's end is not recorded: {error}. The store must let this object be overwritten"
+                ));
+            }
+            Err(error) => return Err(error),
         }
         Ok(())
     }
@@ -139,14 +167,17 @@ impl Chain {
     }
 
     async fn append(&mut self, piece: Piece) -> Result<()> {
-        self.write_head(SignedDuration::MAX).await?;
-        let object = Object::Piece(self.head.last.zxid);
-        if self
-            .folder
-            .bucket
-            .create(&object.name(), piece.bytes.into())
-            .await?
-        {
+        self.write_head(Duration::MAX).await?;
+        let (object, began) = (Object::Piece(self.head.last.zxid), Instant::now());
+        let (name, bytes) = (object.name(), piece.bytes.len());
+        let created = self.folder.bucket.create(&name, piece.bytes.into()).await;
+        self.piece_bytes = match created {
+            Ok(_) if began.elapsed() < PIECE_TIME => {
+                self.piece_bytes.max(2 * bytes).min(MOST_BYTES)
+            }
+            _ => bytes / 2,
+        };
+        if created? {
             self.advance(Mark::of(&piece.last));
         } else if !self.follow().await? {
             let reason = "another write of it is still in progress".to_owned();
@@ -160,6 +191,7 @@ impl Chain {
     }
 
     fn advance(&mut self, last: Mark) {
+        self.pieces.insert(self.head.last.zxid);
         (self.head.piece, self.head.last) = (self.head.last.zxid, last);
     }
 
@@ -175,8 +207,10 @@ impl Chain {
     }
 }
 
-/// A piece ends once it has this size. That bounds the shipper's memory, and a single put can carry it.
-const PIECE_BYTES: usize = 12 << 20;
+/// The size of the first piece, while the link's speed is unknown.
+const FIRST_BYTES: usize = 1 << 20;
+/// This bounds the shipper's memory, and a single put can carry it.
+const MOST_BYTES: usize = 12 << 20;
 
-/// Without writes, the head is renewed this often.
-const IDLE_HEAD: SignedDuration = SignedDuration::from_secs(60);
+/// Pieces grow while they take less than this. So the head between them renews its lease in time, even on a slow link.
+const PIECE_TIME: Duration = Duration::from_secs(15);

@@ -69,34 +69,37 @@ impl Lineage {
         }
     }
 
-    /// True if an ensemble at `newest` was seeded since.
-    pub(super) fn was_seeded(&self, newest: Zxid) -> bool {
-        newest.epoch().0 >= self.last.epoch().0 + EPOCH_LEAP
-    }
-
     /// The reason why the ensemble of `member`, which is at `newest`, is no heir of the backup.
     pub(super) async fn objection(
         &self,
         member: &Member,
         newest: Zxid,
     ) -> Result<Option<&'static str>> {
-        if self.witnesses.is_empty() || self.was_seeded(newest) {
+        if self.witnesses.is_empty() || newest.epoch().0 >= self.last.epoch().0 + EPOCH_LEAP {
             return Ok(None);
         }
-        if newest < self.last {
-            return Ok(Some("it is new, or an older copy"));
-        }
+        let mut is_kin = false;
         for (czxid, ctime, path) in &self.witnesses {
-            if member
-                .stat(path.clone())
-                .await?
-                .is_some_and(|stat| (stat.czxid, stat.ctime) == (*czxid, *ctime))
-            {
-                return Ok(None);
+            let stat = member.stat(path.clone()).await?;
+            is_kin = stat.is_some_and(|stat| (stat.czxid, stat.ctime) == (*czxid, *ctime));
+            if is_kin {
+                break;
             }
         }
-        Ok(Some("it has none of the backup's oldest nodes"))
+        Ok(match (is_kin, newest < self.last) {
+            (true, false) => None,
+            (true, true) if is_leap(newest, self.last) => {
+                Some("another ensemble was restored from the backup, and has taken it over")
+            }
+            (true, true) => Some("it is an older copy, or a copy of it has taken the backup over"),
+            (false, _) => Some("it has none of the backup's oldest nodes"),
+        })
     }
+}
+
+/// True if a seed lies between two zxids. The old ensemble may have had elections since, which make the leap look smaller.
+pub(super) fn is_leap(old: Zxid, new: Zxid) -> bool {
+    new.epoch().0 >= old.epoch().0 + EPOCH_LEAP / 2
 }
 
 const WITNESSES: usize = 100;

@@ -5,14 +5,15 @@ mod lineage;
 mod proof;
 mod retention;
 mod rounds;
+mod tenure;
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use jiff::{SignedDuration, Timestamp};
+use jiff::Timestamp;
 use node_core::zxid::Zxid;
 use tokio::sync::{Mutex, watch};
-use tokio::time::{Instant, sleep_until, timeout};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use crate::archive::Archive;
 use crate::bucket::Bucket;
@@ -23,6 +24,7 @@ use crate::stored::Stored;
 use crate::work::Progress;
 pub use rounds::Ensemble;
 use rounds::Rounds;
+use tenure::Tenure;
 
 /// Ships one ensemble into one bucket. Several may run at once.
 pub struct Shipper {
@@ -43,6 +45,8 @@ pub struct ShipOptions {
     pub keep: Option<Duration>,
     /// Consent that any ensemble may begin a new history after this one; see [`Error::Stranger`].
     pub abandon: Option<u32>,
+    /// A name that no copy of the ensemble has. After a restore, a shipper does not wait for an earlier one with this name.
+    pub owner: Option<String>,
     /// The receiver of the progress of snapshots and proofs.
     pub progress: Progress,
 }
@@ -58,16 +62,20 @@ pub struct ShipState {
     pub complete_until: Option<Timestamp>,
     /// The last proof that succeeded. That also advances while nobody writes.
     pub proved: Option<Timestamp>,
-    /// It can be restored to any time from this on. Known after the first proof.
+    /// The earliest time that can be restored, in this history or an older one. Known after the first proof.
     pub oldest: Option<Timestamp>,
     /// The number of histories that were begun because of a gap or damage.
     pub gaps: u64,
-    /// The number of failed rounds and proofs.
+    /// The number of failed rounds, heads and proofs.
     pub errors: u64,
     /// The error of the last round, if it failed.
     pub last_error: Option<String>,
     /// The error of the last proof or its deletions, if they failed.
     pub proof_error: Option<String>,
+    /// Trouble that does not stop shipping: a head that cannot be written, or a recent gap.
+    pub warning: Option<String>,
+    /// True if the last round has met [`Error::Alive`].
+    pub is_waiting: bool,
 }
 
 impl Default for ShipOptions {
@@ -77,6 +85,7 @@ impl Default for ShipOptions {
             prove_every: Duration::from_hours(1),
             keep: None,
             abandon: None,
+            owner: None,
             progress: Progress::default(),
         }
     }
@@ -85,7 +94,13 @@ impl Default for ShipOptions {
 impl Shipper {
     /// A shipper that has done nothing yet.
     pub fn new(ensemble: Arc<dyn Ensemble>, bucket: Bucket, options: ShipOptions) -> Self {
-        let rounds = Mutex::new(Rounds::new(bucket.clone(), ensemble, options.abandon));
+        let tenure = Tenure::new(options.owner.as_deref(), options.interval);
+        let rounds = Mutex::new(Rounds::new(
+            bucket.clone(),
+            ensemble,
+            options.abandon,
+            tenure,
+        ));
         Self {
             bucket,
             options,
@@ -102,11 +117,17 @@ impl Shipper {
     /// Ships and proves until `stop`, whatever fails. Then it ships a last piece, and returns the result of that.
     pub async fn run(&self, stop: impl Future<Output = ()>) -> Result<()> {
         let ship = async {
+            let mut warned = None;
             loop {
                 let next = Instant::now() + self.options.interval;
                 if let Err(error) = self.ship(Timestamp::now()).await {
                     tracing::error!(%error, "could not ship; the members keep their logs, and the next round tries again");
                 }
+                let warning = self.state.borrow().warning.clone();
+                if let (None, Some(warning)) = (&warned, &warning) {
+                    tracing::warn!("{warning}");
+                }
+                warned = warning;
                 sleep_until(next).await;
             }
         };
@@ -122,7 +143,7 @@ impl Shipper {
                 .chain
                 .as_mut()
                 .ok_or(Error::Stopped)?
-                .write_head(SignedDuration::ZERO)
+                .write_head(Duration::ZERO)
                 .await
         };
         timeout(LAST_PIECE, last)
@@ -135,6 +156,7 @@ impl Shipper {
         let shipped = self.round(now).await.map(drop);
         self.state.send_modify(|state| {
             state.errors += u64::from(shipped.is_err());
+            state.is_waiting = matches!(shipped, Err(Error::Alive { .. }));
             state.last_error = shipped.as_ref().err().map(ToString::to_string);
         });
         shipped
@@ -160,16 +182,20 @@ impl Shipper {
             .await
             .map(|state| state.history)
         {
-            if let Err(error) = self.back_up(Timestamp::now()).await {
+            let proved = self.back_up(Timestamp::now()).await;
+            let pause = if let Err(error) = &proved {
                 tracing::error!(%error, "could not prove the backup, or delete its old objects; trying again later");
-                tokio::time::sleep(retry.min(every)).await;
-                retry = every.min(retry * 2);
-                continue;
-            }
-            retry = FIRST_RETRY;
+                let pause = retry.min(every);
+                retry = pause * 2;
+                pause
+            } else {
+                retry = FIRST_RETRY;
+                every
+            };
             tokio::select! {
-                () = tokio::time::sleep(every) => {}
-                _ = state.wait_for(|state| state.history != history) => {}
+                () = sleep(pause) => {}
+                () = self.keep_listing(Folder::new(&self.bucket, history.unwrap_or_default())) => {}
+                _ = state.wait_for(|state| state.history != history), if proved.is_ok() => {}
             }
         }
     }
@@ -185,10 +211,14 @@ impl Shipper {
             .as_ref()
             .zip(rounds.member.clone())
             .expect("the round has succeeded");
+        let gap = rounds
+            .last_gap
+            .clone()
+            .filter(|(at, _)| now < *at + GAP_SHOWN);
         self.state.send_modify(|state| {
-            if state.history.replace(chain.folder.number) != Some(chain.folder.number) {
-                state.oldest = None;
-            }
+            state.history = Some(chain.folder.number);
+            state.errors += u64::from(chain.head_error.is_some());
+            state.warning = chain.head_error.clone().or(gap.map(|(_, said)| said));
             state.last_zxid = Some(chain.head.last.zxid);
             state.complete_until = state.complete_until.max(Some(now));
         });
@@ -198,12 +228,13 @@ impl Shipper {
     async fn prove(&self, now: Timestamp) -> Result<()> {
         let (progress, began) = (&self.options.progress, Instant::now());
         let (folder, last, member) = self.round(now).await?;
-        let stored = Stored::open(folder.clone()).await?;
+        let listed = self.list(&folder).await;
+        let stored = self.leave_if_damaged(now, &folder, listed).await?;
         let mut snapshot = stored.snapshot(last)?.unwrap_or(stored.oldest());
-        let first_proof = stored.listing.proofs.first().map(|(_, at)| *at);
+        let has_proof = !stored.listing.proofs.is_empty();
         drop(stored);
         // The first snapshot of a history is proved before there is a second.
-        if snapshot != last && first_proof.is_some() {
+        if snapshot != last && has_proof {
             let file;
             (snapshot, file) = member.snapshot_now().await?;
             folder.put_snapshot(progress, snapshot, file).await?;
@@ -218,23 +249,76 @@ impl Shipper {
             .checked_add(began.elapsed() + Duration::from_secs(1))
             .unwrap_or(now);
         let proved = proof::prove(at, progress, &folder, snapshot).await;
-        if proved.as_ref().is_err_and(Error::is_damage) {
+        self.leave_if_damaged(now, &folder, proved).await?;
+        self.state.send_modify(|state| state.proved = Some(now));
+        let expired = match self.options.keep {
+            Some(keep) => proof::expire(now, &self.bucket, keep).await,
+            None => Ok(()),
+        };
+        let oldest = proof::oldest(progress, &self.bucket).await?;
+        self.state.send_modify(|state| state.oldest = oldest);
+        expired
+    }
+
+    /// Lists a history now and then, and returns once an object has vanished. A long listing costs more, and comes less often.
+    async fn keep_listing(&self, folder: Folder) {
+        let mut pages = 1;
+        loop {
+            sleep(self.options.interval.saturating_mul(ROUNDS_A_PAGE * pages)).await;
+            match self.list(&folder).await {
+                Ok(stored) => pages = 1 + (stored.listing.pieces.len() / 1000) as u32,
+                Err(error) if error.is_damage() => return,
+                // The rounds report a store that fails.
+                Err(error) => tracing::debug!(%error, "could not list the backup"),
+            }
+        }
+    }
+
+    /// Lists a history. Fails if an object has vanished.
+    async fn list(&self, folder: &Folder) -> Result<Stored> {
+        let known = self
+            .rounds
+            .lock()
+            .await
+            .chain_in(folder)
+            .map(|it| it.pieces.clone());
+        let known = known.unwrap_or_default();
+        let mut stored = Stored::open(folder.clone()).await?;
+        if stored.ensure_listed(&known).is_err() {
+            // Another shipper may have deleted expired objects during the listing.
+            stored = Stored::open(folder.clone()).await?;
+            stored.ensure_listed(&known)?;
+        }
+        if let Some(chain) = self.rounds.lock().await.chain_in(folder) {
+            chain.pieces.retain(|name| !known.contains(name));
+            chain.pieces.extend(stored.listing.pieces.keys());
+            chain.written.take_if(|_| stored.head().is_err());
+        }
+        Ok(stored)
+    }
+
+    /// Passes a result on. If it is damage, begins a new history first.
+    async fn leave_if_damaged<T>(
+        &self,
+        now: Timestamp,
+        folder: &Folder,
+        result: Result<T>,
+    ) -> Result<T> {
+        if result.as_ref().is_err_and(Error::is_damage) {
             self.rounds.lock().await.damaged = Some(folder.number);
             if let Err(error) = self.round(now).await {
                 tracing::error!(%error, "could not begin a new history after a damaged one");
             }
         }
-        proved?;
-        self.state.send_modify(|state| {
-            (state.proved, state.oldest) = (Some(now), first_proof.or(Some(at)))
-        });
-        if let Some(keep) = self.options.keep {
-            let oldest = proof::expire(now, &self.bucket, keep).await?;
-            self.state.send_modify(|state| state.oldest = oldest);
-        }
-        Ok(())
+        result
     }
 }
+
+/// The rounds between two listings, for each 1,000 pieces: 30 s by default.
+const ROUNDS_A_PAGE: u32 = 6;
+
+/// A gap is a warning for this long, so that the operator sees it.
+const GAP_SHOWN: Duration = Duration::from_mins(2);
 
 /// The time for the last piece. Kubernetes kills a pod after 30 s.
 const LAST_PIECE: Duration = Duration::from_secs(20);

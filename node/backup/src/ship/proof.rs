@@ -14,7 +14,7 @@ use crate::folder::Folder;
 use crate::format::Object;
 use crate::record::Point;
 use crate::stored::Stored;
-use crate::work::{Progress, Work};
+use crate::work::{Progress, Work, wait};
 
 /// Replays the log from the last trusted snapshot up to `snapshot`, and compares the two trees. Only one is in memory at a time.
 /// A snapshot that is trusted already is only read again.
@@ -63,26 +63,38 @@ pub(super) async fn prove(
     Ok(())
 }
 
-/// Deletes what has expired in all histories. Returns the time of the oldest snapshot that the newest one keeps.
-pub(super) async fn expire(
-    now: Timestamp,
-    root: &Bucket,
-    keep: Duration,
-) -> Result<Option<Timestamp>> {
-    let mut oldest = None;
+/// Deletes what has expired in all histories. A refusal in one does not spare the others.
+pub(super) async fn expire(now: Timestamp, root: &Bucket, keep: Duration) -> Result<()> {
+    let mut result = Ok(());
     for folder in Folder::all(root).await? {
-        let expired = retention::expired(now, keep, &folder.list().await?);
-        oldest = expired.as_ref().map(|expired| expired.oldest);
-        for batch in expired
-            .into_iter()
-            .flat_map(|expired| expired.batches)
-            .collect::<Vec<_>>()
-        {
-            folder
-                .bucket
-                .delete(batch.into_iter().map(Object::name).collect())
-                .await?;
+        let batches = retention::expired(now, keep, &folder.list().await?);
+        for batch in batches.unwrap_or_default() {
+            let names = batch.into_iter().map(Object::name).collect();
+            if let Err(error) = folder.bucket.delete(names).await {
+                result = Err(error);
+                break;
+            }
         }
     }
-    Ok(oldest)
+    result
+}
+
+/// The earliest time that any history can restore.
+pub(super) async fn oldest(progress: &Progress, root: &Bucket) -> Result<Option<Timestamp>> {
+    let folders = Folder::all(root).await?;
+    Work::run(progress, move |_| {
+        for folder in folders {
+            let since = wait(Stored::open(folder)).and_then(|stored| {
+                let mut snapshots = stored.listing.snapshots.iter();
+                let first =
+                    snapshots.find(|zxid| stored.snapshot(**zxid).ok() == Some(Some(**zxid)));
+                first.map_or(Ok(None), |first| stored.time_of(*first))
+            });
+            if let Some(since) = Error::sift(since, &mut Vec::new())?.flatten() {
+                return Ok(Some(since));
+            }
+        }
+        Ok(None)
+    })
+    .await
 }

@@ -9,18 +9,15 @@ use node_core::zxid::Zxid;
 use crate::folder::Listing;
 use crate::format::Object;
 
-/// The outcome for one history.
-#[derive(Debug)]
-pub(crate) struct Expired {
-    /// Proofs, snapshots and pieces. If they are deleted in this order, a crash leaves a whole history.
-    pub(crate) batches: [Vec<Object>; 3],
-    /// The time of the oldest snapshot that stays.
-    pub(crate) oldest: Timestamp,
-}
-
 /// Keeps the newest proved snapshot that is older than `keep`, and the whole log after it. Of the later snapshots, it keeps
 /// those of the last 24 hours, the first of each day, and the newest. Nothing expires without a proved snapshot.
-pub(crate) fn expired(now: Timestamp, keep: Duration, listing: &Listing) -> Option<Expired> {
+///
+/// Returns batches of proofs, snapshots and pieces. If they are deleted in this order, a crash leaves a whole history.
+pub(crate) fn expired(
+    now: Timestamp,
+    keep: Duration,
+    listing: &Listing,
+) -> Option<Vec<Vec<Object>>> {
     let proofs = listing.proofs.iter().copied();
     let proved: BTreeMap<Zxid, Timestamp> = proofs
         .clone()
@@ -28,7 +25,7 @@ pub(crate) fn expired(now: Timestamp, keep: Duration, listing: &Listing) -> Opti
         .collect();
     let is_older = |at: Timestamp, age| at <= now && now.duration_since(at).unsigned_abs() >= age;
     let before_window = proved.iter().take_while(|(_, at)| is_older(**at, keep));
-    let (&base, &oldest) = before_window.last().or(proved.first_key_value())?;
+    let (&base, _) = before_window.last().or(proved.first_key_value())?;
     let (&newest, _) = proved.last_key_value()?;
     let (mut kept, mut days) = (BTreeSet::new(), BTreeSet::new());
     for (&zxid, &at) in proved.range(base..) {
@@ -38,27 +35,19 @@ pub(crate) fn expired(now: Timestamp, keep: Duration, listing: &Listing) -> Opti
     }
     // A snapshot after the newest proved one may be waiting for its proof.
     let goes = |zxid: &Zxid| *zxid < newest && !kept.contains(zxid);
-    let batches = [
-        proofs
-            .filter(|(zxid, _)| goes(zxid))
-            .map(|(zxid, at)| Object::Proof(zxid, at))
-            .collect(),
-        listing
-            .snapshots
-            .iter()
-            .copied()
-            .filter(goes)
-            .map(Object::Snapshot)
-            .collect(),
-        listing
-            .pieces
-            .range(..=base)
-            .rev()
-            .skip(1)
-            .map(|(zxid, _)| Object::Piece(*zxid))
-            .collect(),
-    ];
-    Some(Expired { batches, oldest })
+    let unwanted = |is_old: bool| {
+        let goes = move |zxid: &Zxid| goes(zxid) && (*zxid < base) == is_old;
+        let proofs = proofs.clone().filter(|(zxid, _)| goes(zxid));
+        let snapshots = listing.snapshots.iter().copied().filter(goes);
+        [
+            proofs.map(|(zxid, at)| Object::Proof(zxid, at)).collect(),
+            snapshots.map(Object::Snapshot).collect(),
+        ]
+    };
+    let pieces = listing.pieces.range(..=base).rev().skip(1);
+    let pieces = pieces.map(|(zxid, _)| Object::Piece(*zxid)).collect();
+    // Thinning comes last, because a store with a retention policy refuses it.
+    Some([&unwanted(true)[..], &[pieces], &unwanted(false)].concat())
 }
 
 const DAY: Duration = Duration::from_hours(24);

@@ -26,7 +26,7 @@ pub fn earlier() -> Vec<&'static str> {
     vec![FIRST, SECOND, "87e7d4dd"]
 }
 
-/// The folder with `zookeeper-node` and `zookeeper-operator` of a release.
+/// The folder with `zookeeper-node` and `zookeeper-operator` of a release, and `zke` if it has that.
 pub fn programs(commit: &str) -> Result<PathBuf> {
     Ok(provide(&[commit])?.join("bin"))
 }

@@ -3,6 +3,7 @@
 use std::fs;
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
+use std::path::PathBuf;
 use std::process::{Child, Command, Output, Stdio};
 use std::time::SystemTime;
 
@@ -20,6 +21,7 @@ use crate::{check, tools};
 pub struct Zke {
     options: Vec<String>,
     env: Vec<(&'static str, String)>,
+    program: Option<PathBuf>,
 }
 
 impl Zke {
@@ -61,9 +63,27 @@ impl Zke {
         self
     }
 
+    /// The same with more variables. They replace earlier ones.
+    #[must_use]
+    pub fn with_env(&self, variables: &[(&'static str, String)]) -> Self {
+        let mut zke = self.clone();
+        zke.env.extend_from_slice(variables);
+        zke
+    }
+
+    /// Runs another release's program.
+    #[must_use]
+    pub fn program(mut self, program: PathBuf) -> Self {
+        self.program = Some(program);
+        self
+    }
+
     /// A call that is not started yet.
     pub fn command(&self, args: &[&str]) -> Result<Command> {
-        let mut command = Command::new(tools::zke()?);
+        let mut command = match &self.program {
+            Some(program) => Command::new(program),
+            None => Command::new(tools::zke()?),
+        };
         command
             .args(args)
             .args(&self.options)

@@ -173,24 +173,28 @@ fn a_data_directory_without_its_log_is_not_intact() {
 fn a_gap_is_reported() {
     let mut stage = with_nodes();
     stage.ok("zke --super backup --to backup; zke set /app kept");
-    stage.ok("zke --super backup --to backup; zke set /app lost; zke --super backup --to other");
+    let saved = stage.json("zke --super backup --to backup -o json");
+    stage.ok("zke set /app lost; zke --super backup --to other");
+    // A backup does not wait for its sessions to end, so the zxids differ from run to run.
+    let last = saved["last"].as_str().unwrap();
+    stage.write("zxids", format!(r"s/{last}\b/SAVED/; s/0x[0-9a-f]*/ZXID/g"));
     // The server goes on from a later snapshot, and has no older log.
     stage.stop();
     stage.ok("rm -r data; mkdir -p data/version-2; cp other/*/version-2/snapshot.* data/version-2");
     stage.start("");
     stage.replay(expect![[r#"
-        $ zke --super backup --to backup
-        backed up to backup: history 2 ends with 0xe
+        $ zke --super backup --to backup |& sed -f zxids
+        backed up to backup: history 2 ends with ZXID
         error: the present tree is saved, but the backup has a gap before history 2, which `check` shows. Back up more often, or run `ship`
         [7]
-        $ zke -s backup check > said
-        warning: the backup has a gap: no point between 0x7 and 0xe can be restored
-        $ zke --super backup --to backup
-        backed up to backup and proved: history 2 ends with 0x10
-        $ zke -s backup history /app --since 1h > said
+        $ zke -s backup check 2>&1 > said | sed -f zxids
+        warning: the backup has a gap: no point between SAVED and ZXID can be restored
+        $ zke --super backup --to backup |& sed -f zxids
+        backed up to backup and proved: history 2 ends with ZXID
+        $ zke -s backup history /app --since 1h 2>&1 > said | sed -f zxids
         warning: the log begins after --since, so earlier changes are missing. A backup may have them
-        warning: the log lacks the changes between 0x7 and 0xe
-        1 change in the log from YYYY-MM-DD hh:mm:ss (0x3) on
+        warning: the log lacks the changes between SAVED and ZXID
+        1 change in the log from YYYY-MM-DD hh:mm:ss (ZXID) on
     "#]]);
 }
 

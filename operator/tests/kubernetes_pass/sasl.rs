@@ -66,7 +66,7 @@ async fn new_passwords_reach_the_files_of_running_members() {
     });
     let mut now = 1_000_000;
     let mut later = async || {
-        now += 31;
+        now += 46;
         api.take_requests();
         let now = Timestamp::from_second(now).unwrap();
         pass(&ctx, api.ensemble(), api.view(), &mut memory, now)

@@ -91,4 +91,5 @@ async fn follow_superuser(
     in_place::edit_files(cx, observed, |file, _| with_super_digest(file, &digest)).await
 }
 
-const LOOK_EVERY: Duration = Duration::from_secs(30);
+/// Leaves the rest of a minute for the kubelet.
+const LOOK_EVERY: Duration = Duration::from_secs(45);

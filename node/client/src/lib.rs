@@ -60,6 +60,7 @@ mod task;
 
 pub mod blocking;
 pub mod frames;
+pub mod probe;
 
 pub use builder::Builder;
 pub use client::{Client, Pending};

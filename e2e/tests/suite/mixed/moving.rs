@@ -11,6 +11,7 @@ use e2e::report::say;
 use e2e::servers::{Ensemble, Kind, MAX_WAIT, Server, Spec, wait_for};
 use e2e::tools::APACHE_VERSION;
 use e2e::writers::{Writers, stop_and_check};
+use node_client::{Endpoint, probe};
 
 use super::{MANY, SESSIONS, lose_data, start_under_server_3};
 
@@ -25,7 +26,10 @@ fn an_ensemble_moves_in_and_out_and_in_again_under_load() -> Result<()> {
             .for_each(|it| it.apache_version = version);
         ensemble.start_all()?;
         let writers = Writers::start(&ensemble.addresses(), SESSIONS)?;
-        // The operator begins each seat on an empty disk. A change of the image keeps the disk.
+        let file = |it: &Server| it.dir().join("zoo.cfg");
+        let given = ensemble.servers.iter().map(|it| fs::read(file(it)));
+        let given: Vec<Vec<u8>> = given.collect::<Result<_, _>>()?;
+        // The operator begins each seat on an empty disk, and its members have `reconfigEnabled`. A change of the image keeps the disk.
         for (kind, keeps_disk) in [
             (Kind::Ours, false),
             (Kind::Apache, false),
@@ -33,10 +37,15 @@ fn an_ensemble_moves_in_and_out_and_in_again_under_load() -> Result<()> {
         ] {
             writers.wait_progress(20, MAX_WAIT)?;
             let begun = Instant::now();
-            for id in [3, 2, 1] {
+            let goes_back = kind == Kind::Apache;
+            for id in if goes_back { [1, 2, 3] } else { [3, 2, 1] } {
                 ensemble.server(id).terminate(MAX_WAIT)?;
+                fs::write(file(ensemble.server(id)), &given[id as usize - 1])?;
                 if !keeps_disk {
                     lose_data(&mut ensemble, id)?;
+                }
+                if !keeps_disk && !goes_back {
+                    ensemble.server(id).set("reconfigEnabled=true\n")?;
                 }
                 writers.wait_progress(20, MAX_WAIT)?;
                 take_seat(&mut ensemble, id, kind)?;
@@ -54,6 +63,50 @@ fn an_ensemble_moves_in_and_out_and_in_again_under_load() -> Result<()> {
             "a session has expired"
         );
         ensemble.passed()?;
+    }
+    Ok(())
+}
+
+/// The first server is like Pulsar's and Bitnami's: it has a large limit in Java's flags, logins, and no `conf`.
+#[test]
+fn a_probe_finds_settings_that_no_word_tells() -> Result<()> {
+    let _beside = crate::beside("probing the settings of a server");
+    let runtime = tokio::runtime::Runtime::new()?;
+    let jaas = tempfile::NamedTempFile::new()?;
+    let module = "org.apache.zookeeper.server.auth.DigestLoginModule";
+    fs::write(
+        &jaas,
+        format!("Server {{ {module} required user_a=\"b\"; }};"),
+    )?;
+    let logins = format!("java.security.auth.login.config={}", jaas.path().display());
+    let limit = "jute.maxbuffer=10000000";
+    for kind in [Kind::Apache, Kind::Ours] {
+        let plain = Spec::new(kind, 1, 0).setting("4lw.commands.whitelist=srvr");
+        let plain = plain.setting("maxSessionTimeout=77000");
+        let flags = ["-Xmx128m", &format!("-D{limit}"), &format!("-D{logins}")];
+        let tuned = match kind {
+            Kind::Apache => plain.clone().java(&flags),
+            Kind::Ours => plain.clone().setting(limit).setting(&logins),
+        };
+        let tuned = tuned
+            .setting("authProvider.1=org.apache.zookeeper.server.auth.SASLAuthenticationProvider");
+        for (spec, largest, has_sasl) in [(tuned, "10485760", true), (plain, "1048576", false)] {
+            let ensemble = Ensemble::start(&spec)?;
+            let address = ensemble.addresses()[0].to_string();
+            let server = Endpoint { address, tls: None };
+            let found = runtime.block_on(probe::settings(&server))?;
+            let values = ["jute.maxbuffer", "sasl", "maxSessionTimeout"].map(|it| &*found[it]);
+            assert_eq!(
+                values,
+                [largest, &has_sasl.to_string(), "77000"],
+                "{kind:?}"
+            );
+            for (password, works) in [("b", has_sasl), ("wrong", false)] {
+                let login = probe::logs_in(&server, "a", password);
+                assert_eq!(runtime.block_on(login)?, works, "{kind:?}, {password}");
+            }
+            ensemble.passed()?;
+        }
     }
     Ok(())
 }

@@ -6,7 +6,6 @@ spec:
   replicas: 3
   serviceName: zk
   podManagementPolicy: Parallel
-  minReadySeconds: 8
   selector: {matchLabels: {app: zk}}
   template:
     metadata: {labels: {app: zk}}

@@ -1,5 +1,6 @@
 //! A StatefulSet of Apache's servers changes only its image, to ours and back, under load. No operator takes part.
 
+use std::fs;
 use std::process::Command;
 use std::time::Duration;
 
@@ -37,21 +38,40 @@ fn there_and_back(tag: &str, source: &str, user: u64, manifest: &str) -> Result<
         return Ok(());
     };
     show(Command::new(script("images")).args(["--load", tag, source]))?;
-    let apache = format!("localhost/zookeeper-{source}:e2e");
-    let ours = format!("localhost/zookeeper-node:e2e-{tag}");
+    let apache = format!("image=localhost/zookeeper-{source}:e2e");
+    let ours = format!("image=localhost/zookeeper-node:e2e-{tag}");
 
     let namespace = Namespace::create(cluster, tag)?;
     let policy = "pod-security.kubernetes.io/enforce=baseline";
     cluster.kubectl(&["label", "--overwrite", "namespace", &namespace.name, policy])?;
     namespace.apply(SERVICE)?;
     let domain = format!("zk.{}.svc.cluster.local", namespace.name);
-    let roll = |image: &str, program: &str| {
-        say(format!("rolling to {image}"));
-        namespace.apply(&manifest.replace("DOMAIN", &domain).replace("IMAGE", image))?;
+    let chart = tempfile::tempdir()?;
+    let template = manifest
+        .replace("DOMAIN", &domain)
+        .replace("IMAGE", "{{ .Values.image }}");
+    fs::write(
+        chart.path().join("Chart.yaml"),
+        "{apiVersion: v2, name: zk, version: 1.0.0}",
+    )?;
+    fs::create_dir(chart.path().join("templates"))?;
+    fs::write(chart.path().join("templates/zk.yaml"), template)?;
+    let folder = chart.path().display().to_string();
+    let roll = |command: &[&str], program: &str| {
+        say(format!("helm {}", command.join(" ")));
+        cluster.helm(&[command, &["--namespace", &namespace.name]].concat())?;
         namespace.kubectl(&["rollout", "status", "statefulset/zk", "--timeout=240s"])?;
         check_pods(&namespace, program, user)
     };
-    roll(&apache, "java")?;
+    roll(&["install", "zk", &folder, "--set", &apache], "java")?;
+    // As in the guide. Java's cache is short here.
+    namespace.kubectl(&[
+        "patch",
+        "statefulset",
+        "zk",
+        "-p",
+        "spec: {minReadySeconds: 8}",
+    ])?;
     let members = [0, 1, 2].map(|n| format!("zk-{n}.{domain}:2181"));
     let plan = Plan {
         connect: members.to_vec(),
@@ -60,14 +80,22 @@ fn there_and_back(tag: &str, source: &str, user: u64, manifest: &str) -> Result<
         node: None,
     };
     let load = Load::start(&namespace, "load", &plan)?;
-    for (image, program) in [(&ours, "zookeeper-node"), (&apache, "java")] {
+    let upgrade = ["upgrade", "zk", &folder, "--set", &ours];
+    for (command, program) in [
+        (&upgrade[..], "zookeeper-node"),
+        (&["rollback", "zk"], "java"),
+    ] {
         let began = load.now_ms()?;
-        roll(image, program)?;
+        roll(command, program)?;
         load.wait_progress(20, crate::AT_REST)?;
-        say(format!(
-            "the longest pause was {:?}",
-            load.gap(began, load.now_ms()?)?
-        ));
+        let pause = load.gap(began, load.now_ms()?)?;
+        say(format!("the longest pause was {pause:?}"));
+        let set = namespace.get("statefulset", "zk")?.unwrap_or_default();
+        ensure!(
+            set["spec"]["minReadySeconds"] == 8,
+            "Helm has undone the patch"
+        );
+        ensure!(pause < PAUSE_MAX, "no writes for {pause:?}");
     }
     ensure!(load.finish(&members)?.expired == 0, "sessions have expired");
     namespace.passed()
@@ -101,6 +129,8 @@ fn check_pods(namespace: &Namespace<'_>, program: &str, user: u64) -> Result<()>
     Ok(())
 }
 
+/// The limit of every planned change.
+const PAUSE_MAX: Duration = Duration::from_secs(5);
 const SERVICE: &str = "
 apiVersion: v1
 kind: Service

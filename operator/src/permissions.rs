@@ -17,14 +17,9 @@ pub struct Rule {
 
 /// Rights in every namespace with managed ensembles.
 pub const ENSEMBLES: &[Rule] = &[
-    rule(crate::crd::GROUP, "zookeeperensembles", READ),
+    rule(crate::crd::GROUP, "zookeeperensembles", FINALIZE),
     rule(crate::crd::GROUP, "zookeeperensembles/status", &["patch"]),
-    // It patches an access for its finalizer.
-    rule(
-        crate::crd::GROUP,
-        "zookeeperaccesses",
-        &["get", "list", "watch", "patch"],
-    ),
+    rule(crate::crd::GROUP, "zookeeperaccesses", FINALIZE),
     rule(crate::crd::GROUP, "zookeeperaccesses/status", &["patch"]),
     rule("", "pods", OWN),
     rule("", "pods/eviction", &["create"]),
@@ -37,6 +32,8 @@ pub const ENSEMBLES: &[Rule] = &[
     rule("monitoring.coreos.com", "podmonitors", OWN),
     // For `spec.aliases` and `spec.takeOver`.
     rule("discovery.k8s.io", "endpointslices", &["create", "patch"]),
+    // Without it, OpenShift refuses the addresses of pods and Services in a slice. Other clusters do not know it.
+    rule("discovery.k8s.io", "endpointslices/restricted", &["create"]),
     rule("apps", "statefulsets", &["get"]),
     rule("apps", "statefulsets/scale", &["patch"]),
     // Read by name and never listed, because other Secrets are none of its business.
@@ -83,7 +80,8 @@ pub const CHECK: &[Rule] = &[rule(
     &["get", "create", "delete"],
 )];
 
-const READ: &[&str] = &["get", "list", "watch"];
+/// These objects are patched only for their finalizers.
+const FINALIZE: &[&str] = &["get", "list", "watch", "patch"];
 const OWN: &[&str] = &["get", "list", "watch", "create", "patch", "delete"];
 
 const fn rule(group: &'static str, resource: &'static str, verbs: &'static [&'static str]) -> Rule {

@@ -1,11 +1,13 @@
 //! The translation of a `ZookeeperCluster` into an ensemble.
 
 use operator::crd::spec::Retention;
+use operator::plan::carry_out;
 use operator::wanted::cluster::RoleSpec;
+use operator::wanted::desired::desired;
 use operator::wanted::solr::{ensemble_name, translate};
 use serde_json::{Value, json};
 
-use crate::demo::cluster;
+use crate::demo::{at_rest, cluster};
 
 const NAME: &str = "books-solrcloud-zookeeper";
 
@@ -41,6 +43,23 @@ fn the_defaults_of_solrs_operator_give_a_valid_ensemble() {
     assert!(
         affinity.contains("books-solr-zk") && !affinity.contains(NAME),
         "{affinity}"
+    );
+}
+
+/// Solr's page for ZooKeeper is yellow unless its connect string has every host of `/zookeeper/config`.
+#[test]
+fn the_membership_lists_the_hosts_of_solrs_connect_string() {
+    let mut world = at_rest(&cluster(""));
+    for (id, member) in &mut world.members {
+        member.address.client_host = Some(format!("demo-{id}.ns.svc.cluster.local"));
+    }
+    let spec = translate(NAME, &json!({})).spec;
+    let solr = cluster(&format!("aliases: {}", spec["aliases"]));
+    carry_out(&solr, &desired(&solr), &mut world);
+    let listed = world.committed.unwrap().servers.into_values();
+    assert_eq!(
+        Vec::from_iter(listed.map(|it| it.address.client())),
+        [0, 1, 2].map(|it| format!("{NAME}-{it}.{NAME}-headless.ns.svc.cluster.local:2181"))
     );
 }
 

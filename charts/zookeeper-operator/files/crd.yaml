@@ -94,6 +94,9 @@ spec:
                 items:
                   description: Another Service of this namespace that leads to the members.
                   properties:
+                    advertise:
+                      description: List the voters under these host names in `/zookeeper/config`. Solr expects that, and Curator moves to them.
+                      type: boolean
                     hosts:
                       description: 'For a headless Service: with `zk`, the host names `zk-0`, `zk-1` and so on each lead to a voter.'
                       maxLength: 61
@@ -2053,7 +2056,7 @@ spec:
                 properties:
                   dnsWait:
                     description: |-
-                      How long DNS, clients and servers together may remember an address. After a name has moved, no other server stops for this
+                      How long DNS, clients and servers together may remember an address. After a name has moved, no server stops for this
                       long. By default `90s`.
                     maxLength: 8
                     nullable: true

@@ -16,6 +16,7 @@ ensembles:
   - get
   - list
   - watch
+  - patch
 - apiGroups:
   - zookeeper.ensemble.dev
   resources:
@@ -133,6 +134,12 @@ ensembles:
   verbs:
   - create
   - patch
+- apiGroups:
+  - discovery.k8s.io
+  resources:
+  - endpointslices/restricted
+  verbs:
+  - create
 - apiGroups:
   - apps
   resources:

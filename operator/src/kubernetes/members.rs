@@ -1,12 +1,14 @@
 //! How the operator talks to the members: it queries their state and changes the membership.
 
+use std::collections::BTreeMap;
 use std::future::Future;
+use std::io;
 use std::time::Duration;
 
-use node_client::{Builder, Client, Endpoint};
+use node_client::{Builder, Client, Endpoint, probe};
 
 use super::objects::names::CLIENT_PORT;
-use crate::contact::Contact;
+use crate::contact::{Contact, endpoint};
 use crate::membership::ServerId;
 use crate::observed::http;
 use crate::observed::query::{Report, ask, four_letter_word, read_config};
@@ -33,6 +35,24 @@ pub trait Members {
         contact: &Contact,
     ) -> impl Future<Output = Result<(ServerId, String), String>> {
         async { read_config(contact).await.map_err(|it| it.to_string()) }
+    }
+
+    /// Finds the settings of any server.
+    fn probe(
+        &self,
+        contact: &Contact,
+    ) -> impl Future<Output = io::Result<BTreeMap<String, String>>> {
+        async { probe::settings(&endpoint(contact)).await }
+    }
+
+    /// True if any server accepts this password.
+    fn logs_in(
+        &self,
+        contact: &Contact,
+        user: &str,
+        password: &str,
+    ) -> impl Future<Output = Result<bool, node_client::Error>> {
+        async { probe::logs_in(&endpoint(contact), user, password).await }
     }
 
     /// True if DNS leads a host name to this address for clients.

@@ -343,6 +343,7 @@ impl World {
             "update" => self
                 .store
                 .replace(&call.key, call.body.clone(), subresource)?,
+            "patch" if call.parameter("dryRun").is_some() => self.store.get(&call.key)?,
             "patch" if subresource == Some("resize") => self.resize(&call.key, &call.body)?,
             "patch" => match call.content.as_str() {
                 "application/apply-patch+yaml" => {

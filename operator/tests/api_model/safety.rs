@@ -74,6 +74,7 @@ fn before_scaling(world: &mut World, key: &Key, body: &Value) {
     let replicas = body["spec"]["replicas"].as_u64().unwrap() as u32;
     for id in (replicas + 1..=SEATS).map(ServerId) {
         if world.server(id).is_some_and(|it| it.kind == Kind::Old) && !is_going(world, id) {
+            world.before_silence(id, &World::seat_key(id.0));
             before_absence(world, &World::seat_key(id.0), id, &committed);
         }
     }
@@ -102,6 +103,9 @@ fn before_stop(world: &mut World, key: &Key, pod: &Value) {
     let (is_lost, wanted) = (world.ensemble.robbed, world.wanted());
     if wanted.is_ok_and(|it| it.suspended || is_lost && it.recover_from.is_some()) {
         return;
+    }
+    if !world.is_doomed(id.0) {
+        world.before_silence(id, key);
     }
     before_absence(world, key, id, &committed);
 }

@@ -4,9 +4,11 @@
 //! An old server is one of the ensemble's as long as the membership has its name and no member has its id. Otherwise it is a stray.
 //! Strays need nobody else to elect a leader, even with empty volumes.
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::process::Command;
 
+use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use operator::membership::{Membership, ServerId};
 use serde_json::{Value, json};
 
@@ -17,6 +19,21 @@ use super::world::{Volume, World};
 
 /// The number of servers that the StatefulSet lists. Their ids begin at 1.
 pub const SEATS: u32 = 3;
+/// The time for which caches keep an address, as the scenarios give it.
+const DNS_WAIT: SignedDuration = SignedDuration::from_secs(2);
+
+/// The old servers as a check finds them, and the DNS around them.
+#[derive(Clone, Debug, Default)]
+pub struct Chart {
+    /// The result of a probe.
+    pub settings: BTreeMap<String, String>,
+    /// The passwords for SASL, by user.
+    pub passwords: BTreeMap<String, String>,
+    /// True if DNS reads no EndpointSlices.
+    pub has_kube_dns: bool,
+    /// When an old host name has last led to each pod's address.
+    named_at: BTreeMap<String, Timestamp>,
+}
 
 impl World {
     /// Installs the chart, and waits until its servers serve.
@@ -69,6 +86,43 @@ impl World {
                 Some(true) if id > replicas => drop(self.store.delete(&key, &Default::default())),
                 _ => {}
             }
+        }
+    }
+
+    /// Notes the addresses that DNS hands out for the old host names.
+    pub fn tick_names(&mut self) {
+        if self.replicas().is_none() {
+            return;
+        }
+        let selected = self.behind("zk-headless");
+        let is_named = |server: &&Server| {
+            let name = format!("zk-{}", server.id.wrapping_sub(1));
+            match server.kind {
+                Kind::Old => selected.contains(&name),
+                _ => self.lists("zk-headless", Some(&name), &json!(server.ip)),
+            }
+        };
+        let named = self.ensemble.servers.values().filter(is_named);
+        let named = Vec::from_iter(named.map(|it| (it.ip.clone(), self.store.now)));
+        self.chart.named_at.extend(named);
+    }
+
+    /// Checks a server that is stopped while all is well. A client that still has its pod's address would wait there in vain.
+    pub fn before_silence(&mut self, id: ServerId, pod: &Key) {
+        let pod_now = self.store.find(pod).into_iter();
+        let mut conditions = pod_now
+            .filter_map(|it| it["status"]["conditions"].as_array())
+            .flatten();
+        let is_ready = conditions.any(|it| it["type"] == "Ready" && it["status"] == "True");
+        let named_at = self
+            .server(id)
+            .and_then(|it| self.chart.named_at.get(&it.ip));
+        let is_cached = named_at.is_some_and(|at| self.store.now <= *at + DNS_WAIT);
+        if is_cached && is_ready && self.serves(id) {
+            self.violation(format!(
+                "{} is stopped while its old host name leads to its address",
+                pod.name
+            ));
         }
     }
 
@@ -158,6 +212,11 @@ impl World {
 
     /// True if a host name of the headless Service leads to this address.
     pub fn leads_to(&self, host: &str, address: &str) -> bool {
+        if host == "trial.demo-headless.ns.svc.cluster.local" {
+            let address = json!(address.strip_suffix(":2181"));
+            return !self.chart.has_kube_dns
+                && self.lists("demo-headless", Some("trial"), &address);
+        }
         let mut servers = self.ensemble.servers.values();
         let server = servers.find(|it| address.starts_with(&format!("{}:", it.ip)));
         let name = host.split('.').next();
@@ -166,14 +225,19 @@ impl World {
 
     /// True if the operator has added a member to a Service, under this host name.
     pub fn is_endpoint(&self, service: &str, name: Option<&str>, member: &Server) -> bool {
+        let key = Key::new("services", "ns", &format!("demo-{}", member.id));
+        let lasting = self.store.find(&key).map(|it| &it["spec"]["clusterIP"]);
+        self.lists(service, name, &json!(member.ip))
+            || lasting.is_some_and(|it| self.lists(service, name, it))
+    }
+
+    fn lists(&self, service: &str, name: Option<&str>, address: &Value) -> bool {
         let slices = self.store.all("endpointslices").map(|(_, it)| it);
         let own =
             slices.filter(|it| it["metadata"]["labels"]["kubernetes.io/service-name"] == service);
         let mut endpoints = own.filter_map(|it| it["endpoints"].as_array()).flatten();
-        let key = Key::new("services", "ns", &format!("demo-{}", member.id));
-        let lasting = self.store.find(&key).map(|it| &it["spec"]["clusterIP"]);
         endpoints.any(|it| {
-            (it["addresses"][0] == member.ip || Some(&it["addresses"][0]) == lasting)
+            it["addresses"][0] == *address
                 && it["hostname"].as_str() == name
                 && it["conditions"]["ready"] == true
         })

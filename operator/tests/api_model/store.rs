@@ -242,7 +242,15 @@ impl Store {
         if let Some(generation) = generation.filter(|_| object["spec"] != live["spec"]) {
             object["metadata"]["generation"] = json!(generation + 1);
         }
-        Ok(self.commit(key, object))
+        let metadata = &object["metadata"];
+        let is_released = key.resource == CUSTOM
+            && !metadata["deletionTimestamp"].is_null()
+            && metadata["finalizers"] == json!([]);
+        let object = self.commit(key, object);
+        if is_released {
+            self.remove(key);
+        }
+        Ok(object)
     }
 
     /// Changes an object from inside the cluster: as a controller, the kubelet or a person.

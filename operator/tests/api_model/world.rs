@@ -13,6 +13,7 @@ use super::mutant::Mutant;
 use super::nodes::Machine;
 use super::random::Random;
 use super::source::Source;
+use super::stateful_set::Chart;
 use super::store::Store;
 use super::tasks::Tasks;
 
@@ -32,6 +33,7 @@ pub struct World {
     pub ensemble: Ensemble,
     pub tasks: Tasks,
     pub source: Source,
+    pub chart: Chart,
     pub approvals: Approvals,
     /// The bug that all operators have.
     pub mutant: Option<Mutant>,
@@ -129,6 +131,7 @@ impl World {
             ensemble: Ensemble::default(),
             tasks: Tasks::default(),
             source: Source::default(),
+            chart: Chart::default(),
             approvals: Approvals::default(),
             mutant: None,
             settings: settings(),
@@ -165,6 +168,7 @@ impl World {
         self.store.collect_garbage();
         self.note_approvals();
         self.tick_cert_manager();
+        self.tick_names();
         self.tick_stateful_set();
         self.tick_kubernetes();
         self.tick_ensemble();

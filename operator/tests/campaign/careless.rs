@@ -8,11 +8,11 @@ use super::manifest::Specs;
 use super::model::run;
 use super::process::Watch;
 use super::recovery::{OFFER, approve, lose_volumes, with_backup};
-use super::scenarios::{delete_ensemble, scenario};
+use super::scenarios::scenario;
 use super::sim::Sim;
 use super::standby::{following, promote, promote_at, stop_source};
 use super::stories::installed;
-use super::take_over::{delete_placeholders, scale, seats, taking, upgrade_chart};
+use super::take_over::{delete_by_force, delete_placeholders, scale, seats, taking, upgrade_chart};
 use super::tally::{Tally, in_parallel};
 
 #[test]
@@ -124,7 +124,7 @@ impl Story {
     /// Deletes the ensemble, and applies it again after a while.
     async fn make_anew(&mut self) -> Result<(), String> {
         let spec = self.sim.world.lock().spec();
-        self.act(delete_ensemble);
+        self.act(delete_by_force);
         self.wait().await?;
         self.act(|world| world.create_ensemble(spec));
         Ok(())

@@ -55,6 +55,8 @@ pub fn check_all_needed() {
         .filter(|(_, resource)| resource != "podmonitors")
         // A Service stays as long as its ensemble. Some clusters let only those set its owner who may delete it.
         .filter(|(verb, resource)| verb != "delete" || resource != "services")
+        // Only OpenShift asks for it.
+        .filter(|(_, resource)| resource != "endpointslices/restricted")
         // Accesses have passes of their own.
         .filter(|(_, resource)| !resource.starts_with("zookeeperaccesses"))
         .collect();

@@ -2,7 +2,7 @@
 
 use std::any::{Any, TypeId};
 use std::cell::RefCell;
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
 use k8s_openapi::api::core::v1::{ConfigMap, Node, PersistentVolumeClaim, Pod, Service};
@@ -73,6 +73,22 @@ impl Members for Reached {
     async fn read_config(&self, contact: &Contact) -> Result<(ServerId, String), String> {
         let config = self.0.question(|world| world.config_at(&contact.address));
         config.await.ok_or("it does not serve".into())
+    }
+
+    async fn probe(&self, _: &Contact) -> std::io::Result<BTreeMap<String, String>> {
+        Ok(self.0.question(|world| world.chart.settings.clone()).await)
+    }
+
+    async fn logs_in(
+        &self,
+        _: &Contact,
+        user: &str,
+        password: &str,
+    ) -> Result<bool, node_client::Error> {
+        let known = self
+            .0
+            .question(|world| world.chart.passwords.get(user).cloned());
+        Ok(known.await.is_some_and(|it| it == password))
     }
 
     async fn leads_to(&self, host: &str, address: &str) -> bool {

@@ -1,18 +1,22 @@
 //! Scenarios of a take-over: in, back and in for good, and with a user who does what the guide forbids.
 
+use operator::membership::ServerId;
 use serde_json::{Value, json};
 
-use super::api_model::{Key, SEATS, World, is_old};
+use super::api_model::{Key, Kind, SEATS, World, is_old};
 use super::losses::delete_claim;
 use super::scenarios::{
     Scenario, Then, converge, delete, delete_ensemble, delete_pod, scenario, then,
 };
+use super::sim::ensemble_key;
 
 pub fn all() -> Vec<Scenario> {
     vec![
         there_and_back(),
         after_finish(),
+        deletion_waits(),
         deleted_with_seats(),
+        checked_first(),
         meddling(),
         without_room(),
     ]
@@ -50,6 +54,13 @@ pub fn delete_placeholders(world: &mut World) {
             delete(world, &key);
         }
     }
+}
+
+/// Removes the finalizer, and deletes the ensemble.
+pub fn delete_by_force(world: &mut World) {
+    let release = |it: &mut Value| it["metadata"]["finalizers"] = json!([]);
+    world.store.edit(&ensemble_key(), release);
+    delete_ensemble(world);
 }
 
 /// Scales the StatefulSet up and makes room for its pods, while no operator runs.
@@ -97,7 +108,14 @@ fn after_finish() -> Scenario {
             }),
             then(
                 "without it",
-                upgrade_chart,
+                |world| {
+                    let status = &world.ensemble_object().unwrap()["status"];
+                    assert!(
+                        status.to_string().contains("StatefulSet zk still exists"),
+                        "{status}"
+                    );
+                    upgrade_chart(world);
+                },
                 Then::Say("scale StatefulSet zk to 0"),
             ),
             converge("the user does so", |world| scale(world, 0)),
@@ -105,15 +123,121 @@ fn after_finish() -> Scenario {
     )
 }
 
+fn deletion_waits() -> Scenario {
+    let waits = then("deleted", delete_ensemble, Then::Say("DeletionWaits"));
+    scenario(
+        "a deletion waits for the seats",
+        taking(2),
+        vec![
+            waits.clone(),
+            then("Helm is resumed", upgrade_chart, Then::Pass(30)),
+            then("they go back", |world| seats(world, 0), Then::Pass(150)),
+            converge("it is gone, and is applied again", |world| {
+                let is_back = |id| {
+                    world
+                        .server(ServerId(id))
+                        .is_some_and(|it| it.kind == Kind::Old)
+                };
+                assert!(
+                    (1..=SEATS).all(is_back) && world.ensemble_object().is_none(),
+                    "{}",
+                    world.trace()
+                );
+                world.create_ensemble(taking(1));
+            }),
+            waits,
+            then(
+                "the namespace goes, the record first",
+                |world| delete(world, &Key::new("configmaps", "ns", "demo.take-over")),
+                Then::Pass(3),
+            ),
+            then(
+                "it is gone",
+                |world| assert!(world.ensemble_object().is_none()),
+                Then::Pass(1),
+            ),
+        ],
+    )
+}
+
+/// Each obstacle is cured in the moment in which the next one appears, so no seat may move before the last phase.
+fn checked_first() -> Scenario {
+    fn put_users(world: &mut World, users: Value) {
+        let key = Key::new("secrets", "ns", "users");
+        let labels = json!({"zookeeper.ensemble.dev/ensemble": "demo"});
+        world.store.remove(&key);
+        let secret = json!({"metadata": {"labels": labels}, "data": users});
+        world.store.create(&key, secret).unwrap();
+    }
+    let mut large = taking(0);
+    large["config"] = json!({"jute.maxbuffer": 2_000_000});
+    let limit = |world: &mut World| {
+        let found = [("jute.maxbuffer", "10485760"), ("sasl", "true")];
+        world.chart.settings = found.map(|(key, it)| (key.into(), it.into())).into();
+        world.chart.passwords = [("a".into(), "x".into())].into();
+        seats(world, 1);
+    };
+    let no_logins = |world: &mut World| {
+        world.edit_spec(|it| it["config"]["jute.maxbuffer"] = json!(10_485_760))
+    };
+    let no_secret =
+        |world: &mut World| world.edit_spec(|it| it["sasl"] = json!({"secretName": "users"}));
+    let no_right = |world: &mut World| {
+        put_users(world, json!({"a": "eAo="}));
+        world.forbids = |verb, resource, _| (verb, resource) == ("patch", "statefulsets");
+    };
+    let kube_dns = |world: &mut World| {
+        assert_eq!(world.replicas(), Some(SEATS));
+        world.forbids = |_, _, _| false;
+        world.chart.has_kube_dns = true;
+        delete_ensemble(world);
+        leave_unattended(world);
+        let mut spec = taking(1);
+        (spec["config"], spec["sasl"]) = (
+            json!({"jute.maxbuffer": 10_485_760}),
+            json!({"secretName": "users"}),
+        );
+        world.create_ensemble(spec);
+    };
+    scenario(
+        "no seat moves before the check has passed",
+        large,
+        vec![
+            then(
+                "large writes",
+                limit,
+                Then::Say("set jute.maxbuffer to 10485760"),
+            ),
+            then("logins", no_logins, Then::Say("add spec.sasl")),
+            then("no Secret", no_secret, Then::Say("it does not exist")),
+            then(
+                "another password",
+                |it| put_users(it, json!({"a": "eQ=="})),
+                Then::Say("refuses the password"),
+            ),
+            then(
+                "a right is missing",
+                no_right,
+                Then::Say("give the operator the rights"),
+            ),
+            then("kube-dns", kube_dns, Then::Say("must read EndpointSlices")),
+            converge("CoreDNS", |world| {
+                assert_eq!(world.behind("zk").len(), SEATS as usize);
+                world.chart.has_kube_dns = false;
+            }),
+        ],
+    )
+}
+
 fn deleted_with_seats() -> Scenario {
     scenario(
-        "the ensemble is deleted while it has seats",
+        "the ensemble is deleted by force while it has seats",
         taking(SEATS),
         vec![
             then(
                 "and Helm is resumed",
                 |world| {
-                    delete_ensemble(world);
+                    delete_by_force(world);
                     leave_unattended(world);
                     scale(world, SEATS);
                 },
@@ -169,4 +293,13 @@ fn without_room() -> Scenario {
             converge("raised", |world| world.claims_quota = None),
         ],
     )
+}
+
+#[test]
+fn the_model_notices_a_pod_that_stops_under_its_name() {
+    let mut world = World::new(3);
+    world.install_chart();
+    leave_unattended(&mut world);
+    world.before_silence(ServerId(SEATS), &World::seat_key(SEATS));
+    assert_eq!(world.violations.len(), 1, "{}", world.trace());
 }

@@ -6,9 +6,11 @@ use operator::kubernetes::objects::alias::hosts;
 use operator::kubernetes::objects::member_config;
 use operator::membership::ServerId;
 use operator::observed::backup::Task;
-use operator::observed::seats::Occupant;
+use operator::observed::seats::{Names, Occupant};
 use operator::observed::{Condemned, Instance, Observed, State};
+use operator::plan::take_over::check::OldServers;
 use operator::plan::{carry_out, next};
+use operator::stage::Servers;
 use operator::wanted::cluster::Cluster;
 use operator::wanted::desired::desired;
 use operator::wanted::take_over::Progress;
@@ -37,6 +39,9 @@ fn asking(fields: &str, progress: Progress) -> Cluster {
     ));
     cluster.tls.resume(None, &[]);
     cluster.resume_take_over(Progress::New);
+    if progress != Progress::New {
+        cluster.tls.stage.servers = Servers::AcceptBoth;
+    }
     cluster.resume_take_over(progress);
     cluster
 }
@@ -84,6 +89,7 @@ fn seats_move_from_the_top_and_servers_dial_with_tls_only_under_their_own_names(
     expect![[r#"
         record that StatefulSet zk has all 3 seats
         begin to take over StatefulSet zk
+        switch to: between servers accept both and dial plain, with clients no TLS
         stop the old server 2
         hold seat 2 with a placeholder pod
         seal the volumes of the old server 2
@@ -100,29 +106,22 @@ fn seats_move_from_the_top_and_servers_dial_with_tls_only_under_their_own_names(
         create member 0 as a future voter
         start member 0
         give up the way back
-        switch to: between servers accept both and dial plain, with clients no TLS
-        restart member 0
-        start member 0
-        restart member 1
-        start member 1
-        restart member 2
-        start member 2
         give the members their own host names
         record that the members have their own host names
         switch to: between servers accept both and dial TLS, with clients no TLS
         restart member 0
         start member 0
-        restart member 2
-        start member 2
         restart member 1
         start member 1
+        restart member 2
+        start member 2
         switch to: between servers TLS only, with clients no TLS
         restart member 0
         start member 0
-        restart member 1
-        start member 1
         restart member 2
         start member 2
+        restart member 1
+        start member 1
         end the take-over
     "#]]
     .assert_eq(&steps(
@@ -178,7 +177,8 @@ fn no_server_stops_while_another_is_away_or_cannot_be_found() {
         waiting for DNS caches to learn of member 2 (spec.takeOver.dnsWait)
         no seat of the StatefulSet can move: the old host name of server 2 does not lead to it; the cluster's DNS must read EndpointSlices, as CoreDNS does
         no seat of the StatefulSet can move: server 2 must not return with its old data, but its pod fails
-        cannot stop member 2 yet: member 0 is not serving"#]].assert_eq(&plans.join("\n"));
+        cannot stop member 2 yet: member 0 is not serving"#]]
+    .assert_eq(&plans.join("\n"));
 }
 
 #[test]
@@ -256,22 +256,99 @@ fn any_number_of_seats_is_reached_from_halfway_and_after_meddling() {
 }
 
 #[test]
-fn members_restart_at_finish_even_if_the_old_servers_had_reconfiguration() {
+fn members_restart_only_under_their_own_names_and_once_without_tls() {
     for is_dynamic in [false, true] {
         let at = |phase| {
-            asking(
-                "finish: true",
-                Progress::Recorded(Record {
-                    is_dynamic,
-                    ..record(phase)
-                }),
-            )
+            let record = Record {
+                is_dynamic,
+                ..record(phase)
+            };
+            desired(&asking("finish: true", Progress::Recorded(record))).voter
         };
-        let (mixed, finishing) = (desired(&at(Phase::Moving)).voter, at(Phase::Finishing));
-        assert_eq!(mixed.keys["reconfigEnabled"], is_dynamic.to_string());
-        assert!(!mixed.stage.has_tls());
-        assert_ne!(desired(&finishing).voter.hash, mixed.hash);
+        assert_eq!(at(Phase::Moving).keys["reconfigEnabled"], "true");
+        assert_eq!(at(Phase::Moving).hash, at(Phase::Finishing).hash);
+        assert_ne!(at(Phase::Finishing).hash, at(Phase::Renamed).hash);
     }
+    let plain = asking(
+        "finish: true}, tls: {servers: Disabled, clients: Disabled",
+        Progress::New,
+    );
+    let steps = steps(&plain, &mut untouched());
+    assert_eq!(steps.matches("restart member").count(), 3, "{steps}");
+}
+
+#[test]
+fn a_name_leaves_its_pod_before_the_pod_stops() {
+    let at = |wanted, names, change: fn(&mut Observed)| {
+        plan(1, wanted, |it| {
+            it.members
+                .values_mut()
+                .for_each(|it| it.pod.ready = Some(true));
+            it.seats.names = names;
+            change(it);
+        })
+    };
+    let withdrawn = |id| Names::Withdrawn(ServerId(id));
+    let plans = [
+        at(2, Names::InPlace, |it| {
+            it.seats.moved = [ServerId(2)].into()
+        }),
+        at(2, withdrawn(1), |it| it.seats.moved = [ServerId(1)].into()),
+        at(2, withdrawn(1), |_| {}),
+        at(2, withdrawn(1), |it| member(it, 0).answer = None),
+        at(2, withdrawn(1), |it| member(it, 0).pod.ready = Some(false)),
+        at(2, Names::Disordered, |_| {}),
+        at(1, withdrawn(1), |_| {}),
+        at(0, withdrawn(1), |it| {
+            occupy(it, 2, Occupant::Placeholder(Task::Succeeded))
+        }),
+        at(1, Names::InPlace, |it| member(it, 2).template_hash = None),
+    ];
+    expect![[r#"
+        lead the old host name of server 1 to the members
+        waiting for DNS caches to learn of member 1 (spec.takeOver.dnsWait)
+        stop the old server 1
+        cannot stop the old server 1 yet: member 0 is not serving
+        lead each old host name to its own server
+        lead each old host name to its own server
+        lead each old host name to its own server
+        lead the old host name of server 2 to the members
+        lead the old host name of server 2 to the members"#]]
+    .assert_eq(&plans.join("\n"));
+}
+
+#[test]
+fn the_check_names_what_a_client_would_notice() {
+    let obstacles = |probed: serde_json::Value, spec: &str| {
+        let old = OldServers::new(
+            &Default::default(),
+            &[],
+            serde_json::from_value(probed).unwrap(),
+        );
+        let logins = Ok([("a".to_owned(), true)].into());
+        old.obstacles(&cluster(spec), &logins).join("\n")
+    };
+    let strict = serde_json::json!({
+        "jute.maxbuffer": "8388608", "maxSessionTimeout": "60000", "maxClientCnxns": "0", "skipACL": "yes",
+        "extendedTypesEnabled": "true", "zk_approximate_data_size": "3.0E8", "sasl": "true", "sasl.users": "a,b",
+    });
+    let sasl = "sasl: {secretName: s}, resources: {limits: {memory: 256Mi}}";
+    expect![[r#"
+        members would refuse large writes; set jute.maxbuffer to 8388608 in spec.config, as the old servers have it
+        members would shorten sessions; set maxSessionTimeout to 60000 in spec.config, as the old servers have it
+        members would refuse connections; set maxClientCnxns to 0 in spec.config, as the old servers have it
+        members would enforce ACLs that the old servers ignore; set skipACL to yes in spec.config, as the old servers have it
+        members would refuse TTL nodes; set extendedTypesEnabled to true in spec.config, as the old servers have it
+        it holds 287 MiB of data; raise spec.resources.limits.memory well above that
+        it has the user b; add that to Secret s"#]].assert_eq(&obstacles(strict, sasl));
+    let mild = serde_json::json!({
+        "jute.maxbuffer": "1048576", "maxSessionTimeout": "60000", "maxClientCnxns": "2000", "skipACL": "true",
+        "secureClientPort": "-1", "sasl": "false", "zk_approximate_data_size": "44",
+    });
+    assert_eq!(
+        obstacles(mild, "config: {tickTime: 3000, maxClientCnxns: 0}"),
+        ""
+    );
 }
 
 #[test]

@@ -52,6 +52,7 @@ pub(crate) enum Command {
         choice: Choice,
     },
     /// Inspect a StatefulSet of Apache ZooKeeper, and print the manifest that takes it over
+    #[command(visible_alias = "migrate")]
     MoveIn(move_in::MoveIn),
     /// Make a standby an ensemble of its own. Start this while the source runs, and stop the source when it says so
     Promote {

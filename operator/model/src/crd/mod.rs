@@ -31,6 +31,7 @@ pub use setting::Setting;
 pub use spec::{ObserversSpec, StorageSpec, VotersSpec, ZooKeeperEnsemble, ZooKeeperEnsembleSpec};
 pub use standby as follow;
 pub use status::ZooKeeperEnsembleStatus;
+pub use take_over::is_going;
 
 /// API group of everything this operator owns.
 pub const GROUP: &str = "zookeeper.ensemble.dev";

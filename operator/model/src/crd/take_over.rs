@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use k8s_openapi::api::core::v1::ServicePort;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -22,6 +23,10 @@ pub struct Alias {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 61))]
     pub hosts: Option<String>,
+
+    /// List the voters under these host names in `/zookeeper/config`. Solr expects that, and Curator moves to them.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub advertise: bool,
 }
 
 /// The StatefulSet whose servers the members replace, one seat at a time.
@@ -41,7 +46,7 @@ pub struct TakeOverSpec {
     #[serde(default)]
     pub finish: bool,
 
-    /// How long DNS, clients and servers together may remember an address. After a name has moved, no other server stops for this
+    /// How long DNS, clients and servers together may remember an address. After a name has moved, no server stops for this
     /// long. By default `90s`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 8), regex(pattern = "^[0-9]+(s|m|h)$"))]
@@ -104,9 +109,9 @@ pub enum Phase {
     Watching,
     /// Members use nothing that Apache's servers lack, so seats can go back.
     Moving,
-    /// Members get `reconfigEnabled` and the session secret. They still call each other by the old names.
+    /// No seat can go back. The members still call each other by the old names.
     Finishing,
-    /// The membership has the members' own names, which their certificates prove. TLS is turned on.
+    /// The membership has the members' own names, which their certificates prove. They get the session secret and TLS.
     Renamed,
 }
 
@@ -138,3 +143,12 @@ pub fn is_client_port(port: &ServicePort) -> bool {
     let targets = [IntOrString::Int(2181), IntOrString::String("client".into())];
     port.port == 2181 || port.target_port.iter().any(|it| targets.contains(it))
 }
+
+/// True if an ensemble is being deleted, and that does not wait for its seats. In the foreground, its pods go at once all the same.
+pub fn is_going(ensemble: &ObjectMeta) -> bool {
+    let has = |name: &str| ensemble.finalizers.iter().flatten().any(|it| it == name);
+    ensemble.deletion_timestamp.is_some() && (!has(FINALIZER) || has("foregroundDeletion"))
+}
+
+/// The finalizer of an ensemble whose seats can go back.
+pub const FINALIZER: &str = "zookeeper.ensemble.dev/seats";

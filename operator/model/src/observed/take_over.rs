@@ -5,6 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use k8s_openapi::api::apps::v1::{StatefulSet, StatefulSetSpec};
+use k8s_openapi::api::core::v1::Container;
 use kube::ResourceExt;
 use zoo::network::is_wildcard;
 
@@ -29,6 +30,12 @@ pub struct Seats {
     pub moved: BTreeSet<ServerId>,
     /// The servers to which their old name does not lead, though all caches have expired.
     pub nameless: BTreeSet<ServerId>,
+    /// The seats' host names, apart from caches.
+    pub names: Names,
+    /// True while the trial name of the check has yet to resolve.
+    pub is_trial_pending: bool,
+    /// True if the deletion of the ensemble waits for its seats.
+    pub holds_deletion: bool,
     /// True if some member's membership has an old name.
     pub has_old_names: bool,
     /// The record of a take-over whose members have their own names, as long as its StatefulSet exists.
@@ -40,6 +47,18 @@ impl Seats {
     pub(crate) fn has_old_pods(&self, record: &Record) -> bool {
         self.replicas > record.seats || self.pods.values().any(|it| *it == Occupant::Server)
     }
+}
+
+/// The state of the seats' host names.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Names {
+    /// Each leads to the pod that has its seat.
+    #[default]
+    InPlace,
+    /// That of this seat leads to the ensemble's Service, because its pod is to stop.
+    Withdrawn(ServerId),
+    /// A withdrawal was interrupted, or its pod is gone, or another pod is new.
+    Disordered,
 }
 
 /// The pod with a seat's name.
@@ -68,20 +87,20 @@ pub fn survey(set: &StatefulSet, config: &str) -> Result<Record, String> {
         is_dynamic: listed.version != 0,
         phase: Phase::Watching,
     };
+    let image_change = image_change(set);
     if record.seats < 3 {
-        return Err("it has fewer than three servers, so none can be spared; add servers, or change only the image".into());
+        let or_image = image_change
+            .map(|it| format!(", or {it}"))
+            .unwrap_or_default();
+        return Err(format!(
+            "it has fewer than three servers, so none can be spared; add servers{or_image}"
+        ));
     }
-    if config.lines().any(|it| it.starts_with("group.")) {
-        return Err(format!("its quorum has groups; {OTHER_WAYS}"));
-    }
-    if !record.ids().eq(listed.servers.keys().copied()) {
-        return Err(format!("its server ids are not consecutive; {OTHER_WAYS}"));
-    }
-    for (id, server) in &listed.servers {
-        check_server(&record, *id, server)?;
-    }
-    check_volumes(&spec)?;
-    Ok(record)
+    let other_way = image_change.unwrap_or_else(|| "use spec.follow".into());
+    let checked = check_list(&record, &listed, config).and_then(|()| check_volumes(&spec));
+    checked
+        .map(|()| record)
+        .map_err(|why| format!("{why}; {other_way}"))
 }
 
 /// [`survey`] before the first seat moves, when there must be a pod for each server.
@@ -99,6 +118,54 @@ pub fn first_survey(set: &StatefulSet, config: &str) -> Result<Record, String> {
 /// The number of pods that a StatefulSet should have.
 pub fn replicas(set: &StatefulSet) -> u32 {
     set.spec.replicas.map_or(1, i32::unsigned_abs)
+}
+
+/// The advice to change only the image, if one of ours has the variables, paths and programs that the pods use.
+pub(crate) fn image_change(set: &StatefulSet) -> Option<String> {
+    let pod = set.spec.template.spec.as_ref()?;
+    let (server, tag) = pod
+        .containers
+        .iter()
+        .find_map(|it| Some((it, our_tag(it)?)))?;
+    let all = pod.init_containers.iter().flatten().chain(&pod.containers);
+    let commands = all.filter(|it| it.image == server.image).flat_map(|it| {
+        let probes = [&it.startup_probe, &it.readiness_probe, &it.liveness_probe];
+        let probes = probes.into_iter().flatten().flat_map(|it| &it.exec);
+        probes
+            .flat_map(|it| &it.command)
+            .chain(&it.command)
+            .chain(&it.args)
+    });
+    let ends_word = |c: char| !c.is_alphanumeric() && !"._-".contains(c);
+    let mut words = commands.flatten().flat_map(|it| it.split(ends_word));
+    let is_lacking = words.any(|it| LACKING.contains(&it));
+    (!is_lacking).then(|| format!("change only the image, to the tag VERSION-{tag}"))
+}
+
+fn our_tag(container: &Container) -> Option<&'static str> {
+    let mut path = container.image.as_ref()?.rsplit('/');
+    let name = path.next()?.split([':', '@']).next()?;
+    let is_official = path
+        .next()
+        .is_none_or(|it| it == "library" || it.contains(['.', ':']));
+    let mut mounts = container.volume_mounts.iter().flatten();
+    match name {
+        _ if mounts.any(|it| it.mount_path == "/bitnami/zookeeper") => Some("bitnami"),
+        "cp-zookeeper" => Some("confluent"),
+        "zookeeper" if is_official => Some("official"),
+        _ => None,
+    }
+}
+
+fn check_list(record: &Record, listed: &Membership, config: &str) -> Result<(), String> {
+    if config.lines().any(|it| it.starts_with("group.")) {
+        return Err("its quorum has groups".into());
+    }
+    if !record.ids().eq(listed.servers.keys().copied()) {
+        return Err("its server ids are not consecutive".into());
+    }
+    let mut servers = listed.servers.iter();
+    servers.try_for_each(|(id, server)| check_server(record, *id, server))
 }
 
 fn check_server(
@@ -120,7 +187,7 @@ fn check_server(
     } else {
         return Ok(());
     };
-    Err(format!("server {id} {problem}; {OTHER_WAYS}"))
+    Err(format!("server {id} {problem}"))
 }
 
 /// The way back must find the old data, unless that goes with its pod.
@@ -141,11 +208,12 @@ fn check_volumes(spec: &StatefulSetSpec) -> Result<(), String> {
         it.host_path.is_some() || it.nfs.is_some() || it.persistent_volume_claim.is_some()
     }) {
         Some(volume) if !has_claims => Err(format!(
-            "its data may be on volume {}, and the way back empties only volumeClaimTemplates; {OTHER_WAYS}",
+            "its data may be on volume {}, and the way back empties only volumeClaimTemplates",
             volume.name
         )),
         _ => Ok(()),
     }
 }
 
-const OTHER_WAYS: &str = "change only the image, or use spec.follow";
+/// Programs of the original images that ours lack.
+const LACKING: [&str; 6] = ["java", "jcmd", "jps", "python3", "zkCleanup.sh", "zkEnv.sh"];

@@ -4,6 +4,7 @@
 //! and a new one only when it serves. A client outside the cluster can reach none of them.
 
 use super::take_over::SeatStep;
+use super::take_over::names::advertised;
 use super::{Step, Verdict};
 use crate::membership::{Address, Membership, Role, Server, ServerId, with_roles};
 use crate::observed::Observed;
@@ -24,11 +25,8 @@ pub fn written_by(
     };
     let renewed = |(&id, &Server { role, .. }): (&ServerId, &Server)| {
         let member = observed.members.get(&id).map(|it| it.address.clone());
-        let address = to_list(
-            cluster,
-            &committed,
-            member.unwrap_or_else(|| address_of(id)),
-        );
+        let own = member.unwrap_or_else(|| address_of(id));
+        let address = to_list(cluster, observed, id, own);
         (id, Server { role, address })
     };
     match step {
@@ -45,7 +43,7 @@ pub fn written_by(
 pub(super) fn concern(cluster: &Cluster, observed: &Observed, committed: &Membership) -> Verdict {
     let own = |id: &ServerId| observed.members.get(id).map(|it| &it.address);
     let differs = |(id, server): (&ServerId, &Server)| {
-        own(id).is_some_and(|own| to_list(cluster, committed, own.clone()) != server.address)
+        own(id).is_some_and(|own| to_list(cluster, observed, *id, own.clone()) != server.address)
     };
     let is_in_place = |(id, server): (&ServerId, &Server)| {
         observed.healthy(*id) && own(id).is_some_and(|own| own.host == server.address.host)
@@ -62,9 +60,14 @@ pub(super) fn concern(cluster: &Cluster, observed: &Observed, committed: &Member
 }
 
 /// An address as the membership should have it.
-fn to_list(cluster: &Cluster, committed: &Membership, address: Address) -> Address {
-    let mut servers = committed.servers.values();
-    match cluster.outside.advertise.is_some() || servers.any(|it| it.address.client_port != 0) {
+fn to_list(cluster: &Cluster, observed: &Observed, id: ServerId, mut address: Address) -> Address {
+    if let Some(own) = address.client_host.take() {
+        address.client_host = advertised(cluster, observed, id, &own).or(Some(own));
+    }
+    let mut servers = observed.committed.iter().flat_map(|it| it.servers.values());
+    let is_asked =
+        cluster.outside.advertise.is_some() || cluster.aliases.iter().any(|it| it.advertise);
+    match is_asked || servers.any(|it| it.address.client_port != 0) {
         true => cluster.outside.listed(address),
         false => address.for_clients_like(None),
     }

@@ -37,7 +37,7 @@ pub fn translate(name: &str, theirs: &Value) -> Translation {
         "voters": {"replicas": replicas.unwrap_or(3)},
         "allowEvenVoters": true,
         "aliases": [
-            {"service": format!("{name}-headless"), "hosts": name},
+            {"service": format!("{name}-headless"), "hosts": name, "advertise": true},
             {"service": format!("{name}-client")},
         ],
         "config": config(theirs, &mut ignored),

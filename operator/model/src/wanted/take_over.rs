@@ -34,13 +34,9 @@ impl Cluster {
         }
     }
 
-    /// The keys of `zoo.cfg` for a mixed ensemble. Their end restarts the members, which then get the session secret.
-    pub(super) fn mixed_keys(&self) -> impl Iterator<Item = (String, String)> {
-        let record = self.take_over_record().filter(|_| self.is_mixed());
-        let keys = |it: &Record| [("reconfigEnabled", it.is_dynamic), ("db.autocreate", false)];
-        record
-            .into_iter()
-            .flat_map(keys)
-            .map(|(key, value)| (key.to_owned(), value.to_string()))
+    /// The key of `zoo.cfg` under the old names. Its end restarts the members, which then get the session secret.
+    pub(super) fn mixed_keys(&self) -> Option<(String, String)> {
+        self.old_names()
+            .map(|_| ("db.autocreate".into(), "false".into()))
     }
 }

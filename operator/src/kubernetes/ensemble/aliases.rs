@@ -21,10 +21,12 @@ use crate::kubernetes::seen::{by_name, health};
 use crate::observed::Observed;
 use crate::status::Now;
 
-/// The endpoints that were last published for each Service, and when.
+/// The endpoints that were last published for each Service, and when. Those of the pods stand for all others.
 #[derive(Debug, Default)]
 pub(crate) struct Aliases {
     published: BTreeMap<String, (Vec<Endpoint>, Now)>,
+    /// True if the servers then called each other by these names.
+    had_old_names: bool,
 }
 
 impl Aliases {
@@ -34,6 +36,10 @@ impl Aliases {
         cx: &EnsembleApi<'_>,
         observed: &Observed,
     ) -> Result<(), BackendError> {
+        let has_old_names = cx.cluster.old_names().is_some();
+        if std::mem::replace(&mut self.had_old_names, has_old_names) != has_old_names {
+            self.published.clear();
+        }
         let (mut outcome, before) = (Ok(()), std::mem::take(&mut self.published));
         for it in &cx.cluster.aliases {
             let endpoints = alias::endpoints(cx.cluster, observed, it, |id| cx.pod_seen(id), &[]);
@@ -97,9 +103,8 @@ async fn publish(
         }
     };
     let service = service.spec.unwrap_or_default();
-    // During a take-over the servers call each other by these names, on ports that the members' Services lack.
     let mut own: Vec<Service> = Vec::new();
-    if alias::is_headless(&service) && cx.cluster.take_over_record().is_none() {
+    if alias::is_headless(&service) {
         own = cx.list("Services").await?;
         own.retain(|it| cx.owns(it));
     }

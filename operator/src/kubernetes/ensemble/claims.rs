@@ -144,7 +144,7 @@ pub(crate) async fn check_ensemble_is_current(cx: &EnsembleApi<'_>) -> Result<()
     let is_current = live.is_some_and(|live| {
         live.uid() == cx.ensemble.uid()
             && live.metadata.generation == cx.ensemble.metadata.generation
-            && live.metadata.deletion_timestamp.is_none()
+            && !crate::crd::is_going(&live.metadata)
     });
     match is_current {
         true => Ok(()),

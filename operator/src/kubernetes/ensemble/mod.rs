@@ -14,7 +14,7 @@ mod ownership;
 pub mod pass;
 mod password;
 mod pods;
-mod sasl;
+pub(super) mod sasl;
 pub(super) mod secrets;
 pub mod shared;
 pub(super) mod status;

@@ -17,7 +17,7 @@ use super::owned::{Owned, OwnedObject};
 use super::status::{accepted, write_status};
 use super::{claims, in_place, ownership, pods};
 use crate::backend::{Backend, BackendError, Class};
-use crate::crd::{ZooKeeperEnsemble, ZooKeeperEnsembleStatus};
+use crate::crd::{ZooKeeperEnsemble, ZooKeeperEnsembleStatus, is_going};
 use crate::kubernetes::api::ensemble::EnsembleApi;
 use crate::kubernetes::api::events::Notice;
 use crate::kubernetes::api::{ApiError, call};
@@ -25,7 +25,7 @@ use crate::kubernetes::controller::queue::Key;
 use crate::kubernetes::members::Members;
 use crate::kubernetes::objects::names;
 use crate::kubernetes::seen::{Seen, id_of, stages};
-use crate::kubernetes::take_over::progress::progress;
+use crate::kubernetes::take_over::{deletion, progress::progress};
 use crate::kubernetes::{Settings, standby};
 use crate::membership::ServerId;
 use crate::monitor::board::Figures;
@@ -79,7 +79,7 @@ pub async fn pass<M: Members>(
         memory.uid.clone_from(&ensemble.metadata.uid);
     }
     let ensemble = memory.written.newest(ensemble);
-    let is_going = ensemble.metadata.deletion_timestamp.is_some();
+    let is_going = deletion::goes_ahead(&ctx.client, &ctx.fence, &ensemble).await?;
     if is_going || ensemble.spec.update_policy.pause {
         ctx.turns.give_back(&Key::of(&ensemble));
     }
@@ -146,8 +146,7 @@ async fn attempt<M: Members>(
             .iter()
             .filter(|((kind, _), it)| kind == "Service" && is_ours(it));
         seen.services = services.map(|((_, name), _)| name.clone()).collect();
-        let is_going = ensemble.metadata.deletion_timestamp.is_some();
-        if is_going || !ownership::check(ctx, &ensemble, memory, now).await? {
+        if is_going(&ensemble.metadata) || !ownership::check(ctx, &ensemble, memory, now).await? {
             return Ok(Outcome::default());
         }
         let before = ensemble.status.clone().unwrap_or_default();

@@ -34,7 +34,8 @@ pub(crate) async fn prepare_for(cx: &EnsembleApi<'_>, step: &Step) -> Result<(),
     }
 }
 
-async fn wanted(cx: &EnsembleApi<'_>, sasl: &SaslSpec) -> Result<Files, BackendError> {
+/// The files that members would get. A refusal says what is wrong with the Secret.
+pub(crate) async fn wanted(cx: &EnsembleApi<'_>, sasl: &SaslSpec) -> Result<Files, BackendError> {
     let (cluster, name) = (cx.cluster, &sasl.secret_name);
     if cluster.uses_kerberos()
         && cluster.image.is_none()

@@ -1,18 +1,19 @@
 //! The objects of an alias. Its EndpointSlice adds the members to a Service, whatever that selects.
 
-use std::collections::BTreeMap;
-
 use k8s_openapi::api::core::v1::{Pod, Service, ServicePort, ServiceSpec};
 use k8s_openapi::api::discovery::v1::{Endpoint, EndpointConditions, EndpointPort, EndpointSlice};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
-use kube::Resource;
+use kube::{Resource, ResourceExt};
 
 use super::{names, service_port};
 use crate::crd::GROUP;
 use crate::crd::take_over::{Alias, is_client_port};
 use crate::membership::{Role, ServerId};
+use crate::observed::take_over::Names;
 use crate::observed::{Instance, Member, Observed, Withdrawal};
 use crate::wanted::cluster::Cluster;
+
+pub use crate::plan::take_over::names::hosts;
 
 /// The name of an alias's EndpointSlice, and of the ConfigMap that owns it.
 pub(crate) fn name(ensemble: &str, service: &str) -> String {
@@ -22,7 +23,7 @@ pub(crate) fn name(ensemble: &str, service: &str) -> String {
 /// The aliases' names for the members' certificates. Any voter may come to have any of the host names.
 pub(crate) fn certified_names(cluster: &Cluster, domain: &str) -> Vec<String> {
     let mut all = Vec::new();
-    for Alias { service, hosts } in &cluster.aliases {
+    for Alias { service, hosts, .. } in &cluster.aliases {
         all.push(service.clone());
         if let Some(stem) = hosts {
             all.extend((0..cluster.voters.replicas).map(|it| format!("{stem}-{it}.{service}")));
@@ -44,36 +45,11 @@ pub(crate) fn service(metadata: ObjectMeta, alias: &Alias) -> Service {
     }
 }
 
-/// The member behind each numbered host name. A name stays with the id that it has in most charts, or else gets a voter that has
-/// none, or else shares one. While servers call each other by these names, each must lead to its own id or nowhere.
-pub fn hosts(cluster: &Cluster, observed: &Observed) -> BTreeMap<u32, ServerId> {
-    let ours = observed
-        .with_role(Role::Voter)
-        .filter(|id| !observed.seats.foreign.contains(id));
-    if let Some(record) = cluster.old_names() {
-        return ours.map(|id| (record.ordinal(id), id)).collect();
-    }
-    let voters: Vec<ServerId> = ours.collect();
-    let first = u32::from(!voters.contains(&ServerId(0)));
-    let usual = first..first + cluster.voters.replicas as u32;
-    let spare = voters.iter().filter(|id| !usual.contains(&id.0));
-    let mut others = spare.chain(voters.iter().cycle());
-    let mut member = |id| {
-        voters
-            .iter()
-            .find(|it| it.0 == id)
-            .or_else(|| others.next())
-    };
-    usual
-        .clone()
-        .filter_map(|id| Some((id - first, *member(id)?)))
-        .collect()
-}
-
 /// The endpoints, with all addresses of the members' pods. A host name must resolve before its server is ready.
 ///
 /// The addresses of a headless Service go straight to clients, which keep them. So a member that has one of these `services` is
-/// listed with the address of that.
+/// listed with the address of that. While servers call each other by these names, they need the pods' own addresses. A seat's
+/// name then leads to the Service of all members when it has no pod, or is withdrawn: there, only clients get through.
 pub(crate) fn endpoints<'a>(
     cluster: &Cluster,
     observed: &Observed,
@@ -81,14 +57,6 @@ pub(crate) fn endpoints<'a>(
     pod_of: impl Fn(ServerId) -> Option<&'a Pod>,
     services: &[Service],
 ) -> Vec<Endpoint> {
-    let at_service = |id: ServerId| {
-        let name = Some(names::member(&cluster.name, id));
-        let service = services.iter().find(|it| it.metadata.name == name)?;
-        Some(Endpoint {
-            addresses: service.spec.as_ref()?.cluster_ips.clone()?,
-            ..Endpoint::default()
-        })
-    };
     let at_pod = |id: ServerId, member: &Member| {
         let pod = pod_of(id).filter(|_| member.may_run())?;
         let addresses = pod.status.as_ref()?.pod_ips.iter().flatten();
@@ -103,30 +71,64 @@ pub(crate) fn endpoints<'a>(
         let member = observed.members.get(&id)?;
         let serves = member.instance == Instance::Running
             && member.pod.ready == Some(true)
-            && member.pod.withdrawal == Withdrawal::None;
+            && member.pod.withdrawal == Withdrawal::None
+            && observed.seats.names != Names::Withdrawn(id);
+        let lasting = at_service(services, &names::member(&cluster.name, id));
+        let lasting = lasting.filter(|_| cluster.old_names().is_none());
         Some(Endpoint {
-            conditions: Some(EndpointConditions {
-                ready: Some(serves || hostname.is_some()),
-                ..EndpointConditions::default()
-            }),
+            conditions: readiness(serves || hostname.is_some()),
             hostname,
-            ..at_service(id).or_else(|| at_pod(id, member))?
+            ..lasting.or_else(|| at_pod(id, member))?
         })
     };
-    match &alias.hosts {
-        Some(stem) => {
+    let seat = |id: ServerId, ordinal: u32, hostname: String| {
+        let (seats, is_ours) = (&observed.seats, !observed.seats.foreign.contains(&id));
+        let is_withdrawn = seats.names == Names::Withdrawn(id);
+        let own = endpoint(id, Some(hostname.clone()));
+        let own = own.filter(|it| !is_withdrawn && !it.addresses.is_empty());
+        let is_vacant = is_withdrawn || is_ours && ordinal >= seats.replicas;
+        own.or(is_vacant.then(|| Endpoint {
+            hostname: Some(hostname),
+            conditions: readiness(true),
+            ..at_service(services, &names::client_service(&cluster.name)).unwrap_or_default()
+        }))
+    };
+    match (&alias.hosts, cluster.old_names()) {
+        (Some(stem), Some(record)) => {
+            let seats = record.ids().zip(0..);
+            seats
+                .filter_map(|(id, at)| seat(id, at, format!("{stem}-{at}")))
+                .collect()
+        }
+        (Some(stem), None) => {
             let hosts = hosts(cluster, observed).into_iter();
             hosts
                 .filter_map(|(ordinal, id)| endpoint(id, Some(format!("{stem}-{ordinal}"))))
                 .collect()
         }
-        None => {
+        (None, _) => {
             let ids = observed
                 .with_role(Role::Voter)
                 .chain(observed.with_role(Role::Observer));
             ids.filter_map(|id| endpoint(id, None)).collect()
         }
     }
+}
+
+fn at_service(services: &[Service], name: &str) -> Option<Endpoint> {
+    let service = services.iter().find(|it| it.name_any() == name)?;
+    Some(Endpoint {
+        addresses: service.spec.as_ref()?.cluster_ips.clone()?,
+        ..Endpoint::default()
+    })
+}
+
+/// The conditions of an endpoint. DNS has only those that are ready.
+pub(crate) fn readiness(is_ready: bool) -> Option<EndpointConditions> {
+    Some(EndpointConditions {
+        ready: Some(is_ready),
+        ..EndpointConditions::default()
+    })
 }
 
 /// The EndpointSlice for the Service's first IP family. The error says why the Service does not fit.

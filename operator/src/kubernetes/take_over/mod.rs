@@ -1,27 +1,31 @@
 //! The requests of a take-over. The StatefulSet and its pods are in no cache, so each pass reads them.
 
+mod check;
+pub(super) mod deletion;
+mod names;
 pub(super) mod objects;
 pub(super) mod progress;
 
 use std::collections::BTreeMap;
 
 use k8s_openapi::api::apps::v1::StatefulSet;
-use k8s_openapi::api::core::v1::{ConfigMap, PersistentVolumeClaim, Pod};
+use k8s_openapi::api::core::v1::{ConfigMap, PersistentVolumeClaim, Pod, Service};
 use kube::ResourceExt;
-use kube::api::{Patch, PatchParams};
-use serde_json::json;
+use kube::api::PatchParams;
 
+use self::check::{Check, scale};
+use self::names::Holders;
 use super::api::ApiError;
 use super::api::ensemble::EnsembleApi;
 use super::ensemble::claims::check_ensemble_is_current;
 use super::members::Members;
-use super::objects::names;
+use super::objects::names::{CLIENT_PORT, is_for};
 use super::seen::{self, by_name, health};
 use crate::backend::{BackendError, ask_all};
 use crate::contact::Contact;
 use crate::crd::take_over::{Phase, Record};
 use crate::membership::ServerId;
-use crate::observed::take_over::{Seats, first_survey, replicas, survey};
+use crate::observed::take_over::{Names, Seats, first_survey, replicas, survey};
 use crate::observed::{Member, Observed};
 use crate::plan::take_over::SeatStep;
 use crate::plan::take_over::resolve::OldSet;
@@ -36,7 +40,10 @@ pub(crate) struct Source {
     ended: Option<Record>,
     /// The pods with the names of its seats.
     pods: BTreeMap<ServerId, Pod>,
-    /// Since when each server has had its address. A new operator begins the wait anew.
+    /// The Services that select its pods, while seats move.
+    services: Vec<Service>,
+    check: Check,
+    /// Since when each server's name has led to this place. A new operator begins the wait anew.
     since: BTreeMap<(ServerId, String), Now>,
 }
 
@@ -59,6 +66,7 @@ impl Source {
             replicas: self.set.as_ref().map_or(0, replicas),
             pods: self.pods.iter().map(occupant).collect(),
             has_old_names,
+            holds_deletion: cx.ensemble.metadata.deletion_timestamp.is_some(),
             left_behind: record
                 .filter(|it| has_set && it.phase == Phase::Renamed)
                 .cloned(),
@@ -70,7 +78,7 @@ impl Source {
         };
         let Some(wanted) = wanted else { return Ok(old) };
         let (seats, taken) = (&mut old.seats, wanted.seats.min(found.members.len() as u32));
-        match (&self.set, record) {
+        match (&self.set, cx.cluster.take_over_record()) {
             (None, Some(it)) if taken >= it.seats => {}
             (None, _) => {
                 let name = &wanted.stateful_set;
@@ -78,13 +86,21 @@ impl Source {
                     "this namespace has no StatefulSet {name}; correct the name, or restore it"
                 ))
             }
-            (Some(_), Some(it)) if it.phase != Phase::Watching || it.seats == seats.replicas => {}
+            (Some(_), Some(it)) if it.phase != Phase::Watching => {}
+            (Some(set), Some(it)) if it.seats == seats.replicas => {
+                let mut servers = self.pods.values();
+                match servers.find_map(|it| client_port(it)?.parse().ok()) {
+                    Some(server) => self.check.run(cx, members, (set, server), seats).await?,
+                    None => seats.obstacle = Some("none of its pods runs".into()),
+                }
+            }
             (Some(set), _) => match inspect(cx, members, set).await {
                 Ok(found) => seats.survey = Some(found),
                 Err(why) => seats.obstacle = Some(why),
             },
         }
         if let Some(record) = cx.cluster.old_names() {
+            old.seats.names = self.holders(cx, record).state();
             old.servers = self.ask_old_servers(cx, members, record, found).await?;
             old.listed = Some(progress::listed(cx.cluster, cx.settings, record));
         }
@@ -99,7 +115,7 @@ impl Source {
         cx: &EnsembleApi<'_>,
         wanted: Option<&TakeOver>,
     ) -> Result<(), BackendError> {
-        (self.set, self.ended, self.pods) = Default::default();
+        (self.set, self.ended, self.pods, self.services) = Default::default();
         if wanted.is_none() {
             check_over(cx).await?;
             self.ended = progress::ended(cx.cluster, &cx.seen);
@@ -108,6 +124,9 @@ impl Source {
         let ended = self.ended.as_ref().map(|it| &it.stateful_set);
         if let Some(name) = wanted.map(|it| &it.stateful_set).or(ended) {
             self.set = cx.get("StatefulSet", name).await?;
+        }
+        if record.as_ref().is_some_and(|it| it.phase == Phase::Moving) {
+            self.services = names::selecting(cx).await?;
         }
         if let Some(record) = record.filter(|_| wanted.is_some() || self.set.is_some()) {
             for id in record.ids() {
@@ -122,17 +141,29 @@ impl Source {
         cx.cluster.take_over_record().or(self.ended.as_ref())
     }
 
-    /// Deletes what is left once the StatefulSet is gone. The cleaners would keep its claims from being deleted. Placeholders and the
+    fn holders<'a>(&'a self, cx: &'a EnsembleApi<'_>, record: &Record) -> Holders<'a> {
+        let old = self
+            .pods
+            .iter()
+            .filter(|(_, it)| !objects::is_placeholder(it));
+        let own = |id| Some((id, cx.pod_seen(id)?));
+        Holders {
+            old: old.map(|(id, pod)| (*id, pod)).collect(),
+            ours: record.ids().filter_map(own).collect(),
+            services: &self.services,
+        }
+    }
+
+    /// Keeps the finalizer. Deletes what is left once the StatefulSet is gone. The cleaners would keep its claims from being deleted. Placeholders and the
     /// record stay as long as the manifest has `takeOver`.
     pub(super) async fn tidy(&self, cx: &EnsembleApi<'_>) -> Result<(), BackendError> {
+        deletion::update(cx).await?;
         if self.ended.is_none() || self.set.is_some() {
             return Ok(());
         }
         let is_dropped = cx.cluster.take_over.is_none();
         for pod in &cx.seen.pods {
-            if names::is_for(pod.labels(), objects::SEAL)
-                || is_dropped && objects::is_placeholder(pod)
-            {
+            if is_for(pod.labels(), objects::SEAL) || is_dropped && objects::is_placeholder(pod) {
                 check_ensemble_is_current(cx).await?;
                 cx.delete(&**pod).await?;
             }
@@ -158,6 +189,7 @@ impl Source {
         let name = objects::record_name(&cx.cluster.name);
         let stored = by_name(&cx.seen.configs, &name);
         let record = || found(self.record(cx));
+        let (set, for_real) = (|| found(self.set.as_ref()), PatchParams::default());
         match step {
             SeatStep::Record(next) => {
                 cx.check_name::<ConfigMap>(&name).await?;
@@ -165,9 +197,11 @@ impl Source {
                 config.metadata.resource_version = stored.and_then(ResourceExt::resource_version);
                 cx.apply(&config).await.map(drop)
             }
+            SeatStep::Withdraw(id) => self.holders(cx, record()?).arrange(cx, Some(*id)).await,
+            SeatStep::Readmit => self.holders(cx, record()?).arrange(cx, None).await,
             SeatStep::Vacate(id) => {
                 self.check_unchanged(members, record()?, *id).await?;
-                self.scale(cx, record()?.ordinal(*id)).await
+                scale(cx, set()?, record()?.ordinal(*id), &for_real).await
             }
             SeatStep::Hold(id) => {
                 let (ensemble, set) = (&cx.ensemble, self.set.as_ref());
@@ -178,7 +212,7 @@ impl Source {
             SeatStep::Seal(id) => self.clean(cx, objects::SEAL, *id).await,
             SeatStep::SetAside(id) => self.clean(cx, objects::SET_ASIDE, *id).await,
             SeatStep::Release(id) => cx.delete(found(self.pods.get(id))?).await,
-            SeatStep::Scale(replicas) => self.scale(cx, *replicas).await,
+            SeatStep::Scale(replicas) => scale(cx, set()?, *replicas, &for_real).await,
             SeatStep::End => {
                 let name = objects::archive_name(&cx.cluster.name);
                 cx.check_name::<ConfigMap>(&name).await?;
@@ -228,15 +262,17 @@ impl Source {
     ) {
         let before = std::mem::take(&mut self.since);
         for id in ids.copied() {
-            let Some(address) = cx.pod_seen(id).or(self.pods.get(&id)).and_then(client_port) else {
-                continue;
-            };
-            let key = (id, address);
-            let since = before.get(&key).copied().unwrap_or(cx.now);
-            let host = cx
+            let at_pod = cx
                 .cluster
                 .old_names()
-                .map(|it| objects::old_host(cx.cluster, cx.settings, it, id));
+                .filter(|_| seats.names != Names::Withdrawn(id));
+            let pod = cx.pod_seen(id).or(self.pods.get(&id));
+            let place = at_pod.map_or(Some("a Service".into()), |_| pod.and_then(client_port));
+            let Some(key) = place.map(|it| (id, it)) else {
+                continue;
+            };
+            let since = before.get(&key).copied().unwrap_or(cx.now);
+            let host = at_pod.map(|it| objects::old_host(cx.cluster, cx.settings, it, id));
             if health::elapsed(since, cx.now) <= wanted.dns_wait {
                 seats.moved.insert(id);
             } else if let Some(host) = host
@@ -269,33 +305,17 @@ impl Source {
                 || *record
                     != (Record {
                         phase: record.phase,
+                        // A member that has led may have given the list a version.
+                        is_dynamic: record.is_dynamic,
                         ..now
                     })
             {
                 return Err(BackendError::Refused(format!(
-                    "the id, the list of servers or reconfigEnabled of pod {} is not as it was recorded; undo that, or set seats: 0 and then create the ensemble again",
+                    "the id or the list of servers of pod {} is not as it was recorded; undo that, or set seats: 0 and then create the ensemble again",
                     pod.name_any()
                 )));
             }
         }
-        Ok(())
-    }
-
-    async fn scale(&self, cx: &EnsembleApi<'_>, replicas: u32) -> Result<(), BackendError> {
-        let set = found(self.set.as_ref())?;
-        let patch = Patch::Merge(
-            json!({"metadata": {"resourceVersion": set.resource_version()}, "spec": {"replicas": replicas}}),
-        );
-        let (api, name, params) = (
-            cx.api::<StatefulSet>(),
-            set.name_any(),
-            PatchParams::default(),
-        );
-        cx.write(
-            format!("scaling StatefulSet {name}"),
-            api.patch_scale(&name, &params, &patch),
-        )
-        .await?;
         Ok(())
     }
 
@@ -383,7 +403,7 @@ async fn read_pod(cx: &EnsembleApi<'_>, name: &str) -> Result<Option<Pod>, ApiEr
 }
 
 fn client_port(pod: &Pod) -> Option<String> {
-    seen::address_of(pod, names::CLIENT_PORT)
+    seen::address_of(pod, CLIENT_PORT)
 }
 
 /// An object that the step was planned with.

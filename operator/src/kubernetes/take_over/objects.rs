@@ -1,18 +1,20 @@
-//! The objects of a take-over: its record, the placeholders, and the pods that set old data aside.
+//! The objects of a take-over: its record, the trial name, the placeholders, and the pods that set old data aside.
 
 use std::collections::BTreeMap;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::{ConfigMap, Container, Pod, PodSpec, ResourceRequirements};
+use k8s_openapi::api::discovery::v1::{Endpoint, EndpointSlice};
 use k8s_openapi::api::networking::v1::NetworkPolicyPeer;
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{LabelSelector, ObjectMeta};
 use kube::{Resource, ResourceExt};
 
 use crate::crd::ZooKeeperEnsemble;
-use crate::crd::take_over::{Phase, Record};
+use crate::crd::take_over::{Alias, Phase, Record};
 use crate::kubernetes::Settings;
-use crate::kubernetes::objects::{names, pod};
+use crate::kubernetes::objects::{alias, names, pod};
 use crate::membership::{Membership, Role, ServerId};
 use crate::wanted::cluster::Cluster;
 use crate::wanted::render::SESSION_SECRET;
@@ -45,6 +47,52 @@ pub(crate) fn record(ensemble: &ZooKeeperEnsemble, name: String, record: &Record
         data: Some([(RECORD_KEY.into(), text)].into()),
         ..ConfigMap::default()
     }
+}
+
+/// The trial name, and its address in the family of this old `server`. That address is set aside for examples, so nothing has it.
+pub(super) fn trial_name(
+    cluster: &Cluster,
+    settings: &Settings,
+    server: SocketAddr,
+) -> (String, SocketAddr) {
+    let address: IpAddr = match server {
+        SocketAddr::V4(_) => Ipv4Addr::new(192, 0, 2, 1).into(),
+        SocketAddr::V6(_) => Ipv6Addr::new(0x2001, 0xdb8, 0, 0, 0, 0, 0, 1).into(),
+    };
+    let (service, domain) = (
+        names::headless_service(&cluster.name),
+        &settings.cluster_domain,
+    );
+    let host = format!("{TRIAL}.{service}.{}.svc.{domain}", cluster.namespace);
+    (host, SocketAddr::new(address, server.port()))
+}
+
+/// The slice with that name. It also has the old server's address, which OpenShift lets only some write. That is not ready, so
+/// nobody is led there.
+pub(super) fn trial(
+    cluster: &Cluster,
+    settings: &Settings,
+    record: &ConfigMap,
+    server: SocketAddr,
+) -> EndpointSlice {
+    let (_, address) = trial_name(cluster, settings, server);
+    let endpoints = [(address, true), (server, false)].map(|(address, is_trial)| Endpoint {
+        addresses: vec![address.ip().to_string()],
+        conditions: alias::readiness(is_trial),
+        hostname: is_trial.then(|| TRIAL.into()),
+        ..Endpoint::default()
+    });
+    let own = Alias {
+        service: names::headless_service(&cluster.name),
+        hosts: Some(TRIAL.into()),
+        advertise: false,
+    };
+    let metadata = metadata(format!("{}.{TRIAL}", cluster.name), cluster, TRIAL, record);
+    let mut service = alias::service(ObjectMeta::default(), &own)
+        .spec
+        .unwrap_or_default();
+    service.ip_families = server.is_ipv6().then(|| vec!["IPv6".into()]);
+    alias::slice(metadata, &own, &service, endpoints.into()).expect("that Service is headless")
 }
 
 /// A pod that only occupies a name, since no scheduler takes it. A quota may still insist on resources. It goes only when both
@@ -228,6 +276,7 @@ pub(crate) const SEAL: &str = "seal";
 pub(crate) const SET_ASIDE: &str = "set-aside";
 const NOTE: &str = "A member of a ZooKeeperEnsemble has taken this server's seat. This file keeps it from starting, \
     and version-2.old has its outdated data. To go back, lower spec.takeOver.seats.";
+const TRIAL: &str = "trial";
 const PLACEHOLDER: &str = "placeholder";
 const NO_SCHEDULER: &str = "never.zookeeper.ensemble.dev";
 /// All else stays: without its files, the first pod of pravega's operator would found an ensemble of its own.

@@ -87,7 +87,7 @@ pub(crate) fn ended(cluster: &Cluster, seen: &Seen) -> Option<Record> {
     })
 }
 
-fn record_in(config: &ConfigMap) -> Result<Record, serde_json::Error> {
+pub(super) fn record_in(config: &ConfigMap) -> Result<Record, serde_json::Error> {
     let text = config
         .data
         .as_ref()

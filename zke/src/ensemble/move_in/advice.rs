@@ -10,11 +10,10 @@ use kube::core::{Selector, SelectorExt};
 use operator_model::crd::take_over::is_client_port;
 use operator_model::crd::{API_VERSION, GROUP, KIND};
 use operator_model::observed::seats::{first_survey, replicas};
+use operator_model::plan::take_over::check::OldServers;
 use operator_model::wanted::validate::{bytes, validate_all};
 use serde_json::{Value, json};
 use zoo::keys::{self, Support};
-
-use super::settings::settings;
 
 /// The objects that were read.
 #[derive(Debug)]
@@ -23,6 +22,10 @@ pub struct Found {
     pub set: StatefulSet,
     /// `/zookeeper/config` of its first pod, or why that cannot be read.
     pub config: Result<String, String>,
+    /// The result of `node_client::probe` for that pod.
+    pub probed: BTreeMap<String, String>,
+    /// The passwords that it has accepted, by user.
+    pub passwords: BTreeMap<String, String>,
     /// The ConfigMaps that its pods use.
     pub config_maps: Vec<ConfigMap>,
     /// All Services of the namespace.
@@ -62,13 +65,11 @@ pub fn advise(found: &Found, name: &str) -> Advice {
             "only {ready} of its {all} pods are ready; repair the others first"
         ));
     }
-    advice.notes.push(match set.owner_references().first() {
-        Some(owner) => format!("Stop the operator of {} {} before you raise the seats, and never lower its replicas.", owner.kind, owner.name),
-        None => "Suspend GitOps for the StatefulSet before you raise the seats, and never lower the replicas in its chart.".into(),
-    });
+    let old = OldServers::new(set, &found.config_maps, found.probed.clone());
+    advice.notes = notes(set, &old);
     let mut spec = json!({
         "voters": {"replicas": all | 1},
-        "config": advice.judge_settings(settings(set, &found.config_maps)),
+        "config": to_copy(&old),
         "aliases": aliases(found),
         "takeOver": {"statefulSet": set.name_any(), "seats": 0, "finish": false},
     });
@@ -79,54 +80,87 @@ pub fn advise(found: &Found, name: &str) -> Advice {
     {
         spec["storage"] = storage;
     }
+    if old.has("sasl") {
+        spec["sasl"] = json!({"secretName": format!("{name}-users")});
+    }
     let mut ensemble = manifest(name, &spec);
     ensemble["metadata"]["namespace"] = json!(set.namespace());
-    let problems = validate_all(&ensemble.to_string())
-        .err()
-        .into_iter()
-        .flatten();
+    // A note asks for the passwords that were not found.
+    let users = old.users().into_iter().map(str::to_owned);
+    let logins = users.chain(found.passwords.keys().cloned());
+    let logins = Ok(logins.map(|user| (user, true)).collect());
     advice
         .obstacles
-        .extend(problems.map(|it| format!("the manifest would be invalid (see --name): {it}")));
+        .extend(match validate_all(&ensemble.to_string()) {
+            Ok(all) => Vec::from_iter(all.iter().flat_map(|it| old.obstacles(it, &logins))),
+            Err(all) => Vec::from_iter(
+                all.iter()
+                    .map(|it| format!("the manifest would be invalid (see --name): {it}")),
+            ),
+        });
     advice.objects.push(ensemble);
+    if old.has("sasl") {
+        advice.add_users(found, &old, name);
+    }
     if found.policies.iter().any(|it| isolates(it, set)) {
         advice.notes.push("A NetworkPolicy guards the old pods, so the manifest has one that lets the members and the operator in. Copy its rules for clients to spec.networkPolicy.".into());
         advice.objects.push(admission(set, name));
+    }
+    if !advice.obstacles.is_empty() {
+        advice.notes.clear();
     }
     advice
 }
 
 impl Advice {
-    /// The settings to copy. Others may stand in the way.
-    fn judge_settings(
-        &mut self,
-        mut settings: BTreeMap<String, String>,
-    ) -> BTreeMap<String, String> {
-        let is_on = |(key, _): &&(&str, &str)| {
-            settings
-                .get(*key)
-                .is_some_and(|it| !keys::is_off(it) && !it.eq_ignore_ascii_case("no"))
-        };
-        self.obstacles.extend(OBSTACLES.iter().filter(is_on).map(|(_, what)| {
-            format!("it uses {what}, which members cannot share; turn that off for the move, or change only the image")
+    /// Adds the Secret of `spec.sasl`, or asks for it.
+    fn add_users(&mut self, Found { set, passwords, .. }: &Found, old: &OldServers, name: &str) {
+        let (secret, label) = (format!("{name}-users"), format!("{GROUP}/ensemble"));
+        if passwords.is_empty() || old.users().iter().any(|it| !passwords.contains_key(*it)) {
+            return self.notes.push(format!(
+                "Clients can log in with SASL, but their passwords were not found. Create the Secret {secret} with the label {label}={name}, and a key for each user. For Kerberos, see spec.sasl. No seat moves until then."
+            ));
+        }
+        self.notes.push(format!(
+            "The manifest has the clients' passwords, in the Secret {secret}. Keep it out of Git."
+        ));
+        self.objects.push(json!({
+            "apiVersion": "v1",
+            "kind": "Secret",
+            "metadata": {"name": secret, "namespace": set.namespace(), "labels": {label: name}},
+            "stringData": passwords,
         }));
-        self.notes.extend(
-            NOTES
-                .iter()
-                .filter(is_on)
-                .map(|(_, note)| (*note).to_owned()),
-        );
-        self.notes.push("Check spec.config: settings from scripts and Secrets, such as jute.maxbuffer, are not in it. Resources and scheduling are not copied.".into());
-        settings.retain(|key, value| {
-            let is_used = keys::find(key).is_some_and(|it| it.support == Support::Used);
-            let alone = manifest("a", &json!({"config": {key: value}}));
-            let problems = validate_all(&alone.to_string()).err().unwrap_or_default();
-            is_used
-                && !BETTER_OURS.iter().any(|it| key.starts_with(it))
-                && !problems.iter().any(|it| it.path.ends_with(key))
-        });
-        settings
     }
+}
+
+fn notes(set: &StatefulSet, old: &OldServers) -> Vec<String> {
+    let mut notes = vec![match set.owner_references().first() {
+        Some(owner) => format!("Stop the operator of {} {} before you raise the seats, and never lower its replicas.", owner.kind, owner.name),
+        None => "Suspend GitOps for the StatefulSet before you raise the seats, and never lower the replicas in its chart.".into(),
+    }];
+    let due = NOTES.iter().filter(|(key, _)| old.has(key));
+    notes.extend(due.map(|(_, note)| (*note).to_owned()));
+    let pod = json!(set.spec.template.spec);
+    let is_set = |path: &&str| pod.pointer(path).is_some_and(|it| *it != json!({}));
+    if NOT_COPIED.iter().any(is_set) {
+        notes.push("The old pods have resources or rules for scheduling. Set what you need in spec.resources and spec.pod.".into());
+    }
+    notes
+}
+
+/// The settings that a manifest can have, and should.
+fn to_copy(old: &OldServers) -> BTreeMap<&String, &String> {
+    let is_copied = |(key, value): &(&String, &String)| {
+        let is_valid = || {
+            let alone = manifest("a", &json!({"config": {*key: value}}));
+            let problems = validate_all(&alone.to_string()).err().unwrap_or_default();
+            !problems.iter().any(|it| it.path.ends_with(*key))
+        };
+        keys::find(key).is_some_and(|it| it.support == Support::Used)
+            && !BETTER_OURS.iter().any(|it| key.starts_with(it))
+            && is_valid()
+    };
+    old.settings.iter().filter(is_copied).collect()
 }
 
 fn manifest(name: &str, spec: &Value) -> Value {
@@ -197,17 +231,7 @@ fn pod_labels(set: &StatefulSet) -> BTreeMap<String, String> {
         .unwrap_or_default()
 }
 
-const OBSTACLES: [(&str, &str); 4] = [
-    ("sslQuorum", "TLS between servers"),
-    ("quorum.auth.enableSasl", "SASL between servers"),
-    ("secureClientPort", "a port with TLS for clients"),
-    ("client.portUnification", "TLS for clients"),
-];
-const NOTES: [(&str, &str); 3] = [
-    (
-        "java.security.auth.login.config",
-        "Clients log in with SASL. Add spec.sasl with the same users before you raise the seats.",
-    ),
+const NOTES: [(&str, &str); 2] = [
     (
         "DigestAuthenticationProvider.superDigest",
         "Members do not know the old superuser. Theirs is in the Secret NAME-super.",
@@ -217,5 +241,17 @@ const NOTES: [(&str, &str); 3] = [
         "A local session ends when its server stops, as at any restart.",
     ),
 ];
+const NOT_COPIED: [&str; 4] = [
+    "/containers/0/resources",
+    "/affinity",
+    "/nodeSelector",
+    "/tolerations",
+];
 /// Clients do not notice these keys, and most charts never purge.
-const BETTER_OURS: [&str; 4] = ["admin.", "autopurge.", "metricsProvider.", "preAllocSize"];
+const BETTER_OURS: [&str; 5] = [
+    "admin.",
+    "autopurge.",
+    "clientPortListenBacklog",
+    "metricsProvider.",
+    "preAllocSize",
+];

@@ -1,14 +1,21 @@
 //! `move-in`: inspects a StatefulSet of Apache's servers, and prints the manifest that takes it over. It changes nothing.
 
 pub mod advice;
-mod settings;
+pub mod logins;
 
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Debug;
 use std::net::Ipv4Addr;
 
 use anyhow::{Context, Result, ensure};
 use k8s_openapi::api::apps::v1::StatefulSet;
+use k8s_openapi::api::core::v1::Secret;
+use kube::Resource;
 use kube::api::ListParams;
-use node_client::Client;
+use kube::core::NamespaceResourceScope;
+use node_client::{Client, Endpoint, probe};
+use operator_model::plan::take_over::check::{OldServers, config_maps};
+use serde::de::DeserializeOwned;
 use serde_json::json;
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
@@ -64,12 +71,8 @@ async fn inspect(cluster: &Cluster, name: &str) -> Result<Found> {
     let set: StatefulSet = answer(cluster.api().get(name))
         .await
         .with_context(|| cannot(&format!("StatefulSet {name}")))?;
-    let (all, mut config_maps) = (ListParams::default(), Vec::new());
-    for name in settings::config_maps(&set) {
-        let found = answer(cluster.api().get_opt(&name)).await;
-        config_maps.extend(found.with_context(|| cannot(&format!("ConfigMap {name}")))?);
-    }
-    Ok(Found {
+    let all = ListParams::default();
+    let mut found = Found {
         services: answer(cluster.api().list(&all))
             .await
             .with_context(|| cannot("the Services"))?
@@ -78,23 +81,64 @@ async fn inspect(cluster: &Cluster, name: &str) -> Result<Found> {
             .await
             .with_context(|| cannot("the NetworkPolicies"))?
             .items,
-        config: config(cluster, format!("{name}-0"))
-            .await
-            .map_err(|why| format!("{why:#}")),
-        config_maps,
+        config_maps: read(cluster, config_maps(&set)).await?,
+        config: Ok(String::new()),
+        probed: BTreeMap::new(),
+        passwords: BTreeMap::new(),
         set,
-    })
-}
-
-/// The content of `/zookeeper/config`.
-async fn config(cluster: &Cluster, pod: String) -> Result<String> {
+    };
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))
         .await
         .context("cannot open a port on loopback")?;
     let (address, mut forwards) = (listener.local_addr()?.to_string(), JoinSet::new());
-    forwards.spawn(forward(listener, cluster.api(), pod, 2181));
-    let client = Client::connect(&address).await?;
+    forwards.spawn(forward(listener, cluster.api(), format!("{name}-0"), 2181));
+    found.config = config(&address).await.map_err(|why| format!("{why:#}"));
+    if found.config.is_ok() {
+        let server = Endpoint { address, tls: None };
+        let examined = examine(cluster, &server, &mut found).await;
+        examined.with_context(|| format!("cannot examine the server in pod {name}-0"))?;
+    }
+    Ok(found)
+}
+
+/// The content of `/zookeeper/config`.
+async fn config(address: &str) -> Result<String> {
+    let client = Client::connect(address).await?;
     let (config, _) = client.config().await?;
     client.close().await?;
     Ok(String::from_utf8_lossy(&config).into_owned())
+}
+
+/// Adds a server's settings, and the passwords that it accepts. Secrets are read only if it has logins.
+async fn examine(cluster: &Cluster, server: &Endpoint, found: &mut Found) -> Result<()> {
+    found.probed = probe::settings(server).await?;
+    let (set, maps) = (&found.set, &found.config_maps);
+    let old = OldServers::new(set, maps, found.probed.clone());
+    if !old.has("sasl") {
+        return Ok(());
+    }
+    let secrets: Vec<Secret> = read(cluster, logins::secrets(set)).await?;
+    for (user, password) in logins::passwords(set, &old.users(), maps, &secrets) {
+        if probe::logs_in(server, &user, &password).await? {
+            found.passwords.insert(user, password);
+        }
+    }
+    Ok(())
+}
+
+/// Those of these objects that exist.
+async fn read<K>(cluster: &Cluster, names: BTreeSet<String>) -> Result<Vec<K>>
+where
+    K: Resource<DynamicType = (), Scope = NamespaceResourceScope>
+        + Clone
+        + Debug
+        + DeserializeOwned,
+{
+    let mut all = Vec::new();
+    for name in names {
+        let found = answer(cluster.api::<K>().get_opt(&name)).await;
+        let cannot = || format!("cannot read {} {name} in {}", K::kind(&()), cluster.title);
+        all.extend(found.with_context(cannot)?);
+    }
+    Ok(all)
 }

@@ -3,7 +3,7 @@
 use super::SeatStep;
 use crate::membership::{Membership, Role, Server};
 use crate::observed::backup::Task;
-use crate::observed::take_over::Occupant;
+use crate::observed::take_over::{Names, Occupant};
 use crate::observed::{Instance, Member, Observed};
 use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::{Desired, desired};
@@ -31,6 +31,8 @@ pub(crate) fn after(
             }
             cluster.resume_take_over(Progress::Recorded(*record.clone()));
         }
+        SeatStep::Withdraw(id) => seats.names = Names::Withdrawn(*id),
+        SeatStep::Readmit => seats.names = Names::InPlace,
         SeatStep::Vacate(_) => seats.replicas -= 1,
         SeatStep::Hold(id) => drop(seats.pods.insert(*id, Occupant::Placeholder(Task::Absent))),
         SeatStep::Seal(id) => drop(seats.pods.insert(*id, Occupant::Sealed(Task::Running))),
@@ -51,6 +53,11 @@ pub(crate) fn settle(cluster: &Cluster, templates: &Desired, world: &mut Observe
         return;
     };
     seats.moved.clear();
+    seats.is_trial_pending = false;
+    let runs = |id| world.members.get(&id).is_some_and(Member::may_run);
+    if matches!(seats.names, Names::Withdrawn(id) if !runs(id)) {
+        seats.names = Names::InPlace;
+    }
     seats.has_old_names |= cluster.is_mixed();
     for id in record.ids() {
         match (seats.pods.get_mut(&id), record.ordinal(id) < seats.replicas) {
@@ -70,7 +77,6 @@ pub(crate) fn settle(cluster: &Cluster, templates: &Desired, world: &mut Observe
                 seats.foreign.insert(id);
                 let old = Member {
                     instance: Instance::Running,
-                    template_hash: Some(templates.voter.hash.clone()),
                     ..Member::new(
                         Role::Voter,
                         false,
@@ -80,6 +86,10 @@ pub(crate) fn settle(cluster: &Cluster, templates: &Desired, world: &mut Observe
                 world.members.insert(id, old);
             }
             _ => {}
+        }
+        // An old server is never due for a restart.
+        if let (true, Some(old)) = (seats.foreign.contains(&id), world.members.get_mut(&id)) {
+            old.template_hash = Some(templates.voter.hash.clone());
         }
     }
 }

@@ -1,17 +1,20 @@
 //! `spec.takeOver`: members replace the servers of a StatefulSet under the same ids and host names, from its last pod down.
 //!
 //! ```text
-//!              Vacate           Hold                Seal, Create, Start
-//! old server ─────────► nobody ──────► placeholder ───────────────────────► member
-//!            ◄─────────        ◄──────             ◄───────────────────────
-//!              Scale           Release              SetAside, Stop, Retire
+//!             Withdraw, Vacate           Hold                     Seal, Create, Start
+//! old server ─────────────────► nobody ──────► placeholder ─────────────────────────────────► member
+//!            ◄─────────────────        ◄──────             ◄─────────────────────────────────
+//!                  Scale               Release              SetAside, Withdraw, Stop, Retire
 //! ```
 //!
 //! A member runs only while a placeholder has the old pod's name, so no id is ever used twice. Anybody can delete a pod, so the
 //! old server's volumes are sealed, too. The state of a seat is recorded nowhere: it follows from the pods and claims, so the manifest
 //! may turn round at any moment.
 
+pub mod check;
+mod declared;
 pub(super) mod forecast;
+pub mod names;
 pub mod resolve;
 pub(crate) mod status;
 mod words;
@@ -22,7 +25,7 @@ use crate::crd::spec::Retention;
 use crate::crd::take_over::{Phase, Record, TakeOver};
 use crate::membership::{Role, ServerId};
 use crate::observed::backup::Task;
-use crate::observed::take_over::Occupant;
+use crate::observed::take_over::{Names, Occupant};
 use crate::observed::{Instance, Member, Observed};
 use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::Desired;
@@ -32,6 +35,10 @@ use crate::wanted::desired::Desired;
 pub enum SeatStep {
     /// Write the record.
     Record(Box<Record>),
+    /// Lead this seat's host name to the ensemble's Service, so that no client looks for its pod when that is gone.
+    Withdraw(ServerId),
+    /// Lead all host names to their pods again.
+    Readmit,
     /// Scale the StatefulSet down, so that this server stops.
     Vacate(ServerId),
     /// Create the placeholder.
@@ -58,6 +65,8 @@ pub enum SeatWait {
     Obstacle(String),
     /// Caches may have the earlier addresses of these servers.
     Dns(Vec<ServerId>),
+    /// DNS has yet to resolve the trial name.
+    Trial,
     /// The old data of this server is being set aside.
     OldData(ServerId),
     /// The manifest asks for no more.
@@ -70,11 +79,12 @@ pub enum SeatWait {
 }
 
 /// The concerns before the first seat moves, by rank.
-pub(super) const WATCHING: &[Concern] = &[survey, obstacle, begin, rest];
+pub(super) const WATCHING: &[Concern] = &[survey, obstacle, trial, begin, rest];
 
 /// The concerns while seats may go back.
 pub(super) const MOVING: &[Concern] = &[
     fence,        // a member's seat has no placeholder
+    mend_names,   // a server that is needed lacks its name
     give_back,    // the next old server can return
     keep_homes,   // a seat has no member, or its member no volume
     keep_running, // members are down
@@ -83,11 +93,21 @@ pub(super) const MOVING: &[Concern] = &[
     seal_all,     // an old server could start beside its member
     take_next,    // the manifest asks for another number of seats
     roll,         // members run with an old template
+    readmit,      // a server is not to stop after all
     rest,         // servers are not ready, or the phase is over
 ];
 
 /// The concerns from then until the members have their own names.
-pub(super) const FINISHING: &[Concern] = &[fence, keep_homes, keep_running, seal_all, roll, rename];
+pub(super) const FINISHING: &[Concern] = &[
+    fence,
+    mend_names,
+    keep_homes,
+    keep_running,
+    seal_all,
+    roll,
+    readmit,
+    rename,
+];
 
 /// Keeps the servers of a StatefulSet that is left behind from starting. Nothing waits for that. Only `takeOver` proves the right to
 /// scale it.
@@ -108,7 +128,7 @@ pub(super) fn guard(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verd
     first_step(steps)
 }
 
-/// Comes last: the restarts for TLS still wait for DNS.
+/// Comes last: the restarts for TLS wait until DNS leads the old names to the members' Services.
 pub(super) fn end(cluster: &Cluster, _: &Desired, _: &Observed) -> Verdict {
     cluster
         .take_over_record()
@@ -140,6 +160,13 @@ fn obstacle(_: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
     why.map_or(Verdict::Pass, blocked)
 }
 
+fn trial(_: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
+    match observed.seats.is_trial_pending {
+        true => wait(SeatWait::Trial),
+        false => Verdict::Pass,
+    }
+}
+
 fn begin(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
     let cx = Move::of(cluster, observed);
     match cx.wanted.seats {
@@ -158,6 +185,28 @@ fn fence(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
         Some(Occupant::Server) if seats.replicas > cx.left => take(SeatStep::Scale(cx.left)),
         Some(Occupant::Server) => Verdict::Wait(Reason::Stopping(vec![id])),
     }))
+}
+
+/// Calls a withdrawal off if another pod fails, since servers find each other by these names. One lost answer is no reason.
+fn mend_names(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
+    let is_up = |id| {
+        observed
+            .members
+            .get(&id)
+            .is_some_and(|it| it.pod.ready != Some(false))
+    };
+    let mut ids = Move::of(cluster, observed).record.ids();
+    match observed.seats.names {
+        Names::Withdrawn(leaves) if ids.all(|id| id == leaves || is_up(id)) => Verdict::Pass,
+        _ => readmit(cluster, desired, observed),
+    }
+}
+
+fn readmit(_: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
+    match observed.seats.names {
+        Names::InPlace => Verdict::Pass,
+        Names::Withdrawn(_) | Names::Disordered => take(SeatStep::Readmit),
+    }
 }
 
 /// Takes the next step of the way back. While there is none, the member is looked after like any other.
@@ -220,7 +269,10 @@ fn take_next(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
     }
     let id = cx.id(cx.left - 1);
     if seats.replicas == cx.left {
-        cx.without(id, Step::Seat(SeatStep::Vacate(id)))
+        first([
+            cx.withdraw(id),
+            cx.without(id, Step::Seat(SeatStep::Vacate(id))),
+        ])
     } else if seats.pods.contains_key(&id) {
         Verdict::Wait(Reason::Stopping(vec![id]))
     } else {
@@ -231,9 +283,13 @@ fn take_next(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
 /// Rolls out changes of the manifest. The voters' budget counts no old server, and would refuse an eviction.
 fn roll(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
     let cx = Move::of(cluster, observed);
-    match paced_rollout(cluster, desired, observed) {
-        Verdict::Do(Step::Restart { id }) if cx.left > 0 => {
-            cx.without(id, Step::Stop { ids: vec![id] })
+    match rollout::concern(cluster, desired, observed) {
+        Verdict::Do(step @ Step::Restart { id }) => {
+            let restart = match cx.left {
+                0 => after_dns(observed, Some(id), step),
+                _ => cx.without(id, Step::Stop { ids: vec![id] }),
+            };
+            first([cx.withdraw(id), restart])
         }
         Verdict::Pass => super::grow(cluster, desired, observed),
         verdict => verdict,
@@ -319,8 +375,23 @@ impl<'a> Move<'a> {
             (Task::Failing(why), _) => blocked(format!(
                 "server {id} must not return with its old data, but {why}"
             )),
-            (Task::Succeeded, Some(member)) => self.discard(id, member),
+            (Task::Succeeded, Some(member)) => first([self.withdraw(id), self.discard(id, member)]),
             (Task::Succeeded, None) => self.without(id, Step::Seat(SeatStep::Release(id))),
+        }
+    }
+
+    /// Passes once no cache leads clients to a pod that is to stop. That wait runs beside the one for the last seat's new address.
+    fn withdraw(&self, id: ServerId) -> Verdict {
+        let (seats, pod) = (&self.observed.seats, self.observed.members.get(&id));
+        let serves = |it: &Member| it.instance == Instance::Running && it.pod.ready == Some(true);
+        if !pod.is_some_and(serves) || !self.away(Some(id)).is_empty() {
+            Verdict::Pass
+        } else if seats.names != Names::Withdrawn(id) {
+            take(SeatStep::Withdraw(id))
+        } else if seats.moved.contains(&id) {
+            wait(SeatWait::Dns(seats.moved.iter().copied().collect()))
+        } else {
+            Verdict::Pass
         }
     }
 

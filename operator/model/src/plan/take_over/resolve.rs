@@ -6,7 +6,7 @@ use crate::crd::take_over::{Phase, Progress};
 use crate::membership::{Membership, ServerId};
 use crate::observed::take_over::Seats;
 use crate::observed::{Member, Observed};
-use crate::stage::{Clients, Servers, TlsStage};
+use crate::stage::{Servers, TlsStage};
 use crate::wanted::cluster::Cluster;
 
 /// The facts about the StatefulSet.
@@ -21,7 +21,8 @@ pub struct OldSet {
 }
 
 impl Cluster {
-    /// Continues from there. No server can dial with TLS while the membership has names that no certificate proves.
+    /// Continues from there. No server can dial with TLS while the membership has names that no certificate proves. Members
+    /// accept it from their first start, which saves a rollout.
     pub fn resume_take_over(&mut self, progress: Progress) {
         let Some(take_over) = &mut self.take_over else {
             return;
@@ -31,10 +32,10 @@ impl Cluster {
         }
         take_over.progress = progress;
         self.tls.limit = match self.take_over_phase() {
-            Some(Phase::Watching | Phase::Moving) => Some(TlsStage::default()),
-            Some(Phase::Finishing) => Some(TlsStage {
+            Some(Phase::Watching) => Some(TlsStage::default()),
+            Some(Phase::Moving | Phase::Finishing) => Some(TlsStage {
                 servers: Servers::AcceptBoth,
-                clients: Clients::AcceptBoth,
+                clients: self.tls.stage.clients,
             }),
             Some(Phase::Renamed) | None => None,
         };

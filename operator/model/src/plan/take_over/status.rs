@@ -1,4 +1,4 @@
-//! The condition about the StatefulSet that a take-over has left behind.
+//! The condition about the StatefulSet that a take-over has left behind, or that a deletion would.
 
 use crate::crd::status::Finding;
 use crate::observed::backup::Task;
@@ -6,6 +6,10 @@ use crate::observed::take_over::{Occupant, Seats};
 
 /// Names it, and says what to do.
 pub(crate) fn left_behind(seats: &Seats) -> Option<Finding> {
+    if seats.holds_deletion {
+        let words = "the deletion waits, because members have seats of the old servers; set spec.takeOver.seats to 0 to give them back, or delete the StatefulSet";
+        return Some((OLD_STATEFUL_SET, true, "DeletionWaits", words.into()));
+    }
     let record = seats.left_behind.as_ref()?;
     let set = format!("StatefulSet {}", record.stateful_set);
     let failure = seats.pods.values().find_map(|it| match it {

@@ -11,6 +11,7 @@ impl SeatStep {
     pub(crate) fn kind(&self) -> &'static str {
         match self {
             Self::Record(_) | Self::End => "RecordTakeOver",
+            Self::Withdraw(_) | Self::Readmit => "WithdrawMembers",
             Self::Vacate(_) => "VacateSeat",
             Self::Hold(_) => "HoldSeat",
             Self::Seal(_) | Self::SetAside(_) => "SetOldDataAside",
@@ -38,6 +39,8 @@ impl fmt::Display for SeatStep {
                 Phase::Finishing => f.write_str("give up the way back"),
                 Phase::Renamed => f.write_str("record that the members have their own host names"),
             },
+            Self::Withdraw(id) => write!(f, "lead the old host name of server {id} to the members"),
+            Self::Readmit => f.write_str("lead each old host name to its own server"),
             Self::Vacate(id) => write!(f, "stop the old server {id}"),
             Self::Hold(id) => write!(f, "hold seat {id} with a placeholder pod"),
             Self::Seal(id) => write!(f, "seal the volumes of the old server {id}"),
@@ -54,7 +57,7 @@ impl SeatWait {
     pub(crate) fn name(&self) -> &'static str {
         match self {
             Self::Obstacle(_) => "TakeOverBlocked",
-            Self::Dns(_) | Self::OldData(_) | Self::Asked { .. } => "TakingOver",
+            Self::Dns(_) | Self::Trial | Self::OldData(_) | Self::Asked { .. } => "TakingOver",
         }
     }
 }
@@ -68,6 +71,7 @@ impl fmt::Display for SeatWait {
                 "waiting for DNS caches to learn of {} (spec.takeOver.dnsWait)",
                 members(ids)
             ),
+            Self::Trial => f.write_str("waiting for DNS to resolve a trial name"),
             Self::OldData(id) => write!(
                 f,
                 "waiting for the data of the old server {id} to be set aside"

@@ -64,7 +64,8 @@ pub(super) fn check(ensemble: &ZooKeeperEnsemble, problems: &mut Vec<Problem>) -
 }
 
 fn check_aliases(ensemble: &str, aliases: &[Alias], problems: &mut Vec<Problem>) {
-    for (at, Alias { service, hosts }) in aliases.iter().enumerate() {
+    for (at, alias) in aliases.iter().enumerate() {
+        let Alias { service, hosts, .. } = alias;
         let mut refuse = |field: &str, message: String| {
             problems.push(Problem::new(
                 &format!("spec.aliases[{at}].{field}"),
@@ -91,6 +92,9 @@ fn check_aliases(ensemble: &str, aliases: &[Alias], problems: &mut Vec<Problem>)
                     "{service} is one of the ensemble's own Services; give the ensemble another name"
                 ),
             );
+        }
+        if alias.advertise && hosts.is_none() {
+            refuse("advertise", "needs host names; add hosts".into());
         }
         if aliases[..at].iter().any(|it| it.service == *service) {
             refuse("service", format!("{service} is listed twice; remove one"));

@@ -1,5 +1,5 @@
-//! The keys of `zoo.cfg` that a StatefulSet shows: in the variables of the official image and of Bitnami's, in Java's flags, and in
-//! a mounted file. Pure. What a script sets, or a Secret holds, stays unknown.
+//! The keys of `zoo.cfg` that a StatefulSet shows: in the variables of the usual images, in a mounted file, and in Java's flags
+//! wherever they stand. What the image's own scripts set, or a Secret holds, stays unknown.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,7 +7,7 @@ use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::{ConfigMap, Container};
 
 /// The names of the ConfigMaps that its pods use.
-pub(super) fn config_maps(set: &StatefulSet) -> BTreeSet<String> {
+pub fn config_maps(set: &StatefulSet) -> BTreeSet<String> {
     let volumes = set
         .spec
         .template
@@ -22,8 +22,8 @@ pub(super) fn config_maps(set: &StatefulSet) -> BTreeSet<String> {
         .collect()
 }
 
-/// The settings. As in both images, a file takes the place of the variables, but not of the flags.
-pub(super) fn settings(set: &StatefulSet, maps: &[ConfigMap]) -> BTreeMap<String, String> {
+/// The settings. As in the images, a file takes the place of the variables, but not of the flags.
+pub(super) fn declared(set: &StatefulSet, maps: &[ConfigMap]) -> BTreeMap<String, String> {
     let data = maps.iter().flat_map(|it| &it.data).flatten();
     let env = containers(set).flat_map(|it| &it.env).flatten();
     let env = env.filter_map(|it| Some((&it.name, it.value.as_ref()?)));
@@ -57,7 +57,12 @@ pub(super) fn settings(set: &StatefulSet, maps: &[ConfigMap]) -> BTreeMap<String
         );
         keys.extend(words("ZOO_CFG_EXTRA").filter_map(pair));
     }
-    let flags = words("SERVER_JVMFLAGS").chain(words("JVMFLAGS"));
+    let commands = containers(set).flat_map(|it| it.command.iter().chain(&it.args).flatten());
+    let texts = commands.map(String::as_str).chain(given.values().copied());
+    let lines = texts
+        .flat_map(str::lines)
+        .filter(|it| !it.trim().starts_with('#'));
+    let flags = lines.flat_map(|it| it.split([' ', '\t', '"', '\'']));
     keys.extend(flags.filter_map(|it| pair(it.strip_prefix("-D")?)));
     keys.retain(|_, value| !value.is_empty());
     keys
@@ -76,20 +81,27 @@ fn pair(text: &str) -> Option<(String, String)> {
 }
 
 fn key_of(variable: &str) -> Option<String> {
-    let key = match variable.strip_prefix("ZOO_")? {
+    if let Some(key) = variable.strip_prefix("PULSAR_PREFIX_") {
+        return Some(key.into());
+    }
+    let name = variable.strip_prefix("ZOO_");
+    let key = match name.or(variable.strip_prefix("ZOOKEEPER_"))? {
         "4LW_COMMANDS_WHITELIST" => "4lw.commands.whitelist",
-        "ENABLE_AUTH" => "java.security.auth.login.config",
         "ENABLE_QUORUM_AUTH" => "quorum.auth.enableSasl",
         "INIT_LIMIT" => "initLimit",
         "MAX_CLIENT_CNXNS" => "maxClientCnxns",
         "MAX_CNXNS" => "maxCnxns",
         "MAX_SESSION_TIMEOUT" => "maxSessionTimeout",
+        "SERVER_USERS" => USERS,
         "SYNC_LIMIT" => "syncLimit",
         "TICK_TIME" => "tickTime",
-        "TLS_CLIENT_ENABLE" => "secureClientPort",
-        "TLS_QUORUM_ENABLE" => "sslQuorum",
+        "TLS_CLIENT_ENABLE" | "SECURE_CLIENT_PORT" => "secureClientPort",
+        "TLS_QUORUM_ENABLE" | "SSL_QUORUM" => "sslQuorum",
         "CFG_EXTRA" => return None,
         other => return Some(other.strip_prefix("CFG_")?.replace('_', ".")),
     };
     Some(key.into())
 }
+
+/// The key for the list of users. `zoo.cfg` has no such key.
+pub(super) const USERS: &str = "sasl.users";

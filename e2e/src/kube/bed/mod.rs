@@ -56,10 +56,19 @@ pub struct Bed<'a> {
 impl<'a> Bed<'a> {
     /// Starts the clients, and waits until all of them are at work.
     pub fn start(ensemble: &'a Ensemble<'a>, plan: &Plan) -> Result<Self> {
+        Self::start_with(ensemble, plan, &LIBRARIES)
+    }
+
+    /// The same with only these libraries.
+    pub fn start_with(
+        ensemble: &'a Ensemble<'a>,
+        plan: &Plan,
+        libraries: &[&'static str],
+    ) -> Result<Self> {
         let image = ensemble.namespace.cluster.image(Image::Bed)?;
         let mut programs = Vec::new();
         for group in &plan.groups {
-            for library in LIBRARIES {
+            for library in libraries.iter().copied() {
                 if !plan.tls || library != "c" {
                     programs.push(Program {
                         pod: format!("{}-bed-{library}-{}", ensemble.name, group.address),

@@ -46,16 +46,7 @@ fn there_and_back(tag: &str, source: &str, user: u64, manifest: &str) -> Result<
     cluster.kubectl(&["label", "--overwrite", "namespace", &namespace.name, policy])?;
     namespace.apply(SERVICE)?;
     let domain = format!("zk.{}.svc.cluster.local", namespace.name);
-    let chart = tempfile::tempdir()?;
-    let template = manifest
-        .replace("DOMAIN", &domain)
-        .replace("IMAGE", "{{ .Values.image }}");
-    fs::write(
-        chart.path().join("Chart.yaml"),
-        "{apiVersion: v2, name: zk, version: 1.0.0}",
-    )?;
-    fs::create_dir(chart.path().join("templates"))?;
-    fs::write(chart.path().join("templates/zk.yaml"), template)?;
+    let chart = chart_of(manifest, &domain)?;
     let folder = chart.path().display().to_string();
     let roll = |command: &[&str], program: &str| {
         say(format!("helm {}", command.join(" ")));
@@ -99,6 +90,21 @@ fn there_and_back(tag: &str, source: &str, user: u64, manifest: &str) -> Result<
     }
     ensure!(load.finish(&members)?.expired == 0, "sessions have expired");
     namespace.passed()
+}
+
+/// A chart whose only value is the image.
+fn chart_of(manifest: &str, domain: &str) -> Result<tempfile::TempDir> {
+    let chart = tempfile::tempdir()?;
+    let template = manifest
+        .replace("DOMAIN", domain)
+        .replace("IMAGE", "{{ .Values.image }}");
+    fs::write(
+        chart.path().join("Chart.yaml"),
+        "{apiVersion: v2, name: zk, version: 1.0.0}",
+    )?;
+    fs::create_dir(chart.path().join("templates"))?;
+    fs::write(chart.path().join("templates/zk.yaml"), template)?;
+    Ok(chart)
 }
 
 /// Checks that all pods serve with this program and user, pass their probes, and have not crashed.

@@ -16,7 +16,7 @@ mod ownership;
 pub mod pass;
 pub(super) mod password;
 mod pods;
-mod sasl;
+pub(super) mod sasl;
 pub(super) mod secrets;
 pub mod shared;
 pub(super) mod status;

@@ -83,7 +83,7 @@ fn of_backup(error: &node_backup::Error) -> (Exit, &'static str) {
         _ if error.is_forbidden() => (Exit::Denied, " (--super), and check the password"),
         _ if error.is_damage() => (Exit::Failed, ". `check` names the last good zxid"),
         Error::Occupied { .. } => (Exit::Conflict, " (--set-aside)"),
-        Error::Stranger { .. } => (Exit::Conflict, ""),
+        Error::Stranger { .. } | Error::Alive { .. } => (Exit::Conflict, ""),
         _ => (Exit::Failed, ""),
     }
 }
@@ -100,6 +100,6 @@ pub(crate) const HELP: &str = "Exit codes:
   4    no permission, also for a part of the result
   5    a conflict: the node exists, has children, or has another version
   6    a question was not answered with yes
-  7    diff has found a difference, check has found damage, or backup has left a gap
+  7    diff or drill has found a difference, check has found damage, or backup has left a gap
   130  interrupted
   141  the reader has closed the pipe";

@@ -123,6 +123,23 @@ fn the_shipper_ships_a_last_piece() {
 }
 
 #[test]
+fn the_times_that_are_shown_of_an_idle_backup_can_be_restored_anywhere() {
+    let stage = Stage::new();
+    let ship = Shipping::start(&stage, "--interval 50ms");
+    ship.wait(|it| it.proved.is_some() && it.recorded_until < it.complete_until);
+    let state: Shipper = serde_json::from_str(&ship.get("/state")).unwrap();
+    stage.ok(&format!(
+        "zke -s backup ls / --at {}",
+        state.recorded_until.unwrap()
+    ));
+    let end = |zone| {
+        let line = stage.ok(&format!("TZ={zone} zke -s backup check | grep '^  from'"));
+        operator_model::time::exact(line.split("  ").nth(3).unwrap()).expect(&line)
+    };
+    assert_eq!(end("CET-1"), end("UTC"));
+}
+
+#[test]
 fn only_its_owner_can_read_a_backup_in_a_folder() {
     let stage = with_nodes();
     let backup = "umask 022; zke --super backup --to backup > said";
@@ -159,6 +176,9 @@ fn a_data_directory_without_its_log_is_not_intact() {
         apache: DAMAGED
           damage  the log of apache, which may be in a dataLogDir of its own (--log-dir), is missing. Put it back, or choose an earlier zxid or history
         [7]
+        $ zke -s apache ls
+        warning: apache has no log, so this is only a snapshot. If the server has a dataLogDir, name that too
+        zookeeper
         $ zke -s apache history
         error: apache has no log. If the server has a dataLogDir, add --log-dir
         [3]
@@ -173,24 +193,28 @@ fn a_data_directory_without_its_log_is_not_intact() {
 fn a_gap_is_reported() {
     let mut stage = with_nodes();
     stage.ok("zke --super backup --to backup; zke set /app kept");
-    stage.ok("zke --super backup --to backup; zke set /app lost; zke --super backup --to other");
+    let saved = stage.json("zke --super backup --to backup -o json");
+    stage.ok("zke set /app lost; zke --super backup --to other");
+    // A backup does not wait for its sessions to end, so the zxids differ from run to run.
+    let last = saved["last"].as_str().unwrap();
+    stage.write("zxids", format!(r"s/{last}\b/SAVED/; s/0x[0-9a-f]*/ZXID/g"));
     // The server goes on from a later snapshot, and has no older log.
     stage.stop();
     stage.ok("rm -r data; mkdir -p data/version-2; cp other/*/version-2/snapshot.* data/version-2");
     stage.start("");
     stage.replay(expect![[r#"
-        $ zke --super backup --to backup
-        backed up to backup: history 2 ends with 0xe
+        $ zke --super backup --to backup |& sed -f zxids
+        backed up to backup: history 2 ends with ZXID
         error: the present tree is saved, but the backup has a gap before history 2, which `check` shows. Back up more often, or run `ship`
         [7]
-        $ zke -s backup check > said
-        warning: the backup has a gap: no point between 0x7 and 0xe can be restored
-        $ zke --super backup --to backup
-        backed up to backup and proved: history 2 ends with 0x10
-        $ zke -s backup history /app --since 1h > said
+        $ zke -s backup check 2>&1 > said | sed -f zxids
+        warning: the backup has a gap: no point between SAVED and ZXID can be restored
+        $ zke --super backup --to backup |& sed -f zxids
+        backed up to backup and proved: history 2 ends with ZXID
+        $ zke -s backup history /app --since 1h 2>&1 > said | sed -f zxids
         warning: the log begins after --since, so earlier changes are missing. A backup may have them
-        warning: the log lacks the changes between 0x7 and 0xe
-        1 change in the log from YYYY-MM-DD hh:mm:ss (0x3) on
+        warning: the log lacks the changes between SAVED and ZXID
+        1 change in the log from YYYY-MM-DD hh:mm:ss (ZXID) on
     "#]]);
 }
 
@@ -201,9 +225,13 @@ fn a_time_in_an_abandoned_history_is_refused() {
     production.ok("zke --super backup --to backup");
     drill.ok(&format!("zke -s {backup} seed --into data --token one"));
     drill.start("");
-    drill.ok(&format!(
-        "zke set /app drill; zke --super backup --to {backup}"
-    ));
+    drill.ok(&format!("zke set /app drill; ln -s {backup} backup"));
+    assert_eq!(drill.run("zke --super backup --to backup").0, 5);
+    Shipping::start(&drill, "").wait(|it| {
+        let waits = |text: &String| text.starts_with("another ensemble ships to");
+        it.last_error.as_ref().is_some_and(waits) && it.complete_until.is_none()
+    });
+    drill.ok("zke --super backup --to backup --abandon 1");
     let during = drill.json(&format!("zke -s {backup} check -o json"))["until"].clone();
     production.ok("zke set /app real; zke --super backup --to backup --abandon 2");
     for command in ["get /app", "seed --into new --token one"] {

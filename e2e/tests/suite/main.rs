@@ -5,6 +5,8 @@ mod backup;
 mod bad_input;
 mod click_house;
 mod client;
+mod drill;
+mod images;
 mod kazoo;
 mod kill;
 mod mixed;

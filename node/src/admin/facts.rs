@@ -241,6 +241,7 @@ fn tag(op: OpCode) -> &'static str {
         OpCode::Restore => "REST",
         OpCode::ReadSnapshot => "RSNP",
         OpCode::ReadLog => "RLOG",
+        OpCode::GetStoredStat => "GETSS",
         OpCode::ShedClients => "SHED",
         OpCode::Sync => "SYNC",
         OpCode::SetWatches => "SETW",

@@ -18,6 +18,7 @@ mod reach;
 mod rebalance;
 mod report;
 mod show;
+mod throw_away;
 
 use std::path::PathBuf;
 
@@ -27,12 +28,14 @@ use crate::output::{Exit, Output};
 
 use self::cluster::Cluster;
 use self::order::{Choice, Order, Wait};
-use self::place::Place;
 
+pub(crate) use self::change::current;
 pub(crate) use self::cluster::Kube;
 pub(crate) use self::complete::complete;
+pub(crate) use self::place::Place;
 pub(crate) use self::proxy::tidy_no_proxy;
 pub(crate) use self::reach::{Reach, reach};
+pub(crate) use self::throw_away::ThrowAway;
 
 // The commands. A doc comment here would replace the program's own line in the help.
 #[derive(Clone, Debug, clap::Subcommand)]
@@ -60,6 +63,7 @@ pub(crate) enum Command {
         choice: Choice,
     },
     /// Inspect a StatefulSet of Apache ZooKeeper, and print the manifest that takes it over
+    #[command(visible_alias = "migrate")]
     MoveIn(move_in::MoveIn),
     /// Make a standby an ensemble of its own. Start this while the source runs, and stop the source when it says so
     Promote {

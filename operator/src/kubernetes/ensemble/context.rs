@@ -6,10 +6,12 @@ use std::sync::Arc;
 use kube::{Client, ResourceExt};
 
 use super::aliases::Aliases;
+use super::bucket_keys::BucketKeys;
 use super::certificates::CertCache;
 use super::failures::Failures;
+use super::logins::Logins;
 use super::owned::Owned;
-use super::password::Rejection;
+use super::password::{Passwords, Rejection};
 use super::pods::Pods;
 use super::shared::SharedObjects;
 use super::tasks::ShipperPod;
@@ -39,6 +41,7 @@ pub struct Context<M> {
     pub turns: UpdateSlots,
     /// Where to crash, for tests.
     pub crash: Crash,
+    pub(crate) passwords: Passwords,
 }
 
 impl<M> Context<M> {
@@ -52,6 +55,7 @@ impl<M> Context<M> {
             fence: Fence::open(),
             turns: UpdateSlots::new(1),
             crash: Crash::default(),
+            passwords: Passwords::default(),
         }
     }
 }
@@ -83,10 +87,12 @@ pub struct Memory {
     pub(crate) failures: Failures,
     pub(crate) certificates: CertCache,
     pub(crate) password: Rejection,
+    pub(crate) logins: Logins,
     pub(crate) pods: Pods,
     pub(crate) volumes: Volumes,
     pub(crate) shared: SharedObjects,
     pub(crate) shipper: ShipperPod,
+    pub(crate) seed_keys: BucketKeys,
     pub(crate) aliases: Aliases,
     pub(crate) seats: Source,
 }

@@ -3,18 +3,20 @@
 
 mod aliases;
 mod backend;
+pub(super) mod bucket_keys;
 pub(super) mod certificates;
 pub(super) mod claims;
 pub mod context;
 mod failures;
 mod gather;
 mod in_place;
+mod logins;
 pub mod owned;
 mod ownership;
 pub mod pass;
-mod password;
+pub(super) mod password;
 mod pods;
-mod sasl;
+pub(super) mod sasl;
 pub(super) mod secrets;
 pub mod shared;
 pub(super) mod status;

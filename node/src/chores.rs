@@ -1,5 +1,6 @@
 //! The work that a server does by the clock, beside its driver.
 
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -7,6 +8,7 @@ use node_core::limits;
 use node_core::zxid::Zxid;
 
 use crate::admin::facts;
+use crate::config;
 use crate::inbox::{Message, Report};
 use crate::metrics::Files;
 use crate::shared::Shared;
@@ -16,6 +18,9 @@ pub(crate) fn start(shared: &Arc<Shared>, report: &Report) {
     watch_the_clock(shared);
     if let Some(interval) = shared.config.storage.purge_interval {
         tokio::spawn(purge(shared.clone(), report.clone(), interval));
+    }
+    if shared.config.access.extensions {
+        tokio::spawn(follow_zone(shared.config.path.clone(), report.clone()));
     }
     repeat(shared, MEASURE_FILES_EVERY, facts::measure_files);
     if shared.certificates.all().next().is_some() {
@@ -67,6 +72,23 @@ fn watch_the_clock(shared: &Arc<Shared>) {
     });
 }
 
+/// Follows the zone in `zoo.cfg`, because a pod's zone is not known when its file is written. The zone stays while the file cannot
+/// be read, which the thread for the log level reports.
+async fn follow_zone(zoo_cfg: PathBuf, report: Report) {
+    let mut last = None;
+    loop {
+        let path = zoo_cfg.clone();
+        let read = tokio::task::spawn_blocking(move || config::zone(&path)).await;
+        if let Ok(Ok(zone)) = read
+            && zone != last
+        {
+            last.clone_from(&zone);
+            report.send(Message::Zone(zone));
+        }
+        tokio::time::sleep(READ_ZONE_EVERY).await;
+    }
+}
+
 /// Has old files removed by the clock, and earlier if room is short.
 async fn purge(shared: Arc<Shared>, report: Report, interval: Duration) {
     let (mut every, mut shortage) = (tokio::time::interval(interval), Shortage::default());
@@ -96,6 +118,7 @@ impl Shortage {
 
 const MEASURE_FILES_EVERY: Duration = Duration::from_secs(5);
 const READ_MEMORY_LIMIT_EVERY: Duration = Duration::from_secs(1);
+const READ_ZONE_EVERY: Duration = Duration::from_secs(1);
 const LOOK_FOR_ROOM_EVERY: Duration = Duration::from_secs(1);
 
 #[cfg(test)]

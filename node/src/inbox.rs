@@ -11,7 +11,7 @@ use node_core::replica::tree::Restored;
 use node_core::replica::watch::ConnectionId;
 use node_core::server::DiskReport;
 use node_core::zxid::{ServerId, Zxid};
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, oneshot};
 
 use crate::clients::outbox::Connection;
 use crate::link::Link;
@@ -46,6 +46,10 @@ pub enum Message {
     CheckDisk,
     /// An error that ends the process.
     Failed(anyhow::Error),
+    /// The superuser wants this voter to lead, and waits for the reason why not.
+    MoveLeader(ServerId, oneshot::Sender<Option<String>>),
+    /// The zone in `zoo.cfg` has changed.
+    Zone(Option<String>),
     /// An administrator wants a snapshot.
     Snapshot,
     /// Old files are to be removed.

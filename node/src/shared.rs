@@ -165,6 +165,7 @@ impl Shared {
     pub fn replace_replica(&self, mut replica: Replica) {
         self.configure(&mut replica);
         let mut current = self.replica.write();
+        replica.zone = current.zone.take();
         self.generation.fetch_add(1, Ordering::Relaxed);
         let old = std::mem::replace(&mut *current, replica);
         drop(current);

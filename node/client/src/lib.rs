@@ -70,7 +70,7 @@ pub use node_wire::proto::client::multi::MultiResult;
 pub use node_wire::proto::client::{ClientInfo, CreateMode, EventType, OpCode, Request, Response};
 pub use node_wire::proto::code::ErrorCode;
 pub use node_wire::proto::data::{Acl, Id, Stat, perms};
-pub use node_wire::zxid::{SessionId, Zxid};
+pub use node_wire::zxid::{ServerId, SessionId, Zxid};
 pub use op::CreateOptions;
 pub use sasl::{Initiator, Password};
 pub use state::{End, State, States};

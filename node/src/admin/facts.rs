@@ -238,6 +238,7 @@ fn tag(op: OpCode) -> &'static str {
         OpCode::Multi => "MULT",
         OpCode::MultiRead => "MLTR",
         OpCode::Reconfig => "RECO",
+        OpCode::MoveLeader => "MOVE",
         OpCode::Restore => "REST",
         OpCode::ReadSnapshot => "RSNP",
         OpCode::ReadLog => "RLOG",

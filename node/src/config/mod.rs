@@ -12,7 +12,7 @@ use node_core::member::ClientPolicy;
 use node_core::member::ProposalOptions;
 use node_core::peer::PeerOptions;
 use node_core::zxid::{ServerId, Zxid};
-use zoo::keys::{self, LOG_LEVEL};
+use zoo::keys::{self, LOG_LEVEL, ZONE};
 use zoo::network::Origins;
 
 use self::tls::{Accepts, Tls};
@@ -426,6 +426,13 @@ pub(crate) fn log_level(path: &Path) -> Result<Option<tracing::Level>, ConfigErr
     };
     let problem = Problem::at(path, Some(entry.line), format!("{LOG_LEVEL} {complaint}"));
     Err(ConfigError::Problems(vec![problem]))
+}
+
+/// Reads only `availabilityZone` from a `zoo.cfg`.
+pub(crate) fn zone(path: &Path) -> Result<Option<String>, ConfigError> {
+    let mut entries = values::read_file(path)?.into_iter();
+    let entry = entries.rfind(|it| dynamic::bare_key(it) == ZONE);
+    Ok(entry.map(|it| it.value).filter(|it| !it.is_empty()))
 }
 
 impl Config {

@@ -11,6 +11,7 @@ mod ending;
 mod fair_queue;
 mod gauges;
 mod links;
+mod move_leader;
 mod pacing;
 mod persist;
 mod requests;
@@ -266,6 +267,8 @@ impl Driver {
             }
             Message::CheckDisk => {}
             Message::Failed(error) => return Err(error),
+            Message::MoveLeader(to, refusal) => self.move_leader(to, refusal).await?,
+            Message::Zone(zone) => self.shared.replica.write().zone = zone.map(Into::into),
             Message::Snapshot => self.server.request_snapshot(),
             Message::Purge => {
                 if let Some(disk) = &self.disk {

@@ -175,7 +175,7 @@ fn stalled_readers_hold_up_neither_writes_nor_the_log() {
     assert!(download(client, NOW, |_| {}).1.get("/209").is_some());
 }
 
-fn start(size: usize, settings: &str) -> Ensemble {
+pub(crate) fn start(size: usize, settings: &str) -> Ensemble {
     let digest = digest_id("super:secret");
     Ensemble::start_with(
         size,
@@ -183,7 +183,7 @@ fn start(size: usize, settings: &str) -> Ensemble {
     )
 }
 
-fn superuser(ensemble: &Ensemble, id: usize) -> Client {
+pub(crate) fn superuser(ensemble: &Ensemble, id: usize) -> Client {
     let mut client = ensemble.client(id);
     client.authenticate("super:secret".into()).unwrap();
     client
@@ -193,7 +193,7 @@ fn fill(client: &mut Client, names: std::ops::Range<u32>) {
     names.for_each(|name| assert_eq!(client.create(&format!("/{name}")).unwrap(), 0));
 }
 
-fn ask(client: &mut Client, request: &Request) -> Result<Response, ErrorCode> {
+pub(crate) fn ask(client: &mut Client, request: &Request) -> Result<Response, ErrorCode> {
     client.send(request).unwrap();
     match client.whole_answer().unwrap() {
         (0, mut body) => Ok(Response::decode(request.op(), body.rest()).unwrap()),

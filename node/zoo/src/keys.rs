@@ -206,6 +206,8 @@ pub fn interval(text: &str) -> Option<Duration> {
 
 /// The key of the log's level. A running server follows it.
 pub const LOG_LEVEL: &str = "logLevel";
+/// The key of the zone that ClickHouse reads. A running server follows it, too.
+pub const ZONE: &str = "availabilityZone";
 
 const JVM: Support = Meaningless("there is no JVM");
 const THREADS: Support = Meaningless("threads and buffers are not configured here");
@@ -429,6 +431,7 @@ keys! {
     "enforceQuota", "false", "", TrueFalse, Used, "If true, writes that exceed a hard quota are refused, and those that exceed a soft one are logged. The leader decides, so set it on all servers.";
     "confinement", "off", "", OneOf(&["off", "granted", "all"]), Used, "Unless it is `off`, each child of `/zookeeper/grants` reserves a subtree for some identities, and keeps them inside it. Other clients keep the rest of the tree with `granted`, and reach nothing with `all`. Set it on all servers. Apache's server does not know this key.";
     "clickHouseExtensions", "false", "", TrueFalse, Used, "If true, the server has the operations of ClickHouse Keeper, and announces them to ClickHouse. Apache's server does not know this key.";
+    "availabilityZone", "", "", Text, Used, "With `clickHouseExtensions`, the data of `/keeper/availability_zone`, by which ClickHouse prefers servers in its own zone. A running server follows this key within seconds. Apache's server does not know this key.";
     "skipACL", "no", "", YesNo, Used, "If yes, ACLs are not checked.";
     "enableEagerACLCheck", "false", "", TrueFalse, Meaningless("only the leader checks a write, because only it knows the ACLs that are about to change"), "If true, a follower checks ACLs before it forwards a write.";
     "extendedTypesEnabled", "false", "", TrueFalse, Used, "If true, clients can create TTL nodes.";

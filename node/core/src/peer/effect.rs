@@ -144,6 +144,8 @@ pub enum Input {
     RequestRound,
     /// This server is about to stop. If it leads, it hands over.
     Resign,
+    /// The superuser wants this voter to lead. Nothing happens unless `Peer::may_hand_over_to` agrees.
+    HandOverTo(ServerId),
     /// The disk accepts no writes because it is full or hangs (true), or it works again (false). A leader hands over if
     /// the others have a quorum without it. A server whose history is not all on disk takes part in nothing meanwhile.
     DiskBlocked(bool),

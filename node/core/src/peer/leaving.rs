@@ -12,7 +12,7 @@ use crate::zxid::{ServerId, Time};
 pub(super) fn reason_for(input: &Input, leader: Option<ServerId>) -> Reason {
     match input {
         Input::Packet { packet, .. } => match packet {
-            Packet::Farewell => Reason::HandOver,
+            Packet::Farewell(_) => Reason::HandOver,
             Packet::LeaderInfo { .. } => Reason::NewRole,
             Packet::CommitAndActivate { leader: next, .. }
             | Packet::InformAndActivate { leader: next, .. } => match Some(*next) == leader {
@@ -63,7 +63,7 @@ impl Roles {
             .leader(cx.local)
             .filter(|leader| *leader != cx.local.my_id || !self.is_serving());
         match &self.current {
-            Role::Leading(leader) => leader.close(reason, cx.effects),
+            Role::Leading(leader) => leader.close(cx, reason),
             Role::Following(learner) | Role::Observing(learner) => learner.close(cx.effects),
             Role::Looking(_) | Role::Settling | Role::Halted => {}
         }

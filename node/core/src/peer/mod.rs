@@ -279,6 +279,7 @@ impl Roles {
                 Ok(())
             }
             Input::Resign => self.resign(cx),
+            Input::HandOverTo(id) => self.hand_over_to(cx, id),
             Input::DiskBlocked(blocked) => self.disk_blocked(cx, blocked),
             Input::DiskOverrun => self.disk_overrun(cx),
         }
@@ -353,6 +354,13 @@ impl Roles {
     fn resign(&mut self, cx: &mut Context<'_>) -> Result<(), Leave> {
         match &mut self.current {
             Role::Leading(leader) => leader.resign(cx.now, cx.local),
+            _ => Ok(()),
+        }
+    }
+
+    fn hand_over_to(&mut self, cx: &Context<'_>, id: ServerId) -> Result<(), Leave> {
+        match &mut self.current {
+            Role::Leading(leader) => leader.hand_over_to(cx.now, cx.local, id),
             _ => Ok(()),
         }
     }

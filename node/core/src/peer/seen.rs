@@ -98,6 +98,12 @@ impl Peer {
         matches!(&self.roles.current, Role::Leading(leader) if leader.is_answered(&self.local, round))
     }
 
+    /// Checks that `Input::HandOverTo` would be carried out now. The error is the reason why not.
+    pub fn may_hand_over_to(&self, now: Time, id: ServerId) -> Result<(), String> {
+        let leader = self.leading().ok_or("this server does not lead")?;
+        leader.may_hand_over_to(now, &self.local, id)
+    }
+
     /// Its id.
     #[must_use]
     pub fn my_id(&self) -> ServerId {

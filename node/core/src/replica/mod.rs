@@ -33,6 +33,8 @@ pub struct Replica {
     pub acl_scale: usize,
     /// True if ClickHouse's feature flags can be read. It is a setting of this server, too, and false at first.
     pub announces_extensions: bool,
+    /// The zone that ClickHouse can read with them. It is a setting, too.
+    pub zone: Option<bytes::Bytes>,
     /// The grants in the tree, if this server confines its clients.
     grants: Option<Box<Grants>>,
 }
@@ -59,6 +61,7 @@ impl Replica {
             last_zxid: zxid,
             acl_scale: 1,
             announces_extensions: false,
+            zone: None,
             grants: None,
         }
     }

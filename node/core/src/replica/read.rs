@@ -82,6 +82,7 @@ pub fn needs_watches(request: &Request) -> bool {
         | Request::Ping
         | Request::Auth { .. }
         | Request::Sasl { .. }
+        | Request::MoveLeader { .. }
         | Request::ReadSnapshot { .. }
         | Request::ReadLog { .. }
         | leaders_request!() => false,
@@ -102,9 +103,11 @@ pub fn read(
         return Err(ErrorCode::NO_AUTH);
     }
     match request {
-        Request::GetData { path, .. } if is_flags(replica, path) => Ok(click_house::flags()),
         Request::Exists { path, watch } => exists(replica, watches, caller, path, *watch),
         Request::GetData { path, watch } => {
+            if let Some(setting) = click_house::setting(replica, path) {
+                return Ok(setting);
+            }
             let node = readable(replica, caller, path)?;
             if *watch {
                 watches.add(connection, path, WatchKind::Data);
@@ -150,6 +153,7 @@ pub fn read(
         Request::Ping => Ok(Response::Empty),
         Request::Auth { .. }
         | Request::Sasl { .. }
+        | Request::MoveLeader { .. }
         | Request::ReadSnapshot { .. }
         | Request::ReadLog { .. }
         | leaders_request!() => Err(ErrorCode::UNIMPLEMENTED),
@@ -164,11 +168,6 @@ fn readable<'a>(
     let node = replica.tree().get(path).ok_or(ErrorCode::NO_NODE)?;
     let may_read = node.permits(perms::READ, caller.ids);
     may_read.then_some(node).ok_or(ErrorCode::NO_AUTH)
-}
-
-/// True if the data at this path comes from a setting.
-fn is_flags(replica: &Replica, path: &str) -> bool {
-    replica.announces_extensions && path == click_house::FLAGS_PATH
 }
 
 /// A list that is too long is refused, and sets no watch.
@@ -373,7 +372,8 @@ impl<'a> PlainRead<'a> {
             return None;
         }
         let path = std::str::from_utf8(path).ok()?;
-        (!is_flags(replica, path)).then_some(Self {
+        let is_stored = click_house::setting(replica, path).is_none();
+        is_stored.then_some(Self {
             xid: i32::from_be_bytes(*xid),
             op,
             path,

@@ -31,6 +31,17 @@ fn the_flags_come_from_the_setting() {
 }
 
 #[test]
+fn the_zone_comes_from_the_setting() {
+    let mut reader = Reader::new(Confinement::Off, "");
+    let zone = plain(OpCode::GetData, "/keeper/availability_zone");
+    assert_eq!(reader.ask(&zone), Err(ErrorCode::NO_NODE));
+    reader.replica.zone = Some("eu-1a".into());
+    assert!(matches!(reader.ask(&zone), Ok(Response::Data(Some(name), _)) if name == "eu-1a"));
+    reader.replica.announces_extensions = false;
+    assert_eq!(reader.ask(&zone), Err(ErrorCode::NO_NODE));
+}
+
+#[test]
 fn a_list_has_the_stats_and_data_of_the_children_that_pass_its_filter() {
     let mut reader = Reader::new(Confinement::Off, "");
     for (filter, names) in [

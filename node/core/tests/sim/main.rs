@@ -20,6 +20,7 @@ mod grants;
 mod leases;
 mod log;
 mod model;
+mod move_leader;
 mod moves;
 mod network;
 mod node;

@@ -252,7 +252,13 @@ impl Task {
 
     async fn answer_superuser(&mut self, op: OpCode) -> Pause {
         let (mut position, frame) = (self.shipping.take().unwrap_or_default(), self.copy_frame());
-        let answer = superuser::answer(&self.shared, &self.connection, &mut position, op, frame);
+        let answer = superuser::answer(
+            (&self.shared, &self.report),
+            &self.connection,
+            &mut position,
+            op,
+            frame,
+        );
         if self.in_line(pin!(answer)).await.is_none() {
             return self.end();
         }

@@ -12,6 +12,7 @@ use node_core::proto::data::Id;
 use node_core::replica::acl;
 
 use crate::clients::outbox::Connection;
+use crate::inbox::{Message, Report};
 use crate::net::shipping::Position;
 use crate::shared::Shared;
 
@@ -22,7 +23,7 @@ pub(super) fn may_send(op: OpCode, ids: &[Id]) -> bool {
 
 /// Answers such a read, or refuses any such request from another client. The superuser's writes go to the driver instead.
 pub(super) async fn answer(
-    shared: &Arc<Shared>,
+    (shared, report): (&Arc<Shared>, &Report),
     connection: &Connection,
     position: &mut Position,
     op: OpCode,
@@ -39,6 +40,12 @@ pub(super) async fn answer(
                 tracing::info!(client = %connection.peer, zxid = %part.zxid, "sending a snapshot to the superuser");
             }
             part.map(Response::Snapshot)
+        }
+        Some(Ok(Request::MoveLeader { to })) => {
+            let (sender, refusal) = tokio::sync::oneshot::channel();
+            report.send(Message::MoveLeader(to, sender));
+            let refusal = refusal.await.map(Response::Refusal);
+            refusal.map_err(|_| ErrorCode::SYSTEM_ERROR)
         }
         Some(_) => Err(ErrorCode::MARSHALLING_ERROR),
     };

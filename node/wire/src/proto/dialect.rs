@@ -32,6 +32,8 @@ pub enum Extension {
     Farewell,
     /// The leader takes ClickHouse's writes.
     ClickHouseWrites,
+    /// A farewell can name the next leader.
+    Successor,
 }
 
 impl Dialect {
@@ -40,7 +42,7 @@ impl Dialect {
     /// The oldest set of extensions.
     pub const FIRST: Self = Self(1);
     /// All extensions that this release knows.
-    pub const LATEST: Self = Self(2);
+    pub const LATEST: Self = Self(3);
 
     /// True if both sides of a connection with this dialect know the extension.
     #[must_use]
@@ -55,6 +57,7 @@ impl Dialect {
             | Extension::SnapshotReplacesLog
             | Extension::Farewell => 1,
             Extension::ClickHouseWrites => 2,
+            Extension::Successor => 3,
         };
         self.0 >= since
     }

@@ -214,8 +214,8 @@ pub enum Packet {
     },
     /// leader → learner: a quorum has the history, so start serving.
     UpToDate,
-    /// leader → learner, only among our servers: I step down on purpose (docs/reference/protocol.md §4.13).
-    Farewell,
+    /// leader → learner, only among our servers: I step down on purpose, perhaps for this successor (docs/reference/protocol.md §4.13).
+    Farewell(Option<ServerId>),
     /// leader → learner: your history is a prefix of mine; what is missing follows.
     Diff(Zxid),
     /// leader → learner: truncate your history; what is missing follows.
@@ -344,7 +344,7 @@ impl Packet {
                 Some(jute::encode(info)),
             ),
             Self::UpToDate => plain(kind::UP_TO_DATE, NO_ZXID, None),
-            Self::Farewell => plain(kind::FAREWELL, NO_ZXID, None),
+            Self::Farewell(next) => plain(kind::FAREWELL, NO_ZXID, next.as_ref().map(jute::encode)),
             Self::Diff(zxid) => plain(kind::DIFF, *zxid, None),
             Self::Trunc { to, txn } => plain(kind::TRUNC, *to, txn.as_ref().map(jute::encode)),
             Self::Snap(zxid) => plain(kind::SNAP, *zxid, None),
@@ -448,7 +448,7 @@ impl Packet {
                 info: jute::decode(bytes)?,
             },
             kind::UP_TO_DATE => Self::UpToDate,
-            kind::FAREWELL => Self::Farewell,
+            kind::FAREWELL => Self::Farewell(has_data.then(|| jute::decode(bytes)).transpose()?),
             kind::DIFF => Self::Diff(zxid),
             kind::TRUNC => Self::Trunc {
                 to: zxid,

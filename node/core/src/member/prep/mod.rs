@@ -376,6 +376,7 @@ impl Check<'_> {
             | Request::Sasl { .. }
             | Request::MultiRead(_)
             | Request::SetWatches(_)
+            | Request::MoveLeader { .. }
             | Request::ReadSnapshot { .. }
             | Request::ReadLog { .. }
             | Request::WhoAmI

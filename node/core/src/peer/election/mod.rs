@@ -56,6 +56,8 @@ pub(crate) struct Election {
     decide_at: Option<Time>,
     /// Until this time, this server does not stand for election.
     abstain_until: Option<Time>,
+    /// Nor does it before this time, while it reaches the voter that the last leader has handed over to.
+    successor: Option<(ServerId, Time)>,
     /// By this time, connections to the others have come up if they can.
     connected_by: Time,
     /// True if this server reaches no quorum of servers that may vote. It does not stand for election then, because it would only take votes from others.
@@ -90,6 +92,7 @@ impl Election {
             resend_ms: cx.local.timing.resend_min_ms,
             decide_at: None,
             abstain_until,
+            successor: cx.local.successor.take(),
             connected_by: cx.now.after(cx.local.timing.connect_ms),
             is_cut_off: false,
             withdrawn: BTreeSet::new(),
@@ -114,7 +117,8 @@ impl Election {
         if local.only_observes() {
             return Vote::NONE;
         }
-        let stands = local.may_stand() && self.abstain_until.is_none() && !self.is_cut_off;
+        let abstains = self.abstain_until.is_some() || self.successor.is_some();
+        let stands = local.may_stand() && !abstains && !self.is_cut_off;
         Vote {
             peer_epoch: local.current_epoch,
             zxid: local.history.last(),
@@ -126,6 +130,7 @@ impl Election {
         [
             self.decide_at,
             self.abstain_until,
+            self.successor.map(|(_, until)| until),
             self.bans_change_at(now, local),
         ]
         .into_iter()
@@ -314,6 +319,8 @@ impl Election {
 
     /// Switches to the best vote that this server may give, and sends it to all. Returns true if the vote changed.
     fn reconsider(&mut self, cx: &mut Context<'_>) -> bool {
+        self.successor
+            .take_if(|(id, until)| *until <= cx.now || !cx.local.reaches(*id));
         if cx.local.is_barred() {
             return false;
         }

@@ -143,6 +143,8 @@ pub(crate) struct Local {
     pub(crate) refused: Option<(ServerId, Time)>,
     /// Leaders that this server has lost, each with the time until which it does not vote for them.
     pub(crate) avoided: BTreeMap<ServerId, Time>,
+    /// The voter that the last leader has handed over to, until the next election takes it, and until when to wait for that voter.
+    pub(crate) successor: Option<(ServerId, Time)>,
     /// See [`Peer::leader_heard_at`](crate::peer::Peer::leader_heard_at).
     pub(crate) leader_heard_at: Time,
     /// Consecutive attempts to follow or lead that ended before this server could serve.
@@ -215,6 +217,7 @@ impl Local {
             older_leader: None,
             refused: None,
             avoided: BTreeMap::new(),
+            successor: None,
             leader_heard_at: now,
             setbacks: 0,
             slow_attempts: 0,
@@ -229,6 +232,14 @@ impl Local {
     pub(crate) fn warn(&mut self, about: ServerId, line: String, effects: &mut Effects) {
         if self.warned.insert(about, line.clone()).as_ref() != Some(&line) {
             effects.push(Effect::Warn(line));
+        }
+    }
+
+    /// Notes the successor in a farewell. It is waited for as long as a silent leader would be, even if it has led a moment ago.
+    pub(crate) fn make_way_for(&mut self, now: Time, successor: Option<ServerId>) {
+        if let Some(id) = successor.filter(|id| *id != self.my_id) {
+            self.avoided.remove(&id);
+            self.successor = Some((id, now.after(self.timing.silence_min_ms)));
         }
     }
 

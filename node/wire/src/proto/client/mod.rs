@@ -111,6 +111,8 @@ pub enum Response {
     Clients(Vec<ClientInfo>),
     /// `sasl`.
     Token(Option<Bytes>),
+    /// `moveLeader`.
+    Refusal(Option<String>),
     /// `readSnapshot`.
     Snapshot(SnapshotPart),
     /// `readLog`.
@@ -136,6 +138,7 @@ impl Response {
             Self::Code(code) => code.write(out),
             Self::Clients(clients) => clients.write(out),
             Self::Token(token) => token.write(out),
+            Self::Refusal(why) => why.write(out),
             Self::Snapshot(part) => part.write(out),
             Self::Log(part) => part.write(out),
             Self::Listing(listing) => listing.write(out),

@@ -13,7 +13,7 @@ use crate::jute::{DecodeError, Jute, Reader};
 use crate::proto::client::multi::{self, MultiResult};
 use crate::proto::code::ErrorCode;
 use crate::proto::data::{Acl, AclList, Stat};
-use crate::zxid::Zxid;
+use crate::zxid::{ServerId, Zxid};
 
 /// The server that performs an operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -238,6 +238,8 @@ operations! {
         ReadSnapshot = 9002: Read, Superuser, { not_after: Zxid, offset: i64 } -> Snapshot(SnapshotPart);
         /// Get committed transactions; see [`LogPart`].
         ReadLog = 9003: Read, Superuser, { from: Zxid } -> Log(LogPart);
+        /// Let this server, which must lead, hand over to a voter. The reply says why not, or is null if it has begun.
+        MoveLeader = 9006: Read, Superuser, { to: ServerId } -> Refusal(Option<String>);
     }
     others {
         /// A failed transaction (only in the log).
@@ -302,6 +304,7 @@ impl Request {
             | Self::GetEphemerals { .. }
             // Under confinement, these are the superuser's.
             | Self::Reconfig { .. }
+            | Self::MoveLeader { .. }
             | Self::ReadSnapshot { .. }
             | Self::ReadLog { .. }
             // These look at no node. A `sync` only repeats its path.

@@ -25,6 +25,7 @@ mod admission;
 mod broadcast;
 mod establish;
 mod rounds;
+mod succession;
 
 /// The phase of a leader, named for what it waits for.
 #[derive(Debug)]
@@ -60,6 +61,8 @@ pub(crate) struct Leader {
     is_round_requested: bool,
     /// Set while it hands over: when it steps down even if proposals are still outstanding.
     resigning_until: Option<Time>,
+    /// The voter that it was asked to hand over to.
+    successor: Option<ServerId>,
     /// True if its disk has made it hand over. That stays so if the disk recovers meanwhile.
     pub(crate) resigns_for_disk: bool,
 }
@@ -77,6 +80,7 @@ impl Leader {
             round: 0,
             is_round_requested: false,
             resigning_until: None,
+            successor: None,
             resigns_for_disk: false,
         };
         leader.advance(cx)?;
@@ -217,15 +221,11 @@ impl Leader {
     }
 
     /// Closes all connections at the end of the role.
-    pub(crate) fn close(&self, reason: Reason, effects: &mut Effects) {
-        let ours = self
-            .learners
-            .iter()
-            .filter(|(_, l)| l.dialect.has(Extension::Farewell));
-        for (&link, _) in ours.filter(|_| reason == Reason::HandOver) {
-            effects.send(link, Packet::Farewell);
+    pub(crate) fn close(&self, cx: &mut Context<'_>, reason: Reason) {
+        if reason == Reason::HandOver {
+            self.say_farewell(cx);
         }
-        effects.extend(
+        cx.effects.extend(
             self.unidentified
                 .keys()
                 .chain(self.learners.keys())

@@ -273,7 +273,10 @@ impl Learner {
                 Ok(())
             }
             Packet::Revalidated { session, valid } => self.revalidated(cx, session, valid),
-            Packet::Farewell => Err(Leave::Look(format!("leader {} hands over", self.leader))),
+            Packet::Farewell(successor) => {
+                cx.local.make_way_for(cx.now, successor);
+                Err(Leave::Look(format!("leader {} hands over", self.leader)))
+            }
             Packet::Sync => {
                 cx.effects.push(Notice::SyncReply);
                 Ok(())

@@ -127,12 +127,12 @@ impl Relay {
                 Packet::InformAndActivate { proposal, leader }
             }),
             Packet::Ping { .. } => self.ping(cx),
-            Packet::Farewell => {
+            Packet::Farewell(_) => {
                 let ours = self
                     .observers
                     .iter()
                     .filter(|(_, it)| it.learner.dialect.has(Extension::Farewell));
-                ours.for_each(|(link, _)| cx.effects.send(*link, Packet::Farewell));
+                ours.for_each(|(link, _)| cx.effects.send(*link, Packet::Farewell(None)));
             }
             _ => {}
         }

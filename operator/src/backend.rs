@@ -9,6 +9,7 @@ use crate::certificates::MintError;
 use crate::contact::Contact;
 use crate::crd::ZooKeeperEnsembleStatus;
 use crate::membership::{Server, ServerId};
+use crate::move_leader::MoveError;
 use crate::observed::Observed;
 use crate::observed::query::Report;
 use crate::plan::Step;
@@ -97,6 +98,9 @@ pub enum BackendError {
     /// The ensemble refused a reconfiguration, or did not answer.
     #[error(transparent)]
     Reconfig(#[from] ReconfigError),
+    /// The leader refused to hand over, or did not answer.
+    #[error(transparent)]
+    Move(#[from] MoveError),
     /// A certificate could not be made.
     #[error(transparent)]
     Mint(#[from] MintError),
@@ -153,7 +157,7 @@ impl BackendError {
             Self::Call { class, .. } => *class,
             Self::Reconfig(ReconfigError::Outdated) => Class::Outdated,
             Self::Reconfig(ReconfigError::Refused(_)) => Class::Refused,
-            Self::Reconfig(_) => Class::Transport,
+            Self::Reconfig(_) | Self::Move(_) => Class::Transport,
             Self::Contradiction(_) => Class::Contradiction,
             Self::Io { .. } | Self::Mint(_) | Self::Refused(_) => Class::Refused,
         }

@@ -16,6 +16,7 @@ pub mod monitor;
 pub mod contact;
 pub mod kubernetes;
 pub mod local;
+pub mod move_leader;
 pub mod reconfigure;
 
 pub mod check;

@@ -367,6 +367,7 @@ fn the_metrics_name_the_last_change_and_never_fall() {
         zookeeper_operator_last_leader_change_timestamp_seconds{ensemble="demo",namespace="ns"} 1767225603
         zookeeper_operator_leader_changes_total{cause="crash",ensemble="demo",namespace="ns",planned="false"} 1
         zookeeper_operator_leader_changes_total{cause="drain",ensemble="demo",namespace="ns",planned="true"} 0
+        zookeeper_operator_leader_changes_total{cause="move",ensemble="demo",namespace="ns",planned="true"} 0
         zookeeper_operator_leader_changes_total{cause="partition",ensemble="demo",namespace="ns",planned="false"} 0
         zookeeper_operator_leader_changes_total{cause="pressure",ensemble="demo",namespace="ns",planned="false"} 0
         zookeeper_operator_leader_changes_total{cause="restart",ensemble="demo",namespace="ns",planned="true"} 0

@@ -261,8 +261,15 @@ spec:
                 maxItems: 16
                 type: array
               moveLeaderOfEpoch:
-                description: Set this to `status.epoch` to restart the leader, which hands over first. In any other epoch it has no effect.
+                description: Set this to `status.epoch` to let the leader hand over. In any other epoch it has no effect. A leader before 0.3.0 is restarted for that.
                 format: int64
+                nullable: true
+                type: integer
+              moveLeaderTo:
+                description: 'With `moveLeaderOfEpoch`: the server id of the next leader. By default the operator chooses a voter.'
+                format: int32
+                maximum: 254.0
+                minimum: 1.0
                 nullable: true
                 type: integer
               networkPolicy:
@@ -1719,6 +1726,12 @@ spec:
                     maxProperties: 100
                     type: object
                 type: object
+              preferredLeaderZone:
+                description: The zone in which the leader should be. It is moved there without a restart, once the ensemble has been ready for a minute or more.
+                maxLength: 63
+                minLength: 1
+                nullable: true
+                type: string
               repair:
                 default:
                   replaceDamaged: true
@@ -1851,8 +1864,8 @@ spec:
                   advertiseMembers:
                     description: |-
                       List the members' client addresses in `/zookeeper/config`. Curator then uses them in place of the address that it was given.
-                      Defaults to false if there are `externalNames`, or if a Service is not `ClusterIP`. Otherwise a new ensemble lists none, and
-                      one that lists some lists all.
+                      Defaults to false if there are `externalNames`, or if a Service is not `ClusterIP` or has a `trafficDistribution`. Otherwise a
+                      new ensemble lists none, and one that lists some lists all.
                     nullable: true
                     type: boolean
                   client:
@@ -1898,6 +1911,13 @@ spec:
                         minimum: 1.0
                         nullable: true
                         type: integer
+                      trafficDistribution:
+                        description: The members that a Service prefers.
+                        enum:
+                        - PreferClose
+                        - PreferSameZone
+                        nullable: true
+                        type: string
                       type:
                         default: ClusterIP
                         description: 'Reachability: only from the cluster, or also from outside through a port on every node or a load balancer.'
@@ -1966,6 +1986,13 @@ spec:
                         minimum: 1.0
                         nullable: true
                         type: integer
+                      trafficDistribution:
+                        description: The members that a Service prefers.
+                        enum:
+                        - PreferClose
+                        - PreferSameZone
+                        nullable: true
+                        type: string
                       type:
                         default: ClusterIP
                         description: 'Reachability: only from the cluster, or also from outside through a port on every node or a load balancer.'
@@ -2919,7 +2946,7 @@ spec:
                 default: []
                 description: |-
                   `Ready`, `Available`, `Reconciling`, `Stalled`, `Degraded`, `ScaleAllowed`, `ConfigInSync`. Only while they apply:
-                  `ExpansionPending`, `QuorumOnOneNode`, `Ephemeral`, `BackedUp`, `RecoveryRefused`, `OldStatefulSet`, `Standby`, `PromotionRefused`, `FollowIgnored`,
+                  `ExpansionPending`, `QuorumOnOneNode`, `QuorumInOneZone`, `LeaderNotMoved`, `Ephemeral`, `BackedUp`, `RecoveryRefused`, `OldStatefulSet`, `Standby`, `PromotionRefused`, `FollowIgnored`,
                   `SourceReturned`.
                 items:
                   description: Condition contains details for one aspect of the current state of this API Resource.
@@ -3099,7 +3126,7 @@ spec:
                       format: int64
                       type: integer
                     description: |-
-                      Number of changes by cause. Planned: `restart`, `scaling`, `drain`. Unplanned: `crash`, `partition`, `pressure`,
+                      Number of changes by cause. Planned: `restart`, `move`, `scaling`, `drain`. Unplanned: `crash`, `partition`, `pressure`,
                       `unknown`.
                     type: object
                   expectedAfterEpoch:
@@ -3117,7 +3144,7 @@ spec:
                       description: A leader change as the operator saw it.
                       properties:
                         cause:
-                          description: '`restart`, `scaling`, `drain`, `crash`, `partition`, `pressure` or `unknown`.'
+                          description: '`restart`, `move`, `scaling`, `drain`, `crash`, `partition`, `pressure` or `unknown`.'
                           type: string
                         count:
                           description: Number of changes that this entry stands for. More than 1 only if no operator was watching.
@@ -3189,7 +3216,7 @@ spec:
                     nullable: true
                     properties:
                       cause:
-                        description: '`restart`, `scaling`, `drain`, `crash`, `partition`, `pressure` or `unknown`.'
+                        description: '`restart`, `move`, `scaling`, `drain`, `crash`, `partition`, `pressure` or `unknown`.'
                         type: string
                       count:
                         description: Number of changes that this entry stands for. More than 1 only if no operator was watching.

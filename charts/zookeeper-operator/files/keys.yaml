@@ -46,6 +46,7 @@ known:
 - audit.format
 - autopurge.purgeInterval
 - autopurge.snapRetainCount
+- availabilityZone
 - clickHouseExtensions
 - client.certReload
 - client.plainFrom

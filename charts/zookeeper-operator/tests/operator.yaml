@@ -24,6 +24,27 @@ tests:
               description: "The operator cannot carry out the spec (InvalidSpec). `kubectl -n shop describe zke demo` says what to correct."
               runbook_url: docs/runbooks/ZooKeeperEnsembleInvalidSpec.md
 
+  - name: one zone holds the quorum for long, another only while a voter is replaced, and a third is not observed
+    interval: 1m
+    input_series:
+      - {series: 'zookeeper_operator_lease_held{namespace="zk",job="zk/operator",pod="a"}', values: '1x80'}
+      - {series: 'zookeeper_operator_ensemble_condition{namespace="shop",ensemble="demo",condition="QuorumInOneZone",status="true",reason="VotersShareZone"}', values: '1x69 stale'}
+      - {series: 'zookeeper_operator_ensemble_condition{namespace="shop",ensemble="till",condition="QuorumInOneZone",status="true",reason="VotersShareZone"}', values: '1x30 stale'}
+      - {series: 'zookeeper_operator_ensemble_condition{namespace="shop",ensemble="cart",condition="QuorumInOneZone",status="unknown",reason="NotObserved"}', values: '1x80'}
+    promql_expr_test:
+      - expr: *minutes
+        eval_time: 80m
+        exp_samples: [{labels: '{alertname="ZooKeeperQuorumInOneZone"}', value: 10}]
+    alert_rule_test:
+      - eval_time: 65m
+        alertname: ZooKeeperQuorumInOneZone
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: shop, ensemble: demo}
+            exp_annotations:
+              summary: ZooKeeper ensemble shop/demo would not survive the loss of a zone
+              description: "One zone has too many of its voters, although the cluster has enough zones. `kubectl zke why demo -n shop` says which member to replace."
+              runbook_url: docs/runbooks/ZooKeeperQuorumInOneZone.md
+
   - name: an ensemble is stalled, after a long time of progress
     interval: 1m
     input_series:

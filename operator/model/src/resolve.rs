@@ -9,6 +9,7 @@ use crate::observed::backup::{Backup, Task};
 use crate::observed::certificates::Certificates;
 use crate::observed::recovery::{Disk, Recovery};
 use crate::observed::{Answer, Observed};
+use crate::plan::leader;
 use crate::plan::take_over::resolve::OldSet;
 use crate::stage::TlsStage;
 use crate::status::Now;
@@ -72,6 +73,7 @@ pub fn resolve(cluster: &Cluster, status: &ZooKeeperEnsembleStatus, facts: &Fact
         member.disk = facts.disks.get(id).copied();
         member.stale_file |= facts.lack_secret.contains(id);
     }
+    observed.is_calm = leader::is_calm(&observed, status, facts.now);
     observed.backup = facts.backup.clone();
     observed.certificates = facts.certificates.clone();
     observed

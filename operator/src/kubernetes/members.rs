@@ -8,6 +8,7 @@ use node_client::{Builder, Client, Endpoint};
 use super::objects::names::CLIENT_PORT;
 use crate::contact::Contact;
 use crate::membership::ServerId;
+use crate::move_leader::{MoveError, move_leader};
 use crate::observed::http;
 use crate::observed::query::{Report, ask, four_letter_word, read_config};
 use crate::reconfigure::{Change, ReconfigError, reconfigure};
@@ -44,6 +45,16 @@ pub trait Members {
                 Ok(Err(_)) | Err(_) => false,
             }
         }
+    }
+
+    /// Asks the leader to hand over.
+    fn move_leader(
+        &self,
+        leader: &[Contact],
+        super_password: &str,
+        to: ServerId,
+    ) -> impl Future<Output = Result<(), MoveError>> {
+        move_leader(leader, super_password, to)
     }
 
     /// Opens a session with one of these members.

@@ -9,6 +9,7 @@ use crate::contact::Contact;
 use crate::crd::spec::Retention;
 use crate::crd::{ZooKeeperEnsemble, ZooKeeperEnsembleStatus};
 use crate::membership::{Address, Membership, Role, Server, ServerId, with_roles};
+use crate::move_leader::move_leader;
 use crate::observed::http::{ask_disks, get};
 use crate::observed::query::{Report, ask};
 use crate::observed::recovery::Disk;
@@ -552,6 +553,10 @@ impl Backend for LocalBackend {
             Step::Restart { id } => {
                 self.member(*id)?.process.stop();
                 Ok(())
+            }
+            Step::MoveLeader { to } => {
+                let ways = observed.leader().and_then(|id| self.contacts().remove(&id));
+                Ok(move_leader(&ways.unwrap_or_default(), &self.super_password, *to).await?)
             }
             Step::Retire { id, data } => self.retire(*id, *data),
             // This backend never notices lost or damaged folders, and cannot limit their size.

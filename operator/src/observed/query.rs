@@ -76,6 +76,7 @@ pub async fn ask(contact: &Contact) -> Option<Report> {
             slow_write: Srvr(&srvr).slow_write(),
             version: version_in(&srvr).map(str::to_owned),
             standby: position_in(&srvr),
+            cannot_move_leader: !moves_leader(&srvr),
             is_shutting_down: Srvr(&srvr).is_shutting_down(),
             stops_at_once: membership.is_some()
                 && current.is_some_and(|conf| !conf.contains(SHUTDOWN_DELAY)),
@@ -147,6 +148,11 @@ fn version_in(srvr: &str) -> Option<&str> {
     own.or_else(|| full.split('-').next())
 }
 
+fn moves_leader(srvr: &str) -> bool {
+    let is_recent = |version: &str| !["0.1.", "0.2."].iter().any(|it| version.starts_with(it));
+    srvr.contains("-zookeeper-node-") && version_in(srvr).is_some_and(is_recent)
+}
+
 fn position_in(srvr: &str) -> Option<Position> {
     // A line that was cut short would show a lower zxid.
     let whole_lines = Srvr(srvr.rsplit_once('\n')?.0);
@@ -216,6 +222,13 @@ mod tests {
     fn the_version_is_that_of_the_program() {
         let ours = format!("Zookeeper version: {}\n", node::status::VERSION);
         assert_eq!(version_in(&ours), Some(env!("CARGO_PKG_VERSION")));
+        assert!(moves_leader(&ours));
+        assert!(!moves_leader(
+            &ours.replace(env!("CARGO_PKG_VERSION"), "0.2.0")
+        ));
+        assert!(!moves_leader(
+            "Zookeeper version: 3.9.5-293c895a, built on\n"
+        ));
         assert_eq!(
             version_in("Zookeeper version: 3.9.5-293c895a, built on\n"),
             Some("3.9.5")

@@ -1,6 +1,8 @@
 //! How the servers find a leader and catch up with it.
 
 use operator::membership::{Membership, Role, ServerId};
+use operator::move_leader::MoveError;
+use operator::wanted::render::super_digest;
 
 use super::ensemble::{Kind, Mode, Server};
 use super::world::{Volume, World};
@@ -133,6 +135,37 @@ impl World {
         };
         let (pod, server) = ((*pod).clone(), (*server).clone());
         self.lead(&pod, &server);
+    }
+
+    /// Lets the leader at this address hand over. That takes less than a moment.
+    pub fn move_leader(
+        &mut self,
+        address: &str,
+        password: &str,
+        to: ServerId,
+    ) -> Result<(), MoveError> {
+        let leads = |it: &&Server| it.mode == Mode::Leading && self.is_serving(it);
+        let Some(leader) = self.server_at(address).filter(leads) else {
+            return Err(MoveError::Unanswered("no leader is there".into()));
+        };
+        if leader.super_digest != super_digest(password) {
+            return Err(MoveError::Password);
+        }
+        let follows =
+            |it: &Server| it.id == to.0 && it.mode == Mode::Following && self.connected(it);
+        let mut servers = self.ensemble.servers.iter();
+        let found = servers.find(|(_, it)| follows(it) && self.voters().contains(&to));
+        let Some((pod, next)) = found.map(|(pod, it)| (pod.clone(), it.clone())) else {
+            return Err(MoveError::Refused(format!("server {to} is down")));
+        };
+        for server in self.ensemble.servers.values_mut() {
+            if server.mode.serves() {
+                server.mode = Mode::Syncing(1);
+            }
+        }
+        self.lead(&pod, &next);
+        self.follow();
+        Ok(())
     }
 
     fn lead(&mut self, pod: &str, server: &Server) {

@@ -399,6 +399,7 @@ impl World {
             Mode::Observing if led => State::Observer,
             _ => State::NotServing,
         };
+        let is_earlier = self.version_of(server).is_some_and(|it| it == ABRUPT_TAG);
         let answer = Answer {
             state,
             zxid: disk.zxid,
@@ -406,7 +407,8 @@ impl World {
             standby: (server.kind == Kind::Standby).then_some(position),
             disk_blocked: full,
             version: self.version_of(server),
-            stops_at_once: self.version_of(server).is_some_and(|it| it == ABRUPT_TAG),
+            stops_at_once: is_earlier,
+            cannot_move_leader: is_earlier,
             ..Answer::default()
         };
         Some(Report {

@@ -86,7 +86,19 @@ impl World {
                 Some(_) => refused(&format!("1 node(s) were unschedulable, {others}")),
             };
         }
-        let load = |name: &&&String| (self.pods_on(name).len(), (**name).clone());
+        let zones = pod.pointer(PREFERRED_ZONES).and_then(Value::as_array);
+        let is_second_best = |name: &str| {
+            let node = self.store.find(&Key::new("nodes", "", name));
+            let zone = node.map(|it| &it["metadata"]["labels"]["topology.kubernetes.io/zone"]);
+            zones.zip(zone).is_some_and(|(all, it)| !all.contains(it))
+        };
+        let load = |name: &&&String| {
+            (
+                is_second_best(name),
+                self.pods_on(name).len(),
+                (**name).clone(),
+            )
+        };
         free.iter().min_by_key(load).map_or_else(
             || refused("node(s) were unschedulable"),
             |name| Ok((**name).clone()),
@@ -104,3 +116,5 @@ pub fn cpu_of(pod: &Value) -> u64 {
     };
     requests.map(milli).sum()
 }
+
+const PREFERRED_ZONES: &str = "/spec/affinity/nodeAffinity/preferredDuringSchedulingIgnoredDuringExecution/0/preference/matchExpressions/0/values";

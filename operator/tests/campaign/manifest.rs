@@ -203,6 +203,7 @@ fn known(path: &str, random: &mut Random) -> Option<Value> {
         ("spec.backup", _) => Some(with_backup()["backup"].take()),
         ("spec.restore", _) => Some(json!({})),
         (_, "moveLeaderOfEpoch") => Some(json!(1 + random.below(8))),
+        (_, "moveLeaderTo") => Some(json!(1 + random.below(5))),
         (_, "recoverFrom") => Some(json!({"member": 1 + random.below(3), "zxid": "0x100000000"})),
         (_, "pause") => Some(json!(random.chance(10))),
         (_, "replaceDamaged") => Some(json!(random.chance(90))),

@@ -21,6 +21,7 @@ use operator::kubernetes::owned::{Owned, OwnedObject};
 use operator::kubernetes::pass::{Outcome, pass};
 use operator::kubernetes::seen::Seen;
 use operator::membership::ServerId;
+use operator::move_leader::MoveError;
 use operator::observed::State;
 use operator::observed::query::Report;
 use operator::reconfigure::{Change, ReconfigError};
@@ -77,6 +78,21 @@ impl Members for Reached {
 
     async fn leads_to(&self, host: &str, address: &str) -> bool {
         self.0.question(|world| world.leads_to(host, address)).await
+    }
+
+    async fn move_leader(
+        &self,
+        leader: &[Contact],
+        password: &str,
+        to: ServerId,
+    ) -> Result<(), MoveError> {
+        let what = format!("hand over to {to}");
+        let answer = self.0.request(&what, |world| {
+            let open = leader.iter().find(|it| world.answer(it).is_some());
+            world.move_leader(open.map_or("", |it| &it.address), password, to)
+        });
+        let lost = || Err(MoveError::Unanswered("the connection broke".into()));
+        answer.await.unwrap_or_else(lost)
     }
 
     async fn reconfigure(

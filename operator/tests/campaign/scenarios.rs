@@ -90,6 +90,7 @@ pub fn all() -> Vec<Scenario> {
         take_over::all(),
         standby::all(),
         recovery::all(),
+        moves(),
     ]
     .concat()
 }
@@ -139,6 +140,18 @@ pub fn delete_ensemble(world: &mut World) {
 /// Forgets a deleted ensemble, whose data no longer counts.
 pub fn forget_ensemble(world: &mut World) {
     world.ensemble = Default::default();
+}
+
+fn moves() -> Vec<Scenario> {
+    let to_follower = |world: &mut World| {
+        let (epoch, to) = (world.ensemble.epoch, someone(world, Some(false)));
+        world.edit_spec(|spec| {
+            spec["moveLeaderOfEpoch"] = json!(epoch);
+            spec["moveLeaderTo"] = json!(to);
+        });
+    };
+    let phases = vec![converge("to a follower", to_follower)];
+    vec![scenario("the leader is moved", spec(3, 1), phases)]
 }
 
 fn lives() -> Vec<Scenario> {

@@ -103,7 +103,7 @@ async fn a_wrong_spec_leaves_the_last_valid_one_in_force_also_for_another_operat
     // A new process, whose passes all fail, exports the stored status.
     let text = shown(&Monitor::default(), Err(error));
     assert!(text.contains(stalled), "{text}");
-    assert_eq!(text.matches("leader_changes_total{").count(), 7, "{text}");
+    assert_eq!(text.matches("leader_changes_total{").count(), 8, "{text}");
 }
 
 #[tokio::test]

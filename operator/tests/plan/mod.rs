@@ -9,6 +9,7 @@ mod standby;
 mod take_over;
 mod tls;
 mod unheard;
+mod zones;
 
 use expect_test::{Expect, expect};
 use operator::membership::ServerId;

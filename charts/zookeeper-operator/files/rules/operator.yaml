@@ -62,6 +62,21 @@ groups:
             `kubectl -n {{ $labels.namespace }} describe zke {{ $labels.ensemble }}` shows the step and what holds it back.
           runbook_url: docs/runbooks/ZooKeeperEnsembleStalled.md
 
+      - alert: ZooKeeperQuorumInOneZone
+        expr: |-
+          max by (namespace, ensemble) (
+            zookeeper_operator_ensemble_condition{condition="QuorumInOneZone", status="true"}
+          ) == 1
+          unless on (namespace, ensemble) ensemble:zookeeper_suspended:bool == 1
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: ZooKeeper ensemble {{ $labels.namespace }}/{{ $labels.ensemble }} would not survive the loss of a zone
+          description: >-
+            One zone has too many of its voters, although the cluster has enough zones.
+            `kubectl zke why {{ $labels.ensemble }} -n {{ $labels.namespace }}` says which member to replace.
+          runbook_url: docs/runbooks/ZooKeeperQuorumInOneZone.md
+
       - record: ensemble:zookeeper_missing_members:count
         labels: {kind: voter}
         expr: |-

@@ -11,7 +11,7 @@ use serde_json::Value;
 use e2e::prometheus::{Stack, chart, items};
 
 /// Parts of selectors that nothing in this test matches, each with a replacement that must have data, and the reason.
-const STAND_INS: [(&str, &str, &str); 6] = [
+const STAND_INS: [(&str, &str, &str); 7] = [
     (
         "zookeeper_operator_watch_up",
         "zookeeper_operator_lease_held",
@@ -31,6 +31,11 @@ const STAND_INS: [(&str, &str, &str); 6] = [
         r#"condition="Stalled", reason="InvalidSpec""#,
         r#"condition="Stalled", reason="Progressing""#,
         "no spec is wrong",
+    ),
+    (
+        r#"condition="QuorumInOneZone""#,
+        r#"condition="Ready""#,
+        "processes have no zones",
     ),
     (
         r#"alertname="ZooKeeperMembersMissing""#,

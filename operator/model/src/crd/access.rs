@@ -32,8 +32,8 @@ pub struct ServicesSpec {
     pub external_names: Vec<String>,
 
     /// List the members' client addresses in `/zookeeper/config`. Curator then uses them in place of the address that it was given.
-    /// Defaults to false if there are `externalNames`, or if a Service is not `ClusterIP`. Otherwise a new ensemble lists none, and
-    /// one that lists some lists all.
+    /// Defaults to false if there are `externalNames`, or if a Service is not `ClusterIP` or has a `trafficDistribution`. Otherwise a
+    /// new ensemble lists none, and one that lists some lists all.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub advertise_members: Option<bool>,
 }
@@ -82,6 +82,19 @@ pub struct ServiceSettings {
     /// `Local` preserves the client's IP address, and only nodes with a member accept traffic.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub external_traffic_policy: Option<TrafficPolicy>,
+
+    /// `PreferClose` sends clients to members in their own zone, as long as one is ready. It needs Kubernetes 1.31.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub traffic_distribution: Option<TrafficDistribution>,
+}
+
+/// The members that a Service prefers.
+#[derive(JsonSchema, Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum TrafficDistribution {
+    /// Those in the client's zone.
+    PreferClose,
+    /// The same, by its name in Kubernetes 1.34 and later.
+    PreferSameZone,
 }
 
 /// Reachability of a Service.
@@ -179,6 +192,16 @@ impl TrafficPolicy {
         match self {
             Self::Cluster => "Cluster",
             Self::Local => "Local",
+        }
+    }
+}
+
+impl TrafficDistribution {
+    /// The name in a Service's spec.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::PreferClose => "PreferClose",
+            Self::PreferSameZone => "PreferSameZone",
         }
     }
 }

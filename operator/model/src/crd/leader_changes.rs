@@ -14,7 +14,7 @@ pub struct LeaderChanges {
     pub planned: i64,
     /// Number of all other changes.
     pub unplanned: i64,
-    /// Number of changes by cause. Planned: `restart`, `scaling`, `drain`. Unplanned: `crash`, `partition`, `pressure`,
+    /// Number of changes by cause. Planned: `restart`, `move`, `scaling`, `drain`. Unplanned: `crash`, `partition`, `pressure`,
     /// `unknown`.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub causes: BTreeMap<String, i64>,
@@ -55,7 +55,12 @@ impl LeaderChanges {
         let total = match cause {
             Cause::Restart => self.planned,
             Cause::Unknown => self.unplanned,
-            Cause::Scaling | Cause::Drain | Cause::Crash | Cause::Partition | Cause::Pressure => {
+            Cause::Move
+            | Cause::Scaling
+            | Cause::Drain
+            | Cause::Crash
+            | Cause::Partition
+            | Cause::Pressure => {
                 return recorded(cause);
             }
         };
@@ -83,7 +88,7 @@ pub struct LeaderChange {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<i32>")]
     pub new_leader: Option<u32>,
-    /// `restart`, `scaling`, `drain`, `crash`, `partition`, `pressure` or `unknown`.
+    /// `restart`, `move`, `scaling`, `drain`, `crash`, `partition`, `pressure` or `unknown`.
     #[schemars(with = "String")]
     pub cause: Cause,
     /// Number of changes that this entry stands for. More than 1 only if no operator was watching.
@@ -100,6 +105,8 @@ pub struct LeaderChange {
 pub enum Cause {
     /// The operator restarted the leader. Or somebody else stopped it, and it handed over.
     Restart,
+    /// The operator asked the leader to hand over, without a restart.
+    Move,
     /// The operator took the leader out of the ensemble.
     Scaling,
     /// Somebody else evicted the leader's pod through the Eviction API.
@@ -117,8 +124,9 @@ pub enum Cause {
 
 impl Cause {
     /// All causes.
-    pub const ALL: [Self; 7] = [
+    pub const ALL: [Self; 8] = [
         Self::Restart,
+        Self::Move,
         Self::Scaling,
         Self::Drain,
         Self::Crash,
@@ -131,6 +139,7 @@ impl Cause {
     pub fn name(self) -> &'static str {
         match self {
             Self::Restart => "restart",
+            Self::Move => "move",
             Self::Scaling => "scaling",
             Self::Drain => "drain",
             Self::Crash => "crash",
@@ -142,6 +151,9 @@ impl Cause {
 
     /// True if somebody meant the leader to change.
     pub fn is_planned(self) -> bool {
-        matches!(self, Self::Restart | Self::Scaling | Self::Drain)
+        matches!(
+            self,
+            Self::Restart | Self::Move | Self::Scaling | Self::Drain
+        )
     }
 }

@@ -145,9 +145,19 @@ pub struct ZooKeeperEnsembleSpec {
     #[schemars(length(max = 64))]
     pub restarted_at: Option<String>,
 
-    /// Set this to `status.epoch` to restart the leader, which hands over first. In any other epoch it has no effect.
+    /// Set this to `status.epoch` to let the leader hand over. In any other epoch it has no effect. A leader before 0.3.0 is restarted for that.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub move_leader_of_epoch: Option<i64>,
+
+    /// With `moveLeaderOfEpoch`: the server id of the next leader. By default the operator chooses a voter.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1, max = SERVER_ID_MAX))]
+    pub move_leader_to: Option<i32>,
+
+    /// The zone in which the leader should be. It is moved there without a restart, once the ensemble has been ready for a minute or more.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 63))]
+    pub preferred_leader_zone: Option<String>,
 
     /// Stop all members, and keep their volumes and Services. Sessions do not time out meanwhile.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]

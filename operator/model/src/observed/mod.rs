@@ -45,6 +45,10 @@ pub struct Observed {
     pub password_overdue: bool,
     /// True if leaders may have come and gone since the last status, because no operator was watching.
     pub unwatched: bool,
+    /// True if the ensemble has been ready under one leader for so long that a better one is worth an election.
+    pub is_calm: bool,
+    /// The zones that have a node for a new voter.
+    pub zones: BTreeSet<String>,
     /// The state of the certificates.
     pub certificates: Certificates,
     /// The storage whose claims are all bound, as the status names it.
@@ -185,6 +189,8 @@ pub struct Answer {
     pub standby: Option<Position>,
     /// True if it would stop without leaving the Services first, as releases before 0.3.0 do.
     pub stops_at_once: bool,
+    /// True if it cannot hand over on request: it is Apache's, or of a release before 0.3.0.
+    pub cannot_move_leader: bool,
     /// True if it was told to stop. Its pod need not show that, as when the kubelet evicts it.
     pub is_shutting_down: bool,
 }

@@ -90,6 +90,13 @@ fn after(world: &mut Observed, desired: &Desired, step: &Step) {
             member.stale_file = false;
             member.old_password = false;
         }),
+        Step::MoveLeader { to } => {
+            let old = Vec::from_iter(world.leader());
+            let answer = old.iter().find_map(|id| world.members[id].answer.clone());
+            change(world, &old, |it| it.answer = None);
+            change(world, &[*to], |it| it.answer.clone_from(&answer));
+            world.is_calm = false;
+        }
         Step::Resize { id } => change(world, &[*id], |member| {
             member.template_hash = Some(desired.template(member.role).hash.clone());
         }),

@@ -13,6 +13,7 @@
 mod advertise;
 mod departure;
 mod forecast;
+pub(crate) mod leader;
 mod membership;
 mod mode;
 mod password;
@@ -25,6 +26,7 @@ pub(crate) mod suspension;
 pub mod take_over;
 mod tls;
 mod words;
+pub mod zones;
 
 use k8s_openapi::jiff::Timestamp;
 
@@ -44,6 +46,7 @@ use recovery::copies;
 pub use advertise::written_by;
 pub use departure::out_of_services;
 pub use forecast::carry_out;
+pub use leader::MOVE_REFUSED;
 pub use mode::Mode;
 pub use repair::Hindrance;
 pub use rollout::{is_for_release, is_proven, stays_behind};
@@ -134,6 +137,11 @@ pub enum Step {
     Restart {
         /// The member to restart.
         id: ServerId,
+    },
+    /// Let the leader hand over, without a restart.
+    MoveLeader {
+        /// The next leader.
+        to: ServerId,
     },
     /// Give a member's pod the CPU and memory of the current template, without a restart.
     Resize {

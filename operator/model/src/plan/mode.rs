@@ -69,7 +69,7 @@ const NORMAL: &[Concern] = &[
     super::grow,                  // volumes are too small
     super::rest,                  // members are not ready
     repair::rest,                 // a member needs help
-    rollout::move_leader,         // the manifest names the leader's epoch
+    super::leader::concern,       // the manifest wants another leader
     tls::rest,                    // certificates wait for others
     rollout::update_slot,         // only the operator's new release is missing
     take_over::guard,             // old servers could start

@@ -6,9 +6,7 @@
 
 use super::{Reason, Step, Verdict};
 use crate::membership::{Membership, Role, ServerId};
-use crate::observed::{
-    Instance, LAG_MAX, Member, Observed, Resize, TroubleKind, UpdateSlot, epoch,
-};
+use crate::observed::{Instance, LAG_MAX, Member, Observed, Resize, TroubleKind, UpdateSlot};
 use crate::plan::safety::{self, Unsafe};
 use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::Desired;
@@ -143,25 +141,6 @@ pub fn stays_behind(desired: &Desired, observed: &Observed, id: ServerId) -> boo
         let counts = own.instance != Instance::New || it.trouble.is_some();
         counts && has_it(it) && observed.keeps_data(*other) && !observed.ready(*other)
     })
-}
-
-/// Restarts the leader if the manifest names its epoch.
-pub(super) fn move_leader(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
-    let current = observed.leader_zxid().map(|zxid| epoch(zxid) as i64);
-    let Some(id) = observed
-        .leader()
-        .filter(|_| current == cluster.move_leader_of_epoch)
-    else {
-        return Verdict::Pass;
-    };
-    let step = Step::Restart { id };
-    match safety::may_restart(observed, id, cluster.observers_at_once) {
-        Ok(()) => Verdict::Do(step),
-        Err(why) => Verdict::Wait(Reason::Unsafe {
-            step: step.to_string(),
-            why,
-        }),
-    }
 }
 
 /// Checks that a member may get the current template. A sick member need not wait for others to be ready, except for those

@@ -39,7 +39,7 @@ pub fn are(ids: &[ServerId]) -> String {
 
 impl Step {
     /// All results of [`Self::kind`].
-    pub const KINDS: [&str; 31] = [
+    pub const KINDS: [&str; 32] = [
         "Bootstrap",
         "StartMembers",
         "CreateMember",
@@ -51,6 +51,7 @@ impl Step {
         "StopMembers",
         "RetireMember",
         "RestartMember",
+        "MoveLeader",
         "ResizeMember",
         "WithdrawMembers",
         "ReplaceMember",
@@ -87,6 +88,7 @@ impl Step {
             Self::Stop { .. } => "StopMembers",
             Self::Retire { .. } => "RetireMember",
             Self::Restart { .. } => "RestartMember",
+            Self::MoveLeader { .. } => "MoveLeader",
             Self::Resize { .. } => "ResizeMember",
             Self::Withdraw { .. } => "WithdrawMembers",
             Self::Replace { .. } => "ReplaceMember",
@@ -116,6 +118,7 @@ impl Step {
             | Self::Replace { id, .. }
             | Self::GrowVolume { id }
             | Self::Seed { id }
+            | Self::MoveLeader { to: id }
             | Self::Resize { id }
             | Self::Restart { id } => Some(*id),
             Self::Start { ids }
@@ -169,6 +172,7 @@ impl Step {
     pub fn disturbs(&self, leader: ServerId) -> bool {
         match self {
             Self::Restart { id } => *id == leader,
+            Self::MoveLeader { .. } => true,
             Self::Seat(step) => step.disturbs(leader),
             Self::Promote { ids, .. } | Self::Remove { ids, .. } | Self::Stop { ids } => {
                 ids.contains(&leader)
@@ -234,6 +238,7 @@ impl fmt::Display for Step {
                 data: Retention::Retain,
             } => write!(f, "retire member {id} and keep its data"),
             Self::Restart { id } => write!(f, "restart member {id}"),
+            Self::MoveLeader { to } => write!(f, "make member {to} the leader"),
             Self::Resize { id } => write!(f, "resize member {id} in place"),
             Self::Withdraw { ids } => write!(f, "take {} out of the Services", members(ids)),
             Self::Replace { id, why } => write!(f, "replace member {id}: {why}"),

@@ -215,6 +215,7 @@ fn reason_of_step(step: &Step, observed: &Observed) -> &'static str {
         Step::Certify(_) if !observed.was_led() => "Bootstrapping",
         Step::Certify(_) => "UpdatingCertificates",
         Step::Shift(_) | Step::Withdraw { .. } => "Restarting",
+        Step::MoveLeader { .. } => "MovingLeader",
         Step::Resize { .. } => "Resizing",
         Step::Seat(_) => "TakingOver",
         Step::Replace { .. } => "Replacing",

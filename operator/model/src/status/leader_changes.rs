@@ -10,7 +10,7 @@
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::MicroTime;
 use zoo::answers::Loss;
 
-use self::Cause::{Crash, Drain, Partition, Pressure, Restart, Scaling, Unknown};
+use self::Cause::{Crash, Drain, Move, Partition, Pressure, Restart, Scaling, Unknown};
 use self::Expectation::{Certain, Likely};
 use super::Now;
 use super::conditions::halt;
@@ -143,7 +143,7 @@ impl Expectation {
         match planned.or(changes.suspected_cause) {
             None => NOTHING,
             Some(Restart) if changes.stopped_in_epoch != Some(epoch) => Likely(Restart),
-            Some(Partition) => Likely(Partition),
+            Some(cause @ (Move | Partition)) => Likely(cause),
             Some(cause) => Certain(cause),
         }
     }
@@ -205,6 +205,7 @@ impl View<'_> {
         let is_needed = |id: ServerId| id == leader || Some(id.0) == self.partner(Some(leader.0));
         match (&self.plan.next, self.fate(Some(leader.0))) {
             (Some(Step::Restart { id }), _) if is_needed(*id) => Likely(Restart),
+            (Some(Step::MoveLeader { .. }), _) => Likely(Move),
             (Some(step), _) if step.disturbs(leader) => Certain(Scaling),
             (_, fate @ (Fate::Evicted | Fate::Displaced | Fate::Silent)) => so_far.after(fate),
             _ if so_far.cause().is_planned() && !self.plan.at_rest() => so_far,
@@ -276,7 +277,7 @@ fn decide(cx: &View<'_>, changes: &mut LeaderChanges, expected: Expectation, cha
     let is_next = next.is_some_and(|(step, id)| step.disturbs(ServerId(id)));
     let cause = match (expected.after(fate), fate) {
         (Certain(cause), _) | (Likely(cause), Fate::Serves) => cause,
-        (Likely(Restart), Fate::Recovers | Fate::BadDisk) => Restart,
+        (Likely(cause @ (Restart | Move)), Fate::Recovers | Fate::BadDisk) => cause,
         (_, Fate::BadDisk) => Unknown,
         (NOTHING, _) if is_next => Unknown,
         _ if is_next || seconds(change.time.0, cx.now) >= DECIDE_S => Partition,

@@ -47,6 +47,7 @@ pub(super) fn most_urgent(status: &ZooKeeperEnsembleStatus) -> String {
         reason(BACKED_UP, "False").map(|_| "NotBackedUp"),
         reason(EXPANSION_PENDING, "True"),
         reason(QUORUM_ON_ONE_NODE, "True"),
+        reason(QUORUM_IN_ONE_ZONE, "True"),
         reason("Ready", "True"),
     ];
     reasons
@@ -60,3 +61,4 @@ pub(super) fn most_urgent(status: &ZooKeeperEnsembleStatus) -> String {
 pub(super) const BACKED_UP: &str = "BackedUp";
 pub(super) const EXPANSION_PENDING: &str = "ExpansionPending";
 pub(super) const QUORUM_ON_ONE_NODE: &str = "QuorumOnOneNode";
+pub(super) const QUORUM_IN_ONE_ZONE: &str = "QuorumInOneZone";

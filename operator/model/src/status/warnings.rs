@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use super::summary::{EXPANSION_PENDING, QUORUM_ON_ONE_NODE};
+use super::summary::{EXPANSION_PENDING, QUORUM_IN_ONE_ZONE, QUORUM_ON_ONE_NODE};
 use crate::crd::status::Finding;
 use crate::membership::ServerId;
 use crate::observed::Observed;
-use crate::plan::are;
 use crate::plan::take_over::status::left_behind;
+use crate::plan::{are, leader, zones};
 use crate::wanted::cluster::Cluster;
 
 pub(super) fn warnings(cluster: &Cluster, observed: &Observed) -> impl Iterator<Item = Finding> {
@@ -24,6 +24,11 @@ pub(super) fn warnings(cluster: &Cluster, observed: &Observed) -> impl Iterator<
             crowded_node(observed),
         ),
         (
+            QUORUM_IN_ONE_ZONE,
+            "VotersShareZone",
+            crowded_zone(cluster, observed),
+        ),
+        (
             "Ephemeral",
             "NoVolumes",
             cluster
@@ -33,8 +38,10 @@ pub(super) fn warnings(cluster: &Cluster, observed: &Observed) -> impl Iterator<
                 .then(|| EPHEMERAL_RISK.into()),
         ),
     ];
+    let refusal = leader::refusal(cluster, observed);
     all.into_iter()
         .filter_map(|(kind, reason, words)| Some((kind, true, reason, words?)))
+        .chain(refusal.map(|(reason, words)| ("LeaderNotMoved", true, reason, words)))
         .chain(left_behind(&observed.seats))
 }
 
@@ -56,6 +63,25 @@ fn crowded_node(observed: &Observed) -> Option<String> {
     Some(format!(
         "{} on node {node}, and there is no quorum without them; make room on another node, and move one voter at a time",
         are(ids)
+    ))
+}
+
+/// Names a zone without which there is no quorum, and the voter to move. A volume stays in its zone, so it has to go.
+fn crowded_zone(cluster: &Cluster, observed: &Observed) -> Option<String> {
+    let (zone, ids) = zones::crowded(observed)?;
+    let id = ids.iter().rfind(|id| observed.leader() != Some(**id))?;
+    let Cluster {
+        name, namespace, ..
+    } = cluster;
+    let (first, object) = match (cluster.voters.storage.ephemeral, cluster.replace_damaged) {
+        (true, _) => ("", "pod "),
+        (false, true) => ("", "pvc data-"),
+        (false, false) => ("set spec.repair.replaceDamaged, and ", "pvc data-"),
+    };
+    Some(format!(
+        "{} in zone {zone}, and there is no quorum without them; while the ensemble is ready, {first}replace member {id} by one in \
+         another zone: kubectl -n {namespace} delete {object}{name}-{id}",
+        are(&ids)
     ))
 }
 

@@ -92,9 +92,15 @@ pub struct Cluster {
     /// The consent to a recovery.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub recover_from: Option<RecoverFrom>,
-    /// The epoch whose leader is to be restarted.
+    /// The epoch whose leader is to hand over.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub move_leader_of_epoch: Option<i64>,
+    /// Its successor, if the manifest names one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub move_leader_to: Option<ServerId>,
+    /// The zone in which the leader should be.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub preferred_leader_zone: Option<String>,
     /// True if no member should run.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub suspended: bool,

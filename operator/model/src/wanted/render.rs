@@ -6,7 +6,7 @@ use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use sha1::{Digest, Sha1};
 use zoo::answers::{CLIENT_TLS, QUORUM_TLS};
-use zoo::keys::LOG_LEVEL;
+use zoo::keys::{LOG_LEVEL, ZONE};
 
 use crate::membership::{Membership, Role};
 use crate::stage::{Clients, Servers, TlsStage};
@@ -111,13 +111,20 @@ pub fn with_session_secret(zoo_cfg: &str, kept: Option<&str>) -> String {
 
 /// An existing `zoo.cfg` with the log level of a template, which its server follows as it runs. `None` if it has that level.
 pub fn with_log_level(zoo_cfg: &str, template: &Template) -> Option<String> {
-    let is_level = |line: &&str| {
-        line.split_once('=')
-            .is_some_and(|(key, _)| key == LOG_LEVEL)
-    };
-    let (own, mut lines): (Vec<&str>, Vec<&str>) = zoo_cfg.lines().partition(is_level);
-    let wanted = template.keys.get(LOG_LEVEL);
-    let wanted = wanted.map(|level| format!("{LOG_LEVEL}={level}"));
+    with_key(zoo_cfg, LOG_LEVEL, template.keys.get(LOG_LEVEL))
+}
+
+/// The same with the zone of its pod, if ClickHouse can ask for that and the manifest sets none.
+pub fn with_zone(zoo_cfg: &str, template: &Template, zone: &String) -> Option<String> {
+    let extensions = template.keys.get("clickHouseExtensions")?;
+    let is_wanted = extensions.eq_ignore_ascii_case("true") && !template.keys.contains_key(ZONE);
+    is_wanted.then(|| with_key(zoo_cfg, ZONE, Some(zone)))?
+}
+
+fn with_key(zoo_cfg: &str, key: &str, value: Option<&String>) -> Option<String> {
+    let sets_it = |line: &&str| line.split_once('=').is_some_and(|(name, _)| name == key);
+    let (own, mut lines): (Vec<&str>, Vec<&str>) = zoo_cfg.lines().partition(sets_it);
+    let wanted = value.map(|value| format!("{key}={value}"));
     lines.extend(wanted.as_deref());
     (own.last().copied() != wanted.as_deref()).then(|| lines.join("\n") + "\n")
 }

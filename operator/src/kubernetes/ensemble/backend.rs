@@ -16,6 +16,7 @@ use crate::kubernetes::members::Members;
 use crate::kubernetes::objects::names;
 use crate::kubernetes::recovery;
 use crate::membership::{Role, ServerId, with_roles};
+use crate::move_leader::MoveError;
 use crate::observed::{Instance, Member, Observed};
 use crate::plan::take_over::SeatStep;
 use crate::plan::{Step, written_by};
@@ -169,6 +170,7 @@ impl<M: Members> KubernetesBackend<'_, M> {
             Step::GrowVolume { id } => claims::grow(cx, *id).await,
             // Its file is rewritten when it starts. Until then the old file shows that this is still to be done.
             Step::Restart { id } => memory.pods.restart(cx, observed, *id).await,
+            Step::MoveLeader { to } => Box::pin(self.move_leader(observed, *to)).await,
             Step::Resize { id } => {
                 let secrets = memory.certificates.server_secrets(cx).await?;
                 pods::render(cx, observed, *id, &secrets).await?;
@@ -220,6 +222,16 @@ impl<M: Members> KubernetesBackend<'_, M> {
                 Ok(outcome?)
             }
         }
+    }
+
+    async fn move_leader(&mut self, observed: &Observed, to: ServerId) -> Result<(), BackendError> {
+        let password = secrets::super_password(&self.cx).await?;
+        let leader = self.contacts_for_change(observed.leader().into_iter())?;
+        let outcome = self.ctx.members.move_leader(&leader, &password, to).await;
+        if let Err(MoveError::Password) = outcome {
+            self.memory.password.note(&self.cx, observed, password);
+        }
+        Ok(outcome?)
     }
 
     /// Guards against a promotion that the operator has given up, but that is still on its way to the leader. Other members leave

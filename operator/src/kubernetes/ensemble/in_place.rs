@@ -1,4 +1,4 @@
-//! The changes that a running pod gets: its CPU and memory, its log level, and its place in the Services.
+//! The changes that a running pod gets: its CPU and memory, its log level, its zone, and its place in the Services.
 
 use k8s_openapi::api::core::v1::{ConfigMap, Pod};
 use kube::ResourceExt;
@@ -13,7 +13,7 @@ use crate::kubernetes::seen::by_name;
 use crate::membership::ServerId;
 use crate::observed::{Observed, Withdrawal};
 use crate::plan::out_of_services;
-use crate::wanted::render::with_log_level;
+use crate::wanted::render::{with_log_level, with_zone};
 
 /// Gives a pod the CPU and memory that a new one would get, and then its hashes. If the cluster refuses that, the pod loses its
 /// claim to the current shape, and the next pass restarts it.
@@ -79,8 +79,8 @@ async fn replace_resources(cx: &EnsembleApi<'_>, old: &Pod, new: &Pod) -> Result
     cx.write(what, request).await.map(drop)
 }
 
-/// Changes the log level in the files of members that may run, and nothing else in them. It needs no leader and no turn.
-pub(crate) async fn update_log_levels(
+/// Changes the log level and the zone in the files of members that may run, and nothing else in them. It needs no leader and no turn.
+pub(crate) async fn update_live_keys(
     cx: &EnsembleApi<'_>,
     observed: &Observed,
 ) -> Result<(), BackendError> {
@@ -94,7 +94,10 @@ pub(crate) async fn update_log_levels(
             .as_ref()
             .and_then(|it| it.get(names::CONFIG_KEY));
         let wanted = cx.desired.template(member.role);
-        let Some(file) = file.and_then(|it| with_log_level(it, wanted)) else {
+        let leveled = file.and_then(|it| with_log_level(it, wanted));
+        let zone = leveled.as_ref().or(file).zip(member.pod.zone.as_ref());
+        let zoned = zone.and_then(|(file, zone)| with_zone(file, wanted, zone));
+        let Some(file) = zoned.or(leveled) else {
             continue;
         };
         let patch = Patch::Merge(json!({

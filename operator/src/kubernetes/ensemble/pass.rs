@@ -342,7 +342,7 @@ async fn finish<M: Members>(
             }
             let shared = shared.and(Box::pin(memory.seats.tidy(cx)).await);
             let shared = shared.and(pods::update(cx, &observed).await);
-            shared.and(Box::pin(in_place::update_log_levels(cx, &observed)).await)
+            shared.and(Box::pin(in_place::update_live_keys(cx, &observed)).await)
         }
     };
     let shared = shared.and(Box::pin(in_place::update_withdrawals(cx, &observed)).await);

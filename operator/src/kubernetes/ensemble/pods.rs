@@ -14,7 +14,7 @@ use crate::crd::spec::Retention;
 use crate::kubernetes::api::ensemble::{EnsembleApi, exactly};
 use crate::kubernetes::api::{ApiError, call};
 use crate::kubernetes::objects::given::Given;
-use crate::kubernetes::objects::{member_config, names, pod, requests, sasl};
+use crate::kubernetes::objects::{member_config, names, pod, requests, sasl, zones};
 use crate::kubernetes::seen::{Seen, condition, health, templates, trouble};
 use crate::membership::{Role, ServerId};
 use crate::observed::{Instance, Member, Observed, TroubleKind};
@@ -160,6 +160,7 @@ impl Pods {
             id,
             role,
         );
+        zones::prefer_emptiest(&mut pod, cluster, observed, id);
         if spared.is_some() {
             tracing::warn!(
                 "the rollout has stopped: member {id} gets the last template that worked"

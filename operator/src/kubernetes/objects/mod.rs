@@ -39,6 +39,7 @@ pub(super) mod requests;
 pub(super) mod sasl;
 mod services;
 pub(super) mod task;
+pub(super) mod zones;
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -97,6 +97,7 @@ impl Scope<'_> {
                 load_balancer_source_ranges: Some(ranges).filter(|it| !it.is_empty()),
                 ports: Some(vec![port]),
                 selector: Some(selector),
+                traffic_distribution: own.traffic_distribution.map(|it| it.name().into()),
                 ..ServiceSpec::default()
             }),
             status: None,

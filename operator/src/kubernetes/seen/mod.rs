@@ -14,6 +14,7 @@ pub(super) mod templates;
 pub(super) mod trouble;
 mod updates;
 pub(super) mod volume;
+mod zones;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -174,6 +175,7 @@ pub fn observed(
         claims_of,
         bound_storage: storage::bound(cluster, &parts),
         services: services(cluster, settings, seen, &parts),
+        zones: zones::for_voters(&parts, seen),
         ..Observed::default()
     };
     let finished = |parts: &Parts<'_>| !health::is_unfinished(cluster, parts);

@@ -20,7 +20,7 @@ pub(crate) fn is_reached(volume: &PersistentVolume, nodes: &[Arc<Node>]) -> bool
     })
 }
 
-fn fits(term: &NodeSelectorTerm, node: &Node) -> bool {
+pub(super) fn fits(term: &NodeSelectorTerm, node: &Node) -> bool {
     let name = node.name_any();
     let mut labels = term.match_expressions.iter().flatten();
     let mut fields = term.match_fields.iter().flatten();

@@ -7,7 +7,7 @@ use super::recovery::{consent, converge_with_crashes, lose_volumes, lost, voters
 use super::{applied, play, running};
 use crate::campaign::process::Watch;
 use crate::campaign::recovery::with_backup;
-use crate::campaign::scenarios::{delete_ensemble, forget_ensemble, spec};
+use crate::campaign::scenarios::{delete_ensemble, forget_ensemble};
 use crate::campaign::sim::Sim;
 
 /// Deletes an ensemble with its volumes, and applies `again`. Returns the number of writes in the backup, too.
@@ -203,22 +203,5 @@ fn a_suspension_stops_all_pods_and_pages_nobody() {
             json!({"restart": 1})
         );
         sim.until_said("the backup is up to date").await
-    });
-}
-
-#[test]
-fn the_leader_of_the_named_epoch_is_restarted_once() {
-    play(async || {
-        let mut sim = running(spec(3, 0)).await;
-        let before = sim.status();
-        sim.edit(|spec| spec["moveLeaderOfEpoch"] = before["epoch"].clone());
-        sim.converge().await?;
-        assert_ne!(sim.status()["leader"], before["leader"]);
-        assert_eq!(sim.status()["plan"], json!({"summary": "At rest"}));
-        assert_eq!(
-            sim.status()["leaderChanges"]["causes"],
-            json!({"restart": 1})
-        );
-        Ok(())
     });
 }

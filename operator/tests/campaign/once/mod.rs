@@ -16,6 +16,7 @@ mod stopped_rollouts;
 mod storage;
 mod summaries;
 mod surroundings;
+mod zones;
 
 use serde_json::Value;
 

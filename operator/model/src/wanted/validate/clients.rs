@@ -5,7 +5,7 @@ use std::net::IpAddr;
 
 use super::{Problem, bytes};
 use crate::crd::ZooKeeperEnsembleSpec;
-use crate::crd::access::{ServiceKind, ServicesSpec};
+use crate::crd::access::{ServiceKind, ServiceSettings, ServicesSpec};
 use crate::crd::sharing::OtherClients;
 use crate::wanted::cluster::{CONFINEMENT, OBSERVER_PORT, Outside};
 
@@ -93,7 +93,9 @@ fn outside(services: &ServicesSpec, problems: &mut Vec<Problem>) -> Outside {
     let names: Vec<String> = hosts.into_iter().chain(addresses).collect();
     let kinds = [services.client.type_, services.observers.type_];
     let is_exposed = !names.is_empty() || kinds != [ServiceKind::ClusterIP; 2];
-    let advertise = services.advertise_members.or(is_exposed.then_some(false));
+    let is_routed = |it: &ServiceSettings| it.traffic_distribution.is_some();
+    let hides = is_exposed || is_routed(&services.client) || is_routed(&services.observers);
+    let advertise = services.advertise_members.or(hides.then_some(false));
     Outside { names, advertise }
 }
 

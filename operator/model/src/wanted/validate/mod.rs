@@ -27,6 +27,7 @@ use crate::crd::pod::PodSettings;
 use crate::crd::spec::{RoleStorageSpec, ZooKeeperEnsembleSpec};
 use crate::crd::{API_VERSION, KIND, Setting, ZooKeeperEnsemble, spec_schema};
 use crate::membership::SERVER_ID_MAX;
+use crate::membership::ServerId;
 use crate::wanted::cluster::{Cluster, RoleSpec};
 
 pub use backup::backup_on_kubernetes;
@@ -148,6 +149,8 @@ pub fn validate(ensemble: &ZooKeeperEnsemble) -> Result<Cluster, Vec<Problem>> {
         take_over,
         recover_from: spec.repair.recover_from.clone(),
         move_leader_of_epoch: spec.move_leader_of_epoch,
+        move_leader_to: spec.move_leader_to.map(|id| ServerId(id.cast_unsigned())),
+        preferred_leader_zone: spec.preferred_leader_zone.clone(),
         suspended: spec.suspended,
     })
 }

@@ -45,6 +45,14 @@ fn an_edit_touches_nothing_but_its_field() {
             "\n  restartedAt: «'a # b'|\"now\"»  # c\n  voters: {}",
         ),
         (
+            Change::MoveLeader(4, Some(2)),
+            " {«|moveLeaderTo: 2, moveLeaderOfEpoch: 4»}",
+        ),
+        (
+            Change::MoveLeader(4, Some(2)),
+            "\n«|  moveLeaderTo: 2\n  moveLeaderOfEpoch: 4\n»  voters: {}",
+        ),
+        (
             recover(None),
             "\n  voters: {}\n  repair: {«|recoverFrom: {zxid: \"0x1a\"}»}",
         ),
@@ -107,14 +115,29 @@ fn an_edit_that_would_change_more_or_have_no_effect_is_refused() {
 #[test]
 fn a_change_ends_only_with_a_status_that_answers_it() {
     let restart = || Change::Restart("now".into());
+    let move_leader = Change::MoveLeader;
     for (change, observed, condition, wanted) in [
         (restart(), 1, "Ready True AtRest", "Underway"),
         (restart(), 2, "Ready True AtRest", "Done"),
         (restart(), 1, "Stalled True BadTemplate", "Underway"),
         (restart(), 2, "Stalled True BadTemplate", "Stuck"),
         (restart(), 2, "Stalled True DeadlineExceeded", "Underway"),
-        (Change::MoveLeader(5), 2, "Ready True AtRest", "Underway"),
-        (Change::MoveLeader(4), 2, "Ready True AtRest", "Done"),
+        (move_leader(5, None), 2, "Ready True AtRest", "Underway"),
+        (move_leader(4, None), 2, "Ready True AtRest", "Done"),
+        (move_leader(4, Some(1)), 2, "Ready True AtRest", "Done"),
+        (move_leader(4, Some(2)), 2, "Ready True AtRest", "Stuck"),
+        (
+            move_leader(5, Some(2)),
+            2,
+            "LeaderNotMoved True MoveRefused",
+            "Stuck",
+        ),
+        (
+            move_leader(5, None),
+            2,
+            "LeaderNotMoved True OutsideZone",
+            "Underway",
+        ),
         (SUSPEND, 2, "Ready False Suspending", "Underway"),
         (SUSPEND, 2, "Ready False Suspended", "Done"),
         (recover(None), 2, "Stalled True QuorumLost", "Underway"),
@@ -124,7 +147,8 @@ fn a_change_ends_only_with_a_status_that_answers_it() {
     ] {
         let (mut ensemble, it) = (demo(), Vec::from_iter(condition.split(' ')));
         let it = json!({"type": it[0], "status": it[1], "reason": it[2], "message": "", "lastTransitionTime": "2020-01-01T00:00:00Z"});
-        let status = json!({"observedGeneration": observed, "epoch": 5, "conditions": [it]});
+        let status =
+            json!({"observedGeneration": observed, "epoch": 5, "leader": 1, "conditions": [it]});
         ensemble.status = serde_json::from_value(status).unwrap();
         ensemble.metadata.generation = Some(2);
         assert!(matches!(change.state(&ensemble), State::Underway(_)));

@@ -47,8 +47,19 @@ fn an_ensemble_with_tls_is_reached_changed_and_reported() -> Result<()> {
 
     let leader =
         |line| anyhow::Ok(says(line, 0, "AtRest")?.parse::<Value>()?["status"]["leader"].take());
-    ensure!(leader("status . -o json")? != leader("move-leader . -o json")?);
-    let before = operator.pids()?;
+    let (first, before) = (leader("status . -o json")?, operator.pids()?);
+    ensure!(first != leader("move-leader . -o json")?);
+    let back = format!("move-leader . --to {first} -o json");
+    ensure!(first == leader(&back)? && first == leader(&back)?);
+    ensure!(first != leader("move-leader . -o json")?);
+    says("move-leader . --to 9", 3, "has no member 9")?;
+    let status = says("status . -o json", 0, "AtRest")?.parse::<Value>()?;
+    let changes = &status["status"]["leaderChanges"];
+    ensure!(
+        changes["planned"] == 3 && changes["unplanned"] == 0,
+        "{changes}"
+    );
+    ensure!(operator.pids()? == before);
     says("restart .", 0, "3/3 voters")?;
     ensure!(operator.pids()?.iter().all(|(id, pid)| before[id] != *pid));
     says("suspend . --yes", 0, "demo: Suspended")?;

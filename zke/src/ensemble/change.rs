@@ -4,7 +4,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use operator_model::crd::follow::PROMOTION_REFUSED;
 use operator_model::crd::recovery::RecoverFrom;
 use operator_model::crd::{ZooKeeperEnsemble, ZooKeeperEnsembleSpec, ZooKeeperEnsembleStatus};
-use operator_model::plan::SUSPENDED;
+use operator_model::plan::{MOVE_REFUSED, SUSPENDED};
 use operator_model::status::INVALID_SPEC;
 use serde_json::{Value, json};
 
@@ -13,8 +13,8 @@ use serde_json::{Value, json};
 pub enum Change {
     /// A new value of `restartedAt`.
     Restart(String),
-    /// The epoch whose leader is to hand over.
-    MoveLeader(i64),
+    /// The epoch whose leader is to hand over, and perhaps its successor.
+    MoveLeader(i64, Option<u32>),
     /// The consent to a recovery.
     Recover(RecoverFrom),
     /// The value of `suspended`.
@@ -39,7 +39,7 @@ impl Change {
     pub fn patch(&self) -> Value {
         match self {
             Self::Restart(at) => json!({"restartedAt": at}),
-            Self::MoveLeader(epoch) => json!({"moveLeaderOfEpoch": epoch}),
+            Self::MoveLeader(epoch, to) => json!({"moveLeaderOfEpoch": epoch, "moveLeaderTo": to}),
             // The null removes the member of an earlier consent.
             Self::Recover(from) => {
                 json!({"repair": {"recoverFrom": {"member": from.member, "zxid": from.zxid}}})
@@ -54,7 +54,10 @@ impl Change {
         let mut spec = spec.clone();
         match self {
             Self::Restart(at) => spec.restarted_at = Some(at.clone()),
-            Self::MoveLeader(epoch) => spec.move_leader_of_epoch = Some(*epoch),
+            Self::MoveLeader(epoch, to) => {
+                spec.move_leader_of_epoch = Some(*epoch);
+                spec.move_leader_to = to.map(u32::cast_signed);
+            }
             Self::Recover(from) => spec.repair.recover_from = Some(from.clone()),
             Self::Suspended(value) => spec.suspended = *value,
             Self::Promote(at) => spec.follow.get_or_insert_default().promote_at = Some(at.clone()),
@@ -87,14 +90,21 @@ impl Change {
                 );
             }
             Self::Restart(_) | Self::Recover(_) | Self::Suspended(false) => is_ready,
-            Self::MoveLeader(epoch) => is_ready && status.epoch > Some(*epoch),
+            Self::MoveLeader(epoch, to) => {
+                let has_moved = is_ready && status.epoch > Some(*epoch);
+                if let Some(to) = to.filter(|to| has_moved && status.leader != Some(*to)) {
+                    return State::Stuck(format!("Member {to} has lost the election; try again"));
+                }
+                has_moved
+            }
             Self::Promote(_) => status.leader.is_some(),
             Self::Suspended(true) => ready.is_some_and(|it| it.reason == SUSPENDED),
         };
         if is_done {
             State::Done
         } else {
-            State::Underway(status.plan.summary.clone())
+            let plan = &status.plan;
+            State::Underway(plan.last_error.as_ref().unwrap_or(&plan.summary).clone())
         }
     }
 
@@ -106,6 +116,7 @@ impl Change {
                 (Self::Recover(_), "RecoveryRefused") | (Self::Promote(_), PROMOTION_REFUSED) => {
                     true
                 }
+                (Self::MoveLeader(..), "LeaderNotMoved") => reason == MOVE_REFUSED,
                 (Self::Recover(_) | Self::Promote(_) | Self::Suspended(true), "Stalled") => {
                     [INVALID_SPEC, "SeedFailed"].contains(&reason)
                 }

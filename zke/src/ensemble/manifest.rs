@@ -138,7 +138,8 @@ fn merge(
             None if inner.is_null() => {}
             None if *style == StructureStyle::Flow => {
                 let at = after('{', value.span.start.byte_offset()?)?;
-                let comma = if value.children.is_empty() { "" } else { ", " };
+                let is_last = value.children.is_empty() && splices.is_empty();
+                let comma = if is_last { "" } else { ", " };
                 splices.push((at..at, field + comma));
             }
             // Right below the parent, where it parts no comment from its field.

@@ -42,8 +42,14 @@ pub(crate) enum Command {
     Why(Named),
     /// Restart all members, one voter at a time and the leader last
     Restart(Changed),
-    /// Let the leader hand over to another voter, and restart it
-    MoveLeader(Changed),
+    /// Let the leader hand over to another voter, without a restart
+    MoveLeader {
+        #[command(flatten)]
+        changed: Changed,
+        /// The next leader: its server id, or the name of its pod [default: any voter]
+        #[arg(long, value_name = "MEMBER")]
+        to: Option<String>,
+    },
     /// After a lost quorum: list the copies of the data, and begin anew from the best one
     Recover {
         #[command(flatten)]
@@ -122,7 +128,7 @@ pub(crate) async fn run(
         Command::Status(named) => show::status(output, &look(named).await?),
         Command::Why(named) => show::why(output, &look(named).await?),
         Command::Restart(changed) => order(changed).await?.restart().await,
-        Command::MoveLeader(changed) => order(changed).await?.move_leader().await,
+        Command::MoveLeader { changed, to } => order(changed).await?.move_leader(to).await,
         Command::Recover { changed, choice } => order(changed).await?.recover(choice).await,
         Command::MoveIn(command) => command.run(kube, output).await,
         Command::Promote { changed, proof } => order(changed).await?.promote(proof).await,

@@ -7,6 +7,7 @@ use jiff::{SignedDuration, Timestamp};
 use kube::ResourceExt;
 use operator_model::crd::recovery::{CopyStatus, Phase};
 use operator_model::crd::{ZooKeeperEnsemble, ZooKeeperEnsembleStatus};
+use operator_model::observed::LAG_MAX;
 
 use super::change::{Change, State, condition};
 use super::place::Place;
@@ -78,7 +79,7 @@ impl Order {
             .await
     }
 
-    pub(super) async fn move_leader(&self) -> Result<()> {
+    pub(super) async fn move_leader(&self, to: Option<String>) -> Result<()> {
         self.check_awake()?;
         let epoch = self.status.leader.and(self.status.epoch);
         let epoch =
@@ -88,7 +89,37 @@ impl Order {
             "{} has no quorum without its leader; give it three voters first",
             self.name
         );
-        self.give(Change::MoveLeader(epoch)).await
+        let to = to.map(|name| self.successor(&name)).transpose()?;
+        if to.is_some() && to == self.status.leader {
+            output::note("that member leads already");
+            return show::status(self.output, &self.ensemble);
+        }
+        if let Some(zone) = &self.ensemble.spec.preferred_leader_zone {
+            output::note(format!(
+                "a leader outside zone {zone} does not stay, because of spec.preferredLeaderZone"
+            ));
+        }
+        self.give(Change::MoveLeader(epoch, to)).await
+    }
+
+    /// The id of a member that could lead now.
+    fn successor(&self, name: &str) -> Result<u32> {
+        let mut members = self.status.members.iter();
+        let found = members.find(|it| it.id.to_string() == name || it.pod.as_deref() == Some(name));
+        let Some(member) = found else {
+            bail!(Exit::NotFound.because(format!(
+                "{} has no member {name}; the command `status` lists them",
+                self.name
+            )));
+        };
+        let lag = member.lag.unwrap_or_default();
+        let why = match member.state.as_str() {
+            _ if member.role != "voter" => "it is not a voter".into(),
+            "leader" | "follower" if lag <= LAG_MAX.cast_signed() => return Ok(member.id),
+            "follower" => format!("it is {lag} transactions behind"),
+            state => format!("its state is {state}"),
+        };
+        bail!(Exit::Conflict.because(format!("member {} cannot lead: {why}", member.id)))
     }
 
     pub(super) async fn suspend(&self) -> Result<()> {

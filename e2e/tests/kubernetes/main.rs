@@ -41,6 +41,7 @@ mod take_over;
 mod tls;
 mod trouble;
 mod upgrade;
+mod zones;
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;

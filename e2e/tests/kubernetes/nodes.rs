@@ -101,7 +101,7 @@ fn lead_elsewhere_than(stage: &Stage, ensemble: &Ensemble<'_>, node: &str) -> Re
 }
 
 /// Moves the cluster's only DNS server away from `node`, because its loss is not what is tested.
-fn keep_dns_off(cluster: &Cluster, node: &str) -> Result<()> {
+pub(crate) fn keep_dns_off(cluster: &Cluster, node: &str) -> Result<()> {
     let select = [
         "--namespace=kube-system",
         "pods",
@@ -129,7 +129,7 @@ fn keep_dns_off(cluster: &Cluster, node: &str) -> Result<()> {
 }
 
 /// Waits until the status names the lost node and another member leads.
-fn wait_noticed(ensemble: &Ensemble<'_>, id: u32, node: &str) -> Result<()> {
+pub(crate) fn wait_noticed(ensemble: &Ensemble<'_>, id: u32, node: &str) -> Result<()> {
     let what = format!("the status to report that node {node} is not ready");
     let seen = ensemble.wait(&what, NOTICED, |seen| {
         let blocked = seen.0["status"]["plan"]["blockedBy"].to_string();

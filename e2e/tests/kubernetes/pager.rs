@@ -72,7 +72,10 @@ fn a_slow_rolling_restart_never_pages() -> Result<()> {
 }
 
 /// Runs `story` while Prometheus scrapes the stage's pods, and ends the test.
-fn with_pager(stage: Stage, story: fn(&Stage, &Stack, Faults) -> Result<()>) -> Result<()> {
+pub(crate) fn with_pager(
+    stage: Stage,
+    story: fn(&Stage, &Stack, Faults) -> Result<()>,
+) -> Result<()> {
     let Some(faults) = stage.operator.cluster.faults() else {
         return stage.passed();
     };

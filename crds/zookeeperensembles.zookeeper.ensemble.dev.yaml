@@ -302,8 +302,15 @@ spec:
                 maxItems: 16
                 type: array
               moveLeaderOfEpoch:
-                description: Set this to `status.epoch` to restart the leader, which hands over first. In any other epoch it has no effect.
+                description: Set this to `status.epoch` to let the leader hand over. In any other epoch it has no effect. A leader before 0.3.0 is restarted for that.
                 format: int64
+                nullable: true
+                type: integer
+              moveLeaderTo:
+                description: 'With `moveLeaderOfEpoch`: the server id of the next leader. By default the operator chooses a voter.'
+                format: int32
+                maximum: 254.0
+                minimum: 1.0
                 nullable: true
                 type: integer
               networkPolicy:
@@ -1946,8 +1953,8 @@ spec:
                   advertiseMembers:
                     description: |-
                       List the members' client addresses in `/zookeeper/config`. Curator then uses them in place of the address that it was given.
-                      Defaults to false if there are `externalNames`, or if a Service is not `ClusterIP`. Otherwise a new ensemble lists none, and
-                      one that lists some lists all.
+                      Defaults to false if there are `externalNames`, or if a Service is not `ClusterIP` or has a `trafficDistribution`. Otherwise a
+                      new ensemble lists none, and one that lists some lists all.
                     nullable: true
                     type: boolean
                   client:
@@ -1993,6 +2000,13 @@ spec:
                         minimum: 1.0
                         nullable: true
                         type: integer
+                      trafficDistribution:
+                        description: The members that a Service prefers.
+                        enum:
+                        - PreferClose
+                        - PreferSameZone
+                        nullable: true
+                        type: string
                       type:
                         default: ClusterIP
                         description: 'Reachability: only from the cluster, or also from outside through a port on every node or a load balancer.'
@@ -2061,6 +2075,13 @@ spec:
                         minimum: 1.0
                         nullable: true
                         type: integer
+                      trafficDistribution:
+                        description: The members that a Service prefers.
+                        enum:
+                        - PreferClose
+                        - PreferSameZone
+                        nullable: true
+                        type: string
                       type:
                         default: ClusterIP
                         description: 'Reachability: only from the cluster, or also from outside through a port on every node or a load balancer.'
@@ -3204,7 +3225,7 @@ spec:
                       format: int64
                       type: integer
                     description: |-
-                      Number of changes by cause. Planned: `restart`, `scaling`, `drain`. Unplanned: `crash`, `partition`, `pressure`,
+                      Number of changes by cause. Planned: `restart`, `move`, `scaling`, `drain`. Unplanned: `crash`, `partition`, `pressure`,
                       `unknown`.
                     type: object
                   expectedAfterEpoch:
@@ -3222,7 +3243,7 @@ spec:
                       description: A leader change as the operator saw it.
                       properties:
                         cause:
-                          description: '`restart`, `scaling`, `drain`, `crash`, `partition`, `pressure` or `unknown`.'
+                          description: '`restart`, `move`, `scaling`, `drain`, `crash`, `partition`, `pressure` or `unknown`.'
                           type: string
                         count:
                           description: Number of changes that this entry stands for. More than 1 only if no operator was watching.
@@ -3294,7 +3315,7 @@ spec:
                     nullable: true
                     properties:
                       cause:
-                        description: '`restart`, `scaling`, `drain`, `crash`, `partition`, `pressure` or `unknown`.'
+                        description: '`restart`, `move`, `scaling`, `drain`, `crash`, `partition`, `pressure` or `unknown`.'
                         type: string
                       count:
                         description: Number of changes that this entry stands for. More than 1 only if no operator was watching.

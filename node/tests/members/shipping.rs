@@ -175,7 +175,7 @@ fn stalled_readers_hold_up_neither_writes_nor_the_log() {
     assert!(download(client, NOW, |_| {}).1.get("/209").is_some());
 }
 
-fn start(size: usize, settings: &str) -> Ensemble {
+pub(crate) fn start(size: usize, settings: &str) -> Ensemble {
     let digest = digest_id("super:secret");
     Ensemble::start_with(
         size,

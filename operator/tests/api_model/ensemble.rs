@@ -401,6 +401,7 @@ impl World {
             Mode::Observing if led => State::Observer,
             _ => State::NotServing,
         };
+        let is_earlier = self.version_of(server).is_some_and(|it| it == ABRUPT_TAG);
         let answer = Answer {
             state,
             zxid: disk.zxid,
@@ -409,7 +410,8 @@ impl World {
             disk_blocked: full,
             usage: self.ensemble.clients.as_ref().map(|it| it.usage(server.id)),
             version: self.version_of(server),
-            stops_at_once: self.version_of(server).is_some_and(|it| it == ABRUPT_TAG),
+            stops_at_once: is_earlier,
+            cannot_move_leader: is_earlier,
             ..Answer::default()
         };
         Some(Report {

@@ -46,8 +46,14 @@ pub(crate) enum Command {
     Why(Named),
     /// Restart all members, one voter at a time and the leader last
     Restart(Changed),
-    /// Let the leader hand over to another voter, and restart it
-    MoveLeader(Changed),
+    /// Let the leader hand over to another voter, without a restart
+    MoveLeader {
+        #[command(flatten)]
+        changed: Changed,
+        /// The next leader: its server id, or the name of its pod [default: any voter]
+        #[arg(long, value_name = "MEMBER")]
+        to: Option<String>,
+    },
     /// Spread the clients evenly over the members. Those that move reconnect, and keep their sessions
     Rebalance {
         #[command(flatten)]
@@ -134,7 +140,7 @@ pub(crate) async fn run(
         Command::Status(named) => show::status(output, &look(named).await?),
         Command::Why(named) => show::why(output, &look(named).await?),
         Command::Restart(changed) => order(changed).await?.restart().await,
-        Command::MoveLeader(changed) => order(changed).await?.move_leader().await,
+        Command::MoveLeader { changed, to } => order(changed).await?.move_leader(to).await,
         Command::Rebalance { named, rebalance } => {
             let (place, ensemble) = find(named).await?;
             let reach = reach::reach_at(&place, &ensemble, true).await?;

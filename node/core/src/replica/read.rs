@@ -83,6 +83,7 @@ pub fn needs_watches(request: &Request) -> bool {
         | Request::Ping
         | Request::Auth { .. }
         | Request::Sasl { .. }
+        | Request::MoveLeader { .. }
         | Request::ReadSnapshot { .. }
         | Request::ReadLog { .. }
         | Request::ShedClients { .. }
@@ -104,9 +105,11 @@ pub fn read(
         return Err(ErrorCode::NO_AUTH);
     }
     match request {
-        Request::GetData { path, .. } if is_flags(replica, path) => Ok(click_house::flags()),
         Request::Exists { path, watch } => exists(replica, watches, caller, path, *watch),
         Request::GetData { path, watch } => {
+            if let Some(setting) = click_house::setting(replica, path) {
+                return Ok(setting);
+            }
             let node = readable(replica, caller, path)?;
             if *watch {
                 watches.add(connection, path, WatchKind::Data);
@@ -153,6 +156,7 @@ pub fn read(
         Request::Ping => Ok(Response::Empty),
         Request::Auth { .. }
         | Request::Sasl { .. }
+        | Request::MoveLeader { .. }
         | Request::ReadSnapshot { .. }
         | Request::ReadLog { .. }
         | Request::ShedClients { .. }
@@ -176,11 +180,6 @@ fn stored_stat(node: Node<'_>) -> Response {
         ephemeral_owner,
         ..node.stat()
     })
-}
-
-/// True if the data at this path comes from a setting.
-fn is_flags(replica: &Replica, path: &str) -> bool {
-    replica.announces_extensions && path == click_house::FLAGS_PATH
 }
 
 /// A list that is too long is refused, and sets no watch.
@@ -424,7 +423,8 @@ impl<'a> PlainRead<'a> {
             return None;
         }
         let path = std::str::from_utf8(path).ok()?;
-        (!is_flags(replica, path)).then_some(Self {
+        let is_stored = click_house::setting(replica, path).is_none();
+        is_stored.then_some(Self {
             xid: i32::from_be_bytes(*xid),
             op,
             path,

@@ -13,6 +13,7 @@ use node_core::replica::acl;
 
 use crate::admin::shedding::shed;
 use crate::clients::outbox::Connection;
+use crate::inbox::{Message, Report};
 use crate::net::shipping::Position;
 use crate::shared::Shared;
 
@@ -23,7 +24,7 @@ pub(super) fn may_send(op: OpCode, ids: &[Id]) -> bool {
 
 /// Answers such a read, or refuses any such request from another client. The superuser's writes go to the driver instead.
 pub(super) async fn answer(
-    shared: &Arc<Shared>,
+    (shared, report): (&Arc<Shared>, &Report),
     connection: &Connection,
     position: &mut Position,
     op: OpCode,
@@ -44,6 +45,12 @@ pub(super) async fn answer(
         Some(Ok(Request::ShedClients { count, newest })) => usize::try_from(count)
             .map(|count| Response::Number(shed(shared, newest, |_| count) as i32))
             .map_err(|_| ErrorCode::BAD_ARGUMENTS),
+        Some(Ok(Request::MoveLeader { to })) => {
+            let (sender, refusal) = tokio::sync::oneshot::channel();
+            report.send(Message::MoveLeader(to, sender));
+            let refusal = refusal.await.map(Response::Refusal);
+            refusal.map_err(|_| ErrorCode::SYSTEM_ERROR)
+        }
         Some(_) => Err(ErrorCode::MARSHALLING_ERROR),
     };
     // The events up to this zxid are in the outbox already.

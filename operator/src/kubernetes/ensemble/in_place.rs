@@ -1,4 +1,4 @@
-//! The changes that a running pod gets: its CPU and memory, its log level, and its place in the Services.
+//! The changes that a running pod gets: its CPU and memory, its log level, its zone, and its place in the Services.
 
 use k8s_openapi::api::core::v1::{ConfigMap, Pod};
 use kube::ResourceExt;
@@ -10,10 +10,10 @@ use crate::kubernetes::api::ApiError;
 use crate::kubernetes::api::ensemble::EnsembleApi;
 use crate::kubernetes::objects::{names, pod, requests};
 use crate::kubernetes::seen::by_name;
-use crate::membership::{Role, ServerId};
-use crate::observed::{Observed, Withdrawal};
+use crate::membership::ServerId;
+use crate::observed::{Member, Observed, Withdrawal};
 use crate::plan::out_of_services;
-use crate::wanted::render::with_log_level;
+use crate::wanted::render::{with_log_level, with_zone};
 
 /// Gives a pod the CPU and memory that a new one would get, and then its hashes. If the cluster refuses that, the pod loses its
 /// claim to the current shape, and the next pass restarts it.
@@ -79,13 +79,16 @@ async fn replace_resources(cx: &EnsembleApi<'_>, old: &Pod, new: &Pod) -> Result
     cx.write(what, request).await.map(drop)
 }
 
-/// Changes the log level in the files of members that may run, and nothing else in them. It needs no leader and no turn.
-pub(crate) async fn update_log_levels(
+/// Changes the log level and the zone in the files of members that may run, and nothing else in them. It needs no leader and no turn.
+pub(crate) async fn update_live_keys(
     cx: &EnsembleApi<'_>,
     observed: &Observed,
 ) -> Result<(), BackendError> {
-    edit_files(cx, observed, |file, role| {
-        with_log_level(file, cx.desired.template(role))
+    edit_files(cx, observed, |file, member| {
+        let wanted = cx.desired.template(member.role);
+        let leveled = with_log_level(file, wanted);
+        let (file, zone) = (leveled.as_deref().unwrap_or(file), member.pod.zone.as_ref());
+        zone.and_then(|it| with_zone(file, wanted, it)).or(leveled)
     })
     .await
 }
@@ -94,7 +97,7 @@ pub(crate) async fn update_log_levels(
 pub(crate) async fn edit_files(
     cx: &EnsembleApi<'_>,
     observed: &Observed,
-    edited: impl Fn(&str, Role) -> Option<String>,
+    edited: impl Fn(&str, &Member) -> Option<String>,
 ) -> Result<(), BackendError> {
     for (id, member) in observed.members.iter().filter(|(_, it)| it.may_run()) {
         let name = names::member_config(&cx.cluster.name, *id);
@@ -105,7 +108,7 @@ pub(crate) async fn edit_files(
             .data
             .as_ref()
             .and_then(|it| it.get(names::CONFIG_KEY));
-        let Some(file) = file.and_then(|it| edited(it, member.role)) else {
+        let Some(file) = file.and_then(|it| edited(it, member)) else {
             continue;
         };
         let patch = Patch::Merge(json!({

@@ -377,6 +377,7 @@ impl Check<'_> {
             | Request::Sasl { .. }
             | Request::MultiRead(_)
             | Request::SetWatches(_)
+            | Request::MoveLeader { .. }
             | Request::ReadSnapshot { .. }
             | Request::ReadLog { .. }
             | Request::ShedClients { .. }

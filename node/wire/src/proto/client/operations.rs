@@ -13,7 +13,7 @@ use crate::jute::{DecodeError, Jute, Reader};
 use crate::proto::client::multi::{self, MultiResult};
 use crate::proto::code::ErrorCode;
 use crate::proto::data::{Acl, AclList, Stat};
-use crate::zxid::Zxid;
+use crate::zxid::{ServerId, Zxid};
 
 /// The server that performs an operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -242,6 +242,8 @@ operations! {
         GetStoredStat = 9004: Read, Alone, { path: String } -> Stat(Stat);
         /// Let up to this many clients go, the oldest or the newest connections first. The reply has their number.
         ShedClients = 9005: Read, Superuser, { count: i32, newest: bool } -> Number(i32);
+        /// Let this server, which must lead, hand over to a voter. The reply says why not, or is null if it has begun.
+        MoveLeader = 9006: Read, Superuser, { to: ServerId } -> Refusal(Option<String>);
     }
     others {
         /// A failed transaction (only in the log).
@@ -307,6 +309,7 @@ impl Request {
             | Self::GetEphemerals { .. }
             // Under confinement, these are the superuser's.
             | Self::Reconfig { .. }
+            | Self::MoveLeader { .. }
             | Self::ReadSnapshot { .. }
             | Self::ReadLog { .. }
             | Self::ShedClients { .. }

@@ -88,8 +88,8 @@ pub struct DataTree {
     acls: AclCache,
     /// Ephemeral nodes, by session.
     ephemerals: BTreeSet<(SessionId, NodeId)>,
-    /// Their size for each session that has any; see [`ephemeral_bytes`](Self::ephemeral_bytes).
-    ephemeral_bytes: BTreeMap<SessionId, usize>,
+    /// Their number and size for each session that has any; see [`ephemeral_bytes`](Self::ephemeral_bytes).
+    owned: BTreeMap<SessionId, (usize, usize)>,
     /// Containers and TTL nodes.
     expiring: BTreeSet<NodeId>,
     /// The node `/zookeeper/quota`, if the tree may contain a quota. Otherwise changes skip the lookup.
@@ -125,7 +125,7 @@ impl DataTree {
             nodes: Znodes::new(options.seed),
             acls: AclCache::new(options.seed),
             ephemerals: BTreeSet::new(),
-            ephemeral_bytes: BTreeMap::new(),
+            owned: BTreeMap::new(),
             expiring: BTreeSet::new(),
             quotas: None,
             digest: 0,
@@ -176,9 +176,9 @@ impl DataTree {
         match self.owner_of(id) {
             Owner::Nobody => {}
             Owner::Session(session) => {
-                self.ephemerals.insert((session, id));
-                *self.ephemeral_bytes.entry(session).or_default() +=
-                    ephemeral_weight(&self.nodes, id);
+                let (count, bytes) = self.owned.entry(session).or_default();
+                *count += usize::from(self.ephemerals.insert((session, id)));
+                *bytes += ephemeral_weight(&self.nodes, id);
             }
             Owner::Container | Owner::Ttl(_) => drop(self.expiring.insert(id)),
         }
@@ -189,11 +189,13 @@ impl DataTree {
             Owner::Nobody => {}
             Owner::Session(session) => {
                 if self.ephemerals.remove(&(session, id))
-                    && let Entry::Occupied(mut bytes) = self.ephemeral_bytes.entry(session)
+                    && let Entry::Occupied(mut owned) = self.owned.entry(session)
                 {
-                    *bytes.get_mut() -= ephemeral_weight(&self.nodes, id);
-                    if *bytes.get() == 0 {
-                        bytes.remove();
+                    let (count, bytes) = owned.get_mut();
+                    *count -= 1;
+                    *bytes -= ephemeral_weight(&self.nodes, id);
+                    if *count == 0 {
+                        owned.remove();
                     }
                 }
             }
@@ -279,7 +281,7 @@ impl DataTree {
     /// The number of a session's ephemeral nodes; counts no further than `most`.
     #[must_use]
     pub fn count_ephemerals(&self, session: SessionId, most: usize) -> usize {
-        self.ephemerals_of(session).take(most).count()
+        self.owned.get(&session).map_or(0, |it| it.0.min(most))
     }
 
     /// The number of a session's ephemeral nodes below each of their parents.
@@ -306,13 +308,13 @@ impl DataTree {
 
     /// The sessions that own ephemeral nodes.
     pub fn ephemeral_owners(&self) -> impl Iterator<Item = SessionId> {
-        self.ephemeral_bytes.keys().copied()
+        self.owned.keys().copied()
     }
 
     /// The size of a session's ephemeral nodes: see [`limits::ephemeral_weight`].
     #[must_use]
     pub fn ephemeral_bytes(&self, session: SessionId) -> usize {
-        self.ephemeral_bytes.get(&session).copied().unwrap_or(0)
+        self.owned.get(&session).map_or(0, |it| it.1)
     }
 
     /// Iterates over the containers and TTL nodes, starting at `from`. Each comes with its path if it may be deleted by

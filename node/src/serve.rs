@@ -32,6 +32,7 @@ use crate::certificates::Certificates;
 use crate::chores;
 use crate::clients::admission::Admission;
 use crate::clients::memory::Memory;
+use crate::clients::sampler::Sampler;
 use crate::config::home::{self, Home};
 use crate::config::{Config, ConfigError, Role, dynamic, image};
 use crate::disk::{self, Disk, Files};
@@ -210,14 +211,7 @@ fn load(
     };
     find_addresses(&mut start.peer, &ensemble.config, proposed.as_ref());
     let recalled = dynamic::recall_committed(zoo_cfg, &mut peer_config, &start.peer)?;
-    tracing::info!(
-        my_id = %ensemble.my_id,
-        zxid = %start.peer.last_zxid,
-        accepted_epoch = %start.peer.accepted_epoch,
-        current_epoch = %start.peer.current_epoch,
-        ms = u64::try_from(started.elapsed().as_millis()).unwrap_or(0),
-        "data loaded"
-    );
+    log_loaded(&ensemble, &start, started);
     let member = member(&config, peer_config, start.peer, recalled);
     let server = server(&config, member, keeps_disk, &start.replica, start.effort);
     let shared = Arc::new(Shared {
@@ -233,6 +227,7 @@ fn load(
         long_reports: Arc::default(),
         long_reads: Default::default(),
         readers: Default::default(),
+        sampler: Sampler::new(started),
         next_word: Default::default(),
         outstanding: Default::default(),
         status: Mutex::new(first_status(&config, ensemble.my_id, &server)),
@@ -255,6 +250,17 @@ fn load(
         files: start.files,
         started,
     })
+}
+
+fn log_loaded(ensemble: &Ensemble, start: &Start, started: Instant) {
+    tracing::info!(
+        my_id = %ensemble.my_id,
+        zxid = %start.peer.last_zxid,
+        accepted_epoch = %start.peer.accepted_epoch,
+        current_epoch = %start.peer.current_epoch,
+        ms = u64::try_from(started.elapsed().as_millis()).unwrap_or(0),
+        "data loaded"
+    );
 }
 
 fn read_config(call: &Call) -> anyhow::Result<(Option<Home>, Config)> {

@@ -20,6 +20,7 @@ use crate::certificates::Certificates;
 use crate::clients::admission::Admission;
 use crate::clients::memory::{Memory, Part};
 use crate::clients::outbox::Connection;
+use crate::clients::sampler::Sampler;
 use crate::clients::unanswered::Outstanding;
 use crate::clients::write_queue::WriteQueue;
 use crate::config::Config;
@@ -79,6 +80,8 @@ pub struct Shared {
     pub long_reads: tokio::sync::Mutex<()>,
     /// Places for the superuser's reads of the history.
     pub readers: Readers,
+    /// Samples of requests, while somebody runs `zke top`.
+    pub(crate) sampler: Sampler,
     /// When `mntr` may be answered next.
     pub next_word: tokio::sync::Mutex<Option<Instant>>,
     /// Options for building a tree.

@@ -16,6 +16,7 @@ mod earlier;
 
 pub mod peer;
 pub mod replica;
+pub mod sampling;
 
 pub mod member;
 pub mod server;

@@ -220,6 +220,15 @@ pub const SHIPPING_WAIT: Duration = Duration::from_secs(2);
 /// How long the disk may take for a part, and the reader of a snapshot to ask for the next.
 pub const SHIPPING_PATIENCE: Duration = Duration::from_secs(30);
 
+/// The sampled requests that a server keeps for `zke top`.
+pub const SAMPLES: usize = 2048;
+/// The part of a path that a sample keeps.
+pub const SAMPLED_PATH_BYTES: usize = 256;
+/// The longest time for which samples may be asked.
+pub const SAMPLING_WINDOW_MS: u64 = 60_000;
+/// The clients with the most watches that a server names, and those with the most ephemeral nodes.
+pub const LISTED_HOLDERS: usize = 100;
+
 /// The most bytes of the audit log that may wait to be written. Further lines are dropped and counted.
 pub const AUDIT_BYTES: usize = 16 * 1024 * 1024;
 

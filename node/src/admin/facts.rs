@@ -241,6 +241,7 @@ fn tag(op: OpCode) -> &'static str {
         OpCode::Restore => "REST",
         OpCode::ReadSnapshot => "RSNP",
         OpCode::ReadLog => "RLOG",
+        OpCode::Top => "TOP",
         OpCode::Sync => "SYNC",
         OpCode::SetWatches => "SETW",
         OpCode::SetWatches2 => "STW2",

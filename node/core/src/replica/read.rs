@@ -84,6 +84,7 @@ pub fn needs_watches(request: &Request) -> bool {
         | Request::Sasl { .. }
         | Request::ReadSnapshot { .. }
         | Request::ReadLog { .. }
+        | Request::Top { .. }
         | leaders_request!() => false,
     }
 }
@@ -152,6 +153,7 @@ pub fn read(
         | Request::Sasl { .. }
         | Request::ReadSnapshot { .. }
         | Request::ReadLog { .. }
+        | Request::Top { .. }
         | leaders_request!() => Err(ErrorCode::UNIMPLEMENTED),
     }
 }

@@ -10,6 +10,7 @@ mod requests;
 mod set_watches;
 mod socket;
 mod superuser;
+mod top;
 mod wait;
 
 use std::future::poll_fn;
@@ -24,6 +25,7 @@ use node_core::member::prep::ids_len;
 use node_core::proto::data::Id;
 use node_core::replica::acl;
 use node_core::replica::watch::ConnectionId;
+use node_core::sampling::Picker;
 use node_core::zxid::SessionId;
 use tokio::net::TcpListener;
 use tokio::sync::Notify;
@@ -96,6 +98,7 @@ pub async fn listen(
         let mut connection = Connection::new(numbers.next(), peer);
         connection.unread_max *= shared.scale();
         let mut task = Task {
+            picker: Picker::new(connection.id.0),
             connection: Arc::new(connection),
             shared: shared.clone(),
             report: report.clone(),
@@ -171,6 +174,7 @@ struct Task {
     login: Option<Login>,
     /// Boxed, because only backups have one.
     shipping: Option<Box<super::shipping::Position>>,
+    picker: Picker,
     input: BytesMut,
     /// The greatest capacity of `input` since it was last shrunk. Taking a frame lowers its capacity, but frees nothing.
     input_capacity: usize,

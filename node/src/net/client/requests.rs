@@ -169,8 +169,15 @@ impl Task {
     pub(super) fn skip_frame(&mut self) {
         self.connection.received.fetch_add(1, Ordering::Relaxed);
         self.shared.metrics.counted.received.add(1);
-        let len = self.input.get_u32() as usize;
-        self.input.advance(len);
+        self.leave_frame(8 + self.body_len());
+    }
+
+    /// Goes past a frame of this length. Each request passes here once.
+    #[inline]
+    fn leave_frame(&mut self, len: usize) {
+        let sampler = &self.shared.sampler;
+        sampler.offer(&mut self.picker, &self.connection, &self.input);
+        self.input.advance(4 + len);
     }
 
     /// Processes a batch that begins at this time. Counts its reads, and passes its writes to the driver.
@@ -407,7 +414,7 @@ impl Task {
                 .reads
                 .add_plain(&request.shared.metrics, whole, answer);
             taken.plain += 1;
-            self.input.advance(4 + whole.len());
+            self.leave_frame(whole.len());
             return Ok(());
         }
         match set_watches::part(op, whole, self.parts_done) {

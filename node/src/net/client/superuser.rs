@@ -11,6 +11,7 @@ use node_core::proto::code::ErrorCode;
 use node_core::proto::data::Id;
 use node_core::replica::acl;
 
+use super::top;
 use crate::clients::outbox::Connection;
 use crate::net::shipping::Position;
 use crate::shared::Shared;
@@ -39,6 +40,9 @@ pub(super) async fn answer(
                 tracing::info!(client = %connection.peer, zxid = %part.zxid, "sending a snapshot to the superuser");
             }
             part.map(Response::Snapshot)
+        }
+        Some(Ok(Request::Top { window_ms })) => {
+            Ok(Response::Top(top::answer(shared, window_ms).await))
         }
         Some(_) => Err(ErrorCode::MARSHALLING_ERROR),
     };

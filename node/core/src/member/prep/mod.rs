@@ -378,6 +378,7 @@ impl Check<'_> {
             | Request::SetWatches(_)
             | Request::ReadSnapshot { .. }
             | Request::ReadLog { .. }
+            | Request::Top { .. }
             | Request::WhoAmI
             | Request::Ping => Err(ErrorCode::UNIMPLEMENTED),
         }

@@ -315,6 +315,13 @@ impl WatchTable {
         slot.map_or(0, |slot| self.connections[*slot as usize].bytes)
     }
 
+    /// The number of paths that a connection watches.
+    #[must_use]
+    pub fn paths_of(&self, connection: ConnectionId) -> usize {
+        let slot = self.by_id.get(&connection);
+        slot.map_or(0, |slot| self.connections[*slot as usize].paths.len())
+    }
+
     /// True if a connection has such a watch (`checkWatches`).
     #[must_use]
     pub fn has(&self, connection: ConnectionId, path: &str, watcher_type: WatcherType) -> bool {

@@ -8,6 +8,7 @@ mod names;
 mod operations;
 mod request;
 mod restore;
+mod top;
 
 use bytes::{BufMut, Bytes, BytesMut};
 
@@ -23,6 +24,7 @@ pub use names::Names;
 pub use operations::{Kind, OpCode, Request};
 pub use request::{CreateMode, CreateRequest, SetWatches};
 pub use restore::Restore;
+pub use top::{Activity, Holder, Sample};
 
 /// `xid` of a watch event.
 pub const NOTIFICATION_XID: i32 = -1;
@@ -115,6 +117,8 @@ pub enum Response {
     Snapshot(SnapshotPart),
     /// `readLog`.
     Log(LogPart),
+    /// `top`.
+    Top(Activity),
     /// `detailedList`.
     Listing(Box<click_house::Listing>),
 }
@@ -138,6 +142,7 @@ impl Response {
             Self::Token(token) => token.write(out),
             Self::Snapshot(part) => part.write(out),
             Self::Log(part) => part.write(out),
+            Self::Top(activity) => activity.write(out),
             Self::Listing(listing) => listing.write(out),
         }
     }

@@ -7,7 +7,8 @@ use bytes::{Bytes, BytesMut};
 
 use super::click_house::{Filter, Listing};
 use super::{
-    ClientInfo, CreateRequest, LogPart, Names, Response, Restore, SetWatches, SnapshotPart,
+    Activity, ClientInfo, CreateRequest, LogPart, Names, Response, Restore, SetWatches,
+    SnapshotPart,
 };
 use crate::jute::{DecodeError, Jute, Reader};
 use crate::proto::client::multi::{self, MultiResult};
@@ -238,6 +239,8 @@ operations! {
         ReadSnapshot = 9002: Read, Superuser, { not_after: Zxid, offset: i64 } -> Snapshot(SnapshotPart);
         /// Get committed transactions; see [`LogPart`].
         ReadLog = 9003: Read, Superuser, { from: Zxid } -> Log(LogPart);
+        /// Get samples of the recent requests, and go on taking them; see [`Activity`].
+        Top = 9004: Read, Superuser, { window_ms: i32 } -> Top(Activity);
     }
     others {
         /// A failed transaction (only in the log).
@@ -304,6 +307,7 @@ impl Request {
             | Self::Reconfig { .. }
             | Self::ReadSnapshot { .. }
             | Self::ReadLog { .. }
+            | Self::Top { .. }
             // These look at no node. A `sync` only repeats its path.
             | Self::Sync { .. }
             | Self::CreateSession { .. }

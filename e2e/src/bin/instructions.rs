@@ -8,7 +8,9 @@ use std::fs;
 use std::hint::black_box;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::{Arc, Mutex};
+use std::time::Instant;
 
 use anyhow::{Context, Result, bail, ensure};
 use bytes::{Bytes, BytesMut};
@@ -23,6 +25,7 @@ use node_core::replica::Replica;
 use node_core::replica::read::read_plainly;
 use node_core::replica::tree::TreeOptions;
 use node_core::replica::watch::WatchTable;
+use node_core::sampling::{Picker, Samples};
 use node_core::zxid::{SessionId, Time, Zxid};
 
 use e2e::client::{Request, flags};
@@ -35,8 +38,25 @@ enum Args {
     Check { file: PathBuf },
     /// Write the counts to this file
     Record { file: PathBuf },
+    /// Fail if the sampling for `zke top` adds 1 % while nobody looks, or 5 % while somebody does
+    Top,
     /// Only run the requests, as is done under callgrind
-    Run { name: String, requests: usize },
+    Run {
+        name: String,
+        requests: usize,
+        #[arg(default_value = "idle")]
+        sampling: Sampling,
+    },
+}
+
+#[derive(Clone, Copy, Debug, clap::ValueEnum)]
+enum Sampling {
+    /// As if the server had none
+    Absent,
+    /// Nobody looks
+    Idle,
+    /// Somebody has just begun to look, which is when the most samples are taken
+    Active,
 }
 
 fn main() -> Result<()> {
@@ -44,16 +64,21 @@ fn main() -> Result<()> {
         Args::Check { file } => check(&file),
         Args::Record { file } => Ok(fs::write(
             file,
-            serde_json::to_string_pretty(&counts()?)? + "\n",
+            serde_json::to_string_pretty(&counts(Sampling::Idle)?)? + "\n",
         )?),
-        Args::Run { name, requests } => run(&name, requests),
+        Args::Top => top(),
+        Args::Run {
+            name,
+            requests,
+            sampling,
+        } => run(&name, requests, sampling),
     }
 }
 
 fn check(file: &Path) -> Result<()> {
     let recorded: BTreeMap<String, u64> = serde_json::from_slice(&fs::read(file)?)?;
     let mut slower = Vec::new();
-    for (name, count) in counts()? {
+    for (name, count) in counts(Sampling::Idle)? {
         let figure = recorded
             .get(name)
             .with_context(|| format!("{name} has no figure; run `instructions record`"))?;
@@ -69,25 +94,39 @@ fn check(file: &Path) -> Result<()> {
     Ok(())
 }
 
+fn top() -> Result<()> {
+    let (plain, mut is_cheap) = (counts(Sampling::Absent)?, true);
+    for (sampling, most) in [(Sampling::Idle, 1.0), (Sampling::Active, 5.0)] {
+        for (name, count) in counts(sampling)? {
+            let added = 100.0 * (count as f64 / plain[name] as f64 - 1.0);
+            println!("{name}, {sampling:?}: {count} instructions, {added:+.1} %");
+            is_cheap &= added < most;
+        }
+    }
+    ensure!(is_cheap, "the sampling costs too much");
+    Ok(())
+}
+
 /// Instructions for each request. A run without requests shows the cost of the set-up.
-fn counts() -> Result<BTreeMap<&'static str, u64>> {
+fn counts(sampling: Sampling) -> Result<BTreeMap<&'static str, u64>> {
     e2e::tools::need("valgrind", "valgrind")?;
     let count = |name| {
         Ok((
             name,
-            (callgrind(name, REQUESTS)? - callgrind(name, 0)?) / REQUESTS,
+            (callgrind(name, REQUESTS, sampling)? - callgrind(name, 0, sampling)?) / REQUESTS,
         ))
     };
     NAMES.into_iter().map(count).collect()
 }
 
-fn callgrind(name: &str, requests: u64) -> Result<u64> {
+fn callgrind(name: &str, requests: u64, sampling: Sampling) -> Result<u64> {
     let profile = tempfile::NamedTempFile::new()?;
     let status = Command::new("valgrind")
         .args(["--quiet", "--tool=callgrind"])
         .arg(format!("--callgrind-out-file={}", profile.path().display()))
         .arg(std::env::current_exe()?)
         .args(["run", name, &requests.to_string()])
+        .arg(format!("{sampling:?}").to_lowercase())
         .status()?;
     ensure!(status.success(), "callgrind failed: {status}");
     let text = fs::read_to_string(profile.path())?;
@@ -95,7 +134,7 @@ fn callgrind(name: &str, requests: u64) -> Result<u64> {
     Ok(total.context("callgrind wrote no summary")?.parse()?)
 }
 
-fn run(name: &str, requests: usize) -> Result<()> {
+fn run(name: &str, requests: usize, sampling: Sampling) -> Result<()> {
     let create = |path: &str, flags| Request::create(path, DATA, &[Acl::open()], flags);
     let mut server = Server::new();
     server.write(
@@ -113,7 +152,14 @@ fn run(name: &str, requests: usize) -> Result<()> {
         };
         frames.push((op, request.frame(1)));
     }
-    for (op, frame) in frames.iter().cycle().take(requests) {
+    let (sampler, mut picker) = (Sampler::new(sampling), Picker::new(1));
+    for (n, (op, frame)) in frames.iter().cycle().take(requests).enumerate() {
+        if !matches!(sampling, Sampling::Absent) {
+            let gap = black_box(&sampler).gap.load(Ordering::Relaxed);
+            if picker.picks(gap) {
+                sampler.add(Time(n as u64 / REQUESTS_PER_MS), frame, gap);
+            }
+        }
         if op.is_write() {
             server.write(*op, frame)?;
         } else {
@@ -124,6 +170,35 @@ fn run(name: &str, requests: usize) -> Result<()> {
     // Freeing the tree is no part of a request.
     std::mem::forget(server);
     Ok(())
+}
+
+/// The same steps as in the server's `clients/sampler`, at a pace that does not depend on callgrind.
+struct Sampler {
+    gap: AtomicU32,
+    samples: Mutex<Samples>,
+    started: Instant,
+}
+
+impl Sampler {
+    fn new(sampling: Sampling) -> Self {
+        let mut samples = Samples::default();
+        if matches!(sampling, Sampling::Active) {
+            samples.look(Time(0), 2_000);
+        }
+        Self {
+            gap: samples.gap().into(),
+            samples: samples.into(),
+            started: Instant::now(),
+        }
+    }
+
+    #[cold]
+    fn add(&self, now: Time, frame: &[u8], gap: u32) {
+        let mut samples = self.samples.lock().expect("there is one thread");
+        black_box(self.started.elapsed().as_millis());
+        samples.add(now, (SESSION, ([127, 0, 0, 1], 1).into()), &frame[4..], gap);
+        self.gap.store(samples.gap(), Ordering::Relaxed);
+    }
 }
 
 struct Server {
@@ -213,6 +288,7 @@ impl Server {
 
 const NAMES: [&str; 3] = ["get", "set", "create"];
 const REQUESTS: u64 = 10_000;
+const REQUESTS_PER_MS: u64 = 10;
 const SESSION: SessionId = SessionId(1);
 
 #[cfg(test)]
@@ -222,7 +298,7 @@ mod tests {
     #[test]
     fn every_counted_request_succeeds() {
         for name in NAMES {
-            run(name, 10).unwrap();
+            run(name, 10, Sampling::Active).unwrap();
         }
     }
 }

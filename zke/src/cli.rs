@@ -11,7 +11,7 @@ use crate::context::{Context, Place};
 use crate::output::{self, Output};
 use crate::servers::Login;
 use crate::time::When;
-use crate::{backups, data, ensemble, exit, shell, zk_cli};
+use crate::{backups, data, ensemble, exit, shell, top, zk_cli};
 
 /// Read, change, back up and restore ZooKeeper's data, and look after its ensembles
 #[derive(Parser)]
@@ -38,6 +38,8 @@ enum Command {
         /// The ensemble, as for --ensemble
         name: Option<String>,
     },
+    /// Show the busiest clients, paths and operations, and who holds the most watches and ephemeral nodes. Needs --super
+    Top(top::Top),
     #[command(flatten)]
     Backups(backups::Command),
     #[command(flatten)]
@@ -108,6 +110,7 @@ fn run(runtime: &Runtime, cli: Cli) -> Result<()> {
     let mut cx = Context::new(cli.place, cli.login, cli.when.point()?, cli.output);
     let result = match cli.command {
         Command::Data(command) => runtime.block_on(command.run(&mut cx)),
+        Command::Top(command) => runtime.block_on(command.run(&mut cx)),
         Command::Backups(command) => runtime.block_on(command.run(&mut cx)),
         Command::Ensembles(command) => {
             cx.refuse_point()?;

@@ -44,7 +44,7 @@ pub(crate) struct Context {
     pub(crate) root: Root,
     opened: Option<Opened>,
     /// Keeps the forwarded ports open.
-    reach: Option<Reach>,
+    pub(crate) reach: Option<Reach>,
     session: Option<Client>,
     last_read: Option<(Point, Rc<Replica>)>,
 }

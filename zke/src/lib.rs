@@ -24,6 +24,7 @@ mod walk;
 mod backups;
 mod data;
 mod shell;
+mod top;
 
 mod cli;
 

@@ -219,7 +219,7 @@ impl Servers {
     }
 
     /// Connects to one of the names that [`Ensemble::servers`] gives.
-    async fn member(&self, server: &str) -> Result<Member> {
+    pub(crate) async fn only(&self, server: &str) -> Result<Client> {
         let (given, address) = server.split_once(AT).unwrap_or((server, server));
         let endpoint = self
             .secured()?
@@ -230,12 +230,7 @@ impl Servers {
             address: address.into(),
             ..endpoint
         }];
-        Ok(self
-            .builder()?
-            .single_connection()
-            .connect_to(only)
-            .await?
-            .into())
+        Ok(self.builder()?.single_connection().connect_to(only).await?)
     }
 }
 
@@ -251,8 +246,8 @@ impl Ensemble for Servers {
 
     fn connect<'a>(&'a self, server: &'a str) -> BoxFuture<'a, Result<Member, node_backup::Error>> {
         let explain = |error| node_backup::Error::ensemble(format!("{error:#}"));
-        self.member(server)
-            .map(move |member| member.map_err(explain))
+        self.only(server)
+            .map(move |member| member.map(Member::from).map_err(explain))
             .boxed()
     }
 }

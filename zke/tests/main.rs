@@ -15,5 +15,6 @@ mod move_in;
 mod offered;
 mod reading;
 mod terminal;
+mod top;
 mod writing;
 mod zk_cli;

@@ -18,6 +18,7 @@ mod slow_readers;
 mod standby;
 mod stories;
 mod tenants;
+mod top;
 mod upgrade;
 mod zk_cli;
 mod zke_ensembles;

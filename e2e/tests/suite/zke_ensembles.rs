@@ -37,6 +37,7 @@ fn an_ensemble_with_tls_is_reached_changed_and_reported() -> Result<()> {
     says("-e . create /kept hello", 0, "/kept")?;
     says("-e . history /kept", 4, "super")?;
     says("-e . --super history /kept", 0, "created")?;
+    says("-e . --super top --interval 100ms", 0, "on 3 of 3 members")?;
     says("recover . --yes", 5, "has not lost its quorum")?;
     says("suspend .", 6, "--yes")?;
     says("restart . -n prod", 2, "means a folder")?;

@@ -9,6 +9,7 @@ pub mod redact;
 mod cluster;
 mod folder;
 mod place;
+mod pods;
 mod proxy;
 
 mod complete;

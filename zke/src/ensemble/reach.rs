@@ -1,6 +1,7 @@
 //! The way to an ensemble's client ports. On Kubernetes each member gets a port on loopback, and each connection its own forward.
 //! So a session outlives the pod with which it began.
 
+use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 use std::sync::Arc;
 
@@ -20,6 +21,7 @@ use tokio::task::JoinSet;
 
 use super::cluster::{Kube, answer};
 use super::place::Place;
+use super::pods::Pods;
 use super::show::status_of;
 use crate::output;
 
@@ -29,6 +31,10 @@ pub(crate) struct Reach {
     pub(crate) endpoints: Vec<Endpoint>,
     /// The superuser's password. It is read only on request.
     pub(crate) password: Option<String>,
+    /// The name of the member at each endpoint's address.
+    pub(crate) names: BTreeMap<String, String>,
+    /// `None` outside of Kubernetes.
+    pub(crate) pods: Option<Pods>,
     _forwards: JoinSet<()>,
 }
 
@@ -67,8 +73,10 @@ pub(crate) async fn reach(kube: &Kube, name: &str, is_super: bool) -> Result<Rea
         !members.is_empty(),
         "{name} has no members; see the command `why`"
     );
-    let (mut endpoints, mut forwards) = (Vec::new(), JoinSet::new());
+    let (mut endpoints, mut names, mut forwards) = (Vec::new(), BTreeMap::new(), JoinSet::new());
     for member in members {
+        let pod = member.pod.clone();
+        let pod = pod.unwrap_or_else(|| format!("{name}-{}", member.id));
         let mut address = member.client_address.clone();
         let parts = address
             .rsplit_once(':')
@@ -80,25 +88,23 @@ pub(crate) async fn reach(kube: &Kube, name: &str, is_super: bool) -> Result<Rea
                 .await
                 .context("cannot open a port on loopback")?;
             address = listener.local_addr()?.to_string();
-            forwards.spawn(forward(
-                listener,
-                cluster.api(),
-                member
-                    .pod
-                    .clone()
-                    .unwrap_or_else(|| format!("{name}-{}", member.id)),
-                port,
-            ));
+            forwards.spawn(forward(listener, cluster.api(), pod.clone(), port));
         }
         let tls = config.clone().map(|config| Tls {
             config,
             server_name: Some(host),
         });
+        names.insert(address.clone(), pod);
         endpoints.push(Endpoint { address, tls });
     }
     Ok(Reach {
         endpoints,
         password,
+        names,
+        pods: match place {
+            Place::Cluster(cluster) => Some(Pods::new(cluster.client)),
+            Place::Folder(_) => None,
+        },
         _forwards: forwards,
     })
 }

@@ -21,6 +21,7 @@ pub mod outage;
 pub mod pki;
 pub mod prometheus;
 pub mod python;
+pub mod readers;
 pub mod relay;
 pub mod releases;
 pub mod report;

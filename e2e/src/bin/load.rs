@@ -27,6 +27,13 @@ enum Command {
         #[arg(long, default_value_t = 20)]
         pace_ms: u64,
     },
+    /// Read at the pace that the node /pause-ms sets, and fail when a session expires
+    Read {
+        /// HOST:PORT of a service
+        service: String,
+        /// Number of sessions
+        sessions: usize,
+    },
     /// Ask the load in this pod a question: progress, gap FROM_MS TO_MS, stop MEMBER..., log
     Ask {
         /// The question
@@ -46,6 +53,7 @@ fn main() -> Result<()> {
             writers,
             pace: Duration::from_millis(pace_ms),
         }),
+        Command::Read { service, sessions } => e2e::readers::run(&service, sessions),
         Command::Ask { words } => generator::ask(&words.join(" "), std::io::stdout().lock()),
     }
 }

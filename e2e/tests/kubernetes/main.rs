@@ -11,6 +11,7 @@
 
 mod admission;
 mod alerts;
+mod autoscaling;
 mod backup;
 mod cert_manager;
 mod clients;

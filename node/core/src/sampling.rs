@@ -33,7 +33,9 @@ struct Kept {
     at: Time,
     client: (SessionId, SocketAddr),
     op: OpCode,
-    path: Bytes,
+    /// In place, because an allocation would double the cost of a sample.
+    path: [u8; SAMPLED_PATH_BYTES],
+    path_len: usize,
     weight: u32,
 }
 
@@ -62,13 +64,17 @@ impl Samples {
         {
             self.since = oldest.at;
         }
+        let start = path(op, frame).unwrap_or_default();
         self.kept.push_back(Kept {
             at: now,
             client,
             op,
-            path: Bytes::copy_from_slice(path(op, frame).unwrap_or_default()),
+            path: [0; SAMPLED_PATH_BYTES],
+            path_len: start.len(),
             weight: gap,
         });
+        let kept = self.kept.back_mut().expect("one was just added");
+        kept.path[..start.len()].copy_from_slice(start);
     }
 
     /// Returns the samples of the last `window_ms`, without any clients. Sampling goes on for another window, and a little longer.
@@ -76,6 +82,7 @@ impl Samples {
         let window_ms = window_ms.min(SAMPLING_WINDOW_MS);
         if self.until.is_none() {
             self.since = now;
+            self.kept.reserve_exact(SAMPLES);
         }
         self.until = self.until.max(Some(now.after(window_ms + GRACE_MS)));
         // After a flood, the gap may be too wide for any sample to come and narrow it.
@@ -85,7 +92,7 @@ impl Samples {
             session: it.client.0,
             address: it.client.1.to_string(),
             op: it.op as i32,
-            path: it.path.clone(),
+            path: Bytes::copy_from_slice(&it.path[..it.path_len]),
             weight: it.weight.cast_signed(),
         };
         let recent = self.kept.iter().filter(|it| it.at >= begin);

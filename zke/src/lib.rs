@@ -25,6 +25,7 @@ mod backups;
 mod data;
 mod drill;
 mod shell;
+mod top;
 
 mod cli;
 

@@ -244,6 +244,7 @@ fn tag(op: OpCode) -> &'static str {
         OpCode::ReadLog => "RLOG",
         OpCode::GetStoredStat => "GETSS",
         OpCode::ShedClients => "SHED",
+        OpCode::Top => "TOP",
         OpCode::Sync => "SYNC",
         OpCode::SetWatches => "SETW",
         OpCode::SetWatches2 => "STW2",

@@ -87,6 +87,7 @@ pub fn needs_watches(request: &Request) -> bool {
         | Request::ReadSnapshot { .. }
         | Request::ReadLog { .. }
         | Request::ShedClients { .. }
+        | Request::Top { .. }
         | leaders_request!() => false,
     }
 }
@@ -160,6 +161,7 @@ pub fn read(
         | Request::ReadSnapshot { .. }
         | Request::ReadLog { .. }
         | Request::ShedClients { .. }
+        | Request::Top { .. }
         | leaders_request!() => Err(ErrorCode::UNIMPLEMENTED),
     }
 }

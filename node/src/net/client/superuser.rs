@@ -11,6 +11,7 @@ use node_core::proto::code::ErrorCode;
 use node_core::proto::data::Id;
 use node_core::replica::acl;
 
+use super::top;
 use crate::admin::shedding::shed;
 use crate::clients::outbox::Connection;
 use crate::inbox::{Message, Report};
@@ -50,6 +51,9 @@ pub(super) async fn answer(
             report.send(Message::MoveLeader(to, sender));
             let refusal = refusal.await.map(Response::Refusal);
             refusal.map_err(|_| ErrorCode::SYSTEM_ERROR)
+        }
+        Some(Ok(Request::Top { window_ms })) => {
+            Ok(Response::Top(top::answer(shared, window_ms).await))
         }
         Some(_) => Err(ErrorCode::MARSHALLING_ERROR),
     };

@@ -381,6 +381,7 @@ impl Check<'_> {
             | Request::ReadSnapshot { .. }
             | Request::ReadLog { .. }
             | Request::ShedClients { .. }
+            | Request::Top { .. }
             | Request::WhoAmI
             | Request::Ping => Err(ErrorCode::UNIMPLEMENTED),
         }

@@ -7,7 +7,8 @@ use bytes::{Bytes, BytesMut};
 
 use super::click_house::{Filter, Listing};
 use super::{
-    ClientInfo, CreateRequest, LogPart, Names, Response, Restore, SetWatches, SnapshotPart,
+    Activity, ClientInfo, CreateRequest, LogPart, Names, Response, Restore, SetWatches,
+    SnapshotPart,
 };
 use crate::jute::{DecodeError, Jute, Reader};
 use crate::proto::client::multi::{self, MultiResult};
@@ -244,6 +245,8 @@ operations! {
         ShedClients = 9005: Read, Superuser, { count: i32, newest: bool } -> Number(i32);
         /// Let this server, which must lead, hand over to a voter. The reply says why not, or is null if it has begun.
         MoveLeader = 9006: Read, Superuser, { to: ServerId } -> Refusal(Option<String>);
+        /// Get samples of the recent requests, and go on taking them; see [`Activity`].
+        Top = 9007: Read, Superuser, { window_ms: i32 } -> Top(Activity);
     }
     others {
         /// A failed transaction (only in the log).
@@ -313,6 +316,7 @@ impl Request {
             | Self::ReadSnapshot { .. }
             | Self::ReadLog { .. }
             | Self::ShedClients { .. }
+            | Self::Top { .. }
             // These look at no node. A `sync` only repeats its path.
             | Self::Sync { .. }
             | Self::CreateSession { .. }

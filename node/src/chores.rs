@@ -20,11 +20,11 @@ pub(crate) fn start(shared: &Arc<Shared>, report: &Report) {
         tokio::spawn(purge(shared.clone(), report.clone(), interval));
     }
     if shared.config.access.extensions {
-        tokio::spawn(follow_zone(shared.config.path.clone(), report.clone()));
+        tokio::spawn(follow_zone(shared.given_file.clone(), report.clone()));
     }
     repeat(shared, MEASURE_FILES_EVERY, facts::measure_files);
     repeat(shared, limits::READ_STORES_EVERY, |shared| {
-        shared.passwords.reload()
+        shared.passwords.reload(&shared.given_file)
     });
     if shared.certificates.all().next().is_some() {
         repeat(shared, limits::READ_STORES_EVERY, |shared| {

@@ -2,6 +2,7 @@
 //!
 //! Lock order: replica, then watches, then a connection's outbox. Only the driver changes the replica.
 
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
@@ -37,6 +38,8 @@ const SNAPSHOT_NODES: usize = 256;
 pub struct Shared {
     /// The configuration that was read at the start.
     pub config: Config,
+    /// The `zoo.cfg` that the server was given, in which it follows some keys. With `--home`, `config` comes from a copy.
+    pub(crate) given_file: PathBuf,
     /// The certificates for TLS.
     pub certificates: Certificates,
     /// The passwords that logins are checked against.

@@ -2,7 +2,7 @@
 //!
 //! Another hash or mechanism needs a restart. Kerberos reads its keytab for each login.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 
 use node_core::replica::acl::DigestScheme;
@@ -16,7 +16,6 @@ use super::{Config, ConfigError};
 
 /// The passwords that logins are checked against at this moment.
 pub struct Passwords {
-    zoo_cfg: PathBuf,
     current: Mutex<Current>,
     /// The reason why the files could not be used the last time.
     complaint: Mutex<Option<String>>,
@@ -29,11 +28,10 @@ struct Current {
 }
 
 impl Passwords {
-    /// Those of the start. `zoo_cfg` is the file that the server was given, not its own copy.
-    pub(crate) fn new(config: &Config, zoo_cfg: &Path) -> Self {
+    /// Those of the start.
+    pub(crate) fn new(config: &Config) -> Self {
         let (digest, sasl) = (config.access.digest.clone(), config.sasl.clients.clone());
         Self {
-            zoo_cfg: zoo_cfg.to_owned(),
             current: Mutex::new(Current { digest, sasl }),
             complaint: Mutex::default(),
         }
@@ -50,9 +48,9 @@ impl Passwords {
     }
 
     /// Takes up what the files say now, unless one is wrong. Blocks while it reads them.
-    pub(crate) fn reload(&self) {
+    pub(crate) fn reload(&self, zoo_cfg: &Path) {
         let before = self.current.lock().clone();
-        let found = before.read_again(&self.zoo_cfg);
+        let found = before.read_again(zoo_cfg);
         let complaint = found.as_ref().err().map(ToString::to_string);
         let is_news =
             std::mem::replace(&mut *self.complaint.lock(), complaint.clone()) != complaint;

@@ -1,23 +1,18 @@
-//! The zone that ClickHouse reads follows `zoo.cfg`.
+//! The zone that ClickHouse reads follows the `zoo.cfg` that a pod has mounted.
 
-use node_core::proto::client::{Request, Response};
-use node_core::proto::code::ErrorCode;
+use node_client::{Client, ErrorCode};
 
-use crate::ensemble::{Ensemble, wait};
-use crate::shipping::ask;
+use crate::ensemble::wait;
+use crate::program::Program;
 
 #[test]
 fn a_running_server_tells_the_zone_that_is_added_to_its_file() {
-    let ensemble = Ensemble::start_with(1, "clickHouseExtensions=true\n");
-    let request = Request::GetData {
-        path: "/keeper/availability_zone".into(),
-        watch: false,
-    };
-    let zone = || ask(&mut ensemble.client(1), &request);
-    assert_eq!(zone(), Err(ErrorCode::NO_NODE));
-    ensemble.configure(1, "availabilityZone=eu-1a\n");
-    wait(
-        "the zone",
-        || matches!(zone(), Ok(Response::Data(Some(name), _)) if name == "eu-1a"),
-    );
+    let server = Program::start("clickHouseExtensions=true\n", "info");
+    let runtime = tokio::runtime::Runtime::new().unwrap();
+    let address = format!("127.0.0.1:{}", server.port);
+    let client = runtime.block_on(Client::connect(&address)).unwrap();
+    let zone = || runtime.block_on(client.get("/keeper/availability_zone"));
+    assert_eq!(zone().unwrap_err().code(), Some(ErrorCode::NO_NODE));
+    server.configure("clickHouseExtensions=true\navailabilityZone=eu-1a\n");
+    wait("the zone", || zone().is_ok_and(|(name, _)| name == "eu-1a"));
 }

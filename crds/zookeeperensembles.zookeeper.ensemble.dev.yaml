@@ -1767,6 +1767,12 @@ spec:
                     maxProperties: 100
                     type: object
                 type: object
+              preferredLeaderZone:
+                description: The zone in which the leader should be. It is moved there without a restart, once the ensemble has been ready for a minute or more.
+                maxLength: 63
+                minLength: 1
+                nullable: true
+                type: string
               rebalance:
                 description: Spread the clients evenly after scaling and rollouts; `{}` turns it on. Those that move reconnect, and keep their sessions.
                 nullable: true
@@ -3045,8 +3051,8 @@ spec:
                 default: []
                 description: |-
                   `Ready`, `Available`, `Reconciling`, `Stalled`, `Degraded`, `ScaleAllowed`, `ConfigInSync`. Only while they apply:
-                  `ExpansionPending`, `QuorumOnOneNode`, `Ephemeral`, `BackedUp`, `NotRestored`, `RecoveryRefused`, `OldStatefulSet`, `Standby`, `PromotionRefused`, `FollowIgnored`,
-                  `SourceReturned`.
+                  `ExpansionPending`, `QuorumOnOneNode`, `QuorumInOneZone`, `LeaderNotMoved`, `Ephemeral`, `BackedUp`, `NotRestored`, `RecoveryRefused`,
+                  `OldStatefulSet`, `Standby`, `PromotionRefused`, `FollowIgnored`, `SourceReturned`.
                 items:
                   description: Condition contains details for one aspect of the current state of this API Resource.
                   properties:

@@ -1773,6 +1773,18 @@ spec:
                 minLength: 1
                 nullable: true
                 type: string
+              rebalance:
+                description: Spread the clients evenly after scaling and rollouts; `{}` turns it on. Those that move reconnect, and keep their sessions.
+                nullable: true
+                properties:
+                  keepOff:
+                    description: The members that get no share of the clients, unless there are no others.
+                    enum:
+                    - Leader
+                    - Voters
+                    nullable: true
+                    type: string
+                type: object
               repair:
                 default:
                   replaceDamaged: true
@@ -1934,7 +1946,7 @@ spec:
                   secretName:
                     description: |-
                       A Secret with the label `zookeeper.ensemble.dev/ensemble: NAME`. Each key is a user, and its value the password. For
-                      Kerberos, the keys are `keytab` and `krb5.conf`. Members read it when they start.
+                      Kerberos, the keys are `keytab` and `krb5.conf`. Members follow its changes.
                     maxLength: 253
                     pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
                     type: string
@@ -3039,8 +3051,8 @@ spec:
                 default: []
                 description: |-
                   `Ready`, `Available`, `Reconciling`, `Stalled`, `Degraded`, `ScaleAllowed`, `ConfigInSync`. Only while they apply:
-                  `ExpansionPending`, `QuorumOnOneNode`, `Ephemeral`, `BackedUp`, `NotRestored`, `RecoveryRefused`, `OldStatefulSet`, `Standby`, `PromotionRefused`, `FollowIgnored`,
-                  `SourceReturned`.
+                  `ExpansionPending`, `QuorumOnOneNode`, `QuorumInOneZone`, `LeaderNotMoved`, `Ephemeral`, `BackedUp`, `NotRestored`, `RecoveryRefused`,
+                  `OldStatefulSet`, `Standby`, `PromotionRefused`, `FollowIgnored`, `SourceReturned`.
                 items:
                   description: Condition contains details for one aspect of the current state of this API Resource.
                   properties:
@@ -3458,6 +3470,41 @@ spec:
                       description: Why it does not serve, and what to do about it.
                       nullable: true
                       type: string
+                    usage:
+                      description: Its load, while it serves.
+                      nullable: true
+                      properties:
+                        diskBytes:
+                          default: 0
+                          description: The size of its snapshots and logs.
+                          format: int64
+                          type: integer
+                        diskFreeBytes:
+                          description: The room that is left for them.
+                          format: int64
+                          nullable: true
+                          type: integer
+                        latencyMicros:
+                          default: 0
+                          description: The mean time of a read or write, in microseconds.
+                          format: int64
+                          type: integer
+                        memoryBytes:
+                          default: 0
+                          description: Its resident memory.
+                          format: int64
+                          type: integer
+                        readsPerSecond:
+                          default: 0
+                          description: Reads in a second, pings included.
+                          format: int64
+                          type: integer
+                        sessions:
+                          default: 0
+                          description: Its clients, without the superuser, and so without the operator and the shipper.
+                          format: int64
+                          type: integer
+                      type: object
                     zone:
                       description: Zone of its node.
                       nullable: true
@@ -3587,6 +3634,61 @@ spec:
                 description: Number of voters that serve.
                 format: int32
                 type: integer
+              rebalance:
+                description: The last rebalancing of the clients, if the manifest asks for that.
+                nullable: true
+                properties:
+                  at:
+                    description: When it began, or took its last round.
+                    format: date-time
+                    nullable: true
+                    type: string
+                  batchRounds:
+                    default: 0
+                    description: Number of rounds in the current batch, which moves the same clients on.
+                    format: int64
+                    type: integer
+                  error:
+                    description: Why the last round failed.
+                    nullable: true
+                    type: string
+                  message:
+                    default: ''
+                    description: Its progress in words.
+                    type: string
+                  misplaced:
+                    default: 0
+                    description: The least number of clients beyond their members' shares that a batch has begun with.
+                    format: int64
+                    type: integer
+                  occasion:
+                    default: ''
+                    description: Hash of the members and the setting that it is for. Only another hash begins a new one.
+                    type: string
+                  reconnects:
+                    default: 0
+                    description: Connections that members were told to close, in all rounds.
+                    format: int64
+                    type: integer
+                  rounds:
+                    default: 0
+                    description: Number of rounds.
+                    format: int64
+                    type: integer
+                  state:
+                    default: Moving
+                    description: Its progress.
+                    enum:
+                    - Moving
+                    - Balanced
+                    - GaveUp
+                    type: string
+                  wasted:
+                    default: 0
+                    description: A measure of the reconnects since the last batch that helped.
+                    format: int64
+                    type: integer
+                type: object
               recovery:
                 description: The last recovery or restore. Each phase is recorded before it begins.
                 nullable: true

@@ -132,12 +132,10 @@ pub fn read(
         Request::MultiRead(ops) => Ok(Response::Multi(multi_read(replica, caller, ops))),
         Request::WhoAmI => Ok(who_am_i(caller.ids)),
         Request::CheckWatches { path, watcher_type } => {
-            let watcher_type = watcher(*watcher_type)?;
-            found(watches.has(connection, path, watcher_type))
+            found(watches.has(connection, path, watcher(*watcher_type)?))
         }
         Request::RemoveWatches { path, watcher_type } => {
-            let watcher_type = watcher(*watcher_type)?;
-            found(watches.remove(connection, path, watcher_type))
+            found(watches.remove(connection, path, watcher(*watcher_type)?))
         }
         Request::AddWatch { path, mode } => add_watch(watches, connection, path, *mode),
         Request::SetWatches(set) => {

@@ -122,24 +122,7 @@ pub async fn listen(
             is_long_read: false,
         };
         let ended = ended.clone();
-        tokio::spawn(async move {
-            let is_admitted = accepts == Accepts::Plain || Box::pin(task.secure(accepts)).await;
-            let mut slice = TimeSlice::new(TIME_SLICE);
-            // Boxed, because the work takes twice the memory of all the rest, and most connections are idle.
-            while is_admitted && Box::pin(task.work(&mut slice)).await == Worked::Idle {
-                task.idle(&mut slice).await;
-            }
-            // It may no longer count towards the memory of clients, and the rest can take seconds.
-            task.input = BytesMut::new();
-            task.set_queued(false);
-            task.connection.discard();
-            task.shared.watches.lock().end(task.connection.id);
-            ended.notify_one();
-            Box::pin(task.socket.linger()).await;
-            if task.connection.outbox.lock().is_released {
-                Box::pin(task.socket.see_off()).await;
-            }
-        });
+        tokio::spawn(async move { task.run(accepts, &ended).await });
     }
 }
 
@@ -269,6 +252,26 @@ impl Drop for Task {
 }
 
 impl Task {
+    /// Serves the connection until it ends, and then tells `ended`.
+    async fn run(&mut self, accepts: Accepts, ended: &Notify) {
+        let is_admitted = accepts == Accepts::Plain || Box::pin(self.secure(accepts)).await;
+        let mut slice = TimeSlice::new(TIME_SLICE);
+        // Boxed, because the work takes twice the memory of all the rest, and most connections are idle.
+        while is_admitted && Box::pin(self.work(&mut slice)).await == Worked::Idle {
+            self.idle(&mut slice).await;
+        }
+        // It may no longer count towards the memory of clients, and the rest can take seconds.
+        self.input = BytesMut::new();
+        self.set_queued(false);
+        self.connection.discard();
+        self.shared.watches.lock().end(self.connection.id);
+        ended.notify_one();
+        Box::pin(self.socket.linger()).await;
+        if self.connection.outbox.lock().is_released {
+            Box::pin(self.socket.see_off()).await;
+        }
+    }
+
     async fn work(&mut self, slice: &mut TimeSlice) -> Worked {
         let mut unsent = Unsent::default();
         // Most requests are answered without any timer.

@@ -46,17 +46,14 @@ pub fn compute(
     now: Now,
 ) -> ZooKeeperEnsembleStatus {
     let now_epoch = observed.leader_zxid().map(|zxid| epoch(zxid) as i64);
+    let member = |(&id, it)| member_status(desired, observed, previous, id, it);
     let mut status = ZooKeeperEnsembleStatus {
         observed_generation: cluster.generation,
         observed_at: Some(Time(now)),
         summary: Summary::default(),
         bound_storage: observed.bound_storage.clone(),
         conditions: Vec::new(),
-        members: observed
-            .members
-            .iter()
-            .map(|(id, it)| member_status(desired, observed, previous, *id, it))
-            .collect(),
+        members: observed.members.iter().map(member).collect(),
         leader: observed.leader().map(|id| id.0),
         epoch: now_epoch.or(previous.epoch),
         leader_changes: leader_changes::leader_changes(cluster, observed, plan, previous, now),

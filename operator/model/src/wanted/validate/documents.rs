@@ -109,12 +109,10 @@ fn items(document: &Value) -> Vec<Value> {
     }
 }
 
-/// True if kind or group are ours. A mistake in the other one must not hide the object.
+/// True if kind or group are ours, except for an access. A mistake in the other one must not hide the object.
 fn is_ensemble(object: &Value) -> bool {
-    object["kind"] == KIND
-        || object["apiVersion"]
-            .as_str()
-            .is_some_and(|it| it.starts_with(GROUP))
+    let version = object["apiVersion"].as_str().unwrap_or_default();
+    object["kind"] == KIND || (version.starts_with(GROUP) && object["kind"] != "ZooKeeperAccess")
 }
 
 /// Takes the `literal` reading where only a string makes sense, as for the label `backup: no`.

@@ -9,6 +9,7 @@ mod clients;
 mod converge;
 mod demo;
 mod every_key;
+mod examples;
 mod generated;
 mod kubernetes_pass;
 mod leader_changes;

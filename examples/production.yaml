@@ -1,0 +1,21 @@
+# An ensemble for production: TLS, a continuous backup, reserved resources, and repair after a lost node.
+# Name your bucket, and create the Secret bucket-keys first. The checklist is docs/production.md.
+apiVersion: zookeeper.ensemble.dev/v1alpha1
+kind: ZooKeeperEnsemble
+metadata:
+  name: demo
+spec:
+  voters:
+    replicas: 3 # Five survive a failure during a rolling restart, too.
+  resources:
+    requests: {cpu: 500m, memory: 1Gi}
+    limits: {memory: 1Gi} # No CPU limit: throttling pauses all clients.
+  storage:
+    size: 20Gi # It can grow. Choose storageClass now, because that cannot change.
+  tls: {} # Applications mount the Secret demo-tls-client.
+  backup:
+    url: s3://backups/zookeeper
+    envFrom: bucket-keys
+  restore: {} # After a disaster, this same file brings the data back.
+  repair:
+    afterNodeLost: 10m

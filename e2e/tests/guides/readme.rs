@@ -1,12 +1,13 @@
-//! The README's first command, with finished programs in place of the build.
+//! The README's first command, with finished programs in place of the build, and its commands for Kubernetes.
 
 use std::fs;
 use std::net::SocketAddr;
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 use e2e::servers::{MAX_WAIT, srvr, wait_for};
 use serde_json::Value;
 
+use crate::page::{Page, REPOSITORY};
 use crate::terminal::{Terminal, shows};
 
 #[test]
@@ -31,6 +32,19 @@ fn the_first_command_serves_and_a_write_outlives_the_leader() -> Result<()> {
     )?;
     serving(&terminal, 3, 2)?;
     terminal.passed()
+}
+
+#[test]
+fn the_commands_for_kubernetes_are_those_that_the_guides_run() -> Result<()> {
+    let readme = Page::read("README.md")?;
+    for (words, name) in [("helm install", "kubernetes"), ("drill", "backup")] {
+        let guide = fs::read_to_string(format!("{REPOSITORY}/docs/guide/{name}.md"))?;
+        for line in readme.block(words)?.text.lines() {
+            let is_there = guide.lines().any(|it| it == line);
+            ensure!(is_there, "the guide {name} lacks this line: {line}");
+        }
+    }
+    Ok(())
 }
 
 /// Waits until `local` is at rest, and so many members say themselves that they serve. Returns the status.

@@ -5,7 +5,7 @@
 use super::context::{Context, Memory};
 use super::gather::gather;
 use super::status::{accepted_text, notices, unobserved, write_status};
-use super::{claims, in_place, pods, sasl, secrets};
+use super::{boxed, claims, in_place, pods, sasl, secrets};
 use crate::backend::{Backend, BackendError, Class, leader_first, removal, rewrite};
 use crate::contact::Contact;
 use crate::crd::ZooKeeperEnsembleStatus;
@@ -95,7 +95,7 @@ impl<M: Members> Backend for KubernetesBackend<'_, M> {
         self.tell_step(step).await;
         self.ctx.crash.before(step.kind());
         // Without optimization, nested futures are large enough to overflow a stack.
-        let taken = Box::pin(self.take(observed, step)).await;
+        let taken = boxed(|| self.take(observed, step)).await;
         let refused = |error: &BackendError| error.class() == Class::Refused;
         let is_refused = taken.as_ref().is_err_and(refused);
         self.memory.volumes.refused = step.volume_request().filter(|_| is_refused);
@@ -144,61 +144,64 @@ impl<M: Members> KubernetesBackend<'_, M> {
         match step {
             // The membership itself is already in the status.
             Step::Bootstrap { voters, observers } => {
-                secrets::super_password(cx).await?;
+                boxed(|| secrets::super_password(cx)).await?;
                 for (id, role) in with_roles(voters, observers) {
-                    claims::create(cx, id, role, true).await?;
+                    boxed(|| claims::create(cx, id, role, true)).await?;
                 }
                 Ok(())
             }
             Step::Start { ids } => {
-                let secrets = memory.certificates.server_secrets(cx).await?;
-                memory.pods.start(cx, observed, ids, &secrets).await
+                let secrets = boxed(|| memory.certificates.server_secrets(cx)).await?;
+                boxed(|| memory.pods.start(cx, observed, ids, &secrets)).await
             }
-            Step::Create { id, role } => claims::create_home(cx, *id, *role).await,
-            Step::Return { id } => claims::set_retired(cx, *id, None).await,
+            Step::Create { id, role } => boxed(|| claims::create_home(cx, *id, *role)).await,
+            Step::Return { id } => boxed(|| claims::set_retired(cx, *id, None)).await,
             Step::Join { version, .. }
             | Step::Promote { version, .. }
             | Step::Rename { version }
             | Step::Seat(SeatStep::Rename(version)) => {
                 let address_of = |id| cx.settings.address(cx.cluster, id);
                 let lines = written_by(step, cx.cluster, observed, address_of);
-                self.reconfigure(observed, &rewrite(&lines, *version)).await
+                let change = rewrite(&lines, *version);
+                boxed(|| self.reconfigure(observed, &change)).await
             }
             Step::Remove { ids, version } => {
-                self.reconfigure(observed, &removal(ids, *version)).await
+                let change = removal(ids, *version);
+                boxed(|| self.reconfigure(observed, &change)).await
             }
             Step::Stop { ids } => {
-                self.void_late_promotion(observed, ids).await?;
+                boxed(|| self.void_late_promotion(observed, ids)).await?;
                 let mut outcome = Ok(());
                 for id in ids {
-                    outcome = outcome.and(pods::delete(cx, *id).await);
+                    outcome = outcome.and(boxed(|| pods::delete(cx, *id)).await);
                 }
                 outcome
             }
-            Step::Retire { id, data } => pods::retire(cx, *id, *data).await,
+            Step::Retire { id, data } => boxed(|| pods::retire(cx, *id, *data)).await,
             Step::Replace { id, why } => {
-                claims::set_retired(cx, *id, Some(&names::retired_value(&why.to_string()))).await
+                let why = names::retired_value(&why.to_string());
+                boxed(|| claims::set_retired(cx, *id, Some(&why))).await
             }
-            Step::GrowVolume { id } => claims::grow(cx, *id).await,
+            Step::GrowVolume { id } => boxed(|| claims::grow(cx, *id)).await,
             // Its file is rewritten when it starts. Until then the old file shows that this is still to be done.
-            Step::Restart { id } => memory.pods.restart(cx, observed, *id).await,
-            Step::MoveLeader { to } => Box::pin(self.move_leader(observed, *to)).await,
+            Step::Restart { id } => boxed(|| memory.pods.restart(cx, observed, *id)).await,
+            Step::MoveLeader { to } => boxed(|| self.move_leader(observed, *to)).await,
             Step::Resize { id } => {
-                let secrets = memory.certificates.server_secrets(cx).await?;
-                pods::render(cx, observed, *id, &secrets).await?;
-                in_place::resize(cx, observed, *id).await
+                let secrets = boxed(|| memory.certificates.server_secrets(cx)).await?;
+                boxed(|| pods::render(cx, observed, *id, &secrets)).await?;
+                boxed(|| in_place::resize(cx, observed, *id)).await
             }
-            Step::Withdraw { ids } => in_place::withdraw(cx, observed, ids).await,
-            Step::Certify(step) => memory.certificates.certify(cx, step).await,
+            Step::Withdraw { ids } => boxed(|| in_place::withdraw(cx, observed, ids)).await,
+            Step::Certify(step) => boxed(|| memory.certificates.certify(cx, step)).await,
             // The status that was just published is its record.
             Step::Shift(_) | Step::Recover(_) | Step::PromoteStandby => Ok(()),
-            Step::Seat(step) => Box::pin(memory.seats.take(cx, &self.ctx.members, step)).await,
-            Step::Seed { .. } => Box::pin(recovery::seed(cx, observed)).await,
-            Step::WithdrawSeed => recovery::withdraw_seed(cx).await,
+            Step::Seat(step) => boxed(|| memory.seats.take(cx, &self.ctx.members, step)).await,
+            Step::Seed { .. } => boxed(|| recovery::seed(cx, observed)).await,
+            Step::WithdrawSeed => boxed(|| recovery::withdraw_seed(cx)).await,
             Step::Render { ids } => {
-                let secrets = memory.certificates.server_secrets(cx).await?;
+                let secrets = boxed(|| memory.certificates.server_secrets(cx)).await?;
                 for id in ids {
-                    pods::render(cx, observed, *id, &secrets).await?;
+                    boxed(|| pods::render(cx, observed, *id, &secrets)).await?;
                 }
                 Ok(())
             }

@@ -22,3 +22,9 @@ pub mod shared;
 pub(super) mod status;
 pub(super) mod tasks;
 mod volumes;
+
+/// Makes a future in a stack frame of its own, and boxes it. An unoptimized build reserves room in the caller's frame for each future
+/// that the caller makes, and a pass makes enough large ones to overflow a thread's stack.
+fn boxed<F>(make: impl FnOnce() -> F) -> std::pin::Pin<Box<F>> {
+    Box::pin(make())
+}

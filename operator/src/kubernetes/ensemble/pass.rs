@@ -15,7 +15,7 @@ use super::context::{Context, Memory, View};
 use super::failures::{Failures, TELL_AFTER_FAILURES};
 use super::owned::{Owned, OwnedObject};
 use super::status::{accepted, write_status};
-use super::{claims, in_place, ownership, pods};
+use super::{boxed, claims, in_place, ownership, pods};
 use crate::backend::{Backend, BackendError, Class};
 use crate::crd::{ZooKeeperEnsemble, ZooKeeperEnsembleStatus, is_going};
 use crate::kubernetes::api::ensemble::EnsembleApi;
@@ -87,8 +87,7 @@ pub async fn pass<M: Members>(
         // Its objects are garbage collected without our help.
         return Ok(Outcome::default());
     }
-    // Boxed, because an unoptimized build copies this large future into the stack frame of each caller.
-    let outcome = Box::pin(attempt(ctx, Arc::clone(&ensemble), view, memory, now)).await;
+    let outcome = boxed(|| attempt(ctx, Arc::clone(&ensemble), view, memory, now)).await;
     match errors(&outcome).next() {
         None => memory.failures = Failures::default(),
         Some(error) => {
@@ -176,13 +175,13 @@ async fn attempt<M: Members>(
             problems: problems.as_deref(),
             memory,
         };
-        let observed = observe(&mut backend).await?;
+        let observed = boxed(|| observe(&mut backend)).await?;
         let plan = next(cluster, backend.cx.desired, &observed);
         // Taking over the data of an earlier ensemble is not a step, but the status records it permanently.
         if is_live || plan.next.is_none() && observed.claims_of == before.claims_of {
-            return finish(backend, observed, &before, &owned).await;
+            return boxed(|| finish(backend, observed, &before, &owned)).await;
         }
-        (ensemble, seen) = match read_live(&backend.cx).await {
+        (ensemble, seen) = match boxed(|| read_live(&backend.cx)).await {
             Ok(live) => live,
             Err(error) => {
                 backend.report(&error).await?;
@@ -318,8 +317,8 @@ async fn finish<M: Members>(
             tracing::info!("{words}");
         }
     };
-    let mut outcome =
-        reconcile::act(cluster, &mut backend, observed, previous, trouble, now, say).await?;
+    let act = || reconcile::act(cluster, &mut backend, observed, previous, trouble, now, say);
+    let mut outcome = boxed(act).await?;
     let (cx, memory) = (&backend.cx, backend.memory);
     if let (Some(_), Some(stored)) = (backend.problems, &cx.ensemble.status) {
         // Only the stored conditions say that the manifest is invalid.
@@ -333,31 +332,31 @@ async fn finish<M: Members>(
     let shared = match cluster.paused {
         true => Ok(()),
         false => {
-            let shared = memory.shared.update(cx, &observed, owned).await;
-            if let Some(error) = Box::pin(memory.shipper.update(cx, &observed)).await {
+            let shared = boxed(|| memory.shared.update(cx, &observed, owned)).await;
+            if let Some(error) = boxed(|| memory.shipper.update(cx, &observed)).await {
                 tracing::warn!(%error, "cannot keep the shipper as the manifest asks");
                 let notice = Notice::warning("BackupFailed", "Ship", error.to_string());
                 backend.ctx.events.tell(&cx.ensemble, notice).await;
             }
-            let logins = memory.logins.update(cx, &observed, &backend.ctx.passwords);
-            if let Some(error) = Box::pin(logins).await {
+            let logins = boxed(|| memory.logins.update(cx, &observed, &backend.ctx.passwords));
+            if let Some(error) = logins.await {
                 tracing::warn!(%error, "the members keep their old passwords");
                 let notice = Notice::warning("PasswordsOutdated", "Update", error.to_string());
                 backend.ctx.events.tell(&cx.ensemble, notice).await;
             }
-            let shared = shared.and(Box::pin(memory.seats.tidy(cx)).await);
+            let shared = shared.and(boxed(|| memory.seats.tidy(cx)).await);
             let shared = shared.and(pods::update(cx, &observed).await);
-            shared.and(Box::pin(in_place::update_live_keys(cx, &observed)).await)
+            shared.and(boxed(|| in_place::update_live_keys(cx, &observed)).await)
         }
     };
-    let shared = shared.and(Box::pin(in_place::update_withdrawals(cx, &observed)).await);
+    let shared = shared.and(boxed(|| in_place::update_withdrawals(cx, &observed)).await);
     // Aliases follow the pods even during a pause, as any Service does.
-    let aliases = Box::pin(memory.aliases.update(cx, &observed)).await;
+    let aliases = boxed(|| memory.aliases.update(cx, &observed)).await;
     let shared = shared.and(aliases.inspect_err(|_| memory.seats.restart_wait()));
     // Claims are updated even during a pause, like the status: if the ensemble is deleted meanwhile, its data must be
     // kept or deleted as the manifest says.
     let records = claims::update(cx, &observed).await;
-    let records = records.and(Box::pin(standby::update(cx, &observed)).await);
+    let records = records.and(boxed(|| standby::update(cx, &observed)).await);
     Ok(Outcome {
         cluster: Some(cluster.clone()),
         plan: outcome.plan,

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use crate::backend::BackendError;
 use crate::crd::ZooKeeperEnsemble;
 use crate::membership::{Address, Membership, Role, ServerId};
-use crate::reconfigure::new_password;
+use crate::reconfigure::{new_password, password_of};
 use crate::wanted::render::{escaped, membership_lines};
 
 const STATUS_FILE: &str = "status.yaml";
@@ -127,7 +127,7 @@ impl Dir {
     pub(super) fn super_password(&self) -> Result<String, BackendError> {
         let path = self.path.join("super-password");
         let failed = || BackendError::io(path.display().to_string());
-        match fs::read_to_string(&path) {
+        match fs::read(&path).map(|file| password_of(&file)) {
             Ok(password) if !password.is_empty() => return Ok(password),
             Ok(_) => {}
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => {}

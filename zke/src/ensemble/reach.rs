@@ -12,6 +12,7 @@ use node_client::{Endpoint, Tls};
 use operator_model::certificates::TRUST_FILE;
 use operator_model::crd::ZooKeeperEnsemble;
 use operator_model::crd::status::{MemberStatus, ZooKeeperEnsembleStatus};
+use operator_model::password::password_of;
 use operator_model::plan::QUORUM_LOST;
 use operator_model::stage::Clients;
 use rustls::pki_types::pem::PemObject;
@@ -73,10 +74,7 @@ pub(super) async fn reach_at(
         ),
     };
     let password = match is_super {
-        true => Some(
-            String::from_utf8(place.super_password(&name).await?)
-                .context("the superuser's password is not text")?,
-        ),
+        true => Some(password_of(&place.super_password(&name).await?)),
         false => None,
     };
     let members = members(&name, status)?;

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use super::validate::decode;
 use crate::crd::sasl::SaslSpec;
+use crate::password::password_of;
 
 type Files = BTreeMap<String, Vec<u8>>;
 
@@ -62,15 +63,14 @@ fn users(given: &Files) -> Result<String, String> {
     }
     // Kubernetes allows only such characters in a key as JAAS allows in a word.
     let user = |(name, value): (&String, &Vec<u8>)| {
-        let value = decode(value);
-        let password = value.trim_end_matches(['\r', '\n']);
+        let password = password_of(value);
         let is_odd = |c: char| c.is_control() || c == char::REPLACEMENT_CHARACTER;
         if password.is_empty() || password.contains(is_odd) || password.contains("${") {
             return Err(format!(
                 "the password of {name:?} must be one line of text without \"${{\"; choose another"
             ));
         }
-        Ok(option(&format!("user_{name}"), password))
+        Ok(option(&format!("user_{name}"), &password))
     };
     given.iter().map(user).collect()
 }

@@ -12,7 +12,7 @@ use crate::kubernetes::api::{ApiError, call};
 use crate::kubernetes::objects::names;
 use crate::kubernetes::seen::adoption::is_of_earlier_ensemble;
 use crate::kubernetes::seen::ask_at;
-use crate::reconfigure::new_password;
+use crate::reconfigure::{new_password, password_of};
 use crate::wanted::render::{
     SESSION_SECRET, SUPER_DIGEST, kept_session_secret, session_secret, super_digest,
 };
@@ -186,7 +186,7 @@ fn check_secret(cx: &EnsembleApi<'_>, secret: &impl Namespaced) -> Result<(), Ba
 pub(crate) fn password_in(secret: &Secret) -> Result<String, BackendError> {
     let (name, key) = (secret.name_any(), names::PASSWORD_KEY);
     let data = secret.data.as_ref().and_then(|data| data.get(key));
-    let password = data.and_then(|data| String::from_utf8(data.0.clone()).ok());
+    let password = data.map(|data| password_of(&data.0));
     let password = password.filter(|password| !password.is_empty());
     password.ok_or_else(|| {
         BackendError::Refused(format!(

@@ -20,8 +20,8 @@ use crate::kubernetes::members::Members;
 use crate::kubernetes::seen::{by_name, health};
 use crate::observed::take_over::{Seats, replicas};
 use crate::plan::take_over::check::{Logins, OldServers, config_maps};
+use crate::reconfigure::password_of;
 use crate::status::Now;
-use crate::wanted::validate::decode;
 
 /// The results so far. A check that has passed counts until the manifest changes, as it does for the first seat.
 #[derive(Debug, Default)]
@@ -144,9 +144,10 @@ async fn logins(
         return Ok(is_usable.map(|_| tried));
     }
     for (user, password) in secrets::files(&secrets::read(cx, &spec.secret_name).await?) {
-        let password = decode(&password);
-        let password = password.trim_end_matches(['\r', '\n']);
-        match members.logs_in(server, &user, password).await {
+        match members
+            .logs_in(server, &user, &password_of(&password))
+            .await
+        {
             Ok(works) => drop(tried.insert(user, works)),
             Err(why) => return Ok(Err(format!("the login of {user} cannot be tried: {why}"))),
         }

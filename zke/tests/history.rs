@@ -182,3 +182,18 @@ fn an_erased_tenant_comes_back_closed_to_others_and_open_to_itself_in_either_ord
         );
     }
 }
+
+#[test]
+fn a_restore_of_everything_does_not_open_the_newer_nodes_of_a_grant_that_has_moved() {
+    let stage = Stage::new();
+    stage.ok("zke create /old; zke --super create -p /zookeeper/grants/ann /old");
+    let good = stage.json("zke --super stat /zookeeper/grants/ann -o json")["stat"]["czxid"].take();
+    stage.ok("zke create -p /new/secret; zke --super set /zookeeper/grants/ann /new");
+    let (code, said) = stage.run(&format!("zke --super restore / --at {good} -y"));
+    assert!(code != 0 && said.contains("Add --prune"), "{said}");
+    assert_eq!(stage.run("zke get /new/secret").0, 4);
+    let (code, said) = stage.run(&format!(
+        "zke --super restore / --at {good} --prune --dry-run"
+    ));
+    assert!(code == 0 && said.contains("/new/secret"), "{said}");
+}

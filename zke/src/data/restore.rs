@@ -51,7 +51,7 @@ impl Restore {
             floors: &floors,
         };
         let progress = Progress::start("comparing the trees");
-        let grants = grants_for(wanted.tree(), present.tree(), &root)?;
+        let grants = grants_for(wanted.tree(), present.tree(), &scope)?;
         let plan = Plan::new(wanted.tree(), present.tree(), scope)?;
         let mut all = plan.preview();
         all.create
@@ -180,8 +180,22 @@ fn done(all: &Preview) -> String {
 }
 
 /// The grants that must come back before a subtree does, because its nodes would be open to everybody. `/` has them in it.
-fn grants_for(wanted: &DataTree, present: &DataTree, root: &str) -> Result<Vec<(String, Request)>> {
+fn grants_for(
+    wanted: &DataTree,
+    present: &DataTree,
+    scope: &Scope<'_>,
+) -> Result<Vec<(String, Request)>> {
+    let root = scope.root;
     if is_within(path::GRANTS, root) {
+        let newer = lost_grants(present, wanted, "/");
+        if let Some(moved) = newer
+            .iter()
+            .find(|it| !scope.prune && wanted.get(it).is_some())
+        {
+            bail!(Exit::Conflict.because(format!(
+                "nothing was changed: {moved} would name another subtree, which opens the nodes that it protects. Add --prune to delete them, or restore subtrees"
+            )));
+        }
         return Ok(Vec::new());
     }
     let mut lost = lost_grants(wanted, present, root);

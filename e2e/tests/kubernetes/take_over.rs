@@ -149,13 +149,17 @@ fn tempt_old_servers(
     };
     let set = namespace.get("statefulset", "zk")?.unwrap_or_default();
     for pod in OLD_PODS.iter().filter(|_| set["spec"]["replicas"] == 3) {
-        operator
+        let pod = operator
             .cluster
             .wait("the old server to fail", MAX_WAIT, || {
                 Ok(namespace
                     .get("pod", pod)?
                     .filter(|it| is_placeholder(it) || has_failed(it)))
             })?;
+        // The StatefulSet creates no pod beyond one whose name is taken.
+        if is_placeholder(&pod) {
+            break;
+        }
     }
     read_through_old_names(ensemble, &format!("/round-{round}"))?;
     operator.restore()?;

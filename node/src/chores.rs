@@ -19,9 +19,7 @@ pub(crate) fn start(shared: &Arc<Shared>, report: &Report) {
     if let Some(interval) = shared.config.storage.purge_interval {
         tokio::spawn(purge(shared.clone(), report.clone(), interval));
     }
-    if shared.config.access.extensions {
-        tokio::spawn(follow_zone(shared.given_file.clone(), report.clone()));
-    }
+    tokio::spawn(follow_keys(shared.given_file.clone(), report.clone()));
     repeat(shared, MEASURE_FILES_EVERY, facts::measure_files);
     repeat(shared, limits::READ_STORES_EVERY, |shared| {
         shared.passwords.reload(&shared.given_file)
@@ -75,20 +73,20 @@ fn watch_the_clock(shared: &Arc<Shared>) {
     });
 }
 
-/// Follows the zone in `zoo.cfg`, because a pod's zone is not known when its file is written. The zone stays while the file cannot
+/// Follows the keys that the operator learns only after a pod has started. They stay while the file cannot
 /// be read, which the thread for the log level reports.
-async fn follow_zone(zoo_cfg: PathBuf, report: Report) {
-    let mut last = None;
+async fn follow_keys(zoo_cfg: PathBuf, report: Report) {
+    let mut last = config::Live::default();
     loop {
         let path = zoo_cfg.clone();
-        let read = tokio::task::spawn_blocking(move || config::zone(&path)).await;
-        if let Ok(Ok(zone)) = read
-            && zone != last
+        let read = tokio::task::spawn_blocking(move || config::Live::read(&path)).await;
+        if let Ok(Ok(live)) = read
+            && live != last
         {
-            last.clone_from(&zone);
-            report.send(Message::Zone(zone));
+            last.clone_from(&live);
+            report.send(Message::Configured(live));
         }
-        tokio::time::sleep(READ_ZONE_EVERY).await;
+        tokio::time::sleep(READ_KEYS_EVERY).await;
     }
 }
 
@@ -121,7 +119,7 @@ impl Shortage {
 
 const MEASURE_FILES_EVERY: Duration = Duration::from_secs(5);
 const READ_MEMORY_LIMIT_EVERY: Duration = Duration::from_secs(1);
-const READ_ZONE_EVERY: Duration = Duration::from_secs(1);
+const READ_KEYS_EVERY: Duration = Duration::from_secs(1);
 const LOOK_FOR_ROOM_EVERY: Duration = Duration::from_secs(1);
 
 #[cfg(test)]

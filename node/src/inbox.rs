@@ -48,8 +48,8 @@ pub enum Message {
     Failed(anyhow::Error),
     /// The superuser wants this voter to lead, and waits for the reason why not.
     MoveLeader(ServerId, oneshot::Sender<Option<String>>),
-    /// The zone in `zoo.cfg` has changed.
-    Zone(Option<String>),
+    /// A key that the server follows has changed in `zoo.cfg`.
+    Configured(crate::config::Live),
     /// An administrator wants a snapshot.
     Snapshot,
     /// Old files are to be removed.

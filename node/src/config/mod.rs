@@ -12,7 +12,7 @@ use node_core::member::ClientPolicy;
 use node_core::member::ProposalOptions;
 use node_core::peer::PeerOptions;
 use node_core::zxid::{ServerId, Zxid};
-use zoo::keys::{self, LOG_LEVEL, ZONE};
+use zoo::keys::{self, LOG_LEVEL, SESSION_GRACE, ZONE};
 use zoo::network::Origins;
 
 use self::tls::{Accepts, Tls};
@@ -430,11 +430,29 @@ pub(crate) fn log_level(path: &Path) -> Result<Option<tracing::Level>, ConfigErr
     Err(ConfigError::Problems(vec![problem]))
 }
 
-/// Reads only `availabilityZone` from a `zoo.cfg`.
-pub(crate) fn zone(path: &Path) -> Result<Option<String>, ConfigError> {
-    let mut entries = values::read_file(path)?.into_iter();
-    let entry = entries.rfind(|it| dynamic::bare_key(it) == ZONE);
-    Ok(entry.map(|it| it.value).filter(|it| !it.is_empty()))
+/// The keys that a running server follows, beside the log level.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Live {
+    pub(crate) zone: Option<String>,
+    pub(crate) session_grace: u32,
+}
+
+impl Live {
+    /// Reads only these keys from a `zoo.cfg`. A wrong value counts as absent, and is refused at the next start.
+    pub(crate) fn read(path: &Path) -> Result<Self, ConfigError> {
+        let entries = values::read_file(path)?;
+        let value = |key| {
+            let entry = entries.iter().rfind(|it| dynamic::bare_key(it) == key)?;
+            let is_valid = keys::find(key)?.complaint(&entry.value).is_none();
+            Some(entry.value.clone()).filter(|it| is_valid && !it.is_empty())
+        };
+        Ok(Self {
+            zone: value(ZONE),
+            session_grace: value(SESSION_GRACE)
+                .and_then(|it| it.parse().ok())
+                .unwrap_or(0),
+        })
+    }
 }
 
 impl Config {

@@ -268,7 +268,12 @@ impl Driver {
             Message::CheckDisk => {}
             Message::Failed(error) => return Err(error),
             Message::MoveLeader(to, refusal) => self.move_leader(to, refusal).await?,
-            Message::Zone(zone) => self.shared.replica.write().zone = zone.map(Into::into),
+            Message::Configured(live) => {
+                self.server.set_session_grace(live.session_grace);
+                if self.shared.config.access.extensions {
+                    self.shared.replica.write().zone = live.zone.map(Into::into);
+                }
+            }
             Message::Snapshot => self.server.request_snapshot(),
             Message::Purge => {
                 if let Some(disk) = &self.disk {

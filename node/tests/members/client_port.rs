@@ -200,6 +200,18 @@ fn a_handshake_abandoned_while_the_server_was_busy_takes_no_session() {
 
 /// The client has sent more requests at once than its server reads ahead, so its pings wait behind them.
 #[test]
+fn with_grace_a_session_outlives_its_timeout_after_its_server_has_gone() {
+    let mut ensemble = Ensemble::start_with(3, "sessionGrace=100\n");
+    let leader = ensemble.leader().unwrap();
+    let follower = leader % 3 + 1;
+    let session = ensemble.client_for(follower, 1000).session;
+    ensemble.stop(follower);
+    crate::time::outlast(Duration::from_secs(4));
+    let again = ensemble.client_of(leader, session.clone()).unwrap();
+    assert_eq!(again.session.id, session.id);
+}
+
+#[test]
 fn a_client_that_slowly_reads_many_answers_keeps_its_session() {
     const TIMEOUT_MS: i32 = 2000;
     let ensemble = Ensemble::start(1);

@@ -208,6 +208,8 @@ pub fn interval(text: &str) -> Option<Duration> {
 pub const LOG_LEVEL: &str = "logLevel";
 /// The key of the zone that ClickHouse reads. A running server follows it, too.
 pub const ZONE: &str = "availabilityZone";
+/// The key that gives clients more time to find another server. A running server follows it, too.
+pub const SESSION_GRACE: &str = "sessionGrace";
 
 const JVM: Support = Meaningless("there is no JVM");
 const THREADS: Support = Meaningless("threads and buffers are not configured here");
@@ -312,6 +314,7 @@ keys! {
     "connectToLearnerMasterLimit", "0", "ticks", Number(0, INT), DIALS, "How long a learner tries to connect; 0 means initLimit.";
     "minSessionTimeout", "-1", "milliseconds", Number(-1, INT), Used, "The shortest session timeout that a client can get; -1 means two ticks.";
     "maxSessionTimeout", "-1", "milliseconds", Number(-1, INT), Used, "The longest session timeout that a client can get; -1 means twenty ticks.";
+    "sessionGrace", "0", "session timeouts", Number(0, 100), Used, "After a new leader begins or a follower goes, no session expires for so many of its timeouts. The nodes of a dead client then stay longer, too. A running server follows this key within seconds. Apache's server does not know this key.";
     "maxClientCnxns", "60", "connections", Number(0, INT), Used, "The most connections from one address; 0 means no limit.";
     "maxCnxns", "0", "connections", Number(0, INT), Used, "The most connections in total; 0 means as many as the system lets the server open.";
     "clientMemoryLimitInMb", "0", "MiB", Number(0, INT), Used, "The most memory for all clients together: unread answers and events, unfinished requests, identities, watches. Above it, the connection that uses the most is closed. A list of children or the reply to a `multiRead` may take half of it. 0 means a quarter of the server's memory, and follows a container's limit when that changes. Apache's server does not know this key.";

@@ -75,6 +75,12 @@ fn leave_unattended(world: &mut World) {
     (0..15).for_each(|_| world.tick());
 }
 
+fn members_with_grace(world: &World) -> usize {
+    let all = world.store.all("configmaps");
+    let files = all.filter_map(|(_, it)| it["data"]["zoo.cfg"].as_str());
+    files.filter(|it| it.contains("sessionGrace=3\n")).count()
+}
+
 fn there_and_back() -> Scenario {
     scenario(
         "seats move in, back, and in for good",
@@ -82,9 +88,13 @@ fn there_and_back() -> Scenario {
         vec![
             converge("one", |world| seats(world, 1)),
             converge("all", |world| seats(world, SEATS)),
-            converge("back", |world| seats(world, 0)),
+            converge("back", |world| {
+                assert_eq!(members_with_grace(world), SEATS as usize);
+                seats(world, 0);
+            }),
             converge("finish", |world| world.edit_spec(|it| *it = finished())),
             converge("the chart is uninstalled", |world| {
+                assert_eq!(members_with_grace(world), 0);
                 delete(world, &World::set_key());
                 for name in ["zk", "zk-headless"] {
                     delete(world, &Key::new("services", "ns", name));

@@ -112,6 +112,14 @@ impl Member {
         };
         let session_time = self.session_time(sessions_known_until);
         let uncollected_ms = self.uncollected_ms();
+        let now = self.session_time(cx.clock.now);
+        if let Some(leading) = self.service.leading() {
+            let servers = || self.peer.synced().len();
+            leading
+                .sessions
+                .grace
+                .note(now, self.session_grace, servers);
+        }
         let mut nodes = self.evict_sessions(cx);
         while nodes < limits::NODES_PER_TICK
             && let Some(leading) = self.service.leading()

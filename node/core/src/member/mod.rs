@@ -8,6 +8,7 @@ mod connect;
 mod connections;
 mod digests;
 mod ended_sessions;
+mod grace;
 mod leaderless;
 mod leading;
 mod local_sessions;
@@ -161,6 +162,8 @@ pub struct Member {
     settings: MemberSettings,
     proposal_options: ProposalOptions,
     policy: ClientPolicy,
+    /// The timeouts for which sessions outlive a server.
+    pub(crate) session_grace: u32,
     peer: Peer,
     service: Service,
     local: LocalSessions,
@@ -186,6 +189,7 @@ impl Member {
             settings,
             proposal_options: ProposalOptions::default(),
             policy: ClientPolicy::default(),
+            session_grace: 0,
             local: LocalSessions::new(peer.beat_ms()),
             peer,
             service: Service::default(),

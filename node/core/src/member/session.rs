@@ -8,6 +8,7 @@ use sha1::{Digest, Sha1};
 use siphasher::sip128::{Hasher128, SipHasher24};
 
 use super::ended_sessions::EndedSessions;
+use super::grace::Grace;
 pub use crate::hash::apaches_password;
 use crate::peer::effect::LinkId;
 use crate::proto::data::SessionTimeout;
@@ -176,6 +177,7 @@ pub struct SessionTracker {
     buckets: BTreeMap<Time, BTreeSet<SessionId>>,
     /// `None` unless local sessions may write.
     ended: Option<EndedSessions>,
+    pub(super) grace: Grace,
 }
 
 impl SessionTracker {
@@ -191,6 +193,7 @@ impl SessionTracker {
             sessions: BTreeMap::new(),
             buckets: BTreeMap::new(),
             ended: None,
+            grace: Grace::new(now),
         };
         for (session, timeout_ms) in sessions {
             tracker.add(now, session, timeout_ms);
@@ -392,7 +395,9 @@ impl SessionTracker {
             let Some(tracked) = tracked.filter(|tracked| !tracked.closing) else {
                 continue;
             };
-            if !tracked.waits && !self.may_be_heard(now, uncollected_ms, tracked) {
+            let is_spared =
+                tracked.waits || self.grace.spares(now, tracked.due, tracked.timeout_ms);
+            if !is_spared && !self.may_be_heard(now, uncollected_ms, tracked) {
                 return session;
             }
             let again = self.bucket(now);

@@ -250,6 +250,11 @@ impl Server {
         }
     }
 
+    /// Lets sessions last for this many of their timeouts after a new leader begins or a follower goes.
+    pub fn set_session_grace(&mut self, timeouts: u32) {
+        self.member.session_grace = timeouts;
+    }
+
     /// Makes the next periodic snapshot due now.
     pub fn request_snapshot(&mut self) {
         self.snapshots.request();

@@ -6,10 +6,11 @@ use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use sha1::{Digest, Sha1};
 use zoo::answers::{CLIENT_TLS, QUORUM_TLS};
-use zoo::keys::{LOG_LEVEL, ZONE};
+use zoo::keys::{LOG_LEVEL, SESSION_GRACE, ZONE};
 
 use crate::membership::{Membership, Role};
 use crate::stage::{Clients, Servers, TlsStage};
+use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::Template;
 
 /// The settings in a `zoo.cfg` that are a member's own.
@@ -119,6 +120,19 @@ pub fn with_zone(zoo_cfg: &str, template: &Template, zone: &String) -> Option<St
     let extensions = template.keys.get("clickHouseExtensions")?;
     let is_wanted = extensions.eq_ignore_ascii_case("true") && !template.keys.contains_key(ZONE);
     is_wanted.then(|| with_key(zoo_cfg, ZONE, Some(zone)))?
+}
+
+/// The same with a grace for sessions during a take-over, unless the manifest sets one. The addresses of all the old pods die, and a
+/// client may spend its timeout on each round over them.
+pub fn with_session_grace(zoo_cfg: &str, template: &Template, cluster: &Cluster) -> Option<String> {
+    let own = cluster
+        .take_over_phase()
+        .map(|_| cluster.voters.replicas.to_string());
+    with_key(
+        zoo_cfg,
+        SESSION_GRACE,
+        template.keys.get(SESSION_GRACE).or(own.as_ref()),
+    )
 }
 
 fn with_key(zoo_cfg: &str, key: &str, value: Option<&String>) -> Option<String> {

@@ -13,7 +13,7 @@ use crate::kubernetes::seen::by_name;
 use crate::membership::ServerId;
 use crate::observed::{Member, Observed, Withdrawal};
 use crate::plan::out_of_services;
-use crate::wanted::render::{with_log_level, with_zone};
+use crate::wanted::render::{with_log_level, with_session_grace, with_zone};
 
 /// Gives a pod the CPU and memory that a new one would get, and then its hashes. If the cluster refuses that, the pod loses its
 /// claim to the current shape, and the next pass restarts it.
@@ -79,16 +79,18 @@ async fn replace_resources(cx: &EnsembleApi<'_>, old: &Pod, new: &Pod) -> Result
     cx.write(what, request).await.map(drop)
 }
 
-/// Changes the log level and the zone in the files of members that may run, and nothing else in them. It needs no leader and no turn.
+/// Changes the keys that a running server follows in the files of members that may run, and nothing else in them. It needs no leader and no turn.
 pub(crate) async fn update_live_keys(
     cx: &EnsembleApi<'_>,
     observed: &Observed,
 ) -> Result<(), BackendError> {
     edit_files(cx, observed, |file, member| {
         let wanted = cx.desired.template(member.role);
-        let leveled = with_log_level(file, wanted);
-        let (file, zone) = (leveled.as_deref().unwrap_or(file), member.pod.zone.as_ref());
-        zone.and_then(|it| with_zone(file, wanted, it)).or(leveled)
+        let edited = with_log_level(file, wanted);
+        let graced = with_session_grace(edited.as_deref().unwrap_or(file), wanted, cx.cluster);
+        let edited = graced.or(edited);
+        let (file, zone) = (edited.as_deref().unwrap_or(file), member.pod.zone.as_ref());
+        zone.and_then(|it| with_zone(file, wanted, it)).or(edited)
     })
     .await
 }

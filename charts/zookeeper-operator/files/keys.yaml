@@ -162,6 +162,7 @@ known:
 - security.auth_to_local
 - serializeLastProcessedZxid.enabled
 - serverCnxnFactory
+- sessionGrace
 - sessionRequireClientSASLAuth
 - sessionSecret
 - sessionSecretPath

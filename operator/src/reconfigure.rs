@@ -9,7 +9,7 @@ use thiserror::Error;
 use tokio::time::timeout;
 use zoo::server_list::Line;
 
-pub use operator_model::password::{new_password, password_of};
+pub use operator_model::password::new_password;
 
 use crate::contact::{Contact, close, endpoint};
 use crate::membership::ServerId;

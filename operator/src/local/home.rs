@@ -12,8 +12,9 @@ use serde::{Deserialize, Serialize};
 use crate::backend::BackendError;
 use crate::crd::ZooKeeperEnsemble;
 use crate::membership::{Address, Membership, Role, ServerId};
-use crate::reconfigure::{new_password, password_of};
+use crate::reconfigure::new_password;
 use crate::wanted::render::{escaped, membership_lines};
+use crate::wanted::validate::password_of;
 
 const STATUS_FILE: &str = "status.yaml";
 

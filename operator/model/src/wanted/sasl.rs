@@ -2,9 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use super::validate::decode;
+use super::validate::{decode, password_of};
 use crate::crd::sasl::SaslSpec;
-use crate::password::password_of;
 
 type Files = BTreeMap<String, Vec<u8>>;
 

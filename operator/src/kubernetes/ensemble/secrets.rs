@@ -12,10 +12,11 @@ use crate::kubernetes::api::{ApiError, call};
 use crate::kubernetes::objects::names;
 use crate::kubernetes::seen::adoption::is_of_earlier_ensemble;
 use crate::kubernetes::seen::ask_at;
-use crate::reconfigure::{new_password, password_of};
+use crate::reconfigure::new_password;
 use crate::wanted::render::{
     SESSION_SECRET, SUPER_DIGEST, kept_session_secret, session_secret, super_digest,
 };
+use crate::wanted::validate::password_of;
 
 /// The secrets that a server reads when it starts.
 pub(crate) struct ServerSecrets {

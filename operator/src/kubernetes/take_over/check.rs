@@ -20,8 +20,8 @@ use crate::kubernetes::members::Members;
 use crate::kubernetes::seen::{by_name, health};
 use crate::observed::take_over::{Seats, replicas};
 use crate::plan::take_over::check::{Logins, OldServers, config_maps};
-use crate::reconfigure::password_of;
 use crate::status::Now;
+use crate::wanted::validate::password_of;
 
 /// The results so far. A check that has passed counts until the manifest changes, as it does for the first seat.
 #[derive(Debug, Default)]

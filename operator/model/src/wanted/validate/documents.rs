@@ -12,6 +12,11 @@ pub fn decode(bytes: &[u8]) -> String {
     encoding_rs::UTF_8.decode(bytes).0.into_owned()
 }
 
+/// The password in a file or a Secret, without the byte order mark and the line ending that editors and `echo` add.
+pub fn password_of(file: &[u8]) -> String {
+    decode(file).trim_end_matches(['\r', '\n']).to_owned()
+}
+
 /// The objects that are meant to be ensembles; at least one. A file's only object always counts, so that its mistakes are named.
 pub(super) fn ensembles(text: &str) -> Result<Vec<Value>, String> {
     // Files that were joined may each have a byte order mark.
@@ -153,5 +158,12 @@ fn normalize(value: &mut Value) {
             }
         }
         Value::Null | Value::Bool(_) | Value::String(_) => {}
+    }
+}
+
+#[test]
+fn a_saved_password_is_the_typed_one() {
+    for file in [" a b ", " a b \n", "\u{feff} a b \r\n"] {
+        assert_eq!(password_of(file.as_bytes()), " a b ");
     }
 }

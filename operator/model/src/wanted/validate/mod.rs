@@ -33,7 +33,7 @@ use crate::wanted::cluster::{Cluster, NAME_MAX, RoleSpec};
 pub use backup::backup_on_kubernetes;
 pub use config::keys_yaml;
 pub(super) use config::refused_line;
-pub use documents::decode;
+pub use documents::{decode, password_of};
 pub use reach::beyond_the_pod;
 pub use storage::bytes;
 

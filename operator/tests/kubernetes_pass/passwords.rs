@@ -244,7 +244,7 @@ async fn the_only_voter_is_not_restarted_after_the_secret_was_restored() {
 #[tokio::test]
 async fn the_membership_changes_while_the_members_still_have_the_last_password() {
     let (api, ctx, mut memory) = single_with_observer().await;
-    for second in [1_000_000, 1_000_031] {
+    for second in [1_000_000, 1_000_046] {
         let later = Timestamp::from_second(second).unwrap();
         pass(&ctx, api.ensemble(), api.view(), &mut memory, later)
             .await

@@ -46,19 +46,14 @@ impl Sim {
 }
 
 #[test]
-fn a_new_ensemble_has_tls_between_its_servers_and_rests_without_a_request() {
+fn a_new_ensemble_has_tls_between_its_servers_and_at_rest_only_looks_at_its_password() {
     play(async || {
         let mut sim = running(spec(3, 0)).await;
         sim.world.lock().ensemble.load = false;
         assert_eq!(sim.tls()["servers"], "TlsOnly");
         assert_eq!(sim.tls()["clients"], "Plain");
         assert!(sim.object("secrets", "demo-tls-client").is_null());
-        sim.rest().await?;
-        let before = sim.world.lock().calls.len();
-        sim.world.lock().calls.clear();
-        sim.steps(30).await?;
-        assert!(before > 0 && sim.world.lock().calls.is_empty());
-        Ok(())
+        sim.only_looks_at_its_password().await
     });
 }
 

@@ -51,6 +51,21 @@ fn applied(spec: Value, prepare: impl FnOnce(&mut World)) -> Sim {
 }
 
 impl Sim {
+    /// Checks that ten minutes at rest cost no request but a look at the superuser's Secret, which cannot be watched, every 45 seconds.
+    async fn only_looks_at_its_password(&mut self) -> Result<(), String> {
+        self.rest().await?;
+        self.world.lock().calls.clear();
+        let before = self.world.lock().requests;
+        for _ in 0..30 {
+            self.world.lock().store.now += k8s_openapi::jiff::SignedDuration::from_secs(18);
+            self.step().await?;
+        }
+        let world = self.world.lock();
+        assert_eq!(world.calls, [("get".into(), "secrets".into())].into());
+        assert_eq!(world.requests - before, 10);
+        Ok(())
+    }
+
     /// Runs until something holds.
     async fn until(&mut self, what: &str, holds: impl Fn(&Self) -> bool) -> Result<(), String> {
         for _ in 0..PASSES_MAX {

@@ -31,16 +31,12 @@ async fn until_state(sim: &mut Sim, state: &str) -> Result<(), String> {
         .await
 }
 
-/// Checks that nobody is moved and nothing is requested for ten minutes.
+/// Checks that nobody is moved for ten minutes.
 async fn stays_calm(sim: &mut Sim) -> Result<(), String> {
     sim.rest().await?;
-    let counts = |sim: &Sim| (clients(sim).moved, sim.world.lock().requests);
-    let before = counts(sim);
-    for _ in 0..30 {
-        sim.world.lock().store.now += k8s_openapi::jiff::SignedDuration::from_secs(18);
-        sim.step().await?;
-    }
-    assert_eq!(counts(sim), before);
+    let before = clients(sim).moved;
+    sim.only_looks_at_its_password().await?;
+    assert_eq!(clients(sim).moved, before);
     Ok(())
 }
 

@@ -6,10 +6,11 @@ use std::time::{Duration, Instant};
 use anyhow::{Result, ensure};
 use e2e::operator::{Operator, Status};
 use e2e::report::say;
-use e2e::servers::{Kind, MAX_WAIT, wait_for};
+use e2e::servers::{Kind, MAX_WAIT, four_letter_word, wait_for};
 use node_client::{Client, State};
 use serde_json::Value;
 use tokio::runtime::Runtime;
+use zoo::usage::Usage;
 
 use crate::zke_ensembles::says;
 
@@ -20,6 +21,7 @@ fn zke_moves_the_clients_that_can_move_and_says_why_others_stay() -> Result<()> 
     let hosts = addresses(&at_rest(&mut operator, 2)?);
     let runtime = Runtime::new()?;
     let both = connect(&runtime, &hosts, 20)?;
+    wait_counted(&hosts, 20)?;
     // A member that is late is asked again, so the number of rounds may vary.
     says(&operator, "rebalance . --keep-off voters", 0, "balanced")?;
     let on_observer = State::Connected(hosts[1].clone());
@@ -30,6 +32,7 @@ fn zke_moves_the_clients_that_can_move_and_says_why_others_stay() -> Result<()> 
             .then_some(()))
     })?;
     let _voter_only = connect(&runtime, &hosts[..1], 20)?;
+    wait_counted(&hosts, 40)?;
     says(&operator, "rebalance . -o json", 0, r#""rounds":0"#)?;
     let table = says(
         &operator,
@@ -102,6 +105,18 @@ fn at_rest(operator: &mut Operator, members: usize) -> Result<Status> {
 
 fn addresses(status: &Status) -> Vec<String> {
     status.serving().iter().map(ToString::to_string).collect()
+}
+
+/// A member keeps its count for a moment, so it may lack the newest clients.
+fn wait_counted(hosts: &[String], clients: u64) -> Result<()> {
+    wait_for("the members to count their clients", MAX_WAIT, || {
+        let mut counted = 0;
+        for host in hosts {
+            let usage = Usage::parse(&four_letter_word(host.parse()?, "srvr")?);
+            counted += usage.and_then(|it| it.sessions).unwrap_or(0);
+        }
+        Ok((counted == clients).then_some(()))
+    })
 }
 
 /// Each client shuffles the hosts, as those of other libraries do.

@@ -11,7 +11,7 @@ use crate::Stage;
 
 #[test]
 fn the_plugin_reaches_reports_and_changes_an_ensemble() -> Result<()> {
-    let Some(stage) = Stage::set("kubectl zke", "plugin")? else {
+    let Some(stage) = Stage::set_for_all("kubectl zke", "plugin")? else {
         return Ok(());
     };
     let more = "  tls: {clients: Required}\n  pod: {annotations: {note: LEAK-annotation}}\n".into();

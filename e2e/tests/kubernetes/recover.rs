@@ -20,7 +20,7 @@ const SHORT_SESSIONS: &str = "  config: {maxSessionTimeout: 5000}\n";
 /// A long run has the default timeout of sessions, for which a recovery waits.
 #[test]
 fn one_command_recovers_from_the_last_volume() -> Result<()> {
-    let Some(stage) = Stage::set("two of three volumes are deleted", "recover")? else {
+    let Some(stage) = Stage::set_for_all("two of three volumes are deleted", "recover")? else {
         return Ok(());
     };
     let sessions = depth::pick(SHORT_SESSIONS, "");

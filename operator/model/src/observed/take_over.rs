@@ -55,7 +55,7 @@ pub enum Names {
     /// Each leads to the pod that has its seat.
     #[default]
     InPlace,
-    /// That of this seat leads to the ensemble's Service, because its pod is to stop.
+    /// This seat's name leads to the ensemble's Service, because its pod is to stop.
     Withdrawn(ServerId),
     /// A withdrawal was interrupted, or its pod is gone, or another pod is new.
     Disordered,

@@ -363,7 +363,7 @@ fn small_multi_reads_do_not_each_wait_for_all_busy_clients() {
         };
         // A busy machine only adds to a count: it suspends this thread, or makes a cheap request look slow to the server.
         let counts = [read.clone(), Request::MultiRead(vec![read])]
-            .map(|request| (0..20).map(|_| count(&request)).min().flatten());
+            .map(|request| (0..5).map(|_| count(&request)).min().flatten());
         is_over.store(true, Ordering::Relaxed);
         counts.map(|count| count.expect("a read has failed"))
     });

@@ -49,6 +49,11 @@ pub fn has_time_for_costly() -> bool {
     COSTLY_TIME.get() < ROUND
 }
 
+/// True if a costly request must [wait](join_slow_line). `was_slow` tells of its client's last one.
+pub(crate) fn must_join_slow_line(was_slow: bool) -> bool {
+    was_slow || !has_time_for_costly()
+}
+
 /// Waits behind the other tasks with a costly request. The result is to be kept until that is done. So only one of them is in line
 /// for a round, and a small request waits for that one, not for all.
 pub async fn join_slow_line() -> OwnedMutexGuard<()> {
@@ -161,4 +166,32 @@ fn workers(processors: usize) -> std::io::Result<Option<Runtime>> {
     builder.worker_threads(threads).thread_name("clients");
     builder.on_thread_park(|| ROUND_BEGAN.set(None));
     builder.enable_all().build().map(Some)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::pin::pin;
+    use std::task::{Context, Waker};
+
+    use super::*;
+
+    fn is_ready(future: Pin<&mut impl Future>) -> bool {
+        let mut cx = Context::from_waker(Waker::noop());
+        future.poll(&mut cx).is_ready()
+    }
+
+    #[test]
+    fn costly_requests_wait_for_the_busy_clients_once_in_a_round_of_their_time() {
+        let busy_clients = LINE.with(Arc::clone).try_lock_owned().unwrap();
+        for _ in 0..100 {
+            assert!(!must_join_slow_line(false) && must_join_slow_line(true));
+            assert!(is_ready(pin!(join_slow_line())));
+            count_costly(ROUND / 100);
+        }
+        assert!(must_join_slow_line(false));
+        let mut next = pin!(join_slow_line());
+        assert!(!is_ready(next.as_mut()));
+        drop(busy_clients);
+        assert!(is_ready(next) && !must_join_slow_line(false));
+    }
 }

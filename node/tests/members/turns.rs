@@ -362,8 +362,9 @@ fn small_multi_reads_do_not_each_wait_for_all_busy_clients() {
             works.then(|| answered.load(Ordering::Relaxed) - before)
         };
         // A busy machine only adds to a count: it suspends this thread, or makes a cheap request look slow to the server.
-        let counts = [read.clone(), Request::MultiRead(vec![read])]
-            .map(|request| (0..5).map(|_| count(&request)).min().flatten());
+        // So the best round counts. With one request for each turn, every round has at least `BUSY * MODEST`.
+        let counts = [(read.clone(), 5), (Request::MultiRead(vec![read]), 30)]
+            .map(|(request, rounds)| (0..rounds).map(|_| count(&request)).min().flatten());
         is_over.store(true, Ordering::Relaxed);
         counts.map(|count| count.expect("a read has failed"))
     });

@@ -343,7 +343,7 @@ impl Task {
                 return Ok(batch);
             }
             let is_costly = self.is_costly(op, &replica);
-            if is_costly && !is_first && (self.was_slow || !threads::has_time_for_costly()) {
+            if is_costly && !is_first && threads::must_join_slow_line(self.was_slow) {
                 // The answers of this batch do not wait in that line. Events do, because there may always be another.
                 return Ok(match n > 0 && !outbox.bytes.is_empty() {
                     true => Batch::Paused(Pause::Sending),

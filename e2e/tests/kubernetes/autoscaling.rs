@@ -133,7 +133,7 @@ fn top(ensemble: &Ensemble<'_>, interval: &str) -> Result<Value> {
     .parse()?)
 }
 
-fn zke(ensemble: &Ensemble<'_>, words: &[&str]) -> Result<String> {
+pub(crate) fn zke(ensemble: &Ensemble<'_>, words: &[&str]) -> Result<String> {
     let (namespace, program) = (ensemble.namespace, tools::zke()?.to_string_lossy());
     let place = ["-e", &ensemble.name, "-n", &namespace.name];
     run(namespace.cluster.command(&program, &place).args(words), "")

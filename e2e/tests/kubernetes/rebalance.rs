@@ -1,4 +1,5 @@
 //! Tests that the operator spreads 300 real clients after scaling and after a restart, and otherwise leaves them alone.
+//! At the end, `zke top` must find one that floods.
 //! `ZK_E2E_CALM_SECONDS` is the time in which nobody may be moved (default 600).
 
 use std::time::{Duration, Instant};
@@ -6,10 +7,14 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use e2e::kube::bed::table::Table;
 use e2e::kube::bed::{Bed, Group, Plan};
+use e2e::kube::cluster::Image;
 use e2e::kube::ensemble::{Ensemble, Wanted};
+use e2e::kube::namespace::pod;
+use e2e::readers::PAUSE;
 use e2e::report::say;
 use serde_json::{Value, json};
 
+use crate::autoscaling::zke;
 use crate::{AT_REST, Stage};
 
 #[test]
@@ -62,7 +67,6 @@ fn new_observers_and_restarted_members_get_their_share_of_real_clients() -> Resu
         ));
         let is_even = spread.len() == 6 && spread.iter().all(|it| it.abs_diff(50) <= 10);
         ensure!(is_even && took <= Duration::from_secs(120), "{record}");
-        check(&table)?;
         from = table.to;
     }
 
@@ -70,9 +74,29 @@ fn new_observers_and_restarted_members_get_their_share_of_real_clients() -> Resu
     say(format!("{calm:?} of calm:{table}"));
     ensure!(table.total().reconnects == 0, "clients were moved");
     ensure!(ensemble.see()?.0["status"]["rebalance"] == record);
-    check(&bed.all_along()?)?;
+    let whole = bed.all_along()?;
+    name_the_flooder(ensemble)?;
+    check(&whole)?;
     bed.finish()?;
     stage.passed()
+}
+
+/// Starts one more client, which reads without a pause. `zke top` must name its pod and its path.
+fn name_the_flooder(ensemble: &Ensemble<'_>) -> Result<()> {
+    let namespace = ensemble.namespace;
+    zke(ensemble, &["create", PAUSE, "0"])?;
+    let image = namespace.cluster.image(Image::Load)?;
+    let arguments = ["read", &ensemble.service("client"), "1"];
+    namespace.apply(&pod("flooder", &image, &arguments))?;
+    namespace.wait_pod_ready("flooder")?;
+    let began = Instant::now();
+    let seen: Value = zke(ensemble, &["top", "--super", "-o", "json"])?.parse()?;
+    let (took, first) = (began.elapsed(), &seen["clients"][0]);
+    namespace.kubectl(&["delete", "pod", "flooder", "--now"])?;
+    say(format!("after {took:.1?}, zke top names {first}"));
+    let is_named = first["pod"] == format!("{}/flooder", namespace.name) && first["path"] == PAUSE;
+    ensure!(is_named && took <= Duration::from_secs(10), "{seen}");
+    Ok(())
 }
 
 /// Waits for the end of the rebalancing that follows this one.

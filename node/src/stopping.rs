@@ -56,7 +56,7 @@ pub(crate) async fn leave(shared: Arc<Shared>, report: Report, orders: watch::Re
         clients = connections.len(),
         "stopping: this server takes no new sessions, and lets its clients go"
     );
-    release::in_groups(connections).await;
+    release::in_groups(connections, release::BRISKLY).await;
     report.send(Message::Stop);
 }
 

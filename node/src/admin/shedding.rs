@@ -1,4 +1,4 @@
-//! Lets some clients go, so that they connect to other servers. They leave as in a planned stop.
+//! Lets some clients go, so that they connect to other servers. They leave as in a planned stop, but in smaller groups.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,7 +25,7 @@ pub(crate) fn shed(shared: &Shared, newest: bool, wanted: impl FnOnce(usize) -> 
     chosen.truncate(wanted(chosen.len()));
     let count = chosen.len();
     tracing::info!(clients = count, "letting clients go, as requested");
-    tokio::spawn(release::in_groups(chosen));
+    tokio::spawn(release::in_groups(chosen, release::GENTLY));
     count
 }
 

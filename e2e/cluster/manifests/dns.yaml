@@ -70,7 +70,7 @@ spec:
           ports: [{name: dns, containerPort: 53, protocol: UDP}, {name: dns-tcp, containerPort: 53}]
           readinessProbe: {httpGet: {path: /ready, port: 8181}, periodSeconds: 1}
           livenessProbe: {httpGet: {path: /health, port: 8080}, initialDelaySeconds: 30}
-          resources: {requests: {cpu: 20m, memory: 30Mi}}
+          resources: {requests: {cpu: 100m, memory: 30Mi}}
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

@@ -47,7 +47,7 @@ fn new_observers_and_restarted_members_get_their_share_of_real_clients() -> Resu
         },
     )?;
 
-    let mut from = bed.started;
+    let (mut from, mut tables) = (bed.started, Vec::new());
     for change in [
         json!({"observers": {"replicas": 3}}),
         json!({"restartedAt": "now"}),
@@ -68,15 +68,16 @@ fn new_observers_and_restarted_members_get_their_share_of_real_clients() -> Resu
         let is_even = spread.len() == 6 && spread.iter().all(|it| it.abs_diff(50) <= 10);
         ensure!(is_even && took <= Duration::from_secs(120), "{record}");
         from = table.to;
+        tables.push(table);
     }
 
     let table = bed.between(from, from + calm)?;
     say(format!("{calm:?} of calm:{table}"));
     ensure!(table.total().reconnects == 0, "clients were moved");
     ensure!(ensemble.see()?.0["status"]["rebalance"] == record);
-    let whole = bed.all_along()?;
+    tables.push(table);
     name_the_flooder(ensemble)?;
-    check(&whole)?;
+    tables.iter().try_for_each(check)?;
     bed.finish()?;
     stage.passed()
 }

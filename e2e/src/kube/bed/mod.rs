@@ -229,7 +229,8 @@ impl Program {
         spec["dnsConfig"] =
             json!({"options": [{"name": "ndots", "value": "2"}, {"name": "no-aaaa"}]});
         // A pod without a request gets only the processor time that is left over, and would measure that.
-        spec["containers"][0]["resources"] = json!({"requests": {"cpu": "30m"}});
+        let cpu = format!("{}m", (3 * self.group.clients).max(30));
+        spec["containers"][0]["resources"] = json!({"requests": {"cpu": cpu}});
         if let Some(node) = &plan.node {
             spec["nodeSelector"] = json!({"kubernetes.io/hostname": node});
         }

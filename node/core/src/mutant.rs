@@ -1,5 +1,5 @@
 //! Bugs that can be put back on purpose, to prove that the simulator finds them. They exist only with the feature
-//! `mutants`, which the server never has; without it `mutant!` is just `false`.
+//! `mutants`, which the shipped server never has; without it `mutant!` is just `false`.
 //!
 //! Most are real bugs of Apache ZooKeeper, named by their issue number.
 
@@ -137,6 +137,8 @@ mutants! {
     GrantsLag,
     /// A restore goes on when a new leader does not know it.
     RestoreOutlivesLeader,
+    /// A leader answers a `sync` without asking a quorum if it still leads, as Apache's does.
+    SyncAsksNoQuorum,
     /// Not a bug but normal for Apache's followers, so a leader must accept it: they acknowledge a proposal before
     /// NEWLEADER.
     EarlyAck,
@@ -144,7 +146,11 @@ mutants! {
 
 #[cfg(feature = "mutants")]
 thread_local! {
-    static ACTIVE: Cell<Option<Mutant>> = const { Cell::new(None) };
+    /// Every thread begins with the mutant that `BUILT_IN_MUTANT` has named at compile time. That gives a real server a bug.
+    static ACTIVE: Cell<Option<Mutant>> = Cell::new(option_env!("BUILT_IN_MUTANT").map(|name| {
+        let named = Mutant::ALL.iter().find(|it| format!("{it:?}") == name);
+        *named.expect("BUILT_IN_MUTANT names a mutant")
+    }));
 }
 
 /// Activates a bug for this thread; `None` removes it again.

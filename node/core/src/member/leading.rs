@@ -384,6 +384,7 @@ impl Member {
 
     pub(super) fn answer_later(&mut self, cx: &mut Context<'_>, question: Question) {
         let (last, round) = (self.peer.last_logged(), self.peer.next_round());
+        let round = if mutant!(SyncAsksNoQuorum) { 0 } else { round };
         if let Some(leading) = self.service.leading() {
             leading.questions.push_back((last, round, question));
         }

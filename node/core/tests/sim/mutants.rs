@@ -39,9 +39,11 @@ mod world;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 
 use node_core::mutant::{Mutant, put_back};
+use node_core::proto::client::Request;
 
 use runner::{Outcome, run_mixed, run_seed, run_with_policy};
 use stories::Story;
+use world::{Setup, World};
 
 /// The most seeds to try for a mutant.
 const SEEDS: u64 = 4000;
@@ -62,7 +64,44 @@ const BY_STORY: &[(Mutant, Story)] = &[
     (Mutant::EndedPassesForLocal, stories::LATE_WRITE),
     (Mutant::StandbyTakesAnySnapshot, standby::EMPTIED_SOURCE),
     (Mutant::StandbyGetsProposals, standby::FALSE_START),
+    (Mutant::SyncAsksNoQuorum, DEPOSED),
 ];
+
+/// A leader is cut off, and gets a `sync` after its successor has committed a write. It still leads by then, because it gives
+/// extra time to a follower that has kept it waiting before.
+const DEPOSED: Story = Story {
+    setup: Setup {
+        clients: 2,
+        ..scenario::THREE
+    },
+    tell: |world| {
+        scenario::settle(world);
+        world.mood = client::Mood::Quiet;
+        let leader = world.leader().unwrap();
+        let others: Vec<_> = world.ids().into_iter().filter(|id| *id != leader).collect();
+        stories::come_to(world, 0, leader);
+        stories::come_to(world, 1, others[1]);
+        world.run_for(500);
+        world.pause(others[0], 300);
+        world.run_for(400);
+        for other in &others {
+            world.net.block_both(leader, *other);
+        }
+        world.update_election_links();
+        let is_replaced = |w: &World| w.leader() != Some(leader) && w.nodes[&others[1]].serving;
+        world.run_until(world.now + 800, is_replaced);
+        let (path, version) = (String::from("/a"), -1);
+        let sync = Request::Sync { path: path.clone() };
+        for (client, request) in [(1, Request::Delete { path, version }), (0, sync)] {
+            if world.clients[client].is_open() {
+                world.request(client, request);
+            }
+            world.run_for(50);
+        }
+        world.net.heal();
+        world.update_election_links();
+    },
+};
 
 /// Runs a mutant's story under a seed, or a random scenario if it has none.
 fn run(mutant: Mutant, seed: u64, traced: bool) -> Outcome {

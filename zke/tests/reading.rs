@@ -410,6 +410,22 @@ fn one_snapshot_is_a_source_under_any_name() {
 }
 
 #[test]
+fn a_linearizable_read_takes_only_the_present_of_running_servers() {
+    with_nodes().replay(expect![[r#"
+        $ zke get --linearizable /app/conf/db.json
+        {"pool": 5}
+        $ zke -s "$ZKE_SOURCE/app" get --linearizable /conf/db.json
+        {"pool": 5}
+        $ zke -s data get --linearizable /app/conf/db.json
+        error: this command needs running servers; a data directory or backup is only read. Give -s HOST:PORT or -e ENSEMBLE
+        [2]
+        $ zke get --linearizable --at 0x3 /app
+        error: this command does not work in the past: leave out --at and --before
+        [2]
+    "#]]);
+}
+
+#[test]
 fn a_server_without_a_quorum_is_read_with_a_warning() {
     let mut stage = with_nodes();
     stage.stop();
@@ -425,6 +441,9 @@ fn a_server_without_a_quorum_is_read_with_a_warning() {
         $ zke --connect-timeout 1s get /app/conf/db.json
         warning: the server has no quorum and is read-only, so its data may be old
         {"pool": 5}
+        $ zke --connect-timeout 1s get --linearizable /app/conf/db.json
+        error: /: the server answered NOTREADONLY(-119). It has no quorum, and only serves reads of the present. Start the other servers
+        [1]
         $ zke --connect-timeout 1s set /app x
         error: /: the server answered NOTREADONLY(-119). It has no quorum, and only serves reads of the present. Start the other servers
         [1]

@@ -63,6 +63,23 @@ impl Client {
         self.call(op::get(path), DATA)
     }
 
+    /// Like [`get`](Self::get), but sees every write that was acknowledged to any client before this call. It costs a [`sync`](Self::sync).
+    ///
+    /// This also holds if the client reconnects in between: no server takes a session that has seen more than it has. If the
+    /// connection is lost, the call fails and can be repeated. A read-only server refuses it.
+    /// With Apache's servers, a leader that was replaced without knowing it may still give old data.
+    pub fn get_linearizable(
+        &self,
+        path: &str,
+    ) -> impl Future<Output = Result<(Bytes, Stat), Error>> + use<> {
+        let (synced, read) = (self.sync(path), self.get(path));
+        async {
+            // The read may succeed although the sync has failed.
+            synced.await?;
+            read.await
+        }
+    }
+
     /// Reads a node's stat, or `None` if it does not exist.
     pub fn exists(&self, path: &str) -> Pending<Option<Stat>> {
         let path = path.into();
@@ -407,4 +424,40 @@ impl<T> Future for Pending<T> {
 
 fn strings(names: &Names) -> Vec<String> {
     names.iter().map(str::to_owned).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use futures_util::FutureExt;
+
+    use super::*;
+
+    /// The read may have waited for the next connection, whose server lags.
+    #[test]
+    fn a_linearizable_read_fails_with_its_sync() {
+        let (commands, mut queue) = mpsc::unbounded_channel();
+        let client = Client {
+            commands,
+            state: SharedState::default(),
+            root: Chroot::default(),
+            ticket: Ticket::NEW,
+            timeout: Duration::ZERO,
+        };
+        let (read, lost) = (
+            client.get_linearizable("/a"),
+            Error::ConnectionLost("reset".into()),
+        );
+        let old = Response::Data(None, Stat::default());
+        for (op, answer) in [
+            (OpCode::Sync, Err(lost.clone())),
+            (OpCode::GetData, Ok(old)),
+        ] {
+            let Ok(Command::Call(call)) = queue.try_recv() else {
+                panic!("{op:?} is not queued");
+            };
+            assert_eq!(call.request.op(), op);
+            call.answer(answer);
+        }
+        assert_eq!(read.now_or_never(), Some(Err(lost)));
+    }
 }

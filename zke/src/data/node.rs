@@ -9,7 +9,7 @@ use super::record::{self, Kind, Record};
 use crate::context::Context;
 use crate::output::{self, Lines, Progress};
 use crate::time;
-use crate::view::{Detail, Entry};
+use crate::view::{Detail, Entry, View};
 use crate::walk::Walk;
 
 #[derive(clap::Args)]
@@ -53,12 +53,20 @@ impl Ls {
 pub(crate) struct Get {
     /// The node
     path: String,
+    /// Fail rather than show old data: refuse files, backups, the past and read-only servers. A replaced leader of Apache's may still give old data
+    #[arg(long)]
+    linearizable: bool,
 }
 
 impl Get {
     pub(super) async fn run(self, cx: &mut Context) -> Result<()> {
         let path = cx.path(&self.path)?;
-        let entry = cx.view().await?.entry(&path, Detail::Data).await?;
+        // Both sync first, but only a view goes on without a quorum.
+        let view = match self.linearizable {
+            true => View::Live(cx.client().await?),
+            false => cx.view().await?,
+        };
+        let entry = view.entry(&path, Detail::Data).await?;
         if cx.output.is_json() {
             return output::json(&Record(&entry, Detail::Data));
         }

@@ -133,6 +133,41 @@ pub fn zke() -> Result<&'static Path> {
     once(&ZKE, || own_binary("ZKE", "zke")).map(PathBuf::as_path)
 }
 
+/// Builds our server with a bug of `node/core/src/mutant.rs`. It has a target folder of its own, so it replaces no other program.
+pub(crate) fn mutant(name: &str) -> Result<PathBuf> {
+    let target = target_dir()?.join("mutant");
+    say(format!("building zookeeper-node with the mutant {name}"));
+    run(cargo(&target)
+        .env("BUILT_IN_MUTANT", name)
+        .args(["build", "--locked", "-p", "node", "--bin", "zookeeper-node"])
+        .args(["--features", "node-core/mutants"]))?;
+    Ok(target.join("debug/zookeeper-node"))
+}
+
+/// Builds the program in `e2e/porcupine`, which records a history and checks it.
+pub(crate) fn porcupine() -> Result<PathBuf> {
+    let program = cache_dir()?.join("porcupine");
+    let lock = File::create(program.with_extension("lock"))?;
+    lock.lock()?;
+    run(go("build")?.arg("-o").arg(&program))?;
+    Ok(program)
+}
+
+/// Runs the unit tests in `e2e/porcupine`.
+pub fn test_porcupine() -> Result<()> {
+    run(&mut go("test")?)
+}
+
+/// A command of Go in `e2e/porcupine`. Its flags are those of `e2e/bed/root`, so both share the compiled libraries.
+fn go(command: &str) -> Result<Command> {
+    need("go", "golang-go")?;
+    let mut go = Command::new("go");
+    go.current_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/porcupine"))
+        .envs([("CGO_ENABLED", "0"), ("GOWORK", "off")])
+        .args([command, "-trimpath", "-buildvcs=false"]);
+    Ok(go)
+}
+
 /// Runs these parts of `e2e/clients` against our server.
 pub fn genuine_clients(parts: &[&str]) -> Result<()> {
     let mut command = Command::new(Path::new(env!("CARGO_MANIFEST_DIR")).join("clients/run"));
@@ -221,18 +256,7 @@ fn own_binary(variable: &str, name: &str) -> Result<PathBuf> {
 fn build() -> Result<()> {
     static BUILT: OnceLock<()> = OnceLock::new();
     once(&BUILT, || {
-        let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
-        cargo
-            .current_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/.."))
-            .env("CARGO_TARGET_DIR", target_dir()?);
-        // Remove the variables that cargo sets for a test. With them, some build scripts would run again, and
-        // everything that depends on them would be rebuilt.
-        for (name, _) in std::env::vars_os() {
-            let text = name.to_string_lossy();
-            if text.starts_with("CARGO_PKG_") || text.starts_with("CARGO_MANIFEST_") {
-                cargo.env_remove(&name);
-            }
-        }
+        let mut cargo = cargo(&target_dir()?);
         cargo.args(["build", "--bins"]);
         if let Some(profile) = profile_dir()?.file_name().filter(|name| *name != "debug") {
             cargo.arg("--profile").arg(profile);
@@ -241,6 +265,23 @@ fn build() -> Result<()> {
         run(&mut cargo)
     })?;
     Ok(())
+}
+
+/// Cargo in the repository, with this target folder.
+fn cargo(target: &Path) -> Command {
+    let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
+    cargo
+        .current_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/.."))
+        .env("CARGO_TARGET_DIR", target);
+    // Remove the variables that cargo sets for a test. With them, some build scripts would run again, and
+    // everything that depends on them would be rebuilt.
+    for (name, _) in std::env::vars_os() {
+        let text = name.to_string_lossy();
+        if text.starts_with("CARGO_PKG_") || text.starts_with("CARGO_MANIFEST_") {
+            cargo.env_remove(&name);
+        }
+    }
+    cargo
 }
 
 /// Cargo's target folder, which contains the running program.

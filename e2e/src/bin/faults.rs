@@ -1,4 +1,5 @@
-//! Injects faults into real ensembles: rows of the fault table, or random faults for a given time. Needs root.
+//! Injects faults into real ensembles: rows of the fault table, random faults for a given time, or histories for Porcupine.
+//! Needs root.
 
 use std::fs::OpenOptions;
 use std::io::Write;
@@ -9,6 +10,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, bail};
 use clap::{Parser, ValueEnum};
 use e2e::faults::campaign::{self, Campaign};
+use e2e::faults::histories::{self, Control, Histories};
 use e2e::faults::row::{self, Outcome, Row};
 use e2e::faults::rows::{self, ROWS};
 use e2e::faults::table;
@@ -50,6 +52,15 @@ struct Args {
     /// Duration of the random faults in seconds
     #[arg(long, default_value_t = 60)]
     seconds: u64,
+    /// Record this many histories with our server, one for each seed from --seed on, and check that they are linearizable
+    #[arg(long, value_name = "N", conflicts_with_all = ["rows", "random", "servers", "members"])]
+    histories: Option<u64>,
+    /// Add a flaw to the histories, and succeed only if the checker finds it
+    #[arg(long, value_enum, requires = "histories")]
+    control: Option<Control>,
+    /// Number of ensembles that record histories side by side
+    #[arg(long, default_value_t = 4)]
+    labs: usize,
     /// Seed for the choice of faults and for the clients' requests
     #[arg(long, default_value_t = 1)]
     seed: u64,
@@ -83,6 +94,15 @@ fn main() -> Result<ExitCode> {
     if args.compare {
         let files: Vec<PathBuf> = args.rows.iter().map(PathBuf::from).collect();
         print!("{}", table::compare(&files)?);
+        return Ok(ExitCode::SUCCESS);
+    }
+    if let Some(count) = args.histories {
+        histories::run(&Histories {
+            seeds: args.seed..args.seed + count,
+            labs: args.labs,
+            control: args.control,
+            keep: args.keep,
+        })?;
         return Ok(ExitCode::SUCCESS);
     }
     let kept = if args.random {

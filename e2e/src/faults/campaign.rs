@@ -46,7 +46,7 @@ pub struct Campaign {
 
 /// A fault of one member, or between members.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Fault {
+pub(super) enum Fault {
     Kill,
     KillAll,
     Pause,
@@ -68,7 +68,7 @@ enum Fault {
 
 impl Fault {
     /// Faults that leave all files intact.
-    const HARMLESS: [Self; 13] = [
+    pub(super) const HARMLESS: [Self; 13] = [
         Self::Kill,
         Self::KillAll,
         Self::Pause,
@@ -85,7 +85,7 @@ impl Fault {
     ];
 
     /// The fault's name in the log and in the counts.
-    fn name(self) -> String {
+    pub(super) fn name(self) -> String {
         match self {
             Self::Damage(damage) => format!("damage {damage:?}"),
             other => format!("{other:?}"),
@@ -185,7 +185,10 @@ fn rounds(stage: &mut Stage<'_>, random: &mut Rng, time: Duration, log: &mut Log
         let count = if hurts { 1 } else { 1 + random.usize(..2) };
         for _ in 0..count {
             let fault = choose(random, hurts);
-            begin(stage, random, fault, log)?;
+            if let Some(line) = begin(stage, random, fault)? {
+                *log.counts.entry(fault.name()).or_default() += 1;
+                log.line(&line)?;
+            }
         }
         let lasts = Duration::from_millis(500 + random.u64(..8000));
         stage.watch(lasts)?;
@@ -213,7 +216,8 @@ fn rounds(stage: &mut Stage<'_>, random: &mut Rng, time: Duration, log: &mut Log
     recover(stage, log)
 }
 
-fn choose(random: &mut Rng, hurts: bool) -> Fault {
+/// Chooses a fault that damages files if `hurts`, and otherwise one that does not.
+pub(super) fn choose(random: &mut Rng, hurts: bool) -> Fault {
     if !hurts {
         if random.u64(..4) == 0 {
             return Fault::Votes;
@@ -227,7 +231,7 @@ fn choose(random: &mut Rng, hurts: bool) -> Fault {
 }
 
 /// Ends all faults, and starts or resumes all servers.
-fn heal(stage: &mut Stage<'_>) -> Result<()> {
+pub(super) fn heal(stage: &mut Stage<'_>) -> Result<()> {
     stage.heal()?;
     for server in &mut stage.servers().servers {
         if server.pid().is_none() {
@@ -267,7 +271,12 @@ fn recover(stage: &mut Stage<'_>, log: &mut Log) -> Result<bool> {
     }
 }
 
-fn begin(stage: &mut Stage<'_>, random: &mut Rng, fault: Fault, log: &mut Log) -> Result<()> {
+/// Injects a fault into a random member, and describes it. Returns `None` if that member's disk has a fault already.
+pub(super) fn begin(
+    stage: &mut Stage<'_>,
+    random: &mut Rng,
+    fault: Fault,
+) -> Result<Option<String>> {
     let members = stage.servers().servers.len();
     // The leader is chosen as often as all other members together.
     let leader = stage.servers().leader();
@@ -283,7 +292,7 @@ fn begin(stage: &mut Stage<'_>, random: &mut Rng, fault: Fault, log: &mut Log) -
         Fault::FullDisk | Fault::FrozenDisk | Fault::SlowDisk | Fault::BrokenDisk
     );
     if of_disk && stage.lab.disk(id).is_troubled() {
-        return Ok(());
+        return Ok(None);
     }
     let led = if leader == Some(id) {
         ", the leader"
@@ -308,8 +317,10 @@ fn begin(stage: &mut Stage<'_>, random: &mut Rng, fault: Fault, log: &mut Log) -
         Fault::Votes => detail = change_votes(stage, random, id),
         other_fault => strike(stage, other_fault, id, other, &others)?,
     }
-    *log.counts.entry(fault.name()).or_default() += 1;
-    log.line(&format!("{} of server {id}{led}{detail}", fault.name()))
+    Ok(Some(format!(
+        "{} of server {id}{led}{detail}",
+        fault.name()
+    )))
 }
 
 fn kill(stage: &mut Stage<'_>, id: u32) -> Result<()> {

@@ -5,6 +5,7 @@ mod calls;
 pub mod campaign;
 pub mod damage;
 pub mod disk;
+pub mod histories;
 pub mod hostile;
 mod impostors;
 pub mod lab;

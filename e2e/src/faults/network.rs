@@ -80,6 +80,15 @@ impl Network {
         self.cut_one_way(other, one)
     }
 
+    /// Drops all packets between a member and all other members. It stops hearing all of them at the same moment.
+    pub(super) fn isolate(&mut self, id: u32) -> Result<()> {
+        let mut others = (1..=self.members).filter(|other| *other != id);
+        let directions = others.clone().flat_map(|other| [(id, other), (other, id)]);
+        self.cut.extend(directions);
+        self.apply(id)?;
+        others.try_for_each(|other| self.apply(other))
+    }
+
     /// Unplugs a member's cable. Nobody is notified, not even by a RST.
     pub fn unplug(&mut self, id: u32) -> Result<()> {
         self.unplugged.insert(id);

@@ -128,17 +128,7 @@ impl<'a> Stage<'a> {
         }
         ensemble.start_all()?;
         let addresses = ensemble.addresses();
-        let mut stage = Self {
-            lab,
-            ensemble: Some(ensemble),
-            kind: setting.kind,
-            notes: Vec::new(),
-            load: None,
-            struck: None,
-            healed: None,
-            ended: BTreeMap::new(),
-            ends: BTreeMap::new(),
-        };
+        let mut stage = Self::without_load(lab, ensemble, setting.kind);
         let writers = Writers::start_paced(&addresses, addresses.len(), setting.write_pace)?;
         let recorder = Recorder::start(&addresses, RECORDERS, setting.record_pace, setting.seed)?;
         stage.load = Some(Load {
@@ -148,6 +138,21 @@ impl<'a> Stage<'a> {
         });
         ensure!(stage.writes_go_on(MAX_WAIT)?, "the load does not start");
         Ok(stage)
+    }
+
+    /// A stage for servers whose clients run elsewhere. The methods that ask the load must not be called.
+    pub(super) fn without_load(lab: &'a mut Lab, ensemble: Ensemble, kind: Kind) -> Self {
+        Self {
+            lab,
+            ensemble: Some(ensemble),
+            kind,
+            notes: Vec::new(),
+            load: None,
+            struck: None,
+            healed: None,
+            ended: BTreeMap::new(),
+            ends: BTreeMap::new(),
+        }
     }
 
     /// The servers, which exist until the end of the stage.
@@ -362,14 +367,22 @@ impl<'a> Stage<'a> {
     /// Waits until each voter votes. A voter that has lost its history takes part without a vote for a while. If
     /// another disk were damaged in that time, there might be no quorum left that has all data.
     pub fn wait_votes(&mut self, max_wait: Duration) -> Result<bool> {
-        let start = Instant::now();
-        let votes = |server: &Server| {
+        self.wait_all(max_wait, |server| {
             let mode = server.srvr().map(|srvr| srvr.mode);
             server.role != Role::Voter || mode.is_some_and(|mode| mode != "observer")
-        };
+        })
+    }
+
+    /// Waits until all members serve under one leader. Returns false if that takes longer than `max_wait`.
+    pub(super) fn wait_well(&mut self, max_wait: Duration) -> Result<bool> {
+        self.wait_all(max_wait, |_| true)
+    }
+
+    fn wait_all(&mut self, max_wait: Duration, is_ready: fn(&Server) -> bool) -> Result<bool> {
+        let start = Instant::now();
         while start.elapsed() < max_wait {
             self.supervise()?;
-            if self.is_well() && self.servers().servers.iter().all(votes) {
+            if self.is_well() && self.servers().servers.iter().all(is_ready) {
                 return Ok(true);
             }
             std::thread::sleep(POLL);

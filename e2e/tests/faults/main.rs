@@ -1,5 +1,7 @@
 //! Plays a few faults on real processes in every build. Needs root. `cargo run -p e2e --bin faults` plays all of them.
 
+mod linearizable;
+
 use std::process::{Child, Command, Stdio};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;

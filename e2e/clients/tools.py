@@ -6,7 +6,9 @@ import os
 import shutil
 import subprocess
 import sys
+from collections.abc import Callable
 from pathlib import Path
+from typing import Any
 
 APACHE_VERSION = "3.9.5"
 PROGRAMS = Path(__file__).resolve().parent / "programs"
@@ -14,22 +16,22 @@ PROGRAMS = Path(__file__).resolve().parent / "programs"
 JAVA = ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx512m", "-Dfile.encoding=UTF-8"]
 
 
-def run(*command, timeout=900, **options):
+def run(*command: object, timeout: float = 900, **options: Any) -> str:
     """Runs a command and returns its output. If it fails, the error contains the output."""
     words = [str(word) for word in command]
     done = subprocess.run(words, capture_output=True, encoding="utf-8", errors="replace", timeout=timeout, **options)
     if done.returncode != 0:
         raise RuntimeError(f"{' '.join(words)} failed:\n{done.stdout[-3000:]}{done.stderr[-3000:]}")
-    return done.stdout
+    return str(done.stdout)
 
 
-def say(text):
+def say(text: str) -> None:
     print(text, file=sys.stderr, flush=True)
 
 
-def need(*packages):
+def need(*packages: str) -> None:
     """Installs the Debian packages that are missing, which needs root."""
-    def is_there(package):
+    def is_there(package: str) -> bool:
         query = subprocess.run(["dpkg-query", "-Wf", "${db:Status-Status}", package], capture_output=True, text=True)
         return query.stdout == "installed"
 
@@ -41,12 +43,12 @@ def need(*packages):
             env={**os.environ, "DEBIAN_FRONTEND": "noninteractive"})
 
 
-def need_program(program, package):
+def need_program(program: str, package: str) -> None:
     if not shutil.which(program):
         need(package)
 
 
-def provide(name, fill):
+def provide(name: str, fill: Callable[[Path], None]) -> Path:
     """A folder in the cache, filled once. The layout is that of e2e/src/tools.rs, so both share Apache's jars."""
     cache = Path(os.environ.get("ZK_E2E_TOOLS") or Path.home() / ".cache" / "zk-e2e-clients").resolve()
     folder = cache / name
@@ -60,17 +62,20 @@ def provide(name, fill):
     return folder
 
 
-def versioned(name, *contents):
+def versioned(name: str, *contents: object) -> str:
     """A name for the cache that changes with what the folder is made of."""
     return f"{name}-{hashlib.sha256(repr(contents).encode()).hexdigest()[:8]}"
 
 
-def jars(name, *artifacts):
-    """The class path of Maven artifacts (GROUP:NAME:VERSION) and their dependencies."""
-    def fill(folder):
+def jars(name: str, *artifacts: str) -> str:
+    """The class path of Maven artifacts (GROUP:NAME:VERSION[:CLASSIFIER]) and their dependencies."""
+    def dependency(artifact: str) -> str:
+        parts = zip(["groupId", "artifactId", "version", "classifier"], artifact.split(":"))
+        return f"<dependency>{''.join(f'<{tag}>{part}</{tag}>' for tag, part in parts)}</dependency>"
+
+    def fill(folder: Path) -> None:
         need_program("mvn", "maven")
-        form = "<dependency><groupId>{}</groupId><artifactId>{}</artifactId><version>{}</version></dependency>"
-        listed = "".join(form.format(*artifact.split(":")) for artifact in artifacts)
+        listed = "".join(map(dependency, artifacts))
         (folder / "pom.xml").write_text(
             "<project><modelVersion>4.0.0</modelVersion><groupId>e2e</groupId><artifactId>clients</artifactId>"
             f"<version>1</version><dependencies>{listed}</dependencies></project>")
@@ -81,24 +86,24 @@ def jars(name, *artifacts):
     return f"{provide(name, fill)}/lib/*"
 
 
-def apache():
+def apache() -> str:
     """The class path of Apache's server and client."""
     return jars(f"apache-zookeeper-{APACHE_VERSION}", f"org.apache.zookeeper:zookeeper:{APACHE_VERSION}",
                 "org.slf4j:slf4j-simple:2.0.13", "io.dropwizard.metrics:metrics-core:4.1.12.1",
                 "org.xerial.snappy:snappy-java:1.1.10.5", "commons-cli:commons-cli:1.5.0")
 
 
-def compiled(source, class_path):
+def compiled(source: str, class_path: str) -> str:
     """The class path with a Java file from `programs` compiled into it."""
-    def fill(folder):
+    def fill(folder: Path) -> None:
         run("javac", "-proc:none", "-encoding", "UTF-8", "-cp", class_path, "-d", folder, PROGRAMS / source)
 
     return f"{provide(versioned('classes', (PROGRAMS / source).read_text(), class_path), fill)}:{class_path}"
 
 
-def python(name, *packages):
+def python(name: str, *packages: str) -> Path:
     """The interpreter of a virtual environment with these packages."""
-    def fill(folder):
+    def fill(folder: Path) -> None:
         need("python3-venv", "python3-dev", "gcc", "libkrb5-dev")
         run(sys.executable, "-m", "venv", "--clear", folder)
         run(folder / "bin/pip", "install", "--quiet", *packages)
@@ -106,7 +111,7 @@ def python(name, *packages):
     return provide(versioned(name, packages), fill) / "bin/python"
 
 
-def node(variable):
+def node(variable: str) -> Path:
     """Our server's binary, which an environment variable names."""
     path = Path(os.environ.get(variable, ""))
     if not path.is_file():

@@ -18,7 +18,7 @@ import org.junit.platform.launcher.listeners.SummaryGeneratingListener;
 import org.junit.platform.launcher.listeners.TestExecutionSummary;
 
 /**
- * Drives JUnit for the script `run`. `list JAR` prints CLASS#METHOD of each test in a jar. `run` reads such names, one on each
+ * Drives JUnit for the script `compare`. `list JAR` prints CLASS#METHOD of each test in a jar. `run` reads such names, one on each
  * line, and answers each with an outcome, a tab and the reason for a failure. All other output goes to standard error.
  */
 public class Runner {

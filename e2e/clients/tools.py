@@ -6,9 +6,7 @@ import os
 import shutil
 import subprocess
 import sys
-from collections.abc import Callable
 from pathlib import Path
-from typing import Any
 
 APACHE_VERSION = "3.9.5"
 PROGRAMS = Path(__file__).resolve().parent / "programs"
@@ -16,22 +14,22 @@ PROGRAMS = Path(__file__).resolve().parent / "programs"
 JAVA = ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx512m", "-Dfile.encoding=UTF-8"]
 
 
-def run(*command: object, timeout: float = 900, **options: Any) -> str:
+def run(*command, timeout=900, **options):
     """Runs a command and returns its output. If it fails, the error contains the output."""
     words = [str(word) for word in command]
     done = subprocess.run(words, capture_output=True, encoding="utf-8", errors="replace", timeout=timeout, **options)
     if done.returncode != 0:
         raise RuntimeError(f"{' '.join(words)} failed:\n{done.stdout[-3000:]}{done.stderr[-3000:]}")
-    return str(done.stdout)
+    return done.stdout
 
 
-def say(text: str) -> None:
+def say(text):
     print(text, file=sys.stderr, flush=True)
 
 
-def need(*packages: str) -> None:
+def need(*packages):
     """Installs the Debian packages that are missing, which needs root."""
-    def is_there(package: str) -> bool:
+    def is_there(package):
         query = subprocess.run(["dpkg-query", "-Wf", "${db:Status-Status}", package], capture_output=True, text=True)
         return query.stdout == "installed"
 
@@ -43,12 +41,12 @@ def need(*packages: str) -> None:
             env={**os.environ, "DEBIAN_FRONTEND": "noninteractive"})
 
 
-def need_program(program: str, package: str) -> None:
+def need_program(program, package):
     if not shutil.which(program):
         need(package)
 
 
-def provide(name: str, fill: Callable[[Path], None]) -> Path:
+def provide(name, fill):
     """A folder in the cache, filled once. The layout is that of e2e/src/tools.rs, so both share Apache's jars."""
     cache = Path(os.environ.get("ZK_E2E_TOOLS") or Path.home() / ".cache" / "zk-e2e-clients").resolve()
     folder = cache / name
@@ -62,18 +60,18 @@ def provide(name: str, fill: Callable[[Path], None]) -> Path:
     return folder
 
 
-def versioned(name: str, *contents: object) -> str:
+def versioned(name, *contents):
     """A name for the cache that changes with what the folder is made of."""
     return f"{name}-{hashlib.sha256(repr(contents).encode()).hexdigest()[:8]}"
 
 
-def jars(name: str, *artifacts: str) -> str:
+def jars(name, *artifacts):
     """The class path of Maven artifacts (GROUP:NAME:VERSION[:CLASSIFIER]) and their dependencies."""
     def dependency(artifact: str) -> str:
         parts = zip(["groupId", "artifactId", "version", "classifier"], artifact.split(":"))
         return f"<dependency>{''.join(f'<{tag}>{part}</{tag}>' for tag, part in parts)}</dependency>"
 
-    def fill(folder: Path) -> None:
+    def fill(folder):
         need_program("mvn", "maven")
         listed = "".join(map(dependency, artifacts))
         (folder / "pom.xml").write_text(
@@ -86,24 +84,24 @@ def jars(name: str, *artifacts: str) -> str:
     return f"{provide(name, fill)}/lib/*"
 
 
-def apache() -> str:
+def apache():
     """The class path of Apache's server and client."""
     return jars(f"apache-zookeeper-{APACHE_VERSION}", f"org.apache.zookeeper:zookeeper:{APACHE_VERSION}",
                 "org.slf4j:slf4j-simple:2.0.13", "io.dropwizard.metrics:metrics-core:4.1.12.1",
                 "org.xerial.snappy:snappy-java:1.1.10.5", "commons-cli:commons-cli:1.5.0")
 
 
-def compiled(source: str, class_path: str) -> str:
+def compiled(source, class_path):
     """The class path with a Java file from `programs` compiled into it."""
-    def fill(folder: Path) -> None:
+    def fill(folder):
         run("javac", "-proc:none", "-encoding", "UTF-8", "-cp", class_path, "-d", folder, PROGRAMS / source)
 
     return f"{provide(versioned('classes', (PROGRAMS / source).read_text(), class_path), fill)}:{class_path}"
 
 
-def python(name: str, *packages: str) -> Path:
+def python(name, *packages):
     """The interpreter of a virtual environment with these packages."""
-    def fill(folder: Path) -> None:
+    def fill(folder):
         need("python3-venv", "python3-dev", "gcc", "libkrb5-dev")
         run(sys.executable, "-m", "venv", "--clear", folder)
         run(folder / "bin/pip", "install", "--quiet", *packages)
@@ -111,7 +109,7 @@ def python(name: str, *packages: str) -> Path:
     return provide(versioned(name, packages), fill) / "bin/python"
 
 
-def node(variable: str) -> Path:
+def node(variable):
     """Our server's binary, which an environment variable names."""
     path = Path(os.environ.get(variable, ""))
     if not path.is_file():

@@ -33,6 +33,8 @@ pub enum Application {
     PatroniPrimary,
     /// ClickHouse's engine as a library.
     ClickHouse,
+    /// Two of Debian's ClickHouse servers with a replicated table.
+    ClickHouseReplicas,
 }
 
 impl Application {
@@ -49,6 +51,11 @@ impl Application {
                 let mut command = Command::new(tools::environment("chdb", &[CLICKHOUSE])?);
                 command.args(["-B", &format!("{SOURCES}/clickhouse.py")]);
                 Ok(command)
+            }
+            Self::ClickHouseReplicas => {
+                // This package has only libraries. The server's own would start a service, so it is only unpacked.
+                tools::run(Command::new(DEBIAN_INSTALL).arg("clickhouse-common"))?;
+                with_servers(Path::new("python3"), "replicas.py", "clickhouse-server")
             }
         }
     }
@@ -132,14 +139,20 @@ impl Drop for Running {
 }
 
 fn patroni(script: &str) -> Result<Command> {
-    // PostgreSQL refuses to run as root. Its processes detach, and end with their namespace.
+    let python = tools::environment("patroni-cluster", &[PATRONI])?;
+    with_servers(&python, script, "postgres")
+}
+
+/// Runs a script that starts the packaged program `server`. All its processes end with their namespace.
+fn with_servers(python: &Path, script: &str, server: &str) -> Result<Command> {
+    // PostgreSQL refuses to run as root.
     let mut command = Command::new("unshare");
     command
         .args(["--map-user=nobody", "--pid", "--mount-proc", "--kill-child"])
         .args([tools::packaged("tini")?, "--".into()])
-        .arg(tools::environment("patroni-cluster", &[PATRONI])?)
+        .arg(python)
         .args(["-B", &format!("{SOURCES}/{script}")])
-        .arg(tools::packaged("postgres")?);
+        .arg(tools::packaged(server)?);
     Ok(command)
 }
 
@@ -165,6 +178,7 @@ const PATRONI: &str = "patroni[zookeeper,psycopg3]==4.1.5";
 const CLICKHOUSE: &str = "chdb-core==26.11.1";
 
 const SOURCES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/applications");
+const DEBIAN_INSTALL: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../.ci/debian-install");
 /// HBase and BookKeeper use the insides of these packages.
 const OPENED: [&str; 4] = ["java.io", "java.lang", "java.nio", "sun.nio.ch"];
 const TIMEOUT: Duration = Duration::from_secs(180);

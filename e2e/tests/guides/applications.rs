@@ -39,6 +39,11 @@ fn clickhouse_fills_and_drops_tables() -> Result<()> {
     survives(Application::ClickHouse, "<zookeeper>")
 }
 
+#[test]
+fn clickhouse_replicates_deduplicates_and_merges() -> Result<()> {
+    survives(Application::ClickHouseReplicas, "<zookeeper>")
+}
+
 /// Runs the application with the settings of the block that contains `words`.
 fn survives(application: Application, words: &str) -> Result<()> {
     static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());

@@ -26,6 +26,7 @@ mod nodes;
 mod operator;
 mod pager;
 mod plugin;
+mod policies;
 mod probes;
 mod rebalance;
 mod recover;

@@ -50,7 +50,7 @@ fn entry(text: &str) -> Result<Acl> {
         .context("an entry of an ACL is SCHEME:ID:RIGHTS, such as world:anyone:r or auth::cdrwa")?;
     let mut perms = 0;
     for letter in letters.chars() {
-        let right = RIGHTS.iter().find(|(known, _)| *known == letter);
+        let right = perms::LETTERS.iter().find(|(known, _)| *known == letter);
         perms |= right.with_context(|| format!("{letter:?} is no right: use c (create), d (delete), r (read), w (write) and a (admin)"))?.1;
     }
     let entry = Acl {
@@ -79,7 +79,9 @@ fn show(entry: &Acl) -> String {
 }
 
 fn letters(entry: &Acl) -> String {
-    let rights = RIGHTS.iter().filter(|(_, bit)| entry.perms & bit != 0);
+    let rights = perms::LETTERS
+        .iter()
+        .filter(|(_, bit)| entry.perms & bit != 0);
     rights.map(|(letter, _)| letter).collect()
 }
 
@@ -94,11 +96,3 @@ pub(crate) fn is_masked(entry: &Acl) -> bool {
 
 const SCHEMES: [&str; 6] = ["world", "auth", "digest", "sasl", "x509", "ip"];
 const SEPARATORS: [char; 6] = [',', ';', ' ', '\t', '\r', '\n'];
-
-const RIGHTS: [(char, i32); 5] = [
-    ('c', perms::CREATE),
-    ('d', perms::DELETE),
-    ('r', perms::READ),
-    ('w', perms::WRITE),
-    ('a', perms::ADMIN),
-];

@@ -112,7 +112,7 @@ pub(super) fn acl(text: &str) -> Result<Vec<Acl>> {
         };
         let mut perms = 0;
         for letter in letters.chars() {
-            let right = RIGHTS.iter().find(|(known, _)| *known == letter);
+            let right = perms::LETTERS.iter().find(|(known, _)| *known == letter);
             perms |= right.context(format!("Unknown perm type: {letter}"))?.1;
         }
         let (scheme, id) = (scheme.into(), id.into());
@@ -123,7 +123,7 @@ pub(super) fn acl(text: &str) -> Result<Vec<Acl>> {
 }
 
 pub(super) fn show_acl(Acl { perms, id }: &Acl) -> String {
-    let rights = RIGHTS.iter().filter(|(_, bit)| perms & bit != 0);
+    let rights = perms::LETTERS.iter().filter(|(_, bit)| perms & bit != 0);
     let letters: String = rights.map(|(letter, _)| letter).collect();
     format!("'{},'{}\n: {letters}\n", id.scheme, id.id)
 }
@@ -170,11 +170,3 @@ pub(super) fn show_error(error: &Error, path: &str) -> String {
     };
     format!("{words} {path}")
 }
-
-const RIGHTS: [(char, i32); 5] = [
-    ('c', perms::CREATE),
-    ('d', perms::DELETE),
-    ('r', perms::READ),
-    ('w', perms::WRITE),
-    ('a', perms::ADMIN),
-];

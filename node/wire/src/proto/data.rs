@@ -24,6 +24,14 @@ pub mod perms {
     pub const ADMIN: i32 = 16;
     /// All permissions.
     pub const ALL: i32 = 31;
+    /// The letter of each permission, in the order of zkCli.
+    pub const LETTERS: [(char, i32); 5] = [
+        ('c', CREATE),
+        ('d', DELETE),
+        ('r', READ),
+        ('w', WRITE),
+        ('a', ADMIN),
+    ];
 }
 
 record! {

@@ -217,6 +217,7 @@ fn admin_servers_get_ports_of_their_own_and_give_no_data_unless_asked() {
         "serverPort=0",
         "snapshot.enabled=true",
         "restore.enabled=false",
+        "shed.enabled=false",
     ] {
         assert!(file.contains(&format!("\nadmin.{line}\n")), "{file}");
     }

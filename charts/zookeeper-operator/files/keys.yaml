@@ -39,6 +39,7 @@ known:
 - admin.restore.enabled
 - admin.serverAddress
 - admin.serverPort
+- admin.shed.enabled
 - admin.snapshot.enabled
 - allowSaslFailedClients
 - audit.enable

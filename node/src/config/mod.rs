@@ -206,6 +206,8 @@ pub struct Admin {
     pub allows_snapshots: bool,
     /// True if the command `restore` is carried out.
     pub allows_restores: bool,
+    /// True if the command `shed_connections` is carried out.
+    pub allows_shedding: bool,
     /// The least time between two snapshots, and between two restores.
     pub snapshot_interval: Duration,
 }

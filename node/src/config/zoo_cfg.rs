@@ -336,6 +336,7 @@ fn admin(values: &mut Values) -> Option<Admin> {
         accepts,
         path: path.trim_end_matches('/').to_owned(),
         allows_restores: values.flag("admin.restore.enabled"),
+        allows_shedding: values.flag("admin.shed.enabled"),
         allows_snapshots: values.flag("admin.snapshot.enabled"),
         snapshot_interval: Duration::from_millis(millis(
             values.number("admin.rateLimiterIntervalInMS"),

@@ -357,6 +357,10 @@ impl Port {
         if request.method != Method::POST {
             return refuse(StatusCode::METHOD_NOT_ALLOWED, "Use POST");
         }
+        if !self.settings.allows_shedding {
+            let why = "Shedding is turned off by admin.shed.enabled";
+            return refuse(StatusCode::SERVICE_UNAVAILABLE, why);
+        }
         let percentage = percentage(body).await?;
         let shed = move |shared: &Shared| {
             shedding::shed(shared, false, |all| (all * percentage + 50) / 100)

@@ -115,6 +115,14 @@ fn the_admin_server_sheds_a_percentage_as_apaches_does() {
     assert!(clients[0].exists("/").is_err() && clients[3].exists("/").is_ok());
 }
 
+#[test]
+fn the_admin_server_sheds_nobody_if_that_is_turned_off() {
+    let (_ensemble, ports) = start(1, "admin.shed.enabled=false\n");
+    let rest = "Authorization: digest a:b\r\nContent-Length: 21\r\n\r\n{\"percentage\": 100}";
+    let (head, _) = http(ports[0], "POST /commands/shed", rest);
+    assert_eq!(&head[9..12], "503");
+}
+
 fn with_superuser(settings: &str) -> String {
     let digest = digest_id("super:secret");
     format!("DigestAuthenticationProvider.superDigest={digest}\n{settings}")

@@ -485,6 +485,7 @@ keys! {
     "admin.commandURL", "/commands", "", Text, Used, "The path of the AdminServer's commands.";
     "admin.snapshot.enabled", "true", "", TrueFalse, Used, "If true, whoever has all permissions on the root node can download a snapshot from the AdminServer.";
     "admin.restore.enabled", "true", "", TrueFalse, Used, "If true, whoever has all permissions on the root node can replace all nodes with those of a snapshot.";
+    "admin.shed.enabled", "true", "", TrueFalse, Used, "If true, whoever has all permissions on the root node can disconnect clients with the AdminServer's `shed_connections`.";
     "admin.rateLimiterIntervalInMS", "300000", "milliseconds", Number(0, INT), Used, "The shortest time between two such snapshots, and between two restores that succeed.";
     "admin.forceHttps", "false", "", TrueFalse, Used, "If true, the AdminServer accepts only TLS, with the stores of `ssl.quorum.…`.";
     "admin.portUnification", "false", "", TrueFalse, Used, "If true, the AdminServer accepts both TLS and plain connections.";

@@ -103,9 +103,10 @@ fn template(cluster: &Cluster, role: Role) -> Template {
     add_own_words(&mut keys);
     keys.extend(cluster.sasl.as_ref().map(|_| super::sasl::setting()));
     if keys["admin.enableServer"].eq_ignore_ascii_case("true") {
-        // The AdminServer has no TLS here, and these two give everything to everybody while `/` has its first ACL.
-        for key in ["admin.snapshot.enabled", "admin.restore.enabled"] {
-            keys.entry(key.into()).or_insert("false".into());
+        // The AdminServer has no TLS here, and these commands are open to everybody while `/` has its first ACL.
+        for command in ["snapshot", "restore", "shed"] {
+            let key = format!("admin.{command}.enabled");
+            keys.entry(key).or_insert("false".into());
         }
     }
     let tls_keys = cluster.tls.keys();

@@ -51,7 +51,8 @@ fn an_ensemble_with_tls_is_reached_changed_and_reported() -> Result<()> {
     let (first, before) = (leader("status . -o json")?, operator.pids()?);
     ensure!(first != leader("move-leader . -o json")?);
     let back = format!("move-leader . --to {first} -o json");
-    ensure!(first == leader(&back)? && first == leader(&back)?);
+    let by_name = format!("move-leader . --to demo-{first} -o json");
+    ensure!(first == leader(&by_name)? && first == leader(&back)?);
     ensure!(first != leader("move-leader . -o json")?);
     says("move-leader . --to 9", 3, "has no member 9")?;
     let status = says("status . -o json", 0, "AtRest")?.parse::<Value>()?;

@@ -105,7 +105,9 @@ impl Order {
     /// The id of a member that could lead now.
     fn successor(&self, name: &str) -> Result<u32> {
         let mut members = self.status.members.iter();
-        let found = members.find(|it| it.id.to_string() == name || it.pod.as_deref() == Some(name));
+        let id = name.strip_prefix(&format!("{}-", self.name));
+        let (id, pod) = (id.unwrap_or(name), Some(name));
+        let found = members.find(|it| it.id.to_string() == id || it.pod.as_deref() == pod);
         let Some(member) = found else {
             bail!(Exit::NotFound.because(format!(
                 "{} has no member {name}; the command `status` lists them",

@@ -61,10 +61,14 @@ struct Connection {
     oldest: usize,
     xid: i32,
     own: OwnNode,
+    /// The sync that precedes each request of [`Mix::SyncedGet`].
+    sync: Option<Request>,
+    /// True if the sync of the oldest request is answered.
+    is_synced: bool,
 }
 
 impl Connection {
-    fn open(address: SocketAddr, depth: usize) -> Result<Self> {
+    fn open(address: SocketAddr, load: &Load) -> Result<Self> {
         let client = Client::connect(address, SESSION_TIMEOUT)?;
         let own = OwnNode::new(client.session().id);
         let stream = client.into_stream();
@@ -74,19 +78,25 @@ impl Connection {
             input: vec![0; READ_SIZE],
             filled: 0,
             output: BytesMut::new(),
-            sent: vec![0; depth],
+            sent: vec![0; load.depth],
             oldest: 0,
             xid: 0,
             own,
+            sync: (load.mix == Mix::SyncedGet).then(|| Request::sync("/bench")),
+            is_synced: false,
         })
     }
 
     fn request(&mut self, now: u64, slot: usize, frames: &mut Frames) {
-        self.xid = if self.xid == i32::MAX {
+        self.xid = if self.xid >= i32::MAX - 1 {
             1
         } else {
             self.xid + 1
         };
+        if let Some(sync) = &self.sync {
+            sync.write_frame(self.xid, &mut self.output);
+            self.xid += 1;
+        }
         let frame = frames.choose(&mut self.own);
         self.output.put_slice(&frame[..4]);
         self.output.put_i32(self.xid);
@@ -127,6 +137,10 @@ impl Connection {
             let err = i32::from_be_bytes([head[16], head[17], head[18], head[19]]);
             ensure!(err == 0, "error code {err}");
             start += len;
+            self.is_synced = self.sync.is_some() && !self.is_synced;
+            if self.is_synced {
+                continue;
+            }
             let slot = self.oldest;
             if let Some(latency) = &mut latency {
                 latency.add(now - self.sent[slot]);
@@ -231,7 +245,7 @@ impl Run {
     fn start(load: &Load, paths: &[String], addresses: &[SocketAddr], poll: &Poll) -> Result<Self> {
         let mut connections = Vec::new();
         for index in 0..load.connections {
-            let mut connection = Connection::open(addresses[index % addresses.len()], load.depth)?;
+            let mut connection = Connection::open(addresses[index % addresses.len()], load)?;
             let interest = Interest::READABLE | Interest::WRITABLE;
             poll.registry()
                 .register(&mut connection.stream.socket, Token(index), interest)?;

@@ -10,7 +10,7 @@ use serde::Serialize;
 #[derive(Debug, Parser)]
 pub(crate) struct Args {
     /// Parts to run
-    #[arg(long, value_enum, value_delimiter = ',', default_values_t = Part::value_variants().iter().copied().filter(|part| *part != Part::Trees))]
+    #[arg(long, value_enum, value_delimiter = ',', default_values_t = Part::value_variants().iter().copied().filter(|part| !matches!(part, Part::Trees | Part::Restart)))]
     pub(crate) parts: Vec<Part>,
     /// Run only cases whose name contains this text, or begins with it after `^`; may be repeated
     #[arg(long)]
@@ -28,7 +28,7 @@ pub(crate) struct Args {
     /// Start no servers, and run gets and sets on this ensemble. Creates /bench, and deletes it at the end
     #[arg(long, value_name = "HOST:PORT", value_delimiter = ',', value_parser = address, conflicts_with_all = ["parts", "systems", "before", "etcd"])]
     pub(crate) servers: Vec<SocketAddr>,
-    /// Add this etcd to the part `failover`; `.ci/packages etcd` fetches one
+    /// Add this etcd to the parts `failover` and `keys`; `.ci/packages etcd` fetches one
     #[arg(long, value_name = "PATH")]
     pub(crate) etcd: Option<PathBuf>,
     /// Number of rounds; the tables show the medians
@@ -49,12 +49,18 @@ pub(crate) struct Args {
     /// Seconds after which a system counts as never recovering
     #[arg(long, default_value_t = 60)]
     pub(crate) deadline: u64,
-    /// Nodes in the parts `large`, `lists`, `memory` and `backup`; `growth` goes from a hundredth to ten times as many
+    /// Nodes in the parts `keys`, `outage`, `large`, `lists`, `memory` and `backup`; `growth` goes from a hundredth to ten times as many
     #[arg(long, default_value_t = 1_000_000)]
     pub(crate) nodes: usize,
     /// Clients in the parts `storm` and `growth`, if the limit of open files allows so many
     #[arg(long, default_value_t = 20_000)]
     pub(crate) clients: usize,
+    /// Sessions in the part `crowd`. Four servers must be able to open a file for each
+    #[arg(long, default_value_t = 75_000)]
+    pub(crate) sessions: usize,
+    /// Be one of the client processes of the part `crowd`, and number the sessions from here
+    #[arg(long, hide = true, requires = "servers")]
+    pub(crate) first_session: Option<usize>,
     /// Write the figures of all rounds to this file
     #[arg(long, value_name = "FILE")]
     pub(crate) json: Option<PathBuf>,
@@ -95,6 +101,10 @@ pub(crate) enum Part {
     Loads,
     /// The loads of RaftKeeper and keeper-bench
     Published,
+    /// A large tree with a skewed choice of keys: reads, writes, inserts, and latency at a fixed rate. Also `sync` and a read
+    Keys,
+    /// The same tree and fixed rate, and `kill -9` of the leader: failed and delayed requests
+    Outage,
     /// The slowest requests with five voters, and with three voters and two observers
     Tail,
     /// Flushes by one, three and five writers at once, without any server
@@ -106,6 +116,8 @@ pub(crate) enum Part {
     Large,
     /// Ten times `--nodes`: writes against those of a small tree, then a restart of one member. Runs only if it is named
     Trees,
+    /// Ten times `--nodes`: a restart of one member with the longest log that full load leaves. Runs only if it is named
+    Restart,
     /// Long lists of children, and another client's slowest read meanwhile
     Lists,
     /// Memory of an idle server, a session, a node and a watch
@@ -116,6 +128,8 @@ pub(crate) enum Part {
     Sessions,
     /// All clients come back at once and set their watches again
     Storm,
+    /// Very many sessions with an ephemeral node and a watch on five voters, and `kill -9` of the leader
+    Crowd,
     /// The cost of scraping our servers every second
     Scrapes,
     /// Our server with more and more nodes, voters, observers and sessions
@@ -189,7 +203,7 @@ mod tests {
     }
 
     #[test]
-    fn the_earlier_build_needs_a_path() {
+    fn the_other_build_needs_a_path() {
         assert!(Args::try_parse_from(["bench"]).is_ok());
         assert!(Args::try_parse_from(["bench", "--systems", "before,ours"]).is_err());
     }

@@ -82,10 +82,15 @@ pub(crate) fn start_warm(args: &Args, system: System) -> Result<Ensemble> {
 
 /// Gives Java time to compile its code, and the disk time to calm down.
 pub(crate) fn warm_up(args: &Args, system: System, ensemble: &Ensemble) -> Result<()> {
+    warm_up_java(args, system, ensemble)?;
+    flushes::wait_for_calm()
+}
+
+pub(crate) fn warm_up_java(args: &Args, system: System, ensemble: &Ensemble) -> Result<()> {
     if system.is_java() {
         measure(args, ensemble, &WARM_UP, &mix::keys(), args.java_warm_up)?;
     }
-    flushes::wait_for_calm()
+    Ok(())
 }
 
 /// Runs a load once. The CPU times of the servers, the leader and the client show which of them limits it.
@@ -137,7 +142,7 @@ pub(crate) fn cpu_us(ensemble: &Ensemble) -> Result<f64> {
         .sum()
 }
 
-const fn load(name: &'static str, connections: usize, depth: usize, mix: Mix) -> Load {
+pub(crate) const fn load(name: &'static str, connections: usize, depth: usize, mix: Mix) -> Load {
     Load {
         name,
         connections,

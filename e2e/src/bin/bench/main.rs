@@ -1,5 +1,5 @@
-//! Compares our server with Apache ZooKeeper, an earlier build, and etcd. Without `--servers`, all servers and the load run on this
-//! machine, and the systems take turns. Prints Markdown; progress goes to standard error.
+//! Compares our server with Apache ZooKeeper, another build of ours, and etcd. Without `--servers`, all servers and the load run on
+//! this machine, and the systems take turns. Prints Markdown; progress goes to standard error.
 
 mod args;
 mod results;
@@ -8,7 +8,9 @@ mod setup;
 mod speed;
 
 mod backup;
+mod crowd;
 mod growth;
+mod keys;
 mod lists;
 mod loads;
 mod memory;
@@ -23,6 +25,7 @@ mod echo;
 mod etcd;
 mod flushes;
 mod plot;
+mod sessions;
 
 use std::fs;
 
@@ -35,6 +38,9 @@ use rounds::Rounds;
 
 fn main() -> Result<()> {
     let args = Args::parse();
+    if let Some(first) = args.first_session {
+        return sessions::run(&args, first);
+    }
     let mut results = Results {
         conditions: conditions(&args)?,
         ..Results::default()
@@ -52,6 +58,10 @@ fn main() -> Result<()> {
         match part {
             Part::Loads => loads::compare(&mut cx, &loads::OWN)?,
             Part::Published => loads::compare(&mut cx, &loads::PUBLISHED)?,
+            Part::Keys => keys::table(&mut cx)?,
+            Part::Outage => keys::outage(&mut cx)?,
+            Part::Crowd => crowd::table(&mut cx),
+            Part::Restart => trees::longest_log(&mut cx)?,
             Part::Large => cx.fresh(
                 &format!("{nodes} nodes, snapshots, 10 % set, n60 d5"),
                 growth::large,

@@ -81,6 +81,7 @@ pub(crate) fn storm(args: &Args, system: System, clients: usize) -> Result<Sampl
         ("clients back", storm.connected() as f64),
         ("sessions expired", storm.expired() as f64),
     ];
+    let watch_count = |server| monitored(server, "zk_watch_count");
     let watches: Option<f64> = ensemble.servers.iter().map(watch_count).sum();
     sample.extend(watches.map(|count| ("watches", count)));
     // Killing first means that a server that died in the storm is no error.
@@ -121,7 +122,7 @@ fn write_and_kill(
 }
 
 /// Seconds from `start` until `done` is true, or [`NEVER`]. Pauses grow with the time, so that asking is no load.
-fn seconds_until(args: &Args, start: Instant, mut done: impl FnMut() -> bool) -> f64 {
+pub(crate) fn seconds_until(args: &Args, start: Instant, mut done: impl FnMut() -> bool) -> f64 {
     while start.elapsed().as_secs() < args.deadline {
         if done() {
             return start.elapsed().as_secs_f64();
@@ -131,21 +132,22 @@ fn seconds_until(args: &Args, start: Instant, mut done: impl FnMut() -> bool) ->
     NEVER
 }
 
-fn watch_count(server: &Server) -> Option<f64> {
+/// A value in the answer to `mntr`.
+pub(crate) fn monitored(server: &Server, name: &str) -> Option<f64> {
     let text = four_letter_word(server.address(), "mntr").ok()?;
     text.lines()
-        .find_map(|line| line.strip_prefix("zk_watch_count")?.trim().parse().ok())
+        .find_map(|line| line.strip_prefix(name)?.trim().parse().ok())
 }
 
 /// A client that takes its session to the next member after a failure.
-struct Writer {
+pub(crate) struct Writer {
     addresses: Vec<SocketAddr>,
     session: Option<Session>,
     client: Option<Client>,
 }
 
 impl Writer {
-    fn new(addresses: Vec<SocketAddr>) -> Self {
+    pub(crate) fn new(addresses: Vec<SocketAddr>) -> Self {
         Self {
             addresses,
             session: None,
@@ -153,7 +155,7 @@ impl Writer {
         }
     }
 
-    fn set(&mut self) -> Result<()> {
+    pub(crate) fn set(&mut self) -> Result<()> {
         let mut client = match self.client.take() {
             Some(client) => client,
             None => {

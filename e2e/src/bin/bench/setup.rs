@@ -27,16 +27,19 @@ pub(crate) fn spec_of(args: &Args, system: System, voters: usize, observers: usi
         Kind::Ours
     };
     let spec = Spec::new(kind, voters, observers)
-        .java(&JAVA)
+        .java(&java(system))
         .setting(format!("maxSessionTimeout={}", SESSION_TIMEOUT.as_millis()));
     match (system, &args.before) {
-        (System::ApacheTuned, _) => spec.java(&[&JAVA[..], &TUNED].concat()),
-        (System::ApacheTls, _) => spec
-            .java(&[&JAVA[..], &TUNED].concat())
-            .protected(Protection::Tls),
-        (System::OursTls, _) => spec.protected(Protection::Tls),
+        (System::ApacheTls | System::OursTls, _) => spec.protected(Protection::Tls),
         (System::Before, Some(binary)) => spec.binary(binary.clone()),
         _ => spec,
+    }
+}
+
+pub(crate) fn java(system: System) -> Vec<&'static str> {
+    match system {
+        System::ApacheTuned | System::ApacheTls => [&JAVA[..], &TUNED].concat(),
+        _ => JAVA.to_vec(),
     }
 }
 
@@ -51,8 +54,15 @@ pub(crate) fn start(spec: &Spec, nodes: usize) -> Result<Ensemble> {
 pub(crate) fn fill(ensemble: &Ensemble, nodes: usize) -> Result<()> {
     let mut client = connect(ensemble.servers[0].address())?;
     mix::prepare(&mut client)?;
-    let parents = (0..nodes).step_by(CHILDREN).map(parent);
-    mix::create_all(&mut client, parents.chain((0..nodes).map(path)))?;
+    client.close()?;
+    add_nodes(ensemble, nodes)
+}
+
+/// Creates the nodes of a large tree. Waits until every member has them.
+pub(crate) fn add_nodes(ensemble: &Ensemble, nodes: usize) -> Result<()> {
+    let mut client = connect(ensemble.servers[0].address())?;
+    let paths = mix::parents(nodes).chain((0..nodes).map(mix::node));
+    mix::create_all(&mut client, paths)?;
     client.close()?;
     for address in ensemble.addresses() {
         // A member confirms the end of a session only after all earlier writes.
@@ -65,7 +75,7 @@ pub(crate) fn fill(ensemble: &Ensemble, nodes: usize) -> Result<()> {
 pub(crate) fn spread(nodes: usize) -> Vec<String> {
     (0..nodes)
         .step_by(nodes.div_ceil(100_000))
-        .map(path)
+        .map(mix::node)
         .collect()
 }
 
@@ -73,7 +83,7 @@ pub(crate) fn spread(nodes: usize) -> Vec<String> {
 pub(crate) fn watches(nodes: Range<usize>) -> Request {
     Request::of(&Op::SetWatches(SetWatches {
         relative_zxid: Zxid(i64::MAX),
-        data: nodes.map(path).collect(),
+        data: nodes.map(mix::node).collect(),
         ..SetWatches::default()
     }))
 }
@@ -113,17 +123,8 @@ pub(crate) fn open_sessions(ensemble: &Ensemble) -> Result<Vec<TcpStream>> {
     })
 }
 
-fn parent(node: usize) -> String {
-    format!("/bench/p{:04}", node / CHILDREN)
-}
-
-fn path(node: usize) -> String {
-    format!("{}/n{node:07}", parent(node))
-}
-
 /// So long that sessions need no pings, and none expires during a measurement.
 pub(crate) const SESSION_TIMEOUT: Duration = Duration::from_secs(600);
-const CHILDREN: usize = 1000;
 const JAVA: [&str; 3] = [
     "-Xms1g",
     "-Xmx2g",

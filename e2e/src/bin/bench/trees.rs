@@ -5,17 +5,18 @@ use std::path::{Path, PathBuf};
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::{Duration, Instant, SystemTime};
 
-use anyhow::Result;
+use anyhow::{Context, Result, ensure};
 
 use e2e::client::Request;
-use e2e::load::Load;
+use e2e::load::{self, Load};
 use e2e::mix::{DATA, Mix};
+use e2e::report::say;
 use e2e::servers::{Ensemble, MAX_WAIT, Server, wait_for};
 
 use crate::args::{Args, System};
 use crate::results::Sample;
 use crate::rounds::Rounds;
-use crate::{flushes, growth, loads, setup};
+use crate::{flushes, growth, loads, recovery, setup};
 
 /// Fills the large tree once for all rounds. Leaves out Apache's servers, whose heap is too small for it.
 pub(crate) fn table(cx: &mut Rounds<'_>) -> Result<()> {
@@ -48,6 +49,108 @@ pub(crate) fn table(cx: &mut Rounds<'_>) -> Result<()> {
     Ok(())
 }
 
+/// Restarts a member at the worst moment of a full load: just before it has finished a snapshot, when the log behind the last one is
+/// longest. That log takes minutes to write, so all rounds replay the same.
+pub(crate) fn longest_log(cx: &mut Rounds<'_>) -> Result<()> {
+    let (args, nodes) = (cx.args, 10 * cx.args.nodes);
+    let case = format!("{nodes} nodes, the longest log of {}", WRITES.name);
+    let ours = args.systems.iter().filter(|system| !system.is_java());
+    for &system in ours.filter(|_| args.selects(&case)) {
+        say(format!("filling the tree: {}", system.name()));
+        let mut ensemble = start_from_snapshots(args, system, nodes)?;
+        let (id, base) = write_until_snapshots(&ensemble, nodes)?;
+        ensemble.server(id).kill()?;
+        growth::finish_snapshots(&ensemble)?;
+        cx.run(&case, &[system], |_| replay(ensemble.server(id), base));
+        ensemble.passed()?;
+    }
+    Ok(())
+}
+
+/// Starts an ensemble with the default settings, whose members have a snapshot of the whole tree and hardly any log behind it.
+fn start_from_snapshots(args: &Args, system: System, nodes: usize) -> Result<Ensemble> {
+    let mut ensemble = Ensemble::prepare(&setup::spec(args, system))?;
+    for server in &ensemble.servers {
+        server.set(&format!("snapCount={SNAP_COUNT}"))?;
+    }
+    ensemble.start_all()?;
+    setup::fill(&ensemble, nodes)?;
+    let mut client = setup::connect(ensemble.servers[0].address())?;
+    let sets = vec![Request::set("/bench", DATA, -1); 500];
+    let filled = client.call(&sets[0])?.zxid as u64;
+    for _ in 0..SNAP_COUNT / sets.len() {
+        client.pipeline(&sets)?;
+    }
+    client.close()?;
+    for server in &mut ensemble.servers {
+        wait_for("a snapshot of the whole tree", 4 * MAX_WAIT, || {
+            Ok((newest_snapshot(server)? >= filled).then_some(()))
+        })?;
+        server.set("")?;
+    }
+    ensemble.kill_all()?;
+    for server in &ensemble.servers {
+        remove_old_files(&server.data_dir(), 1)?;
+    }
+    ensemble.start_all()?;
+    Ok(ensemble)
+}
+
+/// Writes until every member has finished another snapshot. Returns the last of them, and the zxid of its previous snapshot.
+fn write_until_snapshots(ensemble: &Ensemble, nodes: usize) -> Result<(u32, u64)> {
+    let (paths, addresses) = (setup::spread(nodes), ensemble.addresses());
+    let mut waiting = Vec::new();
+    for server in &ensemble.servers {
+        waiting.push((server, newest_snapshot(server)?));
+    }
+    let (start, mut writes) = (Instant::now(), 0);
+    loop {
+        ensure!(
+            start.elapsed() < 30 * MAX_WAIT,
+            "a member has taken no snapshot in half an hour of writes"
+        );
+        let step = Duration::from_secs(2);
+        writes +=
+            load::run(&WRITES, &paths, &addresses, Duration::ZERO, step, || Ok(()))?.operations;
+        for index in (0..waiting.len()).rev() {
+            let (server, base) = waiting[index];
+            if newest_snapshot(server)? == base {
+                continue;
+            }
+            let (id, seconds) = (server.id, start.elapsed().as_secs());
+            say(format!(
+                "  server {id} has a snapshot after {seconds} s and {writes} writes"
+            ));
+            if waiting.len() == 1 {
+                return Ok((id, base));
+            }
+            remove_old_files(&server.data_dir(), 1)?;
+            waiting.remove(index);
+        }
+    }
+}
+
+/// Starts a member without the snapshots after `base`, and kills it again once it serves.
+fn replay(server: &mut Server, base: u64) -> Result<Sample> {
+    for (zxid, path) in files(&server.data_dir(), "snapshot.")? {
+        if zxid > base {
+            fs::remove_file(path)?;
+        }
+    }
+    flushes::wait_for_calm()?;
+    let seconds = start_member(server);
+    let replayed = recovery::monitored(server, "zk_sum_startup_txns_loaded");
+    server.kill()?;
+    let seconds = seconds?;
+    let replayed = replayed.context("the member does not say how much it has replayed")?;
+    Ok(vec![("restart s", seconds), ("replayed writes", replayed)])
+}
+
+fn newest_snapshot(server: &Server) -> Result<u64> {
+    let snapshots = files(&server.data_dir(), "snapshot.")?;
+    Ok(snapshots.last().map_or(0, |(zxid, _)| *zxid))
+}
+
 struct Writes {
     rate: f64,
     cpu_us: f64,
@@ -70,7 +173,7 @@ fn small_writes(args: &Args, system: System, nodes: usize, large: &Ensemble) -> 
 
 fn writes(args: &Args, ensemble: &Ensemble, nodes: usize, seconds: u64) -> Result<Writes> {
     let dirs: Vec<_> = ensemble.servers.iter().map(Server::data_dir).collect();
-    let clean = move || -> Result<usize> { dirs.iter().map(|dir| remove_old_files(dir)).sum() };
+    let clean = move || -> Result<usize> { dirs.iter().map(|dir| remove_old_files(dir, 1)).sum() };
     clean()?;
     flushes::wait_for_calm()?;
     let (running, ended) = mpsc::channel::<()>();
@@ -115,9 +218,13 @@ fn restarts(large: &mut Ensemble) -> Result<[f64; 2]> {
     Ok([with_log, restart(large.server(id))?])
 }
 
-/// Kills a member. Returns the seconds from its start until it has given a client a session.
 fn restart(server: &mut Server) -> Result<f64> {
     server.kill()?;
+    start_member(server)
+}
+
+/// Returns the seconds from a member's start until it has given a client a session.
+fn start_member(server: &mut Server) -> Result<f64> {
     let start = Instant::now();
     server.start()?;
     wait_for("the member to serve", 4 * MAX_WAIT, || Ok(server.srvr()))?;
@@ -127,15 +234,16 @@ fn restart(server: &mut Server) -> Result<f64> {
     Ok(seconds)
 }
 
-/// Keeps only the newest snapshot and its log. A purge keeps three, and three servers share this disk.
+/// Keeps only so many of the newest snapshots, and their log. A purge keeps three, and three servers share this disk.
 /// Returns the number of removed snapshots.
-fn remove_old_files(data_dir: &Path) -> Result<usize> {
+pub(crate) fn remove_old_files(data_dir: &Path, kept: usize) -> Result<usize> {
     let snapshots = files(data_dir, "snapshot.")?;
-    let Some(((newest, _), older)) = snapshots.split_last() else {
+    let (older, newer) = snapshots.split_at(snapshots.len().saturating_sub(kept));
+    let Some((oldest_kept, _)) = newer.first() else {
         return Ok(0);
     };
     let logs = files(data_dir, "log.")?;
-    let needed = logs.iter().rposition(|(first, _)| first <= newest);
+    let needed = logs.iter().rposition(|(first, _)| first <= oldest_kept);
     for (_, path) in older.iter().chain(&logs[..needed.unwrap_or(0)]) {
         fs::remove_file(path)?;
     }
@@ -154,6 +262,8 @@ fn files(data_dir: &Path, prefix: &str) -> Result<Vec<(u64, PathBuf)>> {
     Ok(files)
 }
 
+/// More than twice the transactions that fill ten million nodes, so that no snapshot slows that down.
+const SNAP_COUNT: usize = 50_000;
 /// A small tree takes many snapshots in this time.
 const SMALL_SECONDS: u64 = 15;
 

@@ -4,7 +4,7 @@
 //! fall into another system's turn, and go on in their own next one, as under a load without pauses.
 
 use std::fs::File;
-use std::time::{Duration, SystemTime};
+use std::time::{Duration, Instant, SystemTime};
 
 use anyhow::{Context, Result, ensure};
 
@@ -62,9 +62,9 @@ pub(crate) fn outage(cx: &mut Rounds<'_>) -> Result<()> {
     resting.passed()
 }
 
-/// The suspended ensembles of all systems.
+/// The suspended ensembles of all systems, and the times since which they rest.
 #[derive(Default)]
-struct Resting(Vec<(System, Ensemble)>);
+struct Resting(Vec<(System, Ensemble, Instant)>);
 
 impl Resting {
     fn at_full_speed(&mut self, cx: &mut Rounds<'_>, load: &Load) -> Result<()> {
@@ -74,8 +74,19 @@ impl Resting {
         let program = program.filter(|_| load.mix == Mix::SyncedGet && args.selects(&case));
         let etcd = program.map(|it| Etcd::filled(it, &keys));
         let etcd = etcd.transpose()?;
-        let measure =
-            |ensemble: &Ensemble, seconds| loads::measure(args, ensemble, load, &keys, seconds);
+        let only_reads = matches!(load.mix, Mix::Skewed { sets: 0, .. } | Mix::SyncedGet);
+        let measure = |ensemble: &Ensemble, seconds| loop {
+            let start = end_of_warm_up(args);
+            let mut sample = loads::measure(args, ensemble, load, &keys, seconds)?;
+            let snapshots = growth::snapshots_since(ensemble, start)?;
+            if snapshots == 0 || !only_reads {
+                sample.push(("snapshots", snapshots as f64));
+                return Ok(sample);
+            }
+            // Reads cause none, but our servers may take the snapshot for the filled tree up to a minute later.
+            say("  a snapshot of earlier writes has fallen into the reads: repeating them");
+            growth::finish_snapshots(ensemble)?;
+        };
         self.compare(cx, &case, measure, etcd.as_ref())
     }
 
@@ -108,11 +119,7 @@ impl Resting {
                     }
                     warmed.push(system);
                 }
-                let start = SystemTime::now() + Duration::from_secs(args.warm_up);
-                let mut sample = measure(ensemble, args.seconds)?;
-                let snapshots = growth::snapshots_since(ensemble, start)?;
-                sample.push(("snapshots", snapshots as f64));
-                Ok(sample)
+                measure(ensemble, args.seconds)
             })
         });
         Ok(())
@@ -124,9 +131,9 @@ impl Resting {
             say(format!("filling the tree: {}", system.name()));
             let ensemble = start(args, system)?;
             suspend(&ensemble)?;
-            self.0.push((system, ensemble));
+            self.0.push((system, ensemble, Instant::now()));
         }
-        for server in self.0.iter().flat_map(|(_, ensemble)| &ensemble.servers) {
+        for server in self.0.iter().flat_map(|(_, ensemble, _)| &ensemble.servers) {
             // Apache's newest snapshot may be unfinished.
             trees::remove_old_files(&server.data_dir(), 2)?;
         }
@@ -138,19 +145,22 @@ impl Resting {
         system: System,
         measure: impl FnOnce(&mut Ensemble) -> Result<Sample>,
     ) -> Result<Sample> {
-        let found = self.0.iter_mut().find(|(owner, _)| *owner == system);
-        let (_, ensemble) = found.context("this system has no ensemble")?;
+        let found = self.0.iter_mut().find(|(owner, ..)| *owner == system);
+        let (_, ensemble, since) = found.context("this system has no ensemble")?;
         ensemble.servers.iter().try_for_each(Server::resume)?;
-        // An unfinished snapshot shows only once it is written to again.
-        std::thread::sleep(Duration::from_millis(100));
+        // An unfinished snapshot shows only once it is written to again. After two thirds of a session's timeout, our members also
+        // need a new lease from their leader. Until then they close the connections of clients.
+        let is_long = since.elapsed() > Duration::from_secs(15);
+        std::thread::sleep(Duration::from_millis(if is_long { 1000 } else { 100 }));
         let sample = ensemble.wait_serving().and_then(|()| measure(ensemble));
+        *since = Instant::now();
         suspend(ensemble)?;
         sample
     }
 
     fn passed(self) -> Result<()> {
         let mut ensembles = self.0.into_iter();
-        ensembles.try_for_each(|(_, ensemble)| ensemble.passed())
+        ensembles.try_for_each(|(_, ensemble, _)| ensemble.passed())
     }
 }
 
@@ -180,6 +190,7 @@ fn suspend(ensemble: &Ensemble) -> Result<()> {
 fn steady(args: &Args, ensemble: &Ensemble, seconds: u64) -> Result<Sample> {
     let addresses = setup::followers_first(ensemble)?;
     let [warm_up, time] = [args.warm_up, seconds].map(Duration::from_secs);
+    let start = end_of_warm_up(args);
     let outcome = paced::run(half_writes(args), &addresses, warm_up, time, || ())?;
     let Outcome {
         failed, held_back, ..
@@ -194,7 +205,14 @@ fn steady(args: &Args, ensemble: &Ensemble, seconds: u64) -> Result<Sample> {
         "client's lag p99 ms",
         outcome.lag.quantile(0.99) as f64 / 1e6,
     ));
+    let snapshots = growth::snapshots_since(ensemble, start)?;
+    sample.push(("snapshots", snapshots as f64));
     Ok(sample)
+}
+
+/// The end of the warm-up of a load that begins now.
+fn end_of_warm_up(args: &Args) -> SystemTime {
+    SystemTime::now() + Duration::from_secs(args.warm_up)
 }
 
 fn kill_leader(args: &Args, ensemble: &mut Ensemble) -> Result<Sample> {

@@ -65,6 +65,12 @@ fn after(pause: Duration) -> tokio::time::Instant {
     tokio::time::Instant::now() + pause
 }
 
+/// How often a task in a line looks for a sign of life. If tens of thousands did that every [`LISTEN_PAUSE`], it would take all of
+/// the thread's time, and the line would stand still.
+fn pause_in_line(session_timeout_ms: i32) -> Duration {
+    Duration::from_millis(session_timeout_ms.max(0) as u64 / 8).max(LISTEN_PAUSE)
+}
+
 /// Waits with a boxed timer, because few tasks ever need it.
 async fn sleep(pause: Duration) {
     Box::pin(tokio::time::sleep(pause)).await;
@@ -508,5 +514,16 @@ impl Task {
             self.receive();
         }
         true
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_task_in_a_line_looks_seldom_but_several_times_within_its_session_timeout() {
+        let pauses = [0, 400, 4_000, 30_000].map(|it| pause_in_line(it).as_millis());
+        assert_eq!(pauses, [100, 100, 500, 3_750]);
     }
 }

@@ -14,7 +14,7 @@ use node_core::replica::read;
 use node_core::zxid::Zxid;
 
 use super::superuser::{self, may_send};
-use super::{LISTEN_PAUSE, Pause, State, Task, set_watches, sleep};
+use super::{Pause, State, Task, pause_in_line, set_watches, sleep};
 use crate::admin::four_letter::{self, Command};
 use crate::clients::outbox::{Outbox, Unsent};
 use crate::inbox::Message;
@@ -294,7 +294,7 @@ impl Task {
                 biased;
                 first = &mut line => return Some(first),
                 () = self.connection.changed.notified() => {}
-                () = sleep(LISTEN_PAUSE) => {}
+                () = sleep(pause_in_line(self.connection.timeout_ms.load(Ordering::Relaxed))) => {}
             }
             let has_request = self
                 .frame_len()

@@ -204,4 +204,4 @@ fn serving(observed: &Observed) -> impl Iterator<Item = (ServerId, &Member)> {
 pub const TOO_OLD: &str =
     "a member runs a release before 0.3.0, which cannot let clients go; upgrade it";
 const COME_BACK: &str = "they do not reach the members that have room. Check that their connect string leads \
-    to all members, including any observers";
+    to all members. For example, one that names only voters leads to no observer";

@@ -10,7 +10,7 @@ use super::outbox::Connection;
 /// The smallest group of a server that stops. No other server notices this many handshakes.
 pub(crate) const BRISKLY: usize = 10;
 
-/// That of a server that stays. It has time, and the clients' processes and their DNS may have little to spare.
+/// The smallest group of a server that stays. It has time, and the clients' processes and their DNS may have little to spare.
 pub(crate) const GENTLY: usize = 1;
 
 /// [Releases](Connection::release) these connections. The last group gets its pause, too, in which it can connect elsewhere.

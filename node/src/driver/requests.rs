@@ -13,6 +13,7 @@ use node_core::member::prep::WriteRequest;
 use node_core::peer::effect::{Input, LinkId};
 use node_core::proto::client::{ConnectRequest, OpCode};
 use node_core::proto::quorum::Packet;
+use node_core::replica::ahead::likely_path;
 use node_core::replica::watch::ConnectionId;
 use node_core::server::{Output, Step};
 use node_core::zxid::SessionId;
@@ -50,15 +51,12 @@ enum Change {
 }
 
 impl Waiting {
-    /// The path that most requests begin with. For the others it is nonsense, which only wastes a prefetch.
     fn path(&self) -> Option<&[u8]> {
-        let body = match self {
-            Self::Write(_, write) => &write.body,
-            Self::Forwarded(_, Packet::Request(request)) => &request.body,
-            _ => return None,
-        };
-        let (len, rest) = body.split_first_chunk()?;
-        rest.get(..u32::from_be_bytes(*len) as usize)
+        match self {
+            Self::Write(_, write) => likely_path(&write.body),
+            Self::Forwarded(_, Packet::Request(request)) => likely_path(&request.body),
+            _ => None,
+        }
     }
 }
 

@@ -3,6 +3,7 @@
 //! Commits and synchronization go through [`Replica::apply`], and recovery through [`Replica::replay`], in the order of their zxids.
 
 pub mod acl;
+pub mod ahead;
 pub mod click_house;
 pub mod confinement;
 pub(crate) mod grant;

@@ -9,8 +9,7 @@ use node_core::limits::{self, Limit};
 use node_core::member::prep::WriteRequest;
 use node_core::proto::client::{ConnectRequest, OpCode, ReplyHeader, write_reply};
 use node_core::proto::code::ErrorCode;
-use node_core::replica::Replica;
-use node_core::replica::read;
+use node_core::replica::{Replica, ahead, read};
 use node_core::zxid::Zxid;
 
 use super::superuser::{self, may_send};
@@ -22,6 +21,9 @@ use crate::metrics::tally::Reads;
 use crate::net::request::{OneRequest, TIME_SLICE, while_in_time};
 use crate::status::Stage;
 use crate::threads;
+
+/// The requests whose nodes are fetched from memory together.
+const READ_AHEAD: usize = 32;
 
 /// The reason why a batch of requests has ended.
 enum Batch {
@@ -320,6 +322,10 @@ impl Task {
         for n in while_in_time(began) {
             if let Some(pause) = pause_for(&outbox) {
                 return Ok(Batch::Paused(pause));
+            }
+            if n % READ_AHEAD == 0 {
+                let paths = ahead::paths_of_reads(&self.input, READ_AHEAD);
+                replica.tree().prefetch(paths);
             }
             if let Some(xid) = self.unreadable {
                 if !outbox.unanswered.is_empty() || !serving {

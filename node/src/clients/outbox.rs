@@ -279,6 +279,7 @@ impl Connection {
         &self,
         (xid, zxid): (i32, Zxid),
         fill: impl FnOnce(&mut BytesMut),
+        prefetch: impl FnOnce(&[Bytes]),
         mut read: impl FnMut(&Bytes, &[Id], &mut BytesMut),
     ) -> (usize, Option<(Write, Duration)>) {
         let mut outbox = self.outbox.lock();
@@ -288,6 +289,7 @@ impl Connection {
             return (waiting, None);
         };
         if !write.reads.is_empty() {
+            prefetch(&write.reads);
             let ids = self.ids.lock().clone();
             for frame in &write.reads {
                 waiting = self.append(&mut outbox, |out| read(frame, &ids, out));
@@ -451,6 +453,7 @@ mod tests {
         connection.answer(
             (1, Zxid::ZERO),
             |out| out.extend_from_slice(b"an answer that shows what was lost"),
+            |_| {},
             |_, _, _| {},
         );
         let outbox = connection.outbox.lock();

@@ -13,6 +13,7 @@ use node_core::proto::client::{
 use node_core::proto::code::ErrorCode;
 use node_core::proto::data::Id;
 use node_core::replica::Replica;
+use node_core::replica::ahead::likely_path;
 use node_core::replica::read;
 use node_core::replica::watch::ConnectionId;
 use node_core::zxid::{SessionId, Zxid};
@@ -168,6 +169,10 @@ impl Clients for LocalClients {
                 let start = out.len();
                 write_reply(ReplyHeader { xid, zxid, err }, result.as_ref().ok(), out);
                 self.answer_sizes.add(out.len() - start - 4);
+            },
+            |frames| {
+                let paths = frames.iter().filter_map(|it| likely_path(it.get(8..)?));
+                replica.tree().prefetch(paths);
             },
             |frame, ids, out| {
                 let start = out.len();

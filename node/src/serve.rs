@@ -522,7 +522,8 @@ impl Loaded {
 /// Raises the limit of open files to the highest that the system allows, because each client needs one.
 fn raise_open_files() {
     let mut files = getrlimit(Resource::Nofile);
-    files.current = files.maximum;
+    // macOS names no maximum, but refuses more than this.
+    files.current = files.maximum.or(files.current.max(Some(10_240)));
     if let Err(error) = setrlimit(Resource::Nofile, files) {
         tracing::warn!(%error, "could not raise the limit of open files: this server may accept fewer clients");
     }

@@ -65,10 +65,20 @@ fn share_of_system(files: &dyn FileSystem) -> io::Result<u64> {
 }
 
 fn share_of(limit: Option<u64>) -> u64 {
+    limit.unwrap_or(u64::MAX).min(of_machine()) / limits::CLIENT_MEMORY_PART
+}
+
+#[cfg(target_os = "linux")]
+fn of_machine() -> u64 {
     let system = rustix::system::sysinfo();
     // The width of these numbers depends on the machine.
-    let machine = system.totalram as u64 * u64::from(system.mem_unit);
-    limit.map_or(machine, |limit| limit.min(machine)) / limits::CLIENT_MEMORY_PART
+    system.totalram as u64 * u64::from(system.mem_unit)
+}
+
+/// That of a small laptop.
+#[cfg(not(target_os = "linux"))]
+fn of_machine() -> u64 {
+    8 << 30
 }
 
 /// The lowest limit of a process's control group and of those above it, in either version. `groups` has lines of the

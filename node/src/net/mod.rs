@@ -23,7 +23,6 @@ use bytes::BytesMut;
 use rustix::io::Errno;
 use rustix::net::sockopt::{
     set_ipv6_v6only, set_socket_keepalive, set_tcp_keepidle, set_tcp_keepintvl,
-    set_tcp_user_timeout,
 };
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::task::JoinSet;
@@ -169,9 +168,7 @@ pub(crate) fn guard(stream: &TcpStream, ack_timeout: Duration) -> io::Result<()>
     set_socket_keepalive(stream, true)?;
     set_tcp_keepidle(stream, probe)?;
     set_tcp_keepintvl(stream, probe)?;
-    let timeout_ms = u32::try_from(ack_timeout.as_millis()).unwrap_or(u32::MAX);
-    set_tcp_user_timeout(stream, timeout_ms)?;
-    Ok(())
+    web::set_ack_timeout(stream, ack_timeout)
 }
 
 /// Accepts the next connection. IPv4 peers keep their IPv4 address. After an error such as EMFILE it pauses, so that

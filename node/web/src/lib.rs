@@ -21,7 +21,6 @@ use hyper::server::conn::http1;
 use hyper::service::{Service, service_fn};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use hyper_util::service::TowerToHyperService;
-use rustix::net::sockopt::set_tcp_user_timeout;
 use rustls::ServerConfig;
 use rustls::pki_types::CertificateDer;
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -136,6 +135,17 @@ pub async fn serve_with(
     }
 }
 
+/// Makes the system end a connection whose data stays unacknowledged for this long. Only Linux can be asked for that.
+#[cfg_attr(not(target_os = "linux"), expect(unused_variables))]
+pub fn set_ack_timeout(stream: &TcpStream, timeout: Duration) -> io::Result<()> {
+    #[cfg(target_os = "linux")]
+    rustix::net::sockopt::set_tcp_user_timeout(
+        stream,
+        u32::try_from(timeout.as_millis()).unwrap_or(u32::MAX),
+    )?;
+    Ok(())
+}
+
 async fn admit(
     stream: TcpStream,
     from: SocketAddr,
@@ -144,7 +154,7 @@ async fn admit(
     progress: Arc<AtomicU8>,
 ) {
     // A socket that refuses this is about to close.
-    let _ = set_tcp_user_timeout(&stream, TIMEOUT.as_millis() as u32);
+    let _ = set_ack_timeout(&stream, TIMEOUT);
     let Some(tls) = tls else {
         return answer(stream, from, Chain::default(), routes, progress).await;
     };

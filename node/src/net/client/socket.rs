@@ -286,7 +286,10 @@ pub(super) fn configure(listener: &TcpListener, settings: &Sessions) {
 
 /// True if the client sends nothing more, whatever is still unread.
 fn has_hung_up(stream: &TcpStream) -> bool {
+    #[cfg(target_os = "linux")]
     let mut sockets = [PollFd::new(stream, PollFlags::RDHUP)];
+    #[cfg(not(target_os = "linux"))]
+    let mut sockets = [PollFd::new(stream, PollFlags::HUP)];
     matches!(poll(&mut sockets, Some(&Timespec::default())), Ok(1))
 }
 

@@ -327,12 +327,17 @@ impl DiskFile for File {
     }
 
     fn reserve(&self, from: u64, to: u64) -> io::Result<()> {
+        // macOS would reserve the whole length once more.
+        if cfg!(not(target_os = "linux")) {
+            return Self::set_len(self, to);
+        }
         match fallocate(self, FallocateFlags::empty(), from, to - from) {
             Err(rustix::io::Errno::OPNOTSUPP | rustix::io::Errno::NOSYS) => Self::set_len(self, to),
             other => other.map_err(Into::into),
         }
     }
 
+    /// On macOS, both flushes of the standard library use `F_FULLFSYNC`, which also empties the drive's cache.
     fn sync_data(&self) -> io::Result<()> {
         Self::sync_data(self)
     }

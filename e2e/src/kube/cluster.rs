@@ -1,12 +1,16 @@
 //! The cluster for the tests, and the programs and images that the tests need.
 
 use std::collections::BTreeSet;
+use std::fs::File;
+use std::net::Ipv4Addr;
+use std::os::fd::AsFd;
 use std::path::PathBuf;
 use std::process::Command;
 use std::sync::{Mutex, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
+use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 use serde_json::Value;
 
 use crate::kube::fault::{Faults, script};
@@ -17,6 +21,21 @@ use crate::report::say;
 const POLL: Duration = Duration::from_millis(300);
 /// Longer than an API server needs to restart.
 const API_PAUSE: Duration = Duration::from_secs(60);
+
+/// The network of the project's cluster, as in `e2e/cluster/lib`.
+const NETWORK: &str = "/run/netns/zke2e";
+/// This machine's address in it.
+pub const CONTROL: Ipv4Addr = Ipv4Addr::new(10, 245, 0, 1);
+
+/// Runs `work` in the network of the project's cluster, where it reaches Services, and where pods reach its servers.
+pub fn in_network(work: impl FnOnce() -> Result<()> + Send) -> Result<()> {
+    let inside = || {
+        let network = File::open(NETWORK)?;
+        move_into_link_name_space(network.as_fd(), Some(LinkNameSpaceType::Network))?;
+        work()
+    };
+    std::thread::scope(|scope| scope.spawn(inside).join().expect("the work does not panic"))
+}
 
 /// An image that the tests need.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

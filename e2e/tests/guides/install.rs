@@ -3,6 +3,8 @@
 //! The release is the folder `ZK_RELEASE`, given by its absolute path. Without that, it is made from the programs of the
 //! tests' images.
 
+mod arm;
+
 use std::collections::BTreeSet;
 use std::env::consts::ARCH;
 use std::fs;
@@ -13,9 +15,11 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow, ensure};
 use e2e::config::{free_port, loopback};
+use e2e::kube::cluster::{CONTROL, in_network};
 use e2e::kube::forward::Forward;
 use e2e::kube::program::{run, show};
 use e2e::report::say;
+use e2e::s3::S3;
 use e2e::tools;
 use serde_json::Value;
 use tempfile::TempDir;
@@ -67,7 +71,7 @@ fn a_release_has_completions_the_crd_and_the_licences_of_all_in_its_sbom() -> Re
     )?;
     ensure!(!licences.contains("=== proptest "), "only tests use it");
 
-    let sbom: Value = serde_json::from_str(&terminal.shell("cat *.cdx.json")?)?;
+    let sbom: Value = serde_json::from_str(&terminal.shell("cat *-ARCH.cdx.json")?)?;
     let components = sbom["components"].as_array().context("an empty SBOM")?;
     ensure!(components.iter().any(|it| it["name"] == "libc6-dev"));
     let heading = |component: &Value| {
@@ -79,6 +83,18 @@ fn a_release_has_completions_the_crd_and_the_licences_of_all_in_its_sbom() -> Re
     let licensed = licences.lines().filter(|line| line.starts_with("=== "));
     let licensed = licensed.filter_map(|line| Some(line.split_once(" (")?.0.to_owned()));
     assert_eq!(listed, licensed.collect());
+    terminal.passed()
+}
+
+#[test]
+fn the_signature_covers_the_checksums() -> Result<()> {
+    let mut terminal = Terminal::new(Command::new("bash"))?;
+    let _outside = copy(&mut terminal, &made_release()?)?;
+    terminal.shell("mkdir -m 700 .gnupg; echo no-autostart > .gnupg/gpg.conf")?;
+    shows(&terminal.run("gpg --verify")?, &["Good signature from"])?;
+    terminal.shell("echo >> SHA256SUMS")?;
+    let forged = terminal.shell("if gpg --verify SHA256SUMS.asc SHA256SUMS; then false; fi")?;
+    shows(&forged, &["BAD signature"])?;
     terminal.passed()
 }
 
@@ -102,6 +118,13 @@ fn a_registry_takes_the_images_under_the_names_that_the_chart_asks_for() -> Resu
         shows(&objects, &[&image])?;
         let config = terminal.shell(&format!("skopeo inspect --config docker://{image}"))?;
         shows(&config, &[&format!("\"/{program}\""), "1000:1000"])?;
+        let index = terminal.shell(&format!("skopeo inspect --raw docker://{image}"))?;
+        let index: Value = serde_json::from_str(&index)?;
+        let processors = terminal.shell("ls kubectl-zke-*.tar.gz")?.lines().count();
+        assert_eq!(
+            index["manifests"].as_array().map(Vec::len),
+            Some(processors)
+        );
     }
     terminal.passed()
 }
@@ -117,7 +140,7 @@ fn on_the_cluster_the_packaged_chart_and_the_images_run_the_manifest() -> Result
     }
     let _outside = unpack(&mut terminal)?;
     let mut load = Command::new(Path::new(REPOSITORY).join("e2e/cluster/load"));
-    let images = terminal.shell("realpath ./*.oci.tar")?;
+    let images = terminal.shell("realpath ./*-VERSION.oci.tar")?;
     show(load.args(images.lines()))?;
     terminal.replace("REGISTRY", "localhost");
     terminal.shell(UNINSTALL)?;
@@ -136,11 +159,31 @@ fn on_the_cluster_the_packaged_chart_and_the_images_run_the_manifest() -> Result
     ensure!(znodes::list(forward("service/demo-observers")?.address)? == ["kept"]);
     stage.operator.check_rights()?;
 
-    // The other tests expect the operator with the tests' images.
     terminal.shell("kubectl delete zke demo")?;
+    if is_long("install") {
+        in_network(|| run_production(&mut terminal))?;
+        stage.operator.check_rights()?;
+    }
+
+    // The other tests expect the operator with the tests' images.
     terminal.shell(UNINSTALL)?;
     stage.operator.install()?;
     stage.passed(terminal)
+}
+
+/// Follows the README with the example for production, on new volumes.
+fn run_production(terminal: &mut Terminal) -> Result<()> {
+    let s3 = S3::start_on(CONTROL.into())?;
+    let keys = s3.env().map(|(name, value)| format!("{name}={value}\n"));
+    terminal.shell(&format!("cat > bucket.env << END\n{}END", keys.concat()))?;
+    terminal.shell(
+        r#"kubectl delete pvc --all; cp "$REPOSITORY/examples/production.yaml" demo.yaml"#,
+    )?;
+    terminal.replace("zke -e demo", "zke -n $OWN_NAMESPACE --yes -e demo");
+    terminal.open("README.md")?;
+    shows(&terminal.run("drill")?, &["equal to the source"])?;
+    terminal.shell("kubectl get secret demo-tls-client; kubectl delete zke demo")?;
+    Ok(())
 }
 
 /// Checks the installed programs: the ensemble, the allocator's settings and the completions.
@@ -184,29 +227,44 @@ fn go_outside(terminal: &mut Terminal) -> Result<TempDir> {
     Ok(outside)
 }
 
-/// Copies the release to a folder outside, which also serves as the home folder, and installs its programs.
+/// Installs the release's programs for this machine.
 fn unpack(terminal: &mut Terminal) -> Result<TempDir> {
-    static RELEASE: LazyLock<Result<PathBuf>> = LazyLock::new(release);
-    let release = RELEASE.as_ref().map_err(|error| anyhow!("{error:#}"))?;
-    let outside = go_outside(terminal)?;
-    terminal.shell(&format!("cp '{}'/* .; HOME=$PWD", release.display()))?;
-    terminal.shell("diff <(ls -I SHA256SUMS) <(cut -d ' ' -f 3 SHA256SUMS | sort)")?;
-    terminal.replace("VERSION", VERSION);
-    terminal.replace("ARCH", ARCH);
+    unpack_for(terminal, ARCH)
+}
+
+fn unpack_for(terminal: &mut Terminal, processor: &str) -> Result<TempDir> {
+    let outside = copy(terminal, &release()?)?;
+    terminal.replace("ARCH", processor);
     terminal.run("sha256sum")?;
     Ok(outside)
 }
 
+/// Copies a release to a folder outside, which also serves as the home folder.
+fn copy(terminal: &mut Terminal, release: &Path) -> Result<TempDir> {
+    let outside = go_outside(terminal)?;
+    terminal.shell(&format!("cp '{}'/* .; HOME=$PWD", release.display()))?;
+    terminal.shell("diff <(ls -I 'SHA256SUMS*') <(cut -d ' ' -f 3 SHA256SUMS | sort)")?;
+    terminal.replace("VERSION", VERSION);
+    Ok(outside)
+}
+
 fn release() -> Result<PathBuf> {
-    if let Some(folder) = std::env::var_os("ZK_RELEASE") {
-        return fs::canonicalize(folder)
-            .context("ZK_RELEASE must be the absolute path of a release");
-    }
-    let folder = tools::work_dir()?.join("installed-release");
-    let mut bash = Command::new("bash");
-    bash.current_dir(REPOSITORY).env("FOLDER", &folder);
-    show(bash.args(["-euc", MAKE_RELEASE]))?;
-    Ok(folder)
+    let Some(folder) = std::env::var_os("ZK_RELEASE") else {
+        return made_release();
+    };
+    fs::canonicalize(folder).context("ZK_RELEASE must be the absolute path of a release")
+}
+
+fn made_release() -> Result<PathBuf> {
+    static MADE: LazyLock<Result<PathBuf>> = LazyLock::new(|| {
+        tools::need("gpg", "gnupg")?;
+        let folder = tools::work_dir()?.join("installed-release");
+        let mut bash = Command::new("bash");
+        bash.current_dir(REPOSITORY).env("FOLDER", &folder);
+        show(bash.args(["-euc", MAKE_RELEASE]))?;
+        Ok(folder)
+    });
+    MADE.as_ref().cloned().map_err(|error| anyhow!("{error:#}"))
 }
 
 /// The README's manifest.
@@ -223,9 +281,13 @@ const UNINSTALL: &str =
 /// Asks for the same programs as `e2e/cluster/images`, so that one build serves both. The further images would take too long.
 const MAKE_RELEASE: &str = r#"programs=$(.ci/static images zookeeper-node zookeeper-operator zke load instructions)
 rm -rf "$FOLDER"
-ZK_PROGRAMS=$programs ZK_RELEASE_TAGS='' .ci/release "$FOLDER""#;
+export GNUPGHOME=$(mktemp -d)
+trap 'gpgconf --kill gpg-agent; rm -r "$GNUPGHOME"' EXIT
+gpg --quiet --batch --passphrase '' --quick-generate-key 'Key of a test' ed25519
+ZK_PROGRAMS=$programs ZK_RELEASE_TAGS='' ZK_RELEASE_KEY='Key of a test' .ci/release "$FOLDER""#;
 
 const CHECK_FILES: &str = r#"cmp zookeeper-operator-VERSION.crd.yaml "$REPOSITORY"/crds/zookeeperensembles.*.yaml
+zookeeper-operator crd | cmp - zookeeper-operator-VERSION.crd.yaml
 cmp licenses/LICENSE "$REPOSITORY/LICENSE"
 ls licenses/third-party/{rust-standard-library.html,libc6-dev.txt,LGPL-2.1}
 cmp bin/zke bin/kubectl-zke
@@ -233,7 +295,7 @@ cmp bin/zke bin/kubectl_complete-zke
 plugin=kubectl-zke-VERSION-linux-ARCH.tar.gz
 grep "$(sha256sum < $plugin | cut -d ' ' -f 1)" zke.yaml
 tar -tf $plugin licenses/LICENSE "$(sed -n 's/^ *bin: //p' zke.yaml)"
-[ "$(grep -acx -e '-----BEGIN CERTIFICATE-----' zookeeper-zke-*.oci.tar)" -gt 50 ]
+[ "$(grep -acx -e '-----BEGIN CERTIFICATE-----' zookeeper-zke-*-ARCH.oci.tar)" -gt 50 ]
 for program in zookeeper-node zookeeper-operator zke; do
   grep "complete .* $program" ~/.local/share/{bash-completion/completions/$program,fish/vendor_completions.d/$program.fish}
   grep "compdef $program" ~/.local/share/zsh/site-functions/_$program

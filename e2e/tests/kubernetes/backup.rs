@@ -3,8 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
-use std::net::{Ipv4Addr, SocketAddr};
-use std::os::fd::AsFd;
+use std::net::SocketAddr;
 use std::process::{Child, Command};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
 use std::thread;
@@ -12,6 +11,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use e2e::client::{Client, Request};
+use e2e::kube::cluster::{CONTROL, in_network};
 use e2e::kube::ensemble::{CLIENT_PORT, Ensemble, KIND, Wanted};
 use e2e::kube::fault::Faults;
 use e2e::kube::load::{Load, Plan};
@@ -23,15 +23,11 @@ use e2e::servers::wait_for;
 use e2e::tools;
 use e2e::zke::Zke;
 use node_core::proto::data::Acl;
-use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use crate::{AT_REST, Stage};
 
-/// The network of the project's cluster, and this machine's address in it, as in `e2e/cluster/lib`.
-const NETWORK: &str = "/run/netns/zke2e";
-const CONTROL: Ipv4Addr = Ipv4Addr::new(10, 245, 0, 1);
 const LOSS_MAX: Duration = Duration::from_secs(10);
 const TIMEOUT: Duration = Duration::from_secs(4);
 
@@ -73,14 +69,7 @@ fn beside_the_pods(
         tools::node()?,
     );
     let namespace = stage.namespace();
-    let inside = || {
-        move_into_link_name_space(
-            File::open(NETWORK)?.as_fd(),
-            Some(LinkNameSpaceType::Network),
-        )?;
-        test(namespace, faults)
-    };
-    thread::scope(|scope| scope.spawn(inside).join().expect("the test does not panic"))?;
+    in_network(|| test(namespace, faults))?;
     stage.passed()
 }
 

@@ -277,6 +277,16 @@ impl Connection {
     /// bytes that wait now, and that write with the time that it took.
     pub fn answer(
         &self,
+        write: (i32, Zxid),
+        fill: impl FnOnce(&mut BytesMut),
+        read: impl FnMut(&Bytes, &[Id], &mut BytesMut),
+    ) -> (usize, Option<(Write, Duration)>) {
+        self.answer_with_prefetch(write, fill, |_| {}, read)
+    }
+
+    /// The same, but shows all those reads to `prefetch` first.
+    pub(crate) fn answer_with_prefetch(
+        &self,
         (xid, zxid): (i32, Zxid),
         fill: impl FnOnce(&mut BytesMut),
         prefetch: impl FnOnce(&[Bytes]),
@@ -453,7 +463,6 @@ mod tests {
         connection.answer(
             (1, Zxid::ZERO),
             |out| out.extend_from_slice(b"an answer that shows what was lost"),
-            |_| {},
             |_, _, _| {},
         );
         let outbox = connection.outbox.lock();

@@ -163,7 +163,7 @@ impl Clients for LocalClients {
             result.as_ref().err().map_or(0, |code| code.0),
         );
         let (metrics, mut reads) = (&self.shared.metrics, Reads::default());
-        let (waiting, write) = connection.answer(
+        let (waiting, write) = connection.answer_with_prefetch(
             (xid, zxid),
             |out| {
                 let start = out.len();

@@ -81,6 +81,10 @@ impl Stage {
         if let Some((stop, thread, _client)) = self.server.take() {
             drop(stop);
             thread.join().unwrap();
+            // A shell that another test is starting shares this process's files until its `exec`.
+            if let Ok(lock) = std::fs::File::open(self.path("data/.zookeeper-node.lock")) {
+                lock.lock().and_then(|()| lock.unlock()).unwrap();
+            }
         }
     }
 

@@ -316,17 +316,13 @@ impl Task {
         let may_ask = shared.config.access.is_enough(&ids);
         let replica = shared.replica.read();
         // Without a leader, only pings are answered. The driver changes this under the replica's lock.
-        let serving = shared.is_serving();
-        let mut outbox = connection.outbox.lock();
+        let (serving, mut outbox) = (shared.is_serving(), connection.outbox.lock());
         taken.zxid = replica.last_zxid();
         for n in while_in_time(began) {
             if let Some(pause) = pause_for(&outbox) {
                 return Ok(Batch::Paused(pause));
             }
-            if n % READ_AHEAD == 0 {
-                let paths = ahead::paths_of_reads(&self.input, READ_AHEAD);
-                replica.tree().prefetch(paths);
-            }
+            self.read_ahead(n, &replica);
             if let Some(xid) = self.unreadable {
                 if !outbox.unanswered.is_empty() || !serving {
                     return Ok(Batch::Paused(Pause::Outbox));
@@ -383,6 +379,14 @@ impl Task {
             }
         }
         Ok(Batch::More)
+    }
+
+    /// Prefetches for the next reads, if the requests that a batch has `taken` have used up the last prefetch.
+    fn read_ahead(&self, taken: usize, replica: &Replica) {
+        if taken.is_multiple_of(READ_AHEAD) {
+            let paths = ahead::paths_of_reads(&self.input, READ_AHEAD);
+            replica.tree().prefetch(paths);
+        }
     }
 
     fn count_costly(&mut self, took: Duration) {

@@ -344,7 +344,12 @@ impl StorageError {
             | Self::MembershipLost { .. } => true,
             Self::NoOtherCopy { damage } => damage.is_damage(),
             Self::Io { source, .. } => {
-                let broken = [Errno::IO, Errno::UCLEAN].map(Errno::raw_os_error);
+                let broken = [
+                    Errno::IO,
+                    #[cfg(target_os = "linux")]
+                    Errno::UCLEAN,
+                ]
+                .map(Errno::raw_os_error);
                 source
                     .raw_os_error()
                     .is_some_and(|code| broken.contains(&code))

@@ -294,7 +294,7 @@ cmp bin/zke bin/kubectl-zke
 cmp bin/zke bin/kubectl_complete-zke
 plugin=kubectl-zke-VERSION-linux-ARCH.tar.gz
 grep "$(sha256sum < $plugin | cut -d ' ' -f 1)" zke.yaml
-tar -tf $plugin licenses/LICENSE "$(sed -n 's/^ *bin: //p' zke.yaml)"
+tar -tf $plugin licenses/LICENSE "$(sed -n 's/^ *bin: //p' zke.yaml | uniq)"
 [ "$(grep -acx -e '-----BEGIN CERTIFICATE-----' zookeeper-zke-*-ARCH.oci.tar)" -gt 50 ]
 for program in zookeeper-node zookeeper-operator zke; do
   grep "complete .* $program" ~/.local/share/{bash-completion/completions/$program,fish/vendor_completions.d/$program.fish}

@@ -75,7 +75,7 @@ fn of_machine() -> u64 {
     system.totalram as u64 * u64::from(system.mem_unit)
 }
 
-/// That of a small laptop.
+/// Assumes the memory of a small laptop.
 #[cfg(not(target_os = "linux"))]
 fn of_machine() -> u64 {
     8 << 30

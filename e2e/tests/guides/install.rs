@@ -4,6 +4,7 @@
 //! tests' images.
 
 mod arm;
+mod production;
 
 use std::collections::BTreeSet;
 use std::env::consts::ARCH;
@@ -15,11 +16,10 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow, ensure};
 use e2e::config::{free_port, loopback};
-use e2e::kube::cluster::{CONTROL, in_network};
+use e2e::kube::cluster::in_network;
 use e2e::kube::forward::Forward;
 use e2e::kube::program::{run, show};
 use e2e::report::say;
-use e2e::s3::S3;
 use e2e::tools;
 use serde_json::Value;
 use tempfile::TempDir;
@@ -161,7 +161,7 @@ fn on_the_cluster_the_packaged_chart_and_the_images_run_the_manifest() -> Result
 
     terminal.shell("kubectl delete zke demo")?;
     if is_long("install") {
-        in_network(|| run_production(&mut terminal))?;
+        in_network(|| production::follow_readme(&mut terminal))?;
         stage.operator.check_rights()?;
     }
 
@@ -169,21 +169,6 @@ fn on_the_cluster_the_packaged_chart_and_the_images_run_the_manifest() -> Result
     terminal.shell(UNINSTALL)?;
     stage.operator.install()?;
     stage.passed(terminal)
-}
-
-/// Follows the README with the example for production, on new volumes.
-fn run_production(terminal: &mut Terminal) -> Result<()> {
-    let s3 = S3::start_on(CONTROL.into())?;
-    let keys = s3.env().map(|(name, value)| format!("{name}={value}\n"));
-    terminal.shell(&format!("cat > bucket.env << END\n{}END", keys.concat()))?;
-    terminal.shell(
-        r#"kubectl delete pvc --all; cp "$REPOSITORY/examples/production.yaml" demo.yaml"#,
-    )?;
-    terminal.replace("zke -e demo", "zke -n $OWN_NAMESPACE --yes -e demo");
-    terminal.open("README.md")?;
-    shows(&terminal.run("drill")?, &["equal to the source"])?;
-    terminal.shell("kubectl get secret demo-tls-client; kubectl delete zke demo")?;
-    Ok(())
 }
 
 /// Checks the installed programs: the ensemble, the allocator's settings and the completions.

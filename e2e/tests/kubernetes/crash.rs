@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use e2e::kube::ensemble::{Ensemble, Wanted};
-use e2e::kube::operator::Operator;
+use e2e::kube::operator::{NAME, Operator};
 use e2e::report::say;
 use serde_json::{Value, json};
 
@@ -28,26 +28,24 @@ impl Crashes {
     fn through(&mut self, ensemble: &Ensemble<'_>, steps: &[&str]) -> Result<()> {
         for step in steps {
             for point in ["CRASH_BEFORE", "CRASH_AFTER"] {
-                let pod = self.start(&[(point, step)])?;
+                self.start(&[(point, step)])?;
                 let code = self
                     .operator
-                    .wait_end(&pod, MAX_WAIT)
+                    .wait_end(NAME, MAX_WAIT)
                     .with_context(|| format!("{point} {step}"))?;
                 ensure!(code == CRASHED, "{point} {step}: exit code {code}");
-                self.operator.remove_alone(&pod)?;
+                self.operator.remove_alone(NAME)?;
             }
         }
-        let pod = self.start(&[])?;
+        self.start(&[])?;
         ensemble.wait_at_rest(AT_REST)?;
-        self.operator.remove_alone(&pod)
+        self.operator.remove_alone(NAME)
     }
 
-    /// Starts an operator with its own lease, so that it need not wait until the lease of a crashed one expires.
-    fn start(&mut self, variables: &[(&str, &str)]) -> Result<String> {
+    /// With another name for its lease, the operator would wait 90 s for an answer from the crashed one.
+    fn start(&mut self, variables: &[(&str, &str)]) -> Result<()> {
         self.count += 1;
-        let pod = format!("crash-{}", self.count);
-        self.operator.start_alone(&pod, variables)?;
-        Ok(pod)
+        self.operator.start_alone(NAME, variables)
     }
 }
 

@@ -384,7 +384,7 @@ fn notes_name_the_next_steps_and_what_an_uninstall_takes_along() -> Result<()> {
     for part in [
         "kubectl -n zk rollout status deployment/zookeeper-operator",
         "kind: ZooKeeperEnsemble",
-        "demo-client.zk:2181",
+        "demo-client.default:2181",
         "Uninstalling leaves the CustomResourceDefinition and all ensembles",
     ] {
         ensure!(words.contains(part), "{part:?} is missing in\n{words}");

@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
+use node_core::limits::Limit;
 use serde_json::{Value, json};
 
 use crate::render::{chart, output, render, the, tool};
@@ -88,6 +89,25 @@ fn every_alert_has_a_tested_text_and_a_runbook() -> Result<()> {
     for entry in fs::read_dir(repository.join("docs/runbooks"))? {
         let page = entry?.file_name().to_string_lossy().into_owned();
         ensure!(pages.contains(&page), "there is no alert for {page}");
+    }
+    Ok(())
+}
+
+#[test]
+fn each_limit_that_can_fire_has_a_row_in_the_runbook() -> Result<()> {
+    let files = documents("files/rules")?;
+    let mut rules = files.iter().flat_map(rules);
+    let rule = rules.find(|rule| rule["alert"] == "ZooKeeperLimitReached");
+    let expr = rule.and_then(|rule| rule["expr"].as_str());
+    let left_out = expr.and_then(|expr| expr.split('"').nth(1));
+    let left_out = left_out.context("the alert leaves out no limits")?;
+    let runbook = fs::read_to_string(chart().join("../../docs/runbooks/ZooKeeperLimitReached.md"))?;
+    for name in Limit::ALL.map(Limit::name) {
+        let has_row = runbook.contains(&format!("`{name}`"));
+        ensure!(
+            has_row != left_out.split('|').any(|it| it == name),
+            "{name}"
+        );
     }
     Ok(())
 }

@@ -124,12 +124,7 @@ fn check_pods(namespace: &Namespace<'_>, program: &str, user: u64) -> Result<()>
             .flatten()
             .filter_map(|it| it.as_str())
             .collect();
-        let ask = || namespace.exec(name, &probe);
-        match program {
-            // Its answer to `ruok` does not always arrive. It gets the kubelet's three tries.
-            "java" => ask().or_else(|_| ask()).or_else(|_| ask())?,
-            _ => ask()?,
-        };
+        namespace.exec(name, &probe)?;
         assert_eq!(
             namespace.exec(name, &["cat", "/proc/1/comm"])?.trim(),
             program

@@ -21,12 +21,13 @@ fn curator_behind_a_forwarder_gets_a_new_session_after_its_old_one_has_expired()
         return Ok(());
     }
     let _beside = crate::beside("Curator behind a forwarder");
-    let mut operator = Operator::start(&manifest(1, 0, "{}"), Kind::Ours)?;
-    operator.wait_converged(&manifest(1, 0, "{}"), |_| ())?;
-    let member = change(&mut operator, &manifest(3, 0, "{}"))?.serving()[0];
+    let advertised = |voters| manifest(voters, 0, "{advertiseMembers: true}");
+    let mut operator = Operator::start(&advertised(1), Kind::Ours)?;
+    operator.wait_converged(&advertised(1), |_| ())?;
+    let member = change(&mut operator, &advertised(3))?.serving()[0];
     let relay = Relay::to(member.port())?;
 
-    // Without the field, Curator leaves the forwarder for the members that have joined.
+    // While the membership lists client addresses, Curator leaves the forwarder for them.
     let given = format!("localhost:{}", relay.port());
     let used = Curator::start(&operator, &[&given])?.finish()?;
     say(format!("without externalNames: given {given}, uses {used}"));

@@ -231,6 +231,30 @@ fn no_member_starts_beside_an_old_server_with_its_id() {
 }
 
 #[test]
+fn an_old_server_with_clients_stops_after_those_that_have_none() {
+    for (replicas, names, expected) in [
+        (3, Names::InPlace, "scale the StatefulSet to 2"),
+        (
+            2,
+            Names::InPlace,
+            "lead the old host name of server 1 to the members",
+        ),
+        (
+            2,
+            Names::Withdrawn(ServerId(1)),
+            "scale the StatefulSet to 1",
+        ),
+    ] {
+        let plan = plan(2, 0, |it| {
+            occupy(it, 1, Occupant::Server);
+            (member(it, 1).instance, it.seats.returned) = (Instance::Stopped, [ServerId(1)].into());
+            (it.seats.replicas, it.seats.names) = (replicas, names);
+        });
+        assert_eq!(plan, expected);
+    }
+}
+
+#[test]
 fn any_number_of_seats_is_reached_from_halfway_and_after_meddling() {
     let changes: [fn(&mut Observed); 7] = [
         |it| it.seats.replicas = 3,

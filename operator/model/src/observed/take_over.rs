@@ -26,6 +26,8 @@ pub struct Seats {
     pub pods: BTreeMap<ServerId, Occupant>,
     /// The members that are the StatefulSet's servers.
     pub foreign: BTreeSet<ServerId>,
+    /// The seats whose old server is ready although a member, which is stopped, has its id.
+    pub returned: BTreeSet<ServerId>,
     /// The servers whose earlier address may still be in a cache.
     pub moved: BTreeSet<ServerId>,
     /// The servers to which their old name does not lead, though all caches have expired.

@@ -101,6 +101,9 @@ impl Source {
         }
         if let Some(record) = cx.cluster.old_names() {
             old.seats.names = self.holders(cx, record).state();
+            let ready = self.pods.iter().filter(|(_, it)| progress::is_ready(it));
+            let is_stopped = |id: &ServerId| found.members.get(id).is_some_and(|it| !it.may_run());
+            old.seats.returned = ready.map(|(id, _)| *id).filter(is_stopped).collect();
             old.servers = self.ask_old_servers(cx, members, record, found).await?;
             old.listed = Some(progress::listed(cx.cluster, cx.settings, record));
         }

@@ -157,6 +157,12 @@ pub(crate) fn occupant(pod: &Pod, has_set: bool, seen: &Seen) -> Occupant {
     }
 }
 
+/// True if an old server's pod is ready, and is not about to stop.
+pub(crate) fn is_ready(pod: &Pod) -> bool {
+    condition::of_pod(pod, "Ready").is_some_and(|it| it.status == "True")
+        && !condition::is_terminating(pod)
+}
+
 /// An old server as a member that never needs a restart.
 pub(crate) fn old_server(
     pod: &Pod,
@@ -164,8 +170,7 @@ pub(crate) fn old_server(
     template_hash: &str,
     report: Option<&Report>,
 ) -> Member {
-    let is_ready = condition::of_pod(pod, "Ready").is_some_and(|it| it.status == "True")
-        && !condition::is_terminating(pod);
+    let is_ready = is_ready(pod);
     let containers = pod
         .status
         .iter()

@@ -12,6 +12,7 @@ mod rebalance;
 mod recovery;
 mod releases;
 mod reports;
+mod returned;
 mod running_pods;
 mod settings;
 mod stopped_rollouts;

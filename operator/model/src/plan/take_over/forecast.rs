@@ -31,7 +31,10 @@ pub(crate) fn after(
             }
             cluster.resume_take_over(Progress::Recorded(*record.clone()));
         }
-        SeatStep::Withdraw(id) => seats.names = Names::Withdrawn(*id),
+        SeatStep::Withdraw(id) => {
+            seats.names = Names::Withdrawn(*id);
+            seats.returned.remove(id);
+        }
         SeatStep::Readmit => seats.names = Names::InPlace,
         SeatStep::Vacate(_) => seats.replicas -= 1,
         SeatStep::Hold(id) => drop(seats.pods.insert(*id, Occupant::Placeholder(Task::Absent))),

@@ -182,7 +182,7 @@ fn fence(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
     first(ours.map(|id| match seats.pods.get(&id) {
         Some(Occupant::Placeholder(_) | Occupant::Sealed(_)) => Verdict::Pass,
         None => take(SeatStep::Hold(id)),
-        Some(Occupant::Server) if seats.replicas > cx.left => take(SeatStep::Scale(cx.left)),
+        Some(Occupant::Server) if seats.replicas > cx.left => cx.scale_back(),
         Some(Occupant::Server) => Verdict::Wait(Reason::Stopping(vec![id])),
     }))
 }
@@ -380,11 +380,23 @@ impl<'a> Move<'a> {
         }
     }
 
+    /// Stops the old servers in the members' seats. One that has returned too early has clients, so it gives up its name first.
+    fn scale_back(&self) -> Verdict {
+        let (id, seats) = (self.id(self.left), &self.observed.seats);
+        let scale = |spared| take(SeatStep::Scale(self.left + spared));
+        match seats.returned.contains(&id) {
+            false => scale(0),
+            true if seats.replicas > self.left + 1 => scale(1),
+            true => first([self.withdraw(id), scale(0)]),
+        }
+    }
+
     /// Passes once no cache leads clients to a pod that is to stop. That wait runs beside the one for the last seat's new address.
     fn withdraw(&self, id: ServerId) -> Verdict {
         let (seats, pod) = (&self.observed.seats, self.observed.members.get(&id));
         let serves = |it: &Member| it.instance == Instance::Running && it.pod.ready == Some(true);
-        if !pod.is_some_and(serves) || !self.away(Some(id)).is_empty() {
+        let has_clients = pod.is_some_and(serves) || seats.returned.contains(&id);
+        if !has_clients || !self.away(Some(id)).is_empty() {
             Verdict::Pass
         } else if seats.names != Names::Withdrawn(id) {
             take(SeatStep::Withdraw(id))

@@ -102,7 +102,9 @@ impl World {
             .collect();
         // The first members have no history, but can vote.
         let whole = |server: &Server, zxid: u64| {
-            zxid > 0 || self.ensemble.epoch == 0 || server.kind == Kind::Old
+            let volume = self.volumes.get(&server.volume);
+            let is_first = self.ensemble.epoch == 0 || volume.is_some_and(|it| it.disk.is_founder);
+            zxid > 0 || is_first || server.kind == Kind::Old
         };
         let votes = |server: &Server| {
             server.barred == 0 && server.view.role(ServerId(server.id)) == Some(Role::Voter)
@@ -194,6 +196,13 @@ impl World {
             ));
         }
         let ensemble = &mut self.ensemble;
+        let is_founder = |it: &&Server| ensemble.epoch == 0 && it.mode == Mode::Looking;
+        for founder in ensemble.servers.values().filter(is_founder) {
+            let votes = server.view.role(ServerId(founder.id)) == Some(Role::Voter);
+            if let Some(Volume { disk, .. }) = self.volumes.get_mut(&founder.volume) {
+                disk.is_founder = votes;
+            }
+        }
         ensemble.committed = Some(server.view.clone());
         ensemble.epoch += 1;
         ensemble.zxid = ensemble.epoch << 32;

@@ -24,6 +24,8 @@ pub struct Disk {
     pub zxid: u64,
     /// Number of acknowledged writes that it has.
     pub held: u64,
+    /// True if it has seen that all voters were empty. Its vote then counts without a history.
+    pub is_founder: bool,
 }
 
 /// A server process.
@@ -171,7 +173,7 @@ impl World {
             return Err(EXIT_CONFIG);
         }
         server.may_begin = !never;
-        if disk.zxid == 0 && self.ensemble.epoch > 0 {
+        if disk.zxid == 0 && !disk.is_founder && self.ensemble.epoch > 0 {
             server.barred = BARRED_TICKS;
         }
         server.super_digest = value_in(file, SUPER_DIGEST).unwrap_or_default().to_owned();

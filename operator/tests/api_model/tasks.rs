@@ -167,6 +167,7 @@ impl World {
             working_copy: Some(alone.clone()),
             zxid: alone.version,
             held: source.held,
+            is_founder: false,
         };
         let ensemble = &mut self.ensemble;
         (ensemble.committed, ensemble.epoch) = (Some(alone), epoch);

@@ -11,6 +11,7 @@ use crate::liveness::promises::{
     votes_for_a_moment,
 };
 use crate::liveness::reconfig::{observer, reconfigure, voter, write};
+use crate::liveness::{ONE, THREE, TWO};
 
 /// It observes, and shall get a vote.
 const NEW: ServerId = ServerId(6);
@@ -145,4 +146,25 @@ fn all_servers_of_a_new_ensemble_vote_soon() {
             .all(|id| peer(net, *id).standing() == Standing::Whole)
     };
     assert!(net.run_until(net.now + 3_000, vote), "some have no vote");
+}
+
+/// Each server has seen that all are empty, so it needs no history from the leader to keep its vote.
+#[test]
+fn a_new_ensemble_outlives_a_first_leader_that_has_sent_nothing() {
+    let mut net = Net::stopped(3, |_| Timing::default());
+    for id in net.ids() {
+        let empty = Recovered {
+            standing: Standing::Empty,
+            ..Recovered::default()
+        };
+        net.start_with(id, empty);
+    }
+    assert!(net.run_until(3_000, |net| !net.is_looking(THREE)));
+    net.kill(THREE);
+    assert!(
+        [ONE, TWO]
+            .iter()
+            .all(|id| peer(&net, *id).current_epoch() == Epoch(0))
+    );
+    assert!(net.run_until(net.now + 3_000, |net| net.serving() == 2));
 }

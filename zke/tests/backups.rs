@@ -140,6 +140,16 @@ fn the_times_that_are_shown_of_an_idle_backup_can_be_restored_anywhere() {
 }
 
 #[test]
+fn a_backup_has_ended_its_session_when_it_exits() {
+    let stage = with_nodes();
+    // Each run takes one zxid to open its session, and one to close it.
+    for last in (3..15).step_by(2) {
+        let saved = stage.json("zke --super backup --to backup -o json");
+        assert_eq!(saved["last"], format!("{last:#x}"));
+    }
+}
+
+#[test]
 fn only_its_owner_can_read_a_backup_in_a_folder() {
     let stage = with_nodes();
     let backup = "umask 022; zke --super backup --to backup > said";

@@ -127,6 +127,11 @@ impl Member {
         Ok(Some((first.zxid, file)))
     }
 
+    /// Ends the session if the server answers. Otherwise it expires by itself.
+    pub(crate) async fn close(&self) {
+        drop(tokio::time::timeout(Duration::from_secs(2), self.0(Request::CloseSession)).await);
+    }
+
     async fn ask(&self, request: Request) -> Result<Answer> {
         let answer = tokio::time::timeout(PATIENCE, self.0(request)).await;
         answer

@@ -42,7 +42,9 @@ impl Backup {
             ..ShipOptions::default()
         };
         let shipper = self.shipper(cx, Bucket::open(&self.to)?, options).await?;
-        shipper.back_up(Timestamp::now()).await?;
+        let outcome = shipper.back_up(Timestamp::now()).await;
+        shipper.close().await;
+        outcome?;
         let state = shipper.state().borrow().clone();
         let (history, last) = state
             .history
@@ -141,10 +143,9 @@ impl Ship {
             }
             tracing::info!("shipping the last piece");
         };
-        shipper
-            .run(stop)
-            .await
-            .context("the last piece was not shipped")
+        let outcome = shipper.run(stop).await;
+        shipper.close().await;
+        outcome.context("the last piece was not shipped")
     }
 }
 

@@ -175,6 +175,13 @@ impl Shipper {
         proved
     }
 
+    /// Ends its session. A program that just exits would leave that to expire.
+    pub async fn close(&self) {
+        if let Some(member) = self.rounds.lock().await.member.take() {
+            member.close().await;
+        }
+    }
+
     /// Proves at the start, in each new history, and then at its pace.
     async fn keep_proving(&self) {
         let (mut state, every) = (self.state(), self.options.prove_every);

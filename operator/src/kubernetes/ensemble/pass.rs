@@ -352,7 +352,8 @@ async fn finish<M: Members>(
     let shared = shared.and(boxed(|| in_place::update_withdrawals(cx, &observed)).await);
     // Aliases follow the pods even during a pause, as any Service does.
     let aliases = boxed(|| memory.aliases.update(cx, &observed)).await;
-    let shared = shared.and(aliases.inspect_err(|_| memory.seats.restart_wait()));
+    memory.seats.note_aliases(aliases.is_ok().then_some(now));
+    let shared = shared.and(aliases);
     // Claims are updated even during a pause, like the status: if the ensemble is deleted meanwhile, its data must be
     // kept or deleted as the manifest says.
     let records = claims::update(cx, &observed).await;

@@ -43,8 +43,8 @@ pub(crate) struct Source {
     /// The Services that select its pods, while seats move.
     services: Vec<Service>,
     check: Check,
-    /// Since when each server's name has led to this place. A new operator begins the wait anew.
-    since: BTreeMap<(ServerId, String), Now>,
+    /// Since when the aliases lead each server's name to this place, if they do. A new operator begins the wait anew.
+    since: BTreeMap<(ServerId, String), Option<Now>>,
 }
 
 impl Source {
@@ -177,9 +177,11 @@ impl Source {
         }
     }
 
-    /// Begins the wait for DNS anew, because the aliases may not have the current addresses.
-    pub(super) fn restart_wait(&mut self) {
-        self.since.clear();
+    /// The wait for DNS begins when a pass has `written` the aliases, and anew after one that has failed to.
+    pub(super) fn note_aliases(&mut self, written: Option<Now>) {
+        for since in self.since.values_mut() {
+            *since = written.map(|now| since.unwrap_or(now));
+        }
     }
 
     /// Sends the requests of a step. The backend itself renames.
@@ -274,9 +276,9 @@ impl Source {
             let Some(key) = place.map(|it| (id, it)) else {
                 continue;
             };
-            let since = before.get(&key).copied().unwrap_or(cx.now);
+            let since = before.get(&key).copied().flatten();
             let host = at_pod.map(|it| objects::old_host(cx.cluster, cx.settings, it, id));
-            if health::elapsed(since, cx.now) <= wanted.dns_wait {
+            if since.is_none_or(|it| health::elapsed(it, cx.now) <= wanted.dns_wait) {
                 seats.moved.insert(id);
             } else if let Some(host) = host
                 && !members.leads_to(&host, &key.1).await

@@ -14,6 +14,7 @@ mod releases;
 mod reports;
 mod returned;
 mod running_pods;
+mod seats;
 mod settings;
 mod stopped_rollouts;
 mod storage;

@@ -20,6 +20,10 @@ pub fn settled_seats(world: &World, cluster: &Cluster) -> Result<(), String> {
         if !server.is_some_and(|it| it.kind == wanted && world.is_serving(it)) {
             return Err(format!("no {wanted:?} serves in seat {id}"));
         }
+        let pod = world.store.find(&World::seat_key(id));
+        if pod.is_some_and(|it| !it["metadata"]["deletionTimestamp"].is_null()) {
+            return Err(format!("the pod in seat {id} is about to end"));
+        }
     }
     Ok(())
 }

@@ -141,12 +141,7 @@ impl Sim {
     pub async fn until_said(&mut self, words: &str) -> Result<(), String> {
         for _ in 0..PASSES_MAX {
             self.step().await?;
-            if self
-                .world
-                .lock()
-                .ensemble_object()
-                .is_some_and(|it| it["status"].to_string().contains(words))
-            {
+            if self.world.lock().says(words) {
                 return Ok(());
             }
         }
@@ -224,6 +219,12 @@ impl World {
     /// The object of the ensemble.
     pub fn ensemble_object(&self) -> Option<&Value> {
         self.store.find(&ensemble_key()).map(AsRef::as_ref)
+    }
+
+    /// True if the status contains this text.
+    pub fn says(&self, words: &str) -> bool {
+        let object = self.ensemble_object();
+        object.is_some_and(|it| it["status"].to_string().contains(words))
     }
 
     /// Creates the ensemble, as a user would.

@@ -42,6 +42,7 @@ async fn duel(scenario: &Scenario, seed: u64) -> Tally {
 
 async fn fight(shared: &Shared, random: &mut Random, until: Then) -> Result<(), String> {
     let mut rivals = [Rival::new(shared, 101), Rival::new(shared, 102)];
+    let mut first_said = None;
     for _ in 0..DUEL_PASSES {
         both(&mut rivals, random).await;
         let mut world = shared.lock();
@@ -53,6 +54,15 @@ async fn fight(shared: &Shared, random: &mut Random, until: Then) -> Result<(), 
         if matches!(until, Then::Succeeded(id) if world.is_succeeded(ServerId(id))) {
             break;
         }
+        if first_said.is_none() && matches!(until, Then::Say(words) if world.says(words)) {
+            first_said = Some(world.clone());
+        }
+    }
+    // If the status has moved on, the scenario continues from the moment that it waits for.
+    if let (Then::Say(words), Some(said)) = (until, first_said)
+        && !shared.lock().says(words)
+    {
+        *shared.lock() = said;
     }
     Ok(())
 }

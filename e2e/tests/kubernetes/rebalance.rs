@@ -15,6 +15,7 @@ use e2e::report::say;
 use serde_json::{Value, json};
 
 use crate::autoscaling::zke;
+use crate::clients::verdict;
 use crate::{AT_REST, Stage};
 
 #[test]
@@ -47,7 +48,8 @@ fn new_observers_and_restarted_members_get_their_share_of_real_clients() -> Resu
         },
     )?;
 
-    let (mut from, mut tables) = (bed.started, Vec::new());
+    // A limit that is missed does not end the test, so that one run tells all.
+    let (mut from, mut problems) = (bed.started, Vec::new());
     for change in [
         json!({"observers": {"replicas": 3}}),
         json!({"restartedAt": "now"}),
@@ -66,19 +68,22 @@ fn new_observers_and_restarted_members_get_their_share_of_real_clients() -> Resu
             record["message"]
         ));
         let is_even = spread.len() == 6 && spread.iter().all(|it| it.abs_diff(50) <= 10);
-        ensure!(is_even && took <= Duration::from_secs(120), "{record}");
+        ensure!(is_even, "{change}: the members have {spread:?}: {record}");
+        if took > Duration::from_secs(120) {
+            problems.push(format!("{change}: balanced only after {took:.0?}"));
+        }
+        problems.extend(excess(&change.to_string(), &table));
         from = table.to;
-        tables.push(table);
     }
 
     let table = bed.between(from, from + calm)?;
     say(format!("{calm:?} of calm:{table}"));
     ensure!(table.total().reconnects == 0, "clients were moved");
     ensure!(ensemble.see()?.0["status"]["rebalance"] == record);
-    tables.push(table);
+    problems.extend(excess("calm", &table));
     name_the_flooder(ensemble)?;
-    tables.iter().try_for_each(check)?;
     bed.finish()?;
+    verdict(&problems)?;
     stage.passed()
 }
 
@@ -118,11 +123,9 @@ fn sessions(ensemble: &Ensemble<'_>) -> Result<Vec<u64>> {
         .collect())
 }
 
-fn check(table: &Table) -> Result<()> {
+/// A line if the clients have lost something, or have waited too long.
+fn excess(what: &str, table: &Table) -> Option<String> {
     let total = table.total();
-    ensure!(
-        total.lost_nothing() && total.longest_wait <= Duration::from_secs(2),
-        "{table}"
-    );
-    Ok(())
+    let is_good = total.lost_nothing() && total.longest_wait <= Duration::from_secs(2);
+    (!is_good).then(|| format!("{what}: {total:?}"))
 }

@@ -1,8 +1,9 @@
-//! Limits the length of files and functions, and requires a module doc in each file.
+//! Limits the length of files and functions, and requires a module doc in each file. Comments count against no limit,
+//! so that nobody shortens an explanation to make room for code.
 
 #![expect(clippy::unwrap_used, reason = "tests may panic")]
 
-use tidy::{Source, check, rust};
+use tidy::{Source, check, code, rust};
 
 const FILE_LINES_MAX: usize = 600;
 const FUNCTION_LINES_MAX: usize = 70;
@@ -20,7 +21,7 @@ const LONG_FUNCTIONS: &[(&str, &str, usize)] = &[
 #[test]
 fn files_are_short() {
     let long = rust().filter_map(|Source { path, text }| {
-        let lines = text.lines().count();
+        let lines = code(&text).count();
         let is_long = lines > FILE_LINES_MAX;
         match TABLES.iter().any(|(table, _)| *table == path) {
             true => (!is_long).then(|| format!("{path} is short: remove it from TABLES")),
@@ -35,7 +36,7 @@ fn files_are_short() {
 /// The name and length of every function. Relies on rustfmt: a function ends at the closing brace with the same
 /// indentation.
 fn functions(text: &str) -> Vec<(String, usize)> {
-    let lines: Vec<&str> = text.lines().collect();
+    let lines: Vec<&str> = code(text).map(|(_, line)| line).collect();
     let mut functions = Vec::new();
     for (start, line) in lines.iter().enumerate() {
         let trimmed = line.trim_start();
@@ -59,6 +60,12 @@ fn functions(text: &str) -> Vec<(String, usize)> {
         functions.push((name, length));
     }
     functions
+}
+
+#[test]
+fn comments_do_not_make_a_function_longer() {
+    let text = "fn one() {\n    // The reason.\n    work();\n}\n";
+    assert_eq!(functions(text), [("one".to_owned(), 3)]);
 }
 
 #[test]

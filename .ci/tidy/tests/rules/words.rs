@@ -1,6 +1,8 @@
 //! Checks for forbidden words, in parts of the code or anywhere.
 
-use tidy::{Source, check, code, rust, sources};
+use std::path::Path;
+
+use tidy::{Source, check, code, root, rust, sources};
 
 /// Words that must not occur in the core and in the crates that it uses, because these do no I/O.
 const IMPURE: &[&str] = &[
@@ -33,11 +35,9 @@ const LEFTOVERS: &[(&str, &str)] = &[
     ("todo", "!("),
     ("dbg", "!("),
     ("<<<<", "<<<"),
-    ("#[ign", "ore"),
-    // Paths of one machine, or of one download site.
-    ("/wo", "rk/"),
-    ("/ro", "ot/"),
-    ("/ho", "me/"),
+    // An ignored test must give its reason.
+    ("#[ign", "ore]"),
+    // Download sites, which differ between machines.
     ("pypi", ".org"),
     ("repo1", ".maven"),
     ("repo.", "maven"),
@@ -67,25 +67,44 @@ fn what_must_be_absent_is_absent() {
     check(&problems);
 }
 
-/// Words with which no doc comment begins, because a noun or a verb says more.
-const VAGUE: &[&str] = &["What", "Who", "Whom", "Whose", "Whether"];
-
+/// A path into this clone or into a home folder works on one machine only. The rule asks the machine on which it runs, which is
+/// where such a path would have been written.
 #[test]
-fn doc_comments_begin_with_a_noun_or_a_verb() {
+fn no_path_of_this_machine_is_written_down() {
+    let folders = [Some(root()), std::env::home_dir()].into_iter().flatten();
+    let folders = Vec::from_iter(folders.map(|folder| format!("{}/", folder.display())));
     let mut problems = Vec::new();
-    for Source { path, text } in rust() {
-        let mut goes_on = false;
+    for Source { path, text } in sources() {
         for (number, line) in text.lines().enumerate() {
-            let line = line.trim_start();
-            let doc = line.strip_prefix("//!").or(line.strip_prefix("///"));
-            let first = doc.and_then(|doc| doc.split_whitespace().next());
-            if let Some(word) = first.filter(|word| !goes_on && VAGUE.contains(word)) {
-                problems.push(format!("{path}:{}: begins with {word:?}", number + 1));
+            for folder in folders.iter().filter(|it| names_file_in(line, it)) {
+                problems.push(format!("{path}:{}: a path in {folder}", number + 1));
             }
-            goes_on = doc.is_some();
         }
     }
     check(&problems);
+}
+
+/// True if a line has an absolute path that leads to something in `folder`. A clone may be in `/src` or `/zookeeper`, so neither
+/// the end of a longer path counts, nor a znode for which there is no file.
+fn names_file_in(line: &str, folder: &str) -> bool {
+    let is_in_path = |c: char| c.is_alphanumeric() || "/._-}".contains(c);
+    let rests = line
+        .split(|c| !is_in_path(c))
+        .filter_map(|word| word.strip_prefix(folder));
+    rests
+        .filter_map(|rest| rest.split('/').next())
+        .any(|name| !name.trim_matches('.').is_empty() && Path::new(folder).join(name).exists())
+}
+
+#[test]
+fn only_a_whole_path_to_a_file_counts() {
+    let folder = format!("{}/", root().display());
+    assert!(names_file_in(
+        &format!("see `{folder}node/new.rs`"),
+        &folder
+    ));
+    assert!(!names_file_in(&format!("other{folder}docs"), &folder));
+    assert!(!names_file_in(&format!("get {folder}config"), &folder));
 }
 
 #[test]

@@ -5,25 +5,21 @@ use std::process::{Command, Stdio};
 
 use anyhow::{Result, ensure};
 
-use crate::report::say;
+use crate::needs;
 
 /// The first release.
 pub const FIRST: &str = "fd1aefd";
 /// The second release. Like the first, it has the version 0.1.0.
 pub const SECOND: &str = "f096d7d7";
 
-/// The commits of the releases to upgrade from. Building them takes minutes, so there are none at quick depth.
+/// The commits of the releases to upgrade from. Building them takes minutes, so the test is ignored at quick depth.
 /// `ZK_E2E_RELEASE` names a single one, at any depth.
-#[must_use]
-pub fn earlier() -> Vec<&'static str> {
+pub fn earlier() -> Result<Vec<&'static str>> {
     if let Ok(only) = std::env::var("ZK_E2E_RELEASE") {
-        return vec![only.leak()];
+        return Ok(vec![only.leak()]);
     }
-    if !depth::is_long() {
-        say("SKIPPED: set ZK_TEST_DEPTH=long to upgrade from earlier releases");
-        return Vec::new();
-    }
-    vec![FIRST, SECOND, "87e7d4dd"]
+    needs::long()?;
+    Ok(vec![FIRST, SECOND, "87e7d4dd", "effdd796"])
 }
 
 /// The folder with `zookeeper-node` and `zookeeper-operator` of a release, and `zke` if it has that.

@@ -1,6 +1,7 @@
 //! The cluster for the tests, and the programs and images that the tests need.
 
 use std::collections::BTreeSet;
+use std::fmt;
 use std::fs::File;
 use std::net::Ipv4Addr;
 use std::os::fd::AsFd;
@@ -16,6 +17,7 @@ use serde_json::Value;
 use crate::kube::fault::{Faults, script};
 use crate::kube::program::{run, show};
 use crate::report::say;
+use crate::unmet;
 
 /// Interval between two probes. Each probe starts a process.
 const POLL: Duration = Duration::from_millis(300);
@@ -76,81 +78,117 @@ impl Image {
     }
 }
 
+/// Something that a test can do with some clusters only.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Capability {
+    /// Put an image onto the nodes without a registry.
+    LoadImages,
+    /// Run commands on the nodes, which is how faults are injected.
+    RunOnNodes,
+    /// Connect pods with programs on this machine, in both directions.
+    ReachHost,
+    /// Change what all users of the cluster share: its DNS, its controllers, the operator.
+    ChangeAddOns,
+    /// Count on volumes that stay on their node, and grow at once.
+    UseLocalVolumes,
+}
+
+impl Capability {
+    const ALL: [Self; 5] = [
+        Self::LoadImages,
+        Self::RunOnNodes,
+        Self::ReachHost,
+        Self::ChangeAddOns,
+        Self::UseLocalVolumes,
+    ];
+}
+
+impl fmt::Display for Capability {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::LoadImages => "into which images can be loaded",
+            Self::RunOnNodes => "on whose nodes commands can be run",
+            Self::ReachHost => "that shares a network with this machine",
+            Self::ChangeAddOns => "whose add-ons may be changed",
+            Self::UseLocalVolumes => "with volumes that stay on their node",
+        })
+    }
+}
+
 /// A cluster that responds.
 #[derive(Debug)]
 pub struct Cluster {
     kubeconfig: PathBuf,
-    /// True if this is the cluster that `e2e/cluster` creates.
-    own: bool,
+    capabilities: &'static [Capability],
     /// Images that this process has built and loaded.
     loaded: Mutex<BTreeSet<Image>>,
 }
 
 impl Cluster {
     /// Finds the cluster to test on: the one in `KUBECONFIG`, or else this project's own if `ZK_E2E_KUBERNETES` is set.
-    /// The latter is started with `NODES` nodes, by default three. Without either variable, this prints that the test
-    /// is skipped and returns `None`.
-    pub fn find() -> Result<Option<&'static Self>> {
-        static CLUSTER: OnceLock<Option<Cluster>> = OnceLock::new();
+    /// The latter is started with `NODES` nodes, by default three. Without either variable, the test is ignored.
+    pub fn find() -> Result<&'static Self> {
+        static CLUSTER: OnceLock<Cluster> = OnceLock::new();
         static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
         let _guard = ONE_AT_A_TIME.lock().unwrap_or_else(PoisonError::into_inner);
-        if CLUSTER.get().is_none() {
-            let found = Self::look()?;
-            CLUSTER.get_or_init(|| found);
+        if let Some(cluster) = CLUSTER.get() {
+            return Ok(cluster);
         }
-        Ok(CLUSTER.get().and_then(Option::as_ref))
+        let found = Self::look()?;
+        Ok(CLUSTER.get_or_init(|| found))
     }
 
-    fn look() -> Result<Option<Self>> {
+    fn look() -> Result<Self> {
         let set = |name: &str| std::env::var_os(name).filter(|value| !value.is_empty());
         let own = || -> Result<PathBuf> {
             let path = run(Command::new(script("up")).arg("--kubeconfig"), "")?;
             Ok(PathBuf::from(path.trim()))
         };
-        let kubeconfig = match (set("KUBECONFIG"), set("ZK_E2E_KUBERNETES")) {
-            (_, Some(wanted)) if wanted == "no" => {
-                say("SKIPPED: ZK_E2E_KUBERNETES=no");
-                return Ok(None);
-            }
-            (Some(path), _) => PathBuf::from(path),
-            (None, Some(_)) => {
+        let given = set("KUBECONFIG");
+        unmet::unless(
+            set("ZK_E2E_KUBERNETES").map_or(given.is_some(), |wanted| wanted != "no"),
+            "a cluster: ZK_E2E_KUBERNETES=1 takes the one in KUBECONFIG, or starts one as root",
+        )?;
+        let kubeconfig = match given {
+            Some(path) => PathBuf::from(path),
+            None => {
                 let nodes = set("NODES").unwrap_or_else(|| "3".into());
                 show(Command::new(script("up")).env("NODES", nodes))
                     .context("cannot start the cluster")?;
                 own()?
             }
-            (None, None) => {
-                say(
-                    "SKIPPED: no cluster. Set KUBECONFIG, or ZK_E2E_KUBERNETES=1 to create one here (needs root)",
-                );
-                return Ok(None);
-            }
         };
         let cluster = Self {
-            own: own().is_ok_and(|path| path == kubeconfig),
+            // Of any other cluster, only the API is known, and other people may be using it.
+            capabilities: match own().is_ok_and(|path| path == kubeconfig) {
+                true => &Capability::ALL,
+                false => &[],
+            },
             kubeconfig,
             loaded: Mutex::default(),
         };
         cluster
             .kubectl(&["version"])
             .with_context(|| format!("{} does not respond", cluster.kubeconfig.display()))?;
-        Ok(Some(cluster))
+        Ok(cluster)
     }
 
-    /// True if this is the project's own cluster, on this machine.
+    /// True if the cluster has this capability. A test that cannot do without it calls `needs::cluster`.
     #[must_use]
-    pub fn is_own(&self) -> bool {
-        self.own
+    pub fn can(&self, capability: Capability) -> bool {
+        self.capabilities.contains(&capability)
     }
 
-    /// The functions that inject faults. They exist only on the project's own cluster. On others, this prints that the
-    /// test is skipped and returns `None`.
+    /// The functions that inject faults, for a test that also has steps without them. Others call `needs::faults`.
     #[must_use]
     pub fn faults(&self) -> Option<Faults> {
-        if !self.own {
-            say("SKIPPED: these faults are possible only on the cluster of e2e/cluster");
+        let needed = Capability::RunOnNodes;
+        if !self.can(needed) {
+            say(format!(
+                "LEFT OUT: the steps with faults need a cluster {needed}"
+            ));
         }
-        self.own.then(Faults::new)
+        self.can(needed).then(Faults::new)
     }
 
     /// The name of an image for use in pods. On the project's own cluster, the first call builds and loads the image.
@@ -162,7 +200,7 @@ impl Cluster {
             return Ok(elsewhere);
         }
         ensure!(
-            self.own,
+            self.can(Capability::LoadImages),
             "set {variable} to an image that the cluster can pull"
         );
         let mut loaded = self.loaded.lock().unwrap_or_else(PoisonError::into_inner);
@@ -180,7 +218,7 @@ impl Cluster {
             return Ok(elsewhere);
         }
         ensure!(
-            self.own,
+            self.can(Capability::LoadImages),
             "set ZK_E2E_IMAGE_NODE_NEXT to another image of the node that the cluster can pull"
         );
         for line in run(Command::new(script("node")).arg("list"), "")?.lines() {
@@ -202,7 +240,7 @@ impl Cluster {
     /// so on the project's own cluster it is read from the process.
     pub fn user_of(&self, pod: &Value) -> Result<u64> {
         let container = &pod["status"]["containerStatuses"][0];
-        if !self.own {
+        if !self.can(Capability::RunOnNodes) {
             let user = container["user"]["linux"]["uid"].as_u64();
             return user.with_context(|| format!("the cluster reports no user in {container}"));
         }

@@ -3,7 +3,7 @@
 use anyhow::{Context, Result, ensure};
 use serde_json::json;
 
-use crate::kube::cluster::Cluster;
+use crate::kube::cluster::{Capability, Cluster};
 use crate::report::say;
 
 /// Lets CoreDNS keep its answers for 30 s, also the negative ones, until it is dropped.
@@ -16,7 +16,7 @@ pub struct SlowDns<'a> {
 impl<'a> SlowDns<'a> {
     /// Restarts CoreDNS with the longer times. Returns `None` on other clusters, whose DNS stays as it is.
     pub fn begin(cluster: &'a Cluster) -> Result<Option<Self>> {
-        if !cluster.is_own() {
+        if !cluster.can(Capability::ChangeAddOns) {
             return Ok(None);
         }
         let config = cluster

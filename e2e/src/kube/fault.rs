@@ -48,7 +48,7 @@ impl Part {
 pub struct Faults(());
 
 impl Faults {
-    pub(super) fn new() -> Self {
+    pub(crate) fn new() -> Self {
         Self(())
     }
 

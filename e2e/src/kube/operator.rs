@@ -34,11 +34,9 @@ pub struct Operator {
 impl Operator {
     /// Finds the operator on the cluster of [`Cluster::find`]. The first call installs it. With
     /// `ZK_E2E_OPERATOR=there`, uses the operator that is already installed, as it is.
-    pub fn find() -> Result<Option<Self>> {
+    pub fn find() -> Result<Self> {
         static INSTALLED: OnceLock<()> = OnceLock::new();
-        let Some(cluster) = Cluster::find()? else {
-            return Ok(None);
-        };
+        let cluster = Cluster::find()?;
         let operator = Self { cluster };
         if INSTALLED.get().is_none() {
             if operator.is_given() {
@@ -48,7 +46,7 @@ impl Operator {
             }
             INSTALLED.get_or_init(|| ());
         }
-        Ok(Some(operator))
+        Ok(operator)
     }
 
     /// True if the operator was installed before the tests, by somebody else.

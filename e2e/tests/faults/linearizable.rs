@@ -6,6 +6,7 @@ use anyhow::{Result, ensure};
 use e2e::faults::disk::Medium;
 use e2e::faults::histories::{self, Control, Histories};
 use e2e::faults::lab::in_lab;
+use e2e::needs;
 use e2e::servers::{Ensemble, Kind, MAX_WAIT, Spec};
 use e2e::tools;
 use node_client::{Client, CreateMode, Endpoint};
@@ -31,14 +32,16 @@ fn histories_under_faults_are_linearizable() -> Result<()> {
     check(0..depth::pick(3, 200), None)
 }
 
-/// The mutant needs a second build of the server, so only the long run has it.
 #[test]
-fn the_checker_finds_each_control() -> Result<()> {
-    check(0..10, Some(Control::PlainReads))?;
-    if depth::is_long() {
-        check(0..200, Some(Control::Mutant))?;
-    }
-    Ok(())
+fn the_checker_finds_reads_without_sync() -> Result<()> {
+    check(0..10, Some(Control::PlainReads))
+}
+
+#[test]
+fn the_checker_finds_a_sync_without_a_quorum() -> Result<()> {
+    // The mutant needs a second build of the server.
+    needs::long()?;
+    check(0..200, Some(Control::Mutant))
 }
 
 /// The observer is cut off and misses a write. Its client must move to a voter to read that.

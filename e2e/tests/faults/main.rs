@@ -1,5 +1,8 @@
 //! Plays a few faults on real processes in every build. Needs root. `cargo run -p e2e --bin faults` plays all of them.
 
+#[macro_use]
+extern crate e2e_attribute;
+
 mod linearizable;
 
 use std::process::{Child, Command, Stdio};
@@ -13,6 +16,10 @@ use e2e::faults::rows;
 use e2e::report::say;
 use e2e::servers::{Kind, MAX_WAIT, wait_for};
 use rustix::process::{Pid, Signal, kill_process};
+
+fn main() -> std::process::ExitCode {
+    e2e::harness::main()
+}
 
 /// Waits for the previous test. Tests run one at a time, because each uses all cores and measures times.
 fn alone(name: &str) -> MutexGuard<'static, ()> {

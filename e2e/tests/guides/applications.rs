@@ -4,6 +4,7 @@ use std::sync::{Mutex, PoisonError};
 
 use anyhow::{Context, Result};
 use e2e::applications::Application;
+use e2e::needs;
 use e2e::report::say;
 use e2e::servers::{Ensemble, Kind, MAX_WAIT, Spec};
 
@@ -49,10 +50,7 @@ fn survives(application: Application, words: &str) -> Result<()> {
     static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
     let page = Page::read("docs/guide/applications.md")?;
     let mut settings = page.block(words)?.text.clone();
-    if !depth::is_long() {
-        say(format!("{application:?} runs with ZK_TEST_DEPTH=long"));
-        return Ok(());
-    }
+    needs::long()?;
     let _turn = ONE_AT_A_TIME.lock().unwrap_or_else(PoisonError::into_inner);
     say(format!("=== {application:?}"));
     let spec = Spec::new(Kind::chosen()?, 3, 0).setting("clickHouseExtensions=true");

@@ -3,6 +3,7 @@
 use std::fs;
 
 use anyhow::{Context, Result, ensure};
+use e2e::needs;
 use e2e::s3::S3;
 use e2e::tools;
 
@@ -62,9 +63,8 @@ fn servers_without_the_operator_are_shipped_and_seeded() -> Result<()> {
 
 #[test]
 fn on_the_cluster_a_backup_outlives_the_members_volumes() -> Result<()> {
-    let Some((stage, mut terminal)) = Stage::set_long("backup")? else {
-        return Ok(());
-    };
+    needs::long()?;
+    let (stage, mut terminal) = Stage::with_demo("backup")?;
     terminal.open(PAGE)?;
     terminal.save("AWS_REGION", "bucket.env")?;
     terminal.add_to_spec("restore: {}")?;

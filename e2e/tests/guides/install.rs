@@ -16,9 +16,10 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow, ensure};
 use e2e::config::{free_port, loopback};
-use e2e::kube::cluster::in_network;
+use e2e::kube::cluster::{Capability, in_network};
 use e2e::kube::forward::Forward;
 use e2e::kube::program::{run, show};
+use e2e::needs;
 use e2e::report::say;
 use e2e::tools;
 use serde_json::Value;
@@ -32,9 +33,7 @@ use crate::znodes;
 
 #[test]
 fn the_programs_from_cargo_install_run_the_manifest() -> Result<()> {
-    if !is_long("install") {
-        return Ok(());
-    }
+    needs::long()?;
     let mut terminal = Terminal::new(Command::new("bash"))?;
     let _outside = go_outside(&mut terminal)?;
     terminal.replace("CLONE", r#""$(realpath "$REPOSITORY")""#);
@@ -131,13 +130,9 @@ fn a_registry_takes_the_images_under_the_names_that_the_chart_asks_for() -> Resu
 
 #[test]
 fn on_the_cluster_the_packaged_chart_and_the_images_run_the_manifest() -> Result<()> {
-    let Some((stage, mut terminal)) = Stage::set("install")? else {
-        return Ok(());
-    };
-    if !stage.may_use_helm() {
-        stage.namespace.passed()?;
-        return terminal.passed();
-    }
+    needs::cluster(&[Capability::LoadImages, Capability::ReachHost])?;
+    needs::helm()?;
+    let (stage, mut terminal) = Stage::set("install")?;
     let _outside = unpack(&mut terminal)?;
     let mut load = Command::new(Path::new(REPOSITORY).join("e2e/cluster/load"));
     let images = terminal.shell("realpath ./*-VERSION.oci.tar")?;

@@ -3,6 +3,7 @@
 use anyhow::{Result, ensure};
 use e2e::kube::forward::Forward;
 use e2e::kube::operator::{NAME, NAMESPACE, Operator};
+use e2e::needs;
 use e2e::servers::four_letter_word;
 
 use crate::stage::{Stage, is_long};
@@ -13,10 +14,8 @@ const PAGE: &str = "docs/guide/kubernetes.md";
 
 #[test]
 fn on_the_cluster_an_ensemble_is_created_changed_and_deleted() -> Result<()> {
-    let Some((stage, mut terminal)) = Stage::set("kubernetes")? else {
-        return Ok(());
-    };
-    if stage.may_use_helm() {
+    let (stage, mut terminal) = Stage::set("kubernetes")?;
+    if needs::helm().is_ok() {
         let uninstall = [
             "uninstall",
             NAME,

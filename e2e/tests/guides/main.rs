@@ -3,6 +3,9 @@
 //! Each page has a module of its name. That names each shell block by words which only this block contains, in a call of
 //! `Terminal::run` or `Terminal::start`. Blocks for Kubernetes run if there is a cluster, as in `tests/kubernetes`.
 
+#[macro_use]
+extern crate e2e_attribute;
+
 mod page;
 mod stage;
 mod terminal;
@@ -25,3 +28,7 @@ mod tls;
 mod troubleshooting;
 mod upgrade;
 mod without_kubernetes;
+
+fn main() -> std::process::ExitCode {
+    e2e::harness::main()
+}

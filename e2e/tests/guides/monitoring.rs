@@ -2,6 +2,7 @@
 
 use anyhow::{Result, ensure};
 use e2e::kube::operator::{NAME, NAMESPACE};
+use e2e::needs;
 use e2e::tools;
 use serde_json::json;
 
@@ -36,12 +37,9 @@ fn servers_without_the_operator_answer_and_are_scraped() -> Result<()> {
 
 #[test]
 fn on_the_cluster_the_values_install_alerts_monitors_and_dashboards() -> Result<()> {
-    let Some((stage, mut terminal)) = Stage::set_long("monitoring")? else {
-        return Ok(());
-    };
-    if !stage.may_use_helm() {
-        return stage.passed(terminal);
-    }
+    needs::long()?;
+    needs::helm()?;
+    let (stage, mut terminal) = Stage::with_demo("monitoring")?;
     let cluster = stage.operator.cluster;
     let added = [
         define(&stage, "PodMonitor")?,

@@ -1,27 +1,24 @@
 //! Follows `docs/guide/moving-in.md`.
 
 use anyhow::{Result, ensure};
+use e2e::kube::cluster::Capability;
 use e2e::kube::load::{Load, Plan};
 use e2e::kube::operator::Operator;
 use e2e::kube::source::Source;
+use e2e::needs;
 
-use crate::stage::{Stage, is_long};
+use crate::stage::Stage;
 use crate::terminal::shows;
 
 const PAGE: &str = "docs/guide/moving-in.md";
 
 #[test]
-fn a_stateful_set_is_taken_over_and_its_names_outlive_it() -> Result<()> {
-    if !is_long("moving-in") {
-        return Ok(());
-    }
-    let Some((stage, mut terminal)) = Stage::set("moving-in")? else {
-        return Ok(());
-    };
+fn on_the_cluster_a_stateful_set_is_taken_over_and_its_names_outlive_it() -> Result<()> {
+    needs::long()?;
+    needs::cluster(&[Capability::LoadImages])?;
+    needs::helm()?;
+    let (stage, mut terminal) = Stage::set("moving-in")?;
     Operator::find()?;
-    if !stage.may_use_helm() {
-        return stage.passed(terminal);
-    }
     let namespace = &stage.namespace;
     Source::Bitnami.create(namespace)?;
     let load = Load::start(namespace, "load", &Plan::steady("zk:2181"))?;

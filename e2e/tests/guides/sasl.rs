@@ -3,6 +3,7 @@
 use anyhow::{Result, ensure};
 use e2e::kube::forward::Forward;
 use e2e::kube::pods;
+use e2e::needs;
 use e2e::zke::Zke;
 use serde_json::json;
 
@@ -10,9 +11,8 @@ use crate::stage::{CHANGE, Stage};
 
 #[test]
 fn on_the_cluster_users_come_from_a_secret_and_passwords_change_without_a_restart() -> Result<()> {
-    let Some((stage, mut terminal)) = Stage::set_long("sasl")? else {
-        return Ok(());
-    };
+    needs::long()?;
+    let (stage, mut terminal) = Stage::with_demo("sasl")?;
     let logs_in = |password: &str| -> Result<bool> {
         let forward = Forward::start(&stage.namespace, "service/demo-client", 2181)?;
         let zke = Zke::on(&forward.address.to_string()).password(password);

@@ -4,6 +4,7 @@ use anyhow::{Result, ensure};
 use e2e::kube::cluster::Image;
 use e2e::kube::forward::Forward;
 use e2e::kube::namespace::{Namespace, condition, pod};
+use e2e::needs;
 use e2e::report::say;
 use e2e::servers::wait_for;
 use e2e::zke::Zke;
@@ -18,9 +19,8 @@ const APPLICATION: &str = include_str!("../../sharing/tenant.py");
 
 #[test]
 fn on_the_cluster_two_applications_share_an_ensemble_and_stay_apart() -> Result<()> {
-    let Some((stage, mut terminal)) = Stage::set_long("sharing")? else {
-        return Ok(());
-    };
+    needs::long()?;
+    let (stage, mut terminal) = Stage::with_demo("sharing")?;
     let cluster = stage.operator.cluster;
     let (a, b) = (
         Namespace::create(cluster, "search")?,

@@ -5,6 +5,7 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 use e2e::client::{Client, ConnectError, Request};
 use e2e::kube::forward::Forward;
+use e2e::needs;
 use e2e::servers::{MAX_WAIT, wait_for};
 use node_core::proto::data::Acl;
 use serde_json::{Value, json};
@@ -39,9 +40,8 @@ fn the_holder_of_a_lock_cannot_return_to_a_replaced_ensemble() -> Result<()> {
 
 #[test]
 fn on_the_cluster_a_snapshot_outlives_all_volumes() -> Result<()> {
-    let Some((stage, mut terminal)) = Stage::set_long("snapshots")? else {
-        return Ok(());
-    };
+    needs::long()?;
+    let (stage, mut terminal) = Stage::with_demo("snapshots")?;
     let observer = || Forward::start(&stage.namespace, "pod/demo-4", 2181);
     znodes::create(observer()?.address, "/saved")?;
     terminal.open(PAGE)?;

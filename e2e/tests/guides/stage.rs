@@ -23,13 +23,11 @@ pub(crate) struct Stage {
 }
 
 impl Stage {
-    /// Waits for the previous test. Returns `None` if there is no cluster. The operator may not be installed yet.
-    pub(crate) fn set(name: &str) -> Result<Option<(Self, Terminal)>> {
+    /// Waits for the previous test. The operator may not be installed yet.
+    pub(crate) fn set(name: &str) -> Result<(Self, Terminal)> {
         static LOCK: Mutex<()> = Mutex::new(());
         let _alone = LOCK.lock().unwrap_or_else(PoisonError::into_inner);
-        let Some(cluster) = Cluster::find()? else {
-            return Ok(None);
-        };
+        let cluster = Cluster::find()?;
         say(format!("=== the guide {name} on the cluster"));
         let namespace = Namespace::create(cluster, &format!("guide-{name}"))?;
         let mut bash = cluster.command("bash", &[]);
@@ -42,28 +40,23 @@ impl Stage {
         let port = terminal.address(8080).port();
         terminal.replace(&format!("{port}:{port}"), &format!("{port}:8080"));
         let operator = Operator { cluster };
-        Ok(Some((
+        Ok((
             Self {
                 operator,
                 namespace,
                 _alone,
             },
             terminal,
-        )))
+        ))
     }
 
-    /// The same for a long run only, with the operator installed and the ensemble `demo` at rest.
-    pub(crate) fn set_long(name: &str) -> Result<Option<(Self, Terminal)>> {
-        if !is_long(name) {
-            return Ok(None);
-        }
-        let Some((stage, mut terminal)) = Self::set(name)? else {
-            return Ok(None);
-        };
+    /// The same with the operator installed and the ensemble `demo` at rest.
+    pub(crate) fn with_demo(name: &str) -> Result<(Self, Terminal)> {
+        let (stage, mut terminal) = Self::set(name)?;
         Operator::find()?;
         crate::kubernetes::create(&mut terminal)?;
         stage.at_rest()?;
-        Ok(Some((stage, terminal)))
+        Ok((stage, terminal))
     }
 
     /// The ensemble of the guides.
@@ -79,17 +72,6 @@ impl Stage {
         self.demo().wait_at_rest(CHANGE)
     }
 
-    /// True unless the operator may be somebody else's, whose release no test may change.
-    pub(crate) fn may_use_helm(&self) -> bool {
-        let is_ours = self.operator.cluster.is_own() && !self.operator.is_given();
-        if !is_ours {
-            say(
-                "SKIPPED: commands with helm run only on the cluster of e2e/cluster, without ZK_E2E_OPERATOR",
-            );
-        }
-        is_ours
-    }
-
     /// Ends a successful test.
     pub(crate) fn passed(self, terminal: Terminal) -> Result<()> {
         self.operator.check_rights()?;
@@ -100,11 +82,11 @@ impl Stage {
     }
 }
 
-/// True in a long run. Otherwise, says what is left out.
+/// True in a long run. Otherwise, says that the test runs without its slow steps.
 pub(crate) fn is_long(what: &str) -> bool {
     if !depth::is_long() {
         say(format!(
-            "SKIPPED: the slow part of the guide {what}. Set ZK_TEST_DEPTH=long to run it"
+            "LEFT OUT: the slow part of the guide {what}. Set ZK_TEST_DEPTH=long to run it"
         ));
     }
     depth::is_long()

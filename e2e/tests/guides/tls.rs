@@ -2,6 +2,7 @@
 
 use anyhow::{Result, ensure};
 use e2e::kube::forward::Forward;
+use e2e::needs;
 use e2e::servers::srvr;
 
 use crate::local;
@@ -24,9 +25,8 @@ fn one_line_gives_a_local_ensemble_tls() -> Result<()> {
 
 #[test]
 fn on_the_cluster_clients_move_to_tls_and_a_leaked_key_is_shut_out() -> Result<()> {
-    let Some((stage, mut terminal)) = Stage::set_long("tls")? else {
-        return Ok(());
-    };
+    needs::long()?;
+    let (stage, mut terminal) = Stage::with_demo("tls")?;
     terminal.open(PAGE)?;
     terminal.run("Optional")?;
     terminal.run("mkdir")?;

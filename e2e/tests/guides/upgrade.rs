@@ -1,10 +1,10 @@
 //! Follows `docs/guide/upgrade.md`. The new release is the same programs under another tag.
 
 use anyhow::{Result, ensure};
-use e2e::kube::cluster::Image;
+use e2e::kube::cluster::{Capability, Image};
 use e2e::kube::forward::Forward;
 use e2e::kube::operator::{NAME, NAMESPACE};
-use e2e::report::say;
+use e2e::needs;
 use serde_json::json;
 
 use crate::stage::{CHANGE, Stage};
@@ -13,14 +13,11 @@ use crate::znodes;
 
 #[test]
 fn on_the_cluster_members_follow_the_chart_unless_the_spec_names_an_image() -> Result<()> {
-    let Some((stage, mut terminal)) = Stage::set_long("upgrade")? else {
-        return Ok(());
-    };
+    needs::long()?;
+    needs::cluster(&[Capability::LoadImages])?;
+    needs::helm()?;
+    let (stage, mut terminal) = Stage::with_demo("upgrade")?;
     let cluster = stage.operator.cluster;
-    if !cluster.is_own() || !stage.may_use_helm() {
-        say("SKIPPED: an upgrade needs the cluster of e2e/cluster, and an operator of its own");
-        return stage.passed(terminal);
-    }
     let old = cluster.image(Image::Node)?;
     let new = cluster.retag(&old, "localhost/zookeeper-node:guide")?;
     cluster.retag(

@@ -2,10 +2,10 @@
 
 use anyhow::{Result, ensure};
 use e2e::client::Client;
+use e2e::needs;
 use e2e::servers::{MAX_WAIT, four_letter_word, srvr};
 use e2e::tools;
 
-use crate::stage::is_long;
 use crate::terminal::{Terminal, shows};
 use crate::znodes;
 
@@ -26,9 +26,7 @@ fn a_rolling_restart_keeps_data_and_sessions() -> Result<()> {
 
 #[test]
 fn all_data_goes_to_apaches_servers_and_comes_back() -> Result<()> {
-    if !is_long("without-kubernetes") {
-        return Ok(());
-    }
+    needs::long()?;
     let mut terminal = with_files()?;
     terminal.replace("JARS", tools::apache_class_path()?);
     start(&mut terminal)?;

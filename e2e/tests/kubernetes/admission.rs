@@ -117,9 +117,7 @@ fn refused_changes() -> Vec<(Value, &'static str)> {
 
 #[test]
 fn the_api_server_refuses_what_cannot_be_meant() -> Result<()> {
-    let Some(stage) = Stage::set("admission: the CRD and its rules", "admission")? else {
-        return Ok(());
-    };
+    let stage = Stage::set("admission: the CRD and its rules", "admission")?;
     let namespace = stage.namespace();
     check_definition(namespace.cluster)?;
     for (spec, words) in REFUSED {

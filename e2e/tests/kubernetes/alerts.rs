@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
+use e2e::needs;
 use e2e::report::say;
 use serde_json::json;
 
@@ -29,12 +30,9 @@ fn counted(stage: &Stage) -> Result<(f64, f64)> {
 #[test]
 fn a_killed_leader_is_counted_once_and_a_rolling_restart_never() -> Result<()> {
     let title = "leader changes after a kill and after a rolling restart";
-    let Some(stage) = Stage::set_for_all(title, "alerts")? else {
-        return Ok(());
-    };
-    let Some(faults) = stage.operator.cluster.faults() else {
-        return stage.passed();
-    };
+    needs::long_on_cluster()?;
+    let faults = needs::faults()?;
+    let stage = Stage::set(title, "alerts")?;
     let ensemble = stage.ensemble(3, 0)?;
     let namespace = &stage.namespace().name;
     let mut served = Served::start(&stage, &ensemble)?.with_bed(None)?;

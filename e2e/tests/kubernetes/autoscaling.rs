@@ -4,11 +4,12 @@ use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use e2e::kube::cluster::{Cluster, Image};
+use e2e::kube::cluster::{Capability, Cluster, Image};
 use e2e::kube::ensemble::Ensemble;
 use e2e::kube::fault::script;
 use e2e::kube::namespace::pod;
 use e2e::kube::program::{run, show};
+use e2e::needs;
 use e2e::readers::PAUSE;
 use e2e::report::say;
 use e2e::tools;
@@ -26,14 +27,10 @@ const HEAVY: &str = "10";
 
 #[test]
 fn observers_come_with_the_reads_relieve_the_voters_and_go_again() -> Result<()> {
-    let Some(stage) = Stage::set_for_all("an autoscaler on the observers", "autoscaling")? else {
-        return Ok(());
-    };
+    needs::long_on_cluster()?;
+    needs::cluster(&[Capability::ChangeAddOns])?;
+    let stage = Stage::set("an autoscaler on the observers", "autoscaling")?;
     let (namespace, cluster) = (stage.namespace(), stage.operator.cluster);
-    if !cluster.is_own() {
-        say("SKIPPED: this test runs metrics-server only on the cluster of e2e/cluster");
-        return stage.passed();
-    }
     let metrics_server = MetricsServer::start(cluster)?;
     let (manifest, mut autoscaler) = example()?;
     namespace.apply(&manifest.to_string())?;

@@ -11,12 +11,13 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use e2e::client::{Client, Request};
-use e2e::kube::cluster::{CONTROL, in_network};
+use e2e::kube::cluster::{CONTROL, Capability, in_network};
 use e2e::kube::ensemble::{CLIENT_PORT, Ensemble, KIND, Wanted};
 use e2e::kube::fault::Faults;
 use e2e::kube::load::{Load, Plan};
 use e2e::kube::namespace::Namespace;
 use e2e::kube::program::run;
+use e2e::needs;
 use e2e::report::say;
 use e2e::s3::{NEXT_KEYS, S3};
 use e2e::servers::wait_for;
@@ -55,12 +56,10 @@ fn beside_the_pods(
     namespace: &str,
     test: fn(&Namespace<'_>, Faults) -> Result<()>,
 ) -> Result<()> {
-    let Some(stage) = Stage::set_for_all(title, namespace)? else {
-        return Ok(());
-    };
-    let Some(faults) = stage.operator.cluster.faults() else {
-        return stage.passed();
-    };
+    needs::long_on_cluster()?;
+    let faults = needs::faults()?;
+    needs::cluster(&[Capability::ReachHost])?;
+    let stage = Stage::set(title, namespace)?;
     // That network has no way out, so these must be fetched or built first.
     let _ = (
         tools::packaged("weed")?,

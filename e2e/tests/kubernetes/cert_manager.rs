@@ -4,13 +4,14 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use e2e::kube::cluster::Cluster;
+use e2e::kube::cluster::{Capability, Cluster};
 use e2e::kube::ensemble::{Ensemble, Seen, Wanted};
 use e2e::kube::fault::script;
 use e2e::kube::load::{Load, Plan};
 use e2e::kube::namespace::Namespace;
 use e2e::kube::pods;
 use e2e::kube::program::show;
+use e2e::needs;
 use e2e::report::say;
 use serde_json::{Value, json};
 
@@ -25,14 +26,10 @@ const ISSUED: Duration = Duration::from_secs(60);
 #[test]
 fn cert_manager_issues_and_the_issuer_changes_and_nothing_is_lost() -> Result<()> {
     let title = "an Issuer, a ClusterIssuer of the same name, the operator's own CA";
-    let Some(stage) = Stage::set_for_all(title, "cert-manager")? else {
-        return Ok(());
-    };
+    needs::long_on_cluster()?;
+    needs::cluster(&[Capability::ChangeAddOns])?;
+    let stage = Stage::set(title, "cert-manager")?;
     let (namespace, cluster) = (stage.namespace(), stage.operator.cluster);
-    if !cluster.is_own() {
-        say("SKIPPED: this test installs cert-manager only on the cluster of e2e/cluster");
-        return stage.passed();
-    }
     show(Command::new(script("build")).arg("cert-manager"))?;
     control("start")?;
     let first = make_issuer(cluster, "Issuer", &namespace.name)?;

@@ -8,13 +8,14 @@ use anyhow::{Context, Result, ensure};
 use e2e::applications::{Application, Running};
 use e2e::kube::bed::table::{Row, Table};
 use e2e::kube::bed::{Bed, Group, Plan};
-use e2e::kube::cluster::Image;
+use e2e::kube::cluster::{Capability, Image};
 use e2e::kube::dns::SlowDns;
 use e2e::kube::ensemble::{CLIENT_PORT, Ensemble, Wanted};
 use e2e::kube::fault::script;
 use e2e::kube::forward::Forward;
 use e2e::kube::operator::sum;
 use e2e::kube::pods;
+use e2e::needs;
 use e2e::report::say;
 use serde_json::{Value, json};
 
@@ -22,9 +23,8 @@ use crate::{AT_REST, Stage, drain, nodes};
 
 #[test]
 fn real_clients_and_patroni_notice_no_planned_change() -> Result<()> {
-    let Some(stage) = Stage::set_for_all("real clients and Patroni", "clients")? else {
-        return Ok(());
-    };
+    needs::long_on_cluster()?;
+    let stage = Stage::set("real clients and Patroni", "clients")?;
     let more = "  services: {advertiseMembers: false}\n";
     change_everything(&stage, more, false)?;
     stage.passed()
@@ -32,9 +32,8 @@ fn real_clients_and_patroni_notice_no_planned_change() -> Result<()> {
 
 #[test]
 fn nor_do_clients_with_tls_and_curator_that_follows_the_configuration() -> Result<()> {
-    let Some(stage) = Stage::set_for_all("real clients with TLS", "clients-tls")? else {
-        return Ok(());
-    };
+    needs::long_on_cluster()?;
+    let stage = Stage::set("real clients with TLS", "clients-tls")?;
     let more = "  tls: {}\n  services: {advertiseMembers: true}\n";
     change_everything(&stage, more, true)?;
     stage.passed()
@@ -42,9 +41,8 @@ fn nor_do_clients_with_tls_and_curator_that_follows_the_configuration() -> Resul
 
 #[test]
 fn the_log_level_and_the_memory_change_and_no_connection_closes() -> Result<()> {
-    let Some(stage) = Stage::set_for_all("changes without a restart", "in-place")? else {
-        return Ok(());
-    };
+    needs::long_on_cluster()?;
+    let stage = Stage::set("changes without a restart", "in-place")?;
     let ensemble = stage.ensemble_as(&Wanted {
         more: "  resources: {requests: {cpu: 50m, memory: 128Mi}, limits: {memory: 512Mi}}\n"
             .into(),
@@ -123,7 +121,7 @@ fn change_everything(stage: &Stage, more: &str, tls: bool) -> Result<()> {
     };
     let patch = |change: Value| move || ensemble.patch(&change);
 
-    let patroni = (!tls && cluster.is_own()).then(|| start_patroni(ensemble));
+    let patroni = (!tls && cluster.can(Capability::ReachHost)).then(|| start_patroni(ensemble));
     let patroni = patroni.transpose()?;
     let observers = group("observers", ensemble.service("observers"), FEW);
     let mut trial = Trial::begin(ensemble, &plan(Some(observers))?)?;

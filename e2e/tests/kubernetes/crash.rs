@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use e2e::kube::ensemble::{Ensemble, Wanted};
 use e2e::kube::operator::{NAME, Operator};
+use e2e::needs;
 use e2e::report::say;
 use serde_json::{Value, json};
 
@@ -51,10 +52,8 @@ impl Crashes {
 
 #[test]
 fn an_operator_that_ends_at_any_step_is_followed_by_one_that_goes_on() -> Result<()> {
-    let Some(stage) = Stage::set_for_all("the operator crashes at every kind of step", "crash")?
-    else {
-        return Ok(());
-    };
+    needs::long_on_cluster()?;
+    let stage = Stage::set("the operator crashes at every kind of step", "crash")?;
     let operator = stage.operator;
     growing_class(operator)?;
     operator.scale(0)?;

@@ -3,8 +3,10 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
+use e2e::kube::cluster::Capability;
 use e2e::kube::ensemble::Ensemble;
 use e2e::kube::pods;
+use e2e::needs;
 use e2e::report::say;
 use serde_json::json;
 
@@ -13,9 +15,8 @@ use crate::{AT_REST, Stage};
 
 #[test]
 fn evictions_are_refused_when_they_would_cost_the_quorum() -> Result<()> {
-    let Some(stage) = Stage::set_for_all("evictions through the API", "evict")? else {
-        return Ok(());
-    };
+    needs::long_on_cluster()?;
+    let stage = Stage::set("evictions through the API", "evict")?;
     let ensemble = stage.ensemble(3, 1)?;
     let (planned, unplanned) = ensemble.see()?.leader_changes();
     let mut served = Served::start(&stage, &ensemble)?;
@@ -86,9 +87,8 @@ fn evict(ensemble: &Ensemble<'_>, id: u32) -> Result<()> {
 
 #[test]
 fn every_node_is_drained_in_turn() -> Result<()> {
-    let Some(stage) = Stage::set_for_all("kubectl drain of every node in turn", "drain")? else {
-        return Ok(());
-    };
+    needs::long_on_cluster()?;
+    let stage = Stage::set("kubectl drain of every node in turn", "drain")?;
     let cluster = stage.operator.cluster;
     let ensemble = stage.ensemble(3, 0)?;
     let mut nodes: Vec<(String, u32)> = Vec::new();
@@ -111,12 +111,10 @@ fn every_node_is_drained_in_turn() -> Result<()> {
     nodes.sort();
     let mut names: Vec<&str> = nodes.iter().map(|(node, _)| node.as_str()).collect();
     names.dedup();
-    if names.len() < 3 {
-        say(format!(
-            "SKIPPED: the members are on {names:?}, but the test needs three nodes"
-        ));
-        return stage.passed();
-    }
+    needs::that(
+        names.len() >= 3,
+        &format!("members on three nodes, not on {names:?}"),
+    )?;
     let mut served = Served::start(&stage, &ensemble)?;
     for (place, (node, id)) in nodes.iter().enumerate() {
         let leads = ensemble.see()?.leader() == Some(*id);
@@ -162,8 +160,7 @@ pub(crate) fn drain(stage: &Stage, node: &str, timeout: &str) -> Result<()> {
 /// Checks the ensemble while a node is drained. The node's member cannot run elsewhere, because its volume is there. The
 /// status must say so, and it must be impossible to drain a second node.
 fn while_away(stage: &Stage, ensemble: &Ensemble<'_>, id: u32, next: &str) -> Result<()> {
-    let own = stage.operator.cluster.is_own();
-    if own {
+    if stage.operator.cluster.can(Capability::UseLocalVolumes) {
         let what = format!("the status to report that member {id} cannot be scheduled");
         let reported = ensemble.wait(&what, Duration::from_secs(60), |seen| {
             let blocked = seen.0["status"]["plan"]["blockedBy"].to_string();

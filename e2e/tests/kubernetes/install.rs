@@ -23,9 +23,7 @@ const KAZOO: Duration = Duration::from_secs(180);
 #[test]
 fn from_nothing_to_three_voters_and_two_observers_and_clients_from_everywhere() -> Result<()> {
     let title = "from helm install and kubectl apply to Ready, clients inside and outside";
-    let Some(stage) = Stage::set(title, "install")? else {
-        return Ok(());
-    };
+    let stage = Stage::set(title, "install")?;
     // The images are already loaded, so only the time of the cluster and the operator is measured.
     if !stage.operator.is_given() {
         let uninstall = ["uninstall", NAME, "--namespace", NAMESPACE, "--wait"];

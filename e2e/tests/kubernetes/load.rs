@@ -12,6 +12,7 @@ use e2e::kube::fault::{Faults, Part, Way};
 use e2e::kube::forward::Forward;
 use e2e::kube::load::{Load, Plan};
 use e2e::kube::namespace::{Namespace, pod};
+use e2e::needs;
 use e2e::python::Program;
 use e2e::report::{millis, say};
 
@@ -133,13 +134,9 @@ fn break_things(faults: Faults, namespace: &Namespace<'_>, load: &Load<'_>) -> R
 #[test]
 fn a_load_in_a_pod_outlives_every_fault_of_three_servers_by_hand() -> Result<()> {
     let title = "three servers without an operator, under load";
-    if crate::skips_long(title) {
-        return Ok(());
-    }
+    needs::long_on_cluster()?;
     let _alone = crate::alone(title);
-    let Some(cluster) = Cluster::find()? else {
-        return Ok(());
-    };
+    let cluster = Cluster::find()?;
     let namespace = Namespace::create(cluster, "by-hand")?;
     namespace.apply(&format!("{SERVICE}---\n{}", config(&namespace)))?;
     for id in 1..=MEMBERS {

@@ -1,5 +1,5 @@
 //! Tests on a real Kubernetes cluster: the one in `KUBECONFIG`, or the project's own if `ZK_E2E_KUBERNETES` is set. Without
-//! either, the tests are skipped and say so.
+//! either, the tests are reported as ignored.
 //!
 //!     ZK_E2E_KUBERNETES=1   cargo test -p e2e --test kubernetes     short tests
 //!     ZK_E2E_KUBERNETES=all cargo test -p e2e --test kubernetes     all tests; `ZK_TEST_DEPTH=long` also turns `1` into `all`
@@ -8,6 +8,9 @@
 //! searches the operator's log for refused requests. Each test has its own namespace, which enforces the restricted Pod
 //! Security Standard. `ZK_E2E_KEEP=1` keeps the namespace of a failed test. `ZK_E2E_OPERATOR=there` uses the operator that is
 //! already installed.
+
+#[macro_use]
+extern crate e2e_attribute;
 
 mod admission;
 mod alerts;
@@ -56,6 +59,10 @@ use e2e::kube::operator::Operator;
 use e2e::report::say;
 use e2e::tools;
 
+fn main() -> std::process::ExitCode {
+    e2e::harness::main()
+}
+
 /// Time limit until an ensemble matches its spec and is at rest. Allows for a busy machine.
 const AT_REST: Duration = Duration::from_secs(240);
 
@@ -67,18 +74,6 @@ fn alone(name: &str) -> MutexGuard<'static, ()> {
     guard
 }
 
-/// True if a test that takes too long for every build is to be left out. Prints that it is.
-fn skips_long(title: &str) -> bool {
-    let all =
-        depth::is_long() || std::env::var("ZK_E2E_KUBERNETES").is_ok_and(|value| value == "all");
-    if !all {
-        say(format!(
-            "=== {title}\n    SKIPPED: set ZK_E2E_KUBERNETES=all to run it"
-        ));
-    }
-    !all
-}
-
 /// The environment of a test: the operator, and a namespace for this test only.
 struct Stage {
     operator: Operator,
@@ -88,29 +83,19 @@ struct Stage {
 }
 
 impl Stage {
-    /// Waits for the previous test, then prepares the operator and a namespace. Returns `None` if there is no cluster.
-    fn set(title: &str, namespace: &str) -> Result<Option<Self>> {
+    /// Waits for the previous test, then prepares the operator and a namespace.
+    fn set(title: &str, namespace: &str) -> Result<Self> {
         let alone = alone(title);
-        let Some(operator) = Operator::find()? else {
-            return Ok(None);
-        };
+        let operator = Operator::find()?;
         if !operator.is_given() {
             operator.restore()?;
         }
         let namespace = Namespace::create(operator.cluster, namespace)?;
-        Ok(Some(Self {
+        Ok(Self {
             operator,
             namespace: Some(namespace),
             _alone: alone,
-        }))
-    }
-
-    /// Does the same for a test that takes too long for every build. Returns `None` if only short tests are to run.
-    fn set_for_all(title: &str, namespace: &str) -> Result<Option<Self>> {
-        if skips_long(title) {
-            return Ok(None);
-        }
-        Self::set(title, namespace)
+        })
     }
 
     fn namespace(&self) -> &Namespace<'static> {

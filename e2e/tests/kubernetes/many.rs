@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use e2e::kube::ensemble::{KIND, Seen, Wanted};
 use e2e::kube::operator::{CONTAINER, Operator, sum};
+use e2e::needs;
 use e2e::report::say;
 use serde_json::Value;
 
@@ -26,9 +27,8 @@ const MORE: &str = "  resources: {requests: {cpu: 1m, memory: 8Mi}}\n  pod:\n   
 
 #[test]
 fn fifty_ensembles_cost_next_to_nothing_at_rest() -> Result<()> {
-    let Some(stage) = Stage::set_for_all("fifty ensembles", "many")? else {
-        return Ok(());
-    };
+    needs::long_on_cluster()?;
+    let stage = Stage::set("fifty ensembles", "many")?;
     let begin = Instant::now();
     let manifests: Vec<String> = (1..=ENSEMBLES)
         .map(|place| {

@@ -2,6 +2,7 @@
 
 use anyhow::{Result, ensure};
 use e2e::kube::ensemble::Wanted;
+use e2e::needs;
 use e2e::report::say;
 use serde_json::json;
 
@@ -24,9 +25,8 @@ spec:
 
 #[test]
 fn a_pod_monitor_comes_and_goes_with_the_spec_and_restarts_nobody() -> Result<()> {
-    let Some(stage) = Stage::set_for_all("an ensemble's own PodMonitor", "monitor")? else {
-        return Ok(());
-    };
+    needs::long_on_cluster()?;
+    let stage = Stage::set("an ensemble's own PodMonitor", "monitor")?;
     let (cluster, namespace) = (stage.operator.cluster, stage.namespace());
     let ensemble = stage.ensemble_as(&Wanted::new(1, 0))?;
     let uid = |kind, name| -> Result<_> {

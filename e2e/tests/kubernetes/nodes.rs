@@ -6,6 +6,7 @@ use anyhow::{Context, Result, ensure};
 use e2e::kube::cluster::Cluster;
 use e2e::kube::ensemble::Ensemble;
 use e2e::kube::namespace::condition;
+use e2e::needs;
 use e2e::report::say;
 use serde_json::Value;
 
@@ -18,13 +19,10 @@ const NOTICED: Duration = Duration::from_secs(120);
 #[test]
 fn a_power_cut_and_an_unplugged_cable_of_the_leaders_node() -> Result<()> {
     let title = "power cut and unplugged cable of the leader's node";
-    let Some(stage) = Stage::set_for_all(title, "nodes")? else {
-        return Ok(());
-    };
+    needs::long_on_cluster()?;
+    let faults = needs::faults()?;
+    let stage = Stage::set(title, "nodes")?;
     let cluster = stage.operator.cluster;
-    let Some(faults) = cluster.faults() else {
-        return stage.passed();
-    };
     let ensemble = stage.ensemble(3, 0)?;
     let spread = nodes_of(&ensemble)?;
     ensure!(

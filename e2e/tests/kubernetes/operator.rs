@@ -7,6 +7,7 @@ use e2e::kube::ensemble::Ensemble;
 use e2e::kube::fault::Part;
 use e2e::kube::operator::{CONTAINER, NAMESPACE};
 use e2e::kube::pods::{self, Sight};
+use e2e::needs;
 use e2e::report::say;
 use serde_json::json;
 
@@ -31,9 +32,8 @@ fn begin_to_roll(ensemble: &Ensemble<'_>, when: &str) -> Result<()> {
 #[test]
 fn another_replica_takes_over_in_the_midst_of_a_rolling_restart() -> Result<()> {
     let title = "the operator is killed during a rolling restart";
-    let Some(stage) = Stage::set_for_all(title, "operator")? else {
-        return Ok(());
-    };
+    needs::long_on_cluster()?;
+    let stage = Stage::set(title, "operator")?;
     let operator = stage.operator;
     let ensemble = stage.ensemble(3, 0)?;
     let mut served = Served::start(&stage, &ensemble)?;
@@ -91,9 +91,8 @@ fn another_replica_takes_over_in_the_midst_of_a_rolling_restart() -> Result<()> 
 
 #[test]
 fn two_operators_at_once_do_no_harm() -> Result<()> {
-    let Some(stage) = Stage::set_for_all("two operators at once", "two")? else {
-        return Ok(());
-    };
+    needs::long_on_cluster()?;
+    let stage = Stage::set("two operators at once", "two")?;
     let operator = stage.operator;
     let ensemble = stage.ensemble(3, 0)?;
     let mut served = Served::start(&stage, &ensemble)?;
@@ -140,13 +139,10 @@ fn two_operators_at_once_do_no_harm() -> Result<()> {
 #[test]
 fn a_control_plane_that_fails_and_one_that_is_slow() -> Result<()> {
     let title = "API server killed, etcd slow";
-    let Some(stage) = Stage::set_for_all(title, "control")? else {
-        return Ok(());
-    };
+    needs::long_on_cluster()?;
+    let faults = needs::faults()?;
+    let stage = Stage::set(title, "control")?;
     let cluster = stage.operator.cluster;
-    let Some(faults) = cluster.faults() else {
-        return stage.passed();
-    };
     let ensemble = stage.ensemble(3, 0)?;
     let mut served = Served::start(&stage, &ensemble)?;
     let before: Vec<Sight> = pods::look(stage.namespace(), "demo")?;

@@ -11,6 +11,7 @@ use e2e::config::{free_port, loopback};
 use e2e::kube::cluster::Image;
 use e2e::kube::ensemble::{Ensemble, Wanted};
 use e2e::kube::fault::Faults;
+use e2e::needs;
 use e2e::prometheus::{NO_LEADER, PAGE_WITHIN, Stack, UNPLANNED};
 use e2e::report::say;
 use serde_json::{Value, json};
@@ -20,9 +21,8 @@ use crate::{AT_REST, Stage, drain};
 
 #[test]
 fn a_killed_leader_pages_and_loses_no_write() -> Result<()> {
-    let Some(stage) = Stage::set("a killed leader pages", "page")? else {
-        return Ok(());
-    };
+    needs::faults()?;
+    let stage = Stage::set("a killed leader pages", "page")?;
     with_pager(stage, |stage, stack, faults| {
         let shop = create_scraped(stage, stack, "shop")?;
         let mut served = Served::start(stage, &shop)?;
@@ -36,17 +36,17 @@ fn a_killed_leader_pages_and_loses_no_write() -> Result<()> {
 
 #[test]
 fn failures_page_once_and_restarts_upgrades_and_drains_never() -> Result<()> {
-    let Some(stage) = Stage::set_for_all("pages from a real cluster", "pager")? else {
-        return Ok(());
-    };
+    needs::long_on_cluster()?;
+    needs::faults()?;
+    let stage = Stage::set("pages from a real cluster", "pager")?;
     with_pager(stage, play)
 }
 
 #[test]
 fn a_slow_rolling_restart_never_pages() -> Result<()> {
-    let Some(stage) = Stage::set_for_all("a slow restart is silent", "slow")? else {
-        return Ok(());
-    };
+    needs::long_on_cluster()?;
+    needs::faults()?;
+    let stage = Stage::set("a slow restart is silent", "slow")?;
     with_pager(stage, |stage, stack, _| {
         let shop = create_scraped(stage, stack, "shop")?;
         // At long depth a voter is away for longer than any alert on the quorum waits.
@@ -76,9 +76,7 @@ pub(crate) fn with_pager(
     stage: Stage,
     story: fn(&Stage, &Stack, Faults) -> Result<()>,
 ) -> Result<()> {
-    let Some(faults) = stage.operator.cluster.faults() else {
-        return stage.passed();
-    };
+    let faults = needs::faults()?;
     let stack = Stack::start()?;
     let port = free_port()?;
     // It reports each scrape of a suspended member as an error.

@@ -5,15 +5,15 @@ use std::os::unix::fs::symlink;
 use anyhow::{Result, ensure};
 use e2e::kube::ensemble::Wanted;
 use e2e::kube::program::run;
+use e2e::needs;
 use e2e::tools;
 
 use crate::Stage;
 
 #[test]
 fn the_plugin_reaches_reports_and_changes_an_ensemble() -> Result<()> {
-    let Some(stage) = Stage::set_for_all("kubectl zke", "plugin")? else {
-        return Ok(());
-    };
+    needs::long_on_cluster()?;
+    let stage = Stage::set("kubectl zke", "plugin")?;
     let more = "  tls: {clients: Required}\n  pod: {annotations: {note: LEAK-annotation}}\n".into();
     let ensemble = stage.ensemble_as(&Wanted {
         more,

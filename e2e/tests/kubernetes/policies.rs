@@ -4,13 +4,14 @@ use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
-use e2e::kube::cluster::Image;
+use e2e::kube::cluster::{Capability, Image};
 use e2e::kube::ensemble::{Ensemble, Wanted};
 use e2e::kube::fault::script;
 use e2e::kube::load::{Load, Plan};
 use e2e::kube::namespace::{Namespace, pod};
 use e2e::kube::operator::{NAME, NAMESPACE, Operator};
 use e2e::kube::program::show;
+use e2e::needs;
 use e2e::report::say;
 use serde_json::{Value, json};
 
@@ -42,14 +43,11 @@ const ENFORCED: Duration = Duration::from_secs(30);
 
 #[test]
 fn members_and_listed_clients_get_in_and_strangers_do_not() -> Result<()> {
-    let Some(stage) = Stage::set_for_all("enforced NetworkPolicies", "policies")? else {
-        return Ok(());
-    };
+    needs::long_on_cluster()?;
+    needs::cluster(&[Capability::RunOnNodes])?;
+    needs::helm()?;
+    let stage = Stage::set("enforced NetworkPolicies", "policies")?;
     let (namespace, operator) = (stage.namespace(), stage.operator);
-    if !operator.cluster.is_own() || operator.is_given() {
-        say("SKIPPED: this test needs the cluster of e2e/cluster, and changes the chart's values");
-        return stage.passed();
-    }
     let enforcer = Enforcer::start()?;
     let restriction = Restriction::set(operator, namespace)?;
     let elsewhere = Namespace::create(operator.cluster, "elsewhere")?;

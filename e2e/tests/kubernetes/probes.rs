@@ -7,6 +7,7 @@ use e2e::client::{Client, Request};
 use e2e::kube::ensemble::{CLIENT_PORT, Wanted};
 use e2e::kube::forward::Forward;
 use e2e::kube::pods;
+use e2e::needs;
 
 use crate::Stage;
 
@@ -17,9 +18,8 @@ const SESSION: Duration = Duration::from_secs(40);
 
 #[test]
 fn a_member_without_a_free_connection_stays_alive_and_ready() -> Result<()> {
-    let Some(stage) = Stage::set_for_all("clients use up all connections", "probes")? else {
-        return Ok(());
-    };
+    needs::long_on_cluster()?;
+    let stage = Stage::set("clients use up all connections", "probes")?;
     let ensemble = stage.ensemble_as(&Wanted {
         more: format!("  config: {{maxCnxns: {CONNECTIONS}, maxClientCnxns: {CONNECTIONS}}}\n"),
         ..Wanted::new(1, 0)

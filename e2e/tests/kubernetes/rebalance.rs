@@ -10,6 +10,7 @@ use e2e::kube::bed::{Bed, Group, Plan};
 use e2e::kube::cluster::Image;
 use e2e::kube::ensemble::{Ensemble, Wanted};
 use e2e::kube::namespace::pod;
+use e2e::needs;
 use e2e::readers::PAUSE;
 use e2e::report::say;
 use serde_json::{Value, json};
@@ -20,9 +21,8 @@ use crate::{AT_REST, Stage};
 
 #[test]
 fn new_observers_and_restarted_members_get_their_share_of_real_clients() -> Result<()> {
-    let Some(stage) = Stage::set_for_all("rebalancing", "rebalance")? else {
-        return Ok(());
-    };
+    needs::long_on_cluster()?;
+    let stage = Stage::set("rebalancing", "rebalance")?;
     let calm = std::env::var("ZK_E2E_CALM_SECONDS").map_or(Ok(600), |it| it.parse());
     let calm = Duration::from_secs(calm.context("ZK_E2E_CALM_SECONDS must be a number")?);
     let ensemble = &stage.ensemble_as(&Wanted {

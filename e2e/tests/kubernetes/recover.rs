@@ -6,6 +6,7 @@ use anyhow::{Context, Result, ensure};
 use e2e::kube::ensemble::{Ensemble, Wanted};
 use e2e::kube::operator::NAME;
 use e2e::kube::program::run;
+use e2e::needs;
 use e2e::report::say;
 use serde_json::json;
 
@@ -20,9 +21,8 @@ const SHORT_SESSIONS: &str = "  config: {maxSessionTimeout: 5000}\n";
 /// A long run has the default timeout of sessions, for which a recovery waits.
 #[test]
 fn one_command_recovers_from_the_last_volume() -> Result<()> {
-    let Some(stage) = Stage::set_for_all("two of three volumes are deleted", "recover")? else {
-        return Ok(());
-    };
+    needs::long_on_cluster()?;
+    let stage = Stage::set("two of three volumes are deleted", "recover")?;
     let sessions = depth::pick(SHORT_SESSIONS, "");
     let ensemble = with_data(
         &stage,
@@ -42,13 +42,11 @@ fn one_command_recovers_from_the_last_volume() -> Result<()> {
 
 #[test]
 fn a_recovery_goes_on_when_the_operator_is_killed_at_each_step() -> Result<()> {
-    let Some(stage) = Stage::set_for_all(
+    needs::long_on_cluster()?;
+    let stage = Stage::set(
         "the operator crashes at each step of a recovery",
         "recover-crash",
-    )?
-    else {
-        return Ok(());
-    };
+    )?;
     let operator = stage.operator;
     let ensemble = with_data(
         &stage,
@@ -85,10 +83,8 @@ fn a_recovery_goes_on_when_the_operator_is_killed_at_each_step() -> Result<()> {
 
 #[test]
 fn an_observer_or_the_backup_is_enough_and_a_suspension_keeps_the_data() -> Result<()> {
-    let Some(stage) = Stage::set_for_all("all voters are lost twice, with TLS", "recover-all")?
-    else {
-        return Ok(());
-    };
+    needs::long_on_cluster()?;
+    let stage = Stage::set("all voters are lost twice, with TLS", "recover-all")?;
     let more = "  tls: {}\n  backup: {volume: {size: 1Gi}}\n  networkPolicy: {clients: [{podSelector: {matchLabels: {app: none}}}]}\n";
     let ensemble = with_data(&stage, 1, &format!("{SHORT_SESSIONS}{more}"))?;
     for (lost, voters) in [(&[1, 2, 3][..], [5, 6, 7]), (&[5, 6, 7, 8], [9, 10, 11])] {

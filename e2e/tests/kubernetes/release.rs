@@ -5,6 +5,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use e2e::kube::namespace::Namespace;
 use e2e::kube::operator::sum;
+use e2e::needs;
 use e2e::report::say;
 use serde::Deserialize;
 
@@ -17,9 +18,8 @@ const PATIENCE: Duration = Duration::from_secs(30);
 
 #[test]
 fn a_namespace_that_may_not_be_watched_is_reported_and_stops_no_other() -> Result<()> {
-    let Some(stage) = Stage::set_for_all("a namespace that may not be watched", "watched")? else {
-        return Ok(());
-    };
+    needs::long_on_cluster()?;
+    let stage = Stage::set("a namespace that may not be watched", "watched")?;
     let open = stage.namespace();
     let closed = Namespace::create(open.cluster, "unwatched")?;
     let watched = format!("watchNamespaces={{{},{}}}", open.name, closed.name);
@@ -52,9 +52,8 @@ fn a_namespace_that_may_not_be_watched_is_reported_and_stops_no_other() -> Resul
 
 #[test]
 fn a_release_with_a_long_name_and_labels_of_its_own_passes_helm_test() -> Result<()> {
-    let Some(stage) = Stage::set_for_all("a long release name, and helm test", "release")? else {
-        return Ok(());
-    };
+    needs::long_on_cluster()?;
+    let stage = Stage::set("a long release name, and helm test", "release")?;
     let release = Release::install(&stage, r"commonLabels.app\.kubernetes\.io/part-of=shop")?;
     let manifest = release.helm(&["get", "manifest", RELEASE])?;
     ensure!(manifest.contains("part-of: shop"), "{manifest}");

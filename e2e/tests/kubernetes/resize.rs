@@ -6,6 +6,7 @@ use anyhow::{Result, ensure};
 use e2e::kube::ensemble::Ensemble;
 use e2e::kube::load::{Load, Plan};
 use e2e::kube::pods::{self, Sight};
+use e2e::needs;
 use e2e::report::{millis, say};
 use serde_json::json;
 
@@ -17,9 +18,8 @@ const GAP_MAX: Duration = Duration::from_secs(5);
 #[test]
 fn voters_and_observers_come_and_go_under_load() -> Result<()> {
     let title = "1-3-5-3-1-3 voters and 0-4-2 observers under load";
-    let Some(stage) = Stage::set_for_all(title, "resize")? else {
-        return Ok(());
-    };
+    needs::long_on_cluster()?;
+    let stage = Stage::set(title, "resize")?;
     let ensemble = stage.ensemble(1, 0)?;
     let load = Load::start(
         stage.namespace(),

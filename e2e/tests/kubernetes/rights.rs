@@ -122,9 +122,7 @@ fn parse(table: &str) -> Result<Rights> {
 #[test]
 fn the_operators_rights_are_those_that_the_code_asks_for() -> Result<()> {
     let title = "the operator's permissions and its user";
-    let Some(stage) = Stage::set(title, "rights")? else {
-        return Ok(());
-    };
+    let stage = Stage::set(title, "rights")?;
     let path = concat!(
         env!("CARGO_MANIFEST_DIR"),
         "/../charts/zookeeper-operator/files/rbac.yaml"

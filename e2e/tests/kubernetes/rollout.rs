@@ -9,6 +9,7 @@ use e2e::kube::dns::SlowDns;
 use e2e::kube::ensemble::{Ensemble, Seen};
 use e2e::kube::load::{Load, Plan};
 use e2e::kube::pods::{self, Sight, Watch};
+use e2e::needs;
 use e2e::report::{millis, say};
 use serde_json::{Value, json};
 
@@ -20,9 +21,7 @@ const GAP_MAX: Duration = Duration::from_secs(3);
 
 #[test]
 fn a_changed_configuration_restarts_the_leader_last() -> Result<()> {
-    let Some(stage) = Stage::set("rolling restart: a changed configuration", "rollout")? else {
-        return Ok(());
-    };
+    let stage = Stage::set("rolling restart: a changed configuration", "rollout")?;
     let ensemble = stage.ensemble(3, 2)?;
     let dns = SlowDns::begin(stage.operator.cluster)?;
     let load = load(&stage, &ensemble)?;
@@ -41,9 +40,8 @@ fn a_changed_configuration_restarts_the_leader_last() -> Result<()> {
 #[test]
 fn so_do_restarted_at_and_another_image() -> Result<()> {
     let title = "rolling restart: restartedAt, another image";
-    let Some(stage) = Stage::set_for_all(title, "rollout-all")? else {
-        return Ok(());
-    };
+    needs::long_on_cluster()?;
+    let stage = Stage::set(title, "rollout-all")?;
     let ensemble = stage.ensemble(3, 2)?;
     let load = load(&stage, &ensemble)?;
     let roll = |what: &str, change: Value| roll(&stage, &ensemble, &load, what, &change);

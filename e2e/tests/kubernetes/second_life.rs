@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Result, ensure};
 use e2e::kube::ensemble::{KIND, Wanted};
 use e2e::kube::load::{Load, Plan};
+use e2e::needs;
 use e2e::report::say;
 use serde_json::json;
 
@@ -13,9 +14,8 @@ use crate::{AT_REST, Stage};
 #[test]
 fn an_ensemble_that_is_deleted_and_applied_again_has_its_data_and_its_votes() -> Result<()> {
     let title = "1-3-5 voters, deleted and applied again";
-    let Some(stage) = Stage::set_for_all(title, "second-life")? else {
-        return Ok(());
-    };
+    needs::long_on_cluster()?;
+    let stage = Stage::set(title, "second-life")?;
     let ensemble = stage.ensemble(1, 0)?;
     let service = ensemble.headless_service();
     let load = Load::start(stage.namespace(), "load", &Plan::steady(&service))?;

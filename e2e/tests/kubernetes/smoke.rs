@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use e2e::kube::cluster::{Cluster, Image};
+use e2e::kube::cluster::{Capability, Cluster, Image};
 use e2e::kube::forward::Forward;
 use e2e::kube::namespace::{Namespace, pod};
 use e2e::report::{millis, say};
@@ -34,9 +34,7 @@ fn wait_running(namespace: &Namespace<'_>, name: &str) -> Result<()> {
 #[test]
 fn a_pod_keeps_its_volume_and_is_found_by_name_before_it_is_ready() -> Result<()> {
     let _alone = crate::alone("pods, volumes and DNS names");
-    let Some(cluster) = Cluster::find()? else {
-        return Ok(());
-    };
+    let cluster = Cluster::find()?;
     let namespace = Namespace::create(cluster, "smoke")?;
     let image = cluster.image(Image::Busybox)?;
     let start = Instant::now();
@@ -70,7 +68,7 @@ fn a_pod_keeps_its_volume_and_is_found_by_name_before_it_is_ready() -> Result<()
         page.ends_with("served\n"),
         "the forwarded port answered {page:?}"
     );
-    if cluster.is_own() {
+    if cluster.can(Capability::UseLocalVolumes) {
         volume_grows_and_goes(&namespace)?;
     }
     namespace.passed()

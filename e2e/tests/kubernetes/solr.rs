@@ -4,11 +4,13 @@ use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 use e2e::applications::Application;
+use e2e::kube::cluster::Capability;
 use e2e::kube::ensemble::{Ensemble, KIND};
 use e2e::kube::fault::script;
 use e2e::kube::namespace::{Namespace, condition};
 use e2e::kube::operator::{self, Operator};
 use e2e::kube::program::run;
+use e2e::needs;
 use e2e::tools;
 use serde_json::json;
 
@@ -20,12 +22,9 @@ const THEIRS: &str = "zookeeperclusters";
 
 #[test]
 fn solr_indexes_and_searches_by_its_own_names_while_a_member_is_replaced() -> Result<()> {
-    let Some(stage) = Stage::set_for_all("a ZookeeperCluster for SolrCloud", "solr")? else {
-        return Ok(());
-    };
-    if stage.operator.cluster.faults().is_none() {
-        return stage.passed();
-    }
+    needs::long_on_cluster()?;
+    needs::cluster(&[Capability::ReachHost])?;
+    let stage = Stage::set("a ZookeeperCluster for SolrCloud", "solr")?;
     serve_solr(stage.operator, true)?;
     let namespace = stage.namespace();
     namespace.apply(OBJECT)?;

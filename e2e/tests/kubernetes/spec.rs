@@ -10,6 +10,7 @@ use e2e::kube::dns::SlowDns;
 use e2e::kube::ensemble::{Ensemble, Seen, Wanted};
 use e2e::kube::load::{Load, Plan};
 use e2e::kube::pods;
+use e2e::needs;
 use e2e::report::say;
 use serde_json::{Value, json};
 
@@ -54,9 +55,8 @@ fn a_wrong_spec_costs_a_running_ensemble_one_member_and_the_right_one_gives_it_b
 {
     let title =
         "a wrong image, impossible resources and an unsupported setting on a running ensemble";
-    let Some(stage) = Stage::set_for_all(title, "spec-running")? else {
-        return Ok(());
-    };
+    needs::long_on_cluster()?;
+    let stage = Stage::set(title, "spec-running")?;
     let ensemble = stage.ensemble(3, 0)?;
     let mut served = Served::start(&stage, &ensemble)?;
     for case in wrongs() {
@@ -102,9 +102,8 @@ fn a_wrong_spec_costs_a_running_ensemble_one_member_and_the_right_one_gives_it_b
 #[test]
 fn a_pod_that_is_deleted_during_a_stopped_rollout_gets_the_image_that_worked() -> Result<()> {
     let title = "a wrong image, and a second pod deleted";
-    let Some(stage) = Stage::set_for_all(title, "spec-stopped")? else {
-        return Ok(());
-    };
+    needs::long_on_cluster()?;
+    let stage = Stage::set(title, "spec-stopped")?;
     let (cluster, namespace) = (stage.operator.cluster, stage.namespace());
     let old = cluster.image(Image::Node)?;
     let next = cluster.retag(&old, "localhost/zookeeper-node:next")?;
@@ -207,9 +206,8 @@ fn refuse_setting(stage: &Stage, ensemble: &Ensemble<'_>) -> Result<()> {
 #[test]
 fn an_ensemble_that_was_made_with_a_wrong_spec_comes_up_with_the_right_one() -> Result<()> {
     let title = "new ensembles with a wrong image and with impossible resources";
-    let Some(stage) = Stage::set_for_all(title, "spec-new")? else {
-        return Ok(());
-    };
+    needs::long_on_cluster()?;
+    let stage = Stage::set(title, "spec-new")?;
     for (place, case) in wrongs().iter().enumerate() {
         let name = format!("demo-{}", char::from(b'a' + place as u8));
         let ensemble = Ensemble::create(stage.namespace(), &name, &with(&case.wrong)?)?;

@@ -4,6 +4,7 @@ use anyhow::{Context, Result, ensure};
 use e2e::kube::ensemble::{Ensemble, KIND, Wanted};
 use e2e::kube::load::{Load, Plan};
 use e2e::kube::pods::look;
+use e2e::needs;
 use e2e::report::say;
 use serde_json::json;
 
@@ -14,9 +15,8 @@ const PLAIN: &str = "  tls: {servers: Disabled, clients: Disabled}\n";
 
 #[test]
 fn a_standby_is_promoted_in_its_pods_and_its_volumes_remember_that() -> Result<()> {
-    let Some(stage) = Stage::set_for_all("a standby and its promotion", "standby")? else {
-        return Ok(());
-    };
+    needs::long_on_cluster()?;
+    let stage = Stage::set("a standby and its promotion", "standby")?;
     let namespace = stage.namespace();
     let with = |voters, more: String| Wanted {
         more,

@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
 use e2e::kube::bed::{self, Bed, Group};
+use e2e::kube::cluster::Capability;
 use e2e::kube::dns::SlowDns;
 use e2e::kube::ensemble::{Ensemble, Wanted};
 use e2e::kube::fault::script;
@@ -12,6 +13,7 @@ use e2e::kube::load::{Load, Plan};
 use e2e::kube::operator::Operator;
 use e2e::kube::program::run;
 use e2e::kube::source::Source;
+use e2e::needs;
 use e2e::report::{millis, say};
 use e2e::tools;
 use serde_json::{Value, json};
@@ -22,12 +24,8 @@ use crate::crash::CRASHED;
 
 #[test]
 fn one_seat_moves_in_and_back() -> Result<()> {
-    let Some(stage) = Stage::set("one seat, there and back", "seat")? else {
-        return Ok(());
-    };
-    if stage.operator.cluster.faults().is_none() {
-        return stage.passed();
-    }
+    needs::cluster(&[Capability::LoadImages, Capability::RunOnNodes])?;
+    let stage = Stage::set("one seat, there and back", "seat")?;
     let mut journey = Journey::begin(&stage, Source::Official, 3)?;
     journey.go(&json!({"seats": 1}), || Ok(()))?;
     let (ensemble, namespace) = (&journey.ensemble, stage.namespace());
@@ -57,12 +55,9 @@ fn one_seat_moves_in_and_back() -> Result<()> {
 /// The clients' Java remembers an address for 30 s, and DNS for one.
 #[test]
 fn a_whole_take_over_keeps_all_sessions_and_the_old_servers_never_return() -> Result<()> {
-    let Some(stage) = Stage::set_for_all("a whole take-over", "seats-whole")? else {
-        return Ok(());
-    };
-    if stage.operator.cluster.faults().is_none() {
-        return stage.passed();
-    }
+    needs::long_on_cluster()?;
+    needs::cluster(&[Capability::LoadImages, Capability::RunOnNodes])?;
+    let stage = Stage::set("a whole take-over", "seats-whole")?;
     let journey = Journey::begin(&stage, Source::Official, 33)?;
     let mut problems = finish_under_real_clients(&journey.ensemble)?;
     for (round, order) in ORDERS.iter().enumerate() {
@@ -207,12 +202,9 @@ fn read_through_old_names(ensemble: &Ensemble<'_>, node: &str) -> Result<()> {
 
 #[test]
 fn seats_move_in_and_back_while_dns_answers_are_cached_for_30_seconds() -> Result<()> {
-    let Some(stage) = Stage::set_for_all("a take-over with slow DNS", "seats-dns")? else {
-        return Ok(());
-    };
-    if stage.operator.cluster.faults().is_none() {
-        return stage.passed();
-    }
+    needs::long_on_cluster()?;
+    needs::cluster(&[Capability::LoadImages, Capability::RunOnNodes])?;
+    let stage = Stage::set("a take-over with slow DNS", "seats-dns")?;
     let mut journey = Journey::begin(&stage, Source::Official, 33)?;
     let _dns = SlowDns::begin(stage.operator.cluster)?;
     for seats in [1, 3, 0, 3] {
@@ -225,12 +217,9 @@ fn seats_move_in_and_back_while_dns_answers_are_cached_for_30_seconds() -> Resul
 
 #[test]
 fn seats_move_in_and_back_though_the_operator_dies_and_the_old_set_is_scaled_up() -> Result<()> {
-    let Some(stage) = Stage::set_for_all("a take-over with crashes", "seats-crash")? else {
-        return Ok(());
-    };
-    if stage.operator.cluster.faults().is_none() {
-        return stage.passed();
-    }
+    needs::long_on_cluster()?;
+    needs::cluster(&[Capability::LoadImages, Capability::RunOnNodes])?;
+    let stage = Stage::set("a take-over with crashes", "seats-crash")?;
     let (operator, namespace) = (stage.operator, stage.namespace());
     operator.scale(0)?;
     operator.start_alone(OPERATOR, &[])?;

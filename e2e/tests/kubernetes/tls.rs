@@ -6,6 +6,7 @@ use anyhow::{Result, ensure};
 use e2e::kube::ensemble::{Ensemble, Seen, Wanted};
 use e2e::kube::load::{Load, Plan};
 use e2e::kube::pods;
+use e2e::needs;
 use e2e::report::{millis, say};
 use serde_json::{Value, json};
 
@@ -18,9 +19,8 @@ const LIFETIME: Duration = Duration::from_secs(120);
 #[test]
 fn tls_comes_is_renewed_and_goes_and_nothing_is_lost() -> Result<()> {
     let title = "plain, TLS, new certificates, a new CA, plain";
-    let Some(stage) = Stage::set_for_all(title, "tls")? else {
-        return Ok(());
-    };
+    needs::long_on_cluster()?;
+    let stage = Stage::set(title, "tls")?;
     let ensemble = stage.ensemble_as(&Wanted {
         more: "  tls: {servers: Disabled, clients: Disabled}\n".into(),
         ..Wanted::new(3, 1)
@@ -71,9 +71,8 @@ fn tls_comes_is_renewed_and_goes_and_nothing_is_lost() -> Result<()> {
 
 #[test]
 fn an_ensemble_that_accepts_only_tls_is_ready_and_grows() -> Result<()> {
-    let Some(stage) = Stage::set_for_all("TLS only", "tls-only")? else {
-        return Ok(());
-    };
+    needs::long_on_cluster()?;
+    let stage = Stage::set("TLS only", "tls-only")?;
     let ensemble = stage.ensemble_as(&Wanted {
         more: "  tls: {}\n".into(),
         ..Wanted::new(3, 0)

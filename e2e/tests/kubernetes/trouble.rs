@@ -5,6 +5,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use e2e::kube::ensemble::Ensemble;
 use e2e::kube::fault::Way;
+use e2e::needs;
 use serde_json::Value;
 
 use crate::served::{HAND_OVER, LOST_LEADER, Served};
@@ -23,9 +24,8 @@ fn a_follower_of(ensemble: &Ensemble<'_>) -> Result<u32> {
 #[test]
 fn deleted_pods_killed_processes_and_deleted_volumes() -> Result<()> {
     let title = "deleted pods, kill -9, deleted volumes";
-    let Some(stage) = Stage::set_for_all(title, "trouble")? else {
-        return Ok(());
-    };
+    needs::long_on_cluster()?;
+    let stage = Stage::set(title, "trouble")?;
     let namespace = stage.namespace();
     let ensemble = stage.ensemble(3, 1)?;
     let mut served = Served::start(&stage, &ensemble)?;
@@ -130,12 +130,9 @@ fn delete_volume(ensemble: &Ensemble<'_>, id: u32) -> Result<()> {
 #[test]
 fn members_that_are_cut_off() -> Result<()> {
     let title = "members cut off from their peers in both directions or one, and suspended";
-    let Some(stage) = Stage::set_for_all(title, "cut")? else {
-        return Ok(());
-    };
-    let Some(faults) = stage.operator.cluster.faults() else {
-        return stage.passed();
-    };
+    needs::long_on_cluster()?;
+    let faults = needs::faults()?;
+    let stage = Stage::set(title, "cut")?;
     let namespace = &stage.namespace().name;
     let ensemble = stage.ensemble(3, 1)?;
     let mut served = Served::start(&stage, &ensemble)?;

@@ -4,12 +4,13 @@ use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use e2e::kube::bed::{self, Bed};
-use e2e::kube::cluster::Image;
+use e2e::kube::cluster::{Capability, Image};
 use e2e::kube::dns::SlowDns;
 use e2e::kube::ensemble::{Ensemble, KIND, Wanted};
 use e2e::kube::load::{Load, Plan};
 use e2e::kube::namespace::condition;
 use e2e::kube::operator::{NAME, NAMESPACE, Operator};
+use e2e::needs;
 use e2e::releases;
 use e2e::report::{millis, say};
 use serde_json::json;
@@ -30,18 +31,13 @@ const OF_LATER: [&str; 2] = ["updatesAtOnce=2", ""];
 
 #[test]
 fn helm_upgrades_a_running_ensemble_and_can_take_that_back() -> Result<()> {
-    for release in releases::earlier() {
-        let Some(stage) = Stage::set(
+    for release in releases::earlier()? {
+        needs::cluster(&[Capability::LoadImages])?;
+        needs::helm()?;
+        let stage = Stage::set(
             &format!("helm upgrade from {release}"),
             &format!("from-{release}"),
-        )?
-        else {
-            return Ok(());
-        };
-        if !stage.operator.cluster.is_own() || stage.operator.is_given() {
-            say("SKIPPED: this test replaces the operator on the cluster of e2e/cluster");
-            return stage.passed();
-        }
+        )?;
         let upgraded = upgrade(&stage, release);
         // The other tests need the usual operator, whatever has happened.
         upgraded.and(stage.operator.install())?;

@@ -3,6 +3,7 @@
 use anyhow::{Context, Result, ensure};
 use e2e::kube::ensemble::{Ensemble, Seen};
 use e2e::kube::fault::Faults;
+use e2e::needs;
 use e2e::prometheus::Stack;
 use serde_json::json;
 
@@ -15,10 +16,12 @@ const CROWDED: &str = "QuorumInOneZone";
 
 #[test]
 fn the_advice_spreads_the_voters_and_the_leader_returns_with_its_zone() -> Result<()> {
-    match Stage::set_for_all("a zone is added, cut off and back", "zones")? {
-        Some(stage) => with_pager(stage, play),
-        None => Ok(()),
-    }
+    needs::long_on_cluster()?;
+    needs::faults()?;
+    with_pager(
+        Stage::set("a zone is added, cut off and back", "zones")?,
+        play,
+    )
 }
 
 /// Node `nN` is the only one in zone `zN`.

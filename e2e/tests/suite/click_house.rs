@@ -11,6 +11,7 @@ use anyhow::{Result, ensure};
 use bytes::{Buf, Bytes, BytesMut};
 use e2e::client::{self, Client};
 use e2e::config::{Role, loopback};
+use e2e::needs;
 use e2e::report::say;
 use e2e::servers::{Ensemble, Kind, MAX_WAIT, Spec, wait_for};
 use e2e::{check, tools};
@@ -25,10 +26,7 @@ const CLIENTS: [(&str, &[&str]); 2] = [
 
 #[test]
 fn the_real_client_uses_each_operation_and_apache_has_the_same_tree() -> Result<()> {
-    if !depth::is_long() {
-        say("SKIPPED: set ZK_TEST_DEPTH=long to run ClickHouse's client");
-        return Ok(());
-    }
+    needs::long()?;
     let _alone = crate::alone("ClickHouse's client");
     let members = vec![
         (Kind::Ours, Role::Voter),

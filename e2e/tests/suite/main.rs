@@ -1,5 +1,8 @@
 //! Tests with real servers on this machine. `ZK_E2E_SERVERS=apache` runs the same tests against Apache ZooKeeper.
 
+#[macro_use]
+extern crate e2e_attribute;
+
 mod alerts;
 mod backup;
 mod bad_input;
@@ -29,6 +32,10 @@ mod zke_ensembles;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use e2e::report::say;
+
+fn main() -> std::process::ExitCode {
+    e2e::harness::main()
+}
 
 /// Waits for the previous test that puts load on servers. These run one at a time, because each uses all cores and measures times.
 fn alone(name: &str) -> MutexGuard<'static, ()> {

@@ -5,6 +5,7 @@ use std::process::{Child, Command};
 
 use anyhow::{Result, ensure};
 use e2e::client::{Client, Request};
+use e2e::needs;
 use e2e::operator::{Manifest, Operator, Status};
 use e2e::relay::{Relay, Way};
 use e2e::report::say;
@@ -16,10 +17,7 @@ const NAME: &str = "zk.outside.test";
 
 #[test]
 fn curator_behind_a_forwarder_gets_a_new_session_after_its_old_one_has_expired() -> Result<()> {
-    if !depth::is_long() {
-        say("SKIPPED: Curator behind a forwarder. Set ZK_TEST_DEPTH=long to run it");
-        return Ok(());
-    }
+    needs::long()?;
     let _beside = crate::beside("Curator behind a forwarder");
     let advertised = |voters| manifest(voters, 0, "{advertiseMembers: true}");
     let mut operator = Operator::start(&advertised(1), Kind::Ours)?;

@@ -4,6 +4,7 @@ use std::fs;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
+use e2e::needs;
 use e2e::operator::{Operator, Status};
 use e2e::report::say;
 use e2e::servers::{Kind, MAX_WAIT, four_letter_word, wait_for};
@@ -48,10 +49,7 @@ fn zke_moves_the_clients_that_can_move_and_says_why_others_stay() -> Result<()> 
 
 #[test]
 fn the_operator_spreads_300_clients_after_scaling_and_after_a_restart() -> Result<()> {
-    if !depth::is_long() {
-        say("=== rebalancing by the operator\n    SKIPPED: set ZK_TEST_DEPTH=long to run it");
-        return Ok(());
-    }
+    needs::long()?;
     let _alone = crate::alone("rebalancing by the operator");
     let mut operator = Operator::start_text(&manifest(3, 3, ""), Kind::Ours)?;
     let file = operator.dir().with_file_name("ensemble.yaml");

@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use e2e::client::{Client, ConnectError, Request, flags};
+use e2e::needs;
 use e2e::operator::Operator;
 use e2e::report::say;
 use e2e::servers::{Ensemble, Kind, MAX_WAIT, Spec, wait_for};
@@ -55,8 +56,9 @@ fn a_planned_promotion_loses_no_write_and_no_session() -> Result<()> {
 
 #[test]
 fn a_frozen_standby_is_promoted_only_with_its_loss_accepted() -> Result<()> {
+    needs::long()?;
     let _beside = crate::beside("a frozen standby, and a disaster");
-    for kind in depth::pick(vec![], vec![Kind::Ours, Kind::Apache]) {
+    for kind in [Kind::Ours, Kind::Apache] {
         let mut sites = Sites::start(kind)?;
         let standby = sites.at_rest()?;
         let mut ahead = Client::connect(sites.source.addresses()[0], SESSION)?;

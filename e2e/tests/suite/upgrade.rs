@@ -15,7 +15,7 @@ use e2e::{releases, tools};
 #[test]
 fn servers_are_upgraded_one_by_one_and_can_go_back() -> Result<()> {
     let _alone = crate::alone("upgrades of three voters and an observer");
-    for release in releases::earlier() {
+    for release in releases::earlier()? {
         let (old, new) = (
             releases::programs(release)?.join("zookeeper-node"),
             tools::node()?,
@@ -52,7 +52,7 @@ fn servers_are_upgraded_one_by_one_and_can_go_back() -> Result<()> {
 #[test]
 fn a_folder_of_local_goes_on_with_its_data_its_sessions_and_its_manifest() -> Result<()> {
     let _alone = crate::alone("upgrades of a folder of `local`");
-    for release in releases::earlier() {
+    for release in releases::earlier()? {
         // A new ensemble may have neither of the first two keys.
         let key = match release {
             releases::FIRST => "quorum.auth.enableSasl",

@@ -25,6 +25,17 @@ const ABSENT: &[(&str, &[&str])] = &[
     ("node/storage/src", &["println!(", "process::exit"]),
     ("node/src", &["println!(", "process::exit"]),
     ("operator/model/src", IMPURE),
+    // The first four let a test pass without running: call `e2e::needs`. The last one hides it from `e2e::harness`.
+    (
+        "e2e/tests",
+        &[
+            "SKIPPED",
+            "return stage.passed(",
+            "in depth::pick(&[]",
+            "in depth::pick(vec![]",
+            "tokio::test",
+        ],
+    ),
 ];
 
 /// Words that must not occur anywhere. They are split in two, so that the test does not find them in this list.

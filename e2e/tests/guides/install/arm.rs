@@ -5,20 +5,18 @@ use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
+use e2e::needs;
 use e2e::python::Program;
 use e2e::report::say;
 use e2e::servers::{Ensemble, Kind, Spec};
 use e2e::{check, tools};
 
 use super::{check_programs, unpack_for};
-use crate::stage::is_long;
 use crate::terminal::{Terminal, shows};
 
 #[test]
 fn the_programs_run_the_manifest() -> Result<()> {
-    if !has_release()? {
-        return Ok(());
-    }
+    provide()?;
     let mut bash = Command::new("unshare");
     bash.args(["--map-root-user", "--mount", "bash", "-ec", EMULATE]);
     let mut terminal = Terminal::new(bash)?;
@@ -33,9 +31,7 @@ fn the_programs_run_the_manifest() -> Result<()> {
 #[test]
 fn members_with_all_sizes_of_pages_form_one_ensemble_with_those_for_x86_and_serve_kazoo()
 -> Result<()> {
-    if !has_release()? {
-        return Ok(());
-    }
+    provide()?;
     let mut terminal = Terminal::new(Command::new("bash"))?;
     let outside = unpack_for(&mut terminal, "aarch64")?;
     shows(&terminal.shell(MEMBERS)?, &["4096", "16384", "65536"])?;
@@ -72,12 +68,10 @@ fn members_with_all_sizes_of_pages_form_one_ensemble_with_those_for_x86_and_serv
     terminal.passed()
 }
 
-fn has_release() -> Result<bool> {
-    if !is_long("install") {
-        return Ok(false);
-    }
+fn provide() -> Result<()> {
+    needs::long()?;
     std::env::var_os("ZK_RELEASE").context("set ZK_RELEASE to a folder from .ci/release")?;
-    tools::need("qemu-aarch64-static", "qemu-user-static").map(|()| true)
+    tools::need("qemu-aarch64-static", "qemu-user-static")
 }
 
 /// The programs start each other, so the kernel has to call qemu. From Linux 6.7 on, it can do that for one namespace of users.

@@ -5,11 +5,12 @@ use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use e2e::kube::cluster::Cluster;
+use e2e::kube::cluster::Capability;
 use e2e::kube::fault::script;
 use e2e::kube::load::{Load, Plan};
 use e2e::kube::namespace::Namespace;
 use e2e::kube::program::show;
+use e2e::needs;
 use e2e::report::say;
 
 #[test]
@@ -29,14 +30,9 @@ fn bitnamis_image_gives_way_to_ours_and_comes_back() -> Result<()> {
 
 fn there_and_back(tag: &str, source: &str, user: u64, manifest: &str) -> Result<()> {
     let title = format!("only the image changes: {tag}");
-    if crate::skips_long(&title) {
-        return Ok(());
-    }
+    needs::long_on_cluster()?;
     let _alone = crate::alone(&title);
-    let Some(cluster) = Cluster::find()?.filter(|it| it.is_own()) else {
-        say("SKIPPED: these images exist only on the cluster of e2e/cluster");
-        return Ok(());
-    };
+    let cluster = needs::cluster(&[Capability::LoadImages])?;
     show(Command::new(script("images")).args(["--load", tag, source]))?;
     let apache = format!("image=localhost/zookeeper-{source}:e2e");
     let ours = format!("image=localhost/zookeeper-node:e2e-{tag}");

@@ -13,6 +13,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use e2e::config::{free_port, loopback};
+use e2e::needs;
 use e2e::operator::{Manifest, Operator, Status};
 use e2e::prometheus::{NO_LEADER, PAGE_WITHIN, POLL, Stack, UNPLANNED, wait};
 use e2e::report::say;
@@ -27,10 +28,10 @@ const WRITE_EVERY: Duration = Duration::from_millis(200);
 #[test]
 fn failures_page_once_and_planned_changes_never() -> Result<()> {
     let _beside = crate::beside("alerts from Prometheus and Alertmanager");
-    if Kind::chosen()? == Kind::Apache {
-        say("Apache's servers do not have the metrics that the rules need");
-        return Ok(());
-    }
+    needs::that(
+        Kind::chosen()? == Kind::Ours,
+        "our servers, because Apache's lack the metrics of the rules",
+    )?;
     let stack = Stack::start()?;
     let mut changing = [Story::start("shop", 1)?, Story::start("shop-alone", 0)?];
     let mut failing = [Story::start("till", 0)?, Story::start("till-alone", 0)?];

@@ -1,11 +1,11 @@
 //! Backup, expiry and restore on four stores, and on buckets as companies have them. These run only at long depth.
 
 use std::fs;
-use std::sync::MutexGuard;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use e2e::client::{Client, Request, flags};
+use e2e::needs;
 use e2e::pki::Authority;
 use e2e::report::{millis, say};
 use e2e::s3::S3;
@@ -22,9 +22,8 @@ type Variables = [(&'static str, String)];
 
 #[test]
 fn seaweedfs_azurite_and_fake_gcs_back_up_expire_and_restore() -> Result<()> {
-    let Some(_alone) = long("backups on SeaweedFS, Azurite and fake-gcs-server") else {
-        return Ok(());
-    };
+    needs::long()?;
+    let _alone = crate::alone("backups on SeaweedFS, Azurite and fake-gcs-server");
     let s3 = S3::start()?;
     life(&s3.url("demo"), &s3.env(), IN_PARTS).context("SeaweedFS")?;
     let azure = Store::azurite()?;
@@ -35,9 +34,8 @@ fn seaweedfs_azurite_and_fake_gcs_back_up_expire_and_restore() -> Result<()> {
 
 #[test]
 fn minio_does_so_with_a_private_ca_with_versioning_and_with_object_lock() -> Result<()> {
-    let Some(_alone) = long("backups on MinIO") else {
-        return Ok(());
-    };
+    needs::long()?;
+    let _alone = crate::alone("backups on MinIO");
     let ca = Authority::new("company")?;
     let (minio, other) = (Store::minio(&ca)?, Authority::new("other")?.pem());
     let saved = format!("\u{feff}{}{}", other.trim_end(), ca.pem()).replace('\n', "\r\n");
@@ -100,9 +98,8 @@ fn minio_does_so_with_a_private_ca_with_versioning_and_with_object_lock() -> Res
 
 #[test]
 fn a_link_of_100_kb_a_second_carries_a_snapshot_and_a_backlog() -> Result<()> {
-    let Some(_alone) = long("a backup over 100 kB/s") else {
-        return Ok(());
-    };
+    needs::long()?;
+    let _alone = crate::alone("a backup over 100 kB/s");
     let (ca, url) = (Authority::new("company")?, "s3://plain/demo");
     let (minio, ensemble) = (Store::minio(&ca)?, Ensemble::start(&voters(Kind::Ours, 1))?);
     let link = Front::slow(minio.address)?;
@@ -188,13 +185,6 @@ fn fill(ensemble: &Ensemble, name: &str, nodes: usize) -> Result<()> {
         client.call(&create)?.created()?;
     }
     Ok(client.close()?)
-}
-
-fn long(name: &str) -> Option<MutexGuard<'static, ()>> {
-    if !depth::is_long() {
-        say(format!("SKIPPED: set ZK_TEST_DEPTH=long for {name}"));
-    }
-    depth::is_long().then(|| crate::alone(name))
 }
 
 /// So many nodes make a snapshot that is uploaded in two parts.

@@ -1,6 +1,7 @@
 //! The backup and the data directory of an earlier release are restored whole, and that backup goes on.
 
 use anyhow::{Result, ensure};
+use e2e::needs;
 use e2e::releases;
 use e2e::servers::{Ensemble, Kind, MAX_WAIT};
 use e2e::writers::{Writers, stop_and_check};
@@ -14,10 +15,10 @@ use super::trees::{ensure_same, exported, seeded, served, voters};
 fn the_backup_and_the_data_of_an_earlier_release_are_restored_and_the_backup_goes_on() -> Result<()>
 {
     let _alone = crate::alone("backups of earlier releases");
-    for release in releases::earlier() {
-        if [releases::FIRST, releases::SECOND].contains(&release) {
-            continue;
-        }
+    let mut earlier = releases::earlier()?;
+    earlier.retain(|it| ![releases::FIRST, releases::SECOND].contains(it));
+    needs::that(!earlier.is_empty(), "a release that has backups")?;
+    for release in earlier {
         let (programs, dir) = (releases::programs(release)?, TempDir::new()?);
         let spec = voters(Kind::Ours, 1).setting("snapCount=200");
         let mut ensemble = Ensemble::start(&spec.binary(programs.join("zookeeper-node")))?;

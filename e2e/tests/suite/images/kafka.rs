@@ -4,6 +4,7 @@ use std::fs;
 use std::process::Command;
 
 use anyhow::{Context, Result};
+use e2e::needs;
 use e2e::report::say;
 use e2e::tools;
 
@@ -31,10 +32,7 @@ const BROKER: &str = "
 
 #[test]
 fn a_broker_moves_in_and_back() -> Result<()> {
-    if !depth::is_long() {
-        say("SKIPPED: set ZK_TEST_DEPTH=long to run Kafka");
-        return Ok(());
-    }
+    needs::long()?;
     let _alone = crate::alone("Kafka");
     tools::need("javac", "default-jdk-headless")?;
     // Confluent's image, too, runs the ZooKeeper that comes with Kafka.

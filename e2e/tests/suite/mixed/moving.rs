@@ -7,6 +7,7 @@ use anyhow::{Result, ensure};
 use e2e::check::{equal_trees, tree};
 use e2e::client::{Client, Request};
 use e2e::config::{Role, server_line};
+use e2e::needs;
 use e2e::report::say;
 use e2e::servers::{Ensemble, Kind, MAX_WAIT, Server, Spec, wait_for};
 use e2e::tools::APACHE_VERSION;
@@ -17,7 +18,8 @@ use super::{MANY, SESSIONS, lose_data, start_under_server_3};
 
 #[test]
 fn an_ensemble_moves_in_and_out_and_in_again_under_load() -> Result<()> {
-    for version in depth::pick(&[][..], &["3.5.10", "3.7.2", APACHE_VERSION]) {
+    needs::long()?;
+    for version in ["3.5.10", "3.7.2", APACHE_VERSION] {
         let _alone = crate::alone(&format!("Apache {version}, ours, Apache, ours"));
         let mut ensemble = Ensemble::prepare(&Spec::new(Kind::Apache, 3, 0))?;
         ensemble
@@ -114,9 +116,7 @@ fn a_probe_finds_settings_that_no_word_tells() -> Result<()> {
 /// Server 2 returns to our leader. Then it leads, and brings observer 4 up to date from its log, with any hole that is in there.
 #[test]
 fn apaches_server_returns_on_its_old_disk_without_a_hole_or_is_refused() -> Result<()> {
-    if !depth::is_long() {
-        return Ok(());
-    }
+    needs::long()?;
     let _alone = crate::alone("Apache's servers return on their old disks");
     let mut ensemble = Ensemble::prepare(
         &with_apache_at_2_and_4()
@@ -177,9 +177,7 @@ fn apaches_server_returns_on_its_old_disk_without_a_hole_or_is_refused() -> Resu
 
 #[test]
 fn apaches_former_leader_drops_its_uncommitted_write_and_gets_the_rest() -> Result<()> {
-    if !depth::is_long() {
-        return Ok(());
-    }
+    needs::long()?;
     let _alone = crate::alone("Apache's former leader returns with an uncommitted write");
     let voters = [Kind::Ours, Kind::Ours, Kind::Apache].map(|kind| (kind, Role::Voter));
     let mut ensemble = Ensemble::start(&Spec::mixed(voters.into()))?;
@@ -210,16 +208,15 @@ fn apaches_former_leader_drops_its_uncommitted_write_and_gets_the_rest() -> Resu
 /// Each kind leads in turn. Observer 4 is of the kind without the key, and no voter lists it.
 #[test]
 fn servers_that_differ_in_reconfig_enabled_follow_each_other() -> Result<()> {
-    for enabled in depth::pick(&[][..], &[Kind::Ours, Kind::Apache]) {
+    needs::long()?;
+    for enabled in [Kind::Ours, Kind::Apache] {
         let _alone = crate::alone(&format!("reconfigEnabled only for {enabled:?}"));
         let mut ensemble = Ensemble::prepare(&with_apache_at_2_and_4())?;
         unlist(&ensemble, 4)?;
-        if *enabled == Kind::Apache {
+        if enabled == Kind::Apache {
             ensemble.server(4).kind = Kind::Ours;
         }
-        let mut voters = ensemble.servers[..3]
-            .iter()
-            .filter(|it| it.kind == *enabled);
+        let mut voters = ensemble.servers[..3].iter().filter(|it| it.kind == enabled);
         voters.try_for_each(|it| it.set("reconfigEnabled=true\n"))?;
         start_under_server_3(&mut ensemble)?;
         for leader in [2, 3, 2] {

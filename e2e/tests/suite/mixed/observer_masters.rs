@@ -3,6 +3,7 @@
 use anyhow::{Result, ensure};
 use e2e::client::{Client, Request};
 use e2e::config::Role;
+use e2e::needs;
 use e2e::secure::Protection;
 use e2e::servers::Kind::{Apache, Ours};
 use e2e::servers::{Ensemble, MAX_WAIT, Spec, wait_for};
@@ -24,8 +25,8 @@ fn a_killed_observer_master_costs_no_session() -> Result<()> {
 
 #[test]
 fn observer_masters_work_with_apaches_servers_on_either_side() -> Result<()> {
-    for &(leader, masters) in depth::pick(&[][..], &[(Ours, Ours), (Ours, Apache), (Apache, Ours)])
-    {
+    needs::long()?;
+    for (leader, masters) in [(Ours, Ours), (Ours, Apache), (Apache, Ours)] {
         let _alone = crate::alone(&format!(
             "leader {leader:?}, masters {masters:?}, an observer of each kind"
         ));

@@ -8,6 +8,7 @@ use std::process::{Command, Stdio};
 use anyhow::{Result, ensure};
 use e2e::client::flags::{EPHEMERAL, PERSISTENT};
 use e2e::client::{Client, Request, Session, connect_frame};
+use e2e::needs;
 use e2e::report::say;
 use e2e::servers::{Ensemble, Kind, MAX_WAIT, four_letter_word, wait_for};
 use e2e::tools;
@@ -75,9 +76,7 @@ fn a_server_without_a_quorum_answers_only_reads_and_says_so() -> Result<()> {
 
 #[test]
 fn curator_reads_without_a_quorum_and_returns_to_writing_by_itself() -> Result<()> {
-    if !depth::is_long() {
-        return Ok(());
-    }
+    needs::long()?;
     let _beside = crate::beside("Curator with canBeReadOnly");
     for kind in [Kind::Ours, Kind::Apache] {
         let mut ensemble = prepare([kind, Kind::Ours])?;

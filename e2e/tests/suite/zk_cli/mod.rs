@@ -5,6 +5,7 @@ use std::process::Command;
 
 use anyhow::Result;
 use e2e::config::Ports;
+use e2e::needs;
 use e2e::report::say;
 use e2e::servers::{Ensemble, Kind, Spec};
 use e2e::{check, tools};
@@ -14,10 +15,7 @@ const JAVA: [&str; 2] = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"];
 
 #[test]
 fn every_command_gives_what_it_gives_with_apache() -> Result<()> {
-    if !depth::is_long() {
-        say("SKIPPED: set ZK_TEST_DEPTH=long to run zkCli");
-        return Ok(());
-    }
+    needs::long()?;
     let _alone = crate::alone("zkCli with both servers");
     let (ours, apache) = (transcript(Kind::Ours)?, transcript(Kind::Apache)?);
     for (at, (our, their)) in ours.iter().zip(&apache).enumerate() {

@@ -1,4 +1,6 @@
 //! Tests that real clients notice no planned change, while DNS answers are cached for 30 s.
+//!
+//! These tests have many clients, which must lose nothing. `latency` judges their waits.
 
 use std::io::{Read, Write};
 use std::net::TcpStream;
@@ -19,24 +21,42 @@ use e2e::needs;
 use e2e::report::say;
 use serde_json::{Value, json};
 
+use crate::crowd::{Crowd, Waits};
 use crate::{AT_REST, Stage, drain, nodes};
 
 #[test]
-fn real_clients_and_patroni_notice_no_planned_change() -> Result<()> {
-    needs::long_on_cluster()?;
-    let stage = Stage::set("real clients and Patroni", "clients")?;
-    let more = "  services: {advertiseMembers: false}\n";
-    change_everything(&stage, more, false)?;
-    stage.passed()
+fn real_clients_and_patroni_notice_no_rolling_restart() -> Result<()> {
+    play(
+        "clients-restarts",
+        Transport::Plain,
+        Crowd::Large,
+        restart_often,
+    )
 }
 
 #[test]
-fn nor_do_clients_with_tls_and_curator_that_follows_the_configuration() -> Result<()> {
-    needs::long_on_cluster()?;
-    let stage = Stage::set("real clients with TLS", "clients-tls")?;
-    let more = "  tls: {}\n  services: {advertiseMembers: true}\n";
-    change_everything(&stage, more, true)?;
-    stage.passed()
+fn real_clients_notice_no_other_planned_change() -> Result<()> {
+    play("clients", Transport::Plain, Crowd::Large, change_everything)
+}
+
+#[test]
+fn nor_do_clients_with_tls_notice_a_rolling_restart() -> Result<()> {
+    play(
+        "clients-tls-restarts",
+        Transport::Tls,
+        Crowd::Large,
+        restart_often,
+    )
+}
+
+#[test]
+fn nor_do_clients_with_tls_notice_another_planned_change() -> Result<()> {
+    play(
+        "clients-tls",
+        Transport::Tls,
+        Crowd::Large,
+        change_everything,
+    )
 }
 
 #[test]
@@ -49,7 +69,7 @@ fn the_log_level_and_the_memory_change_and_no_connection_closes() -> Result<()> 
         ..Wanted::new(3, 2)
     })?;
     let _dns = SlowDns::begin(stage.operator.cluster)?;
-    let mut trial = Trial::begin(&ensemble, &on_connect(&ensemble, CLIENTS)?)?;
+    let mut trial = Trial::begin(&ensemble, &on_connect(&ensemble, CLIENTS)?, Waits::Judged)?;
     let before = pods::look(stage.namespace(), &ensemble.name)?;
     let has_debug_lines = |pod: &str| logs_bad_handshake(&stage, pod);
     let has_budget = |pod: &str, bytes: u32| {
@@ -99,51 +119,116 @@ fn logs_bad_handshake(stage: &Stage, pod: &str) -> Result<bool> {
     Ok(lines.any(|line| line.contains("DEBUG") && line.contains("cannot decode a handshake")))
 }
 
-/// Takes three voters and two observers through every planned change.
-fn change_everything(stage: &Stage, more: &str, tls: bool) -> Result<()> {
+/// How the clients connect.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Transport {
+    Plain,
+    /// Here, Curator also follows the ensemble's configuration.
+    Tls,
+}
+
+/// Three voters and two observers, and the clients that they are to get.
+pub(crate) struct Scene<'a> {
+    stage: &'a Stage,
+    ensemble: &'a Ensemble<'a>,
+    /// The clients' node, which is never drained.
+    home: String,
+    transport: Transport,
+    crowd: Crowd,
+}
+
+impl Scene<'_> {
+    /// Starts clients on all addresses of the voters, and on these further Services.
+    fn begin(&self, services: &[&'static str]) -> Result<Trial<'_>> {
+        let ensemble = self.ensemble;
+        let mut groups = recommended(ensemble, ensemble.connect()?, self.crowd.of(CLIENTS));
+        groups.push(group(OLD_NAMES, ensemble.voters()?.join(","), FEW));
+        groups.extend(
+            services
+                .iter()
+                .map(|name| group(name, ensemble.service(name), FEW)),
+        );
+        let plan = Plan {
+            groups,
+            tls: self.transport == Transport::Tls,
+            node: Some(self.home.clone()),
+        };
+        Trial::begin(ensemble, &plan, self.crowd.waits())
+    }
+}
+
+/// Runs a whole test in the namespace `name`.
+pub(crate) fn play(
+    name: &str,
+    transport: Transport,
+    crowd: Crowd,
+    story: fn(&Scene<'_>) -> Result<()>,
+) -> Result<()> {
+    needs::long_on_cluster()?;
+    let stage = Stage::set(&format!("real clients: {name}"), name)?;
+    let more = match transport {
+        Transport::Plain => "  services: {advertiseMembers: false}\n",
+        Transport::Tls => "  tls: {}\n  services: {advertiseMembers: true}\n",
+    };
     let ensemble = &stage.ensemble_as(&Wanted {
         more: more.into(),
         ..Wanted::new(3, 2)
     })?;
-    let cluster = stage.operator.cluster;
-    let image = cluster.retag(
-        &cluster.image(Image::Node)?,
-        "localhost/zookeeper-node:next",
-    )?;
-    let _dns = SlowDns::begin(cluster)?;
-    let home = nodes::node_of(ensemble, 1)?;
-    let plan = |more: Option<Group>| -> Result<Plan> {
-        let mut groups = recommended(ensemble, ensemble.connect()?);
-        groups.push(group(OLD_NAMES, ensemble.voters()?.join(","), FEW));
-        groups.extend(more);
-        let node = Some(home.clone());
-        Ok(Plan { groups, tls, node })
-    };
-    let patch = |change: Value| move || ensemble.patch(&change);
+    let dns = SlowDns::begin(stage.operator.cluster)?;
+    story(&Scene {
+        stage: &stage,
+        ensemble,
+        home: nodes::node_of(ensemble, 1)?,
+        transport,
+        crowd,
+    })?;
+    drop(dns);
+    stage.passed()
+}
 
-    let patroni = (!tls && cluster.can(Capability::ReachHost)).then(|| start_patroni(ensemble));
-    let patroni = patroni.transpose()?;
-    let observers = group("observers", ensemble.service("observers"), FEW);
-    let mut trial = Trial::begin(ensemble, &plan(Some(observers))?)?;
+fn restart_often(scene: &Scene<'_>) -> Result<()> {
+    let ensemble = scene.ensemble;
+    let has_patroni = scene.transport == Transport::Plain
+        && ensemble.namespace.cluster.can(Capability::ReachHost);
+    let patroni = has_patroni.then(|| start_patroni(ensemble)).transpose()?;
+    let mut trial = scene.begin(&["observers"])?;
     let restarts = std::env::var("ZK_E2E_RESTARTS").map_or(Ok(10), |count| count.parse());
     for round in 1..=restarts.context("ZK_E2E_RESTARTS must be a number")? {
         let what = format!("rolling restart {round}");
-        trial.phase(&what, patch(json!({"restartedAt": what})))?;
+        trial.phase(&what, || ensemble.patch(&json!({"restartedAt": what})))?;
     }
     match patroni.map(Running::finish) {
         Some(Ok(())) => say("Patroni has kept its primary"),
         Some(Err(error)) => trial.problems.push(format!("Patroni: {error:#}")),
         None => {}
     }
+    verdict(&trial.end_all_moved()?)
+}
+
+/// Takes the ensemble through every planned change. The first one is a rolling restart.
+pub(crate) fn change_everything(scene: &Scene<'_>) -> Result<()> {
+    let Scene {
+        stage,
+        ensemble,
+        home,
+        ..
+    } = scene;
+    let cluster = stage.operator.cluster;
+    let image = cluster.retag(
+        &cluster.image(Image::Node)?,
+        "localhost/zookeeper-node:next",
+    )?;
+    let patch = |change: Value| move || ensemble.patch(&change);
+    let mut trial = scene.begin(&["observers"])?;
     trial.phase("another image", patch(json!({ "image": image })))?;
-    trial.phase("a drain", || drain_other_than(stage, ensemble, &home))?;
+    trial.phase("a drain", || drain_other_than(stage, ensemble, home))?;
     trial.phase("the leader's pod deleted", || delete_leader(ensemble))?;
     trial.phase("2 to 0 observers", || ensemble.scale(0))?;
     trial.phase("3 to 5 voters", patch(json!({"voters": {"replicas": 5}})))?;
     let mut problems = trial.end_all_moved()?;
 
     // These clients know all five voters.
-    let mut trial = Trial::begin(ensemble, &plan(None)?)?;
+    let mut trial = scene.begin(&[])?;
     trial.phase("5 to 3 voters", patch(json!({"voters": {"replicas": 3}})))?;
     let (table, more) = trial.end()?;
     problems.extend(more);
@@ -187,18 +272,20 @@ fn delete_leader(ensemble: &Ensemble<'_>) -> Result<()> {
 pub(crate) struct Trial<'a> {
     ensemble: &'a Ensemble<'a>,
     bed: Bed<'a>,
+    waits: Waits,
     /// The end of the last phase.
     judged: SystemTime,
     problems: Vec<String>,
 }
 
 impl<'a> Trial<'a> {
-    pub(crate) fn begin(ensemble: &'a Ensemble<'a>, plan: &Plan) -> Result<Self> {
+    pub(crate) fn begin(ensemble: &'a Ensemble<'a>, plan: &Plan, waits: Waits) -> Result<Self> {
         let bed = Bed::start(ensemble, plan)?;
         Ok(Self {
             ensemble,
             judged: bed.started,
             bed,
+            waits,
             problems: Vec::new(),
         })
     }
@@ -214,7 +301,7 @@ impl<'a> Trial<'a> {
         let table = self.bed.since(self.judged)?;
         self.judged = table.to;
         say(format!("{what}: {took:.1?}{table}"));
-        self.problems.extend(excesses(what, &table));
+        self.problems.extend(excesses(what, &table, self.waits));
         Ok(())
     }
 
@@ -225,7 +312,8 @@ impl<'a> Trial<'a> {
             self.bed.since(self.bed.started)
         })?;
         say(format!("all phases together:{table}"));
-        self.problems.extend(excesses("all phases", &table));
+        self.problems
+            .extend(excesses("all phases", &table, self.waits));
         self.bed.finish()?;
         Ok((table, self.problems))
     }
@@ -243,11 +331,11 @@ impl<'a> Trial<'a> {
 }
 
 /// A line for each row whose clients have lost something, or have waited too long.
-fn excesses(what: &str, table: &Table) -> Vec<String> {
+fn excesses(what: &str, table: &Table, waits: Waits) -> Vec<String> {
     let is_bad = |row: &&Row| {
         // With a single address, the libraries sleep by themselves: Java's for up to 2.1 s.
         let wait_max = Duration::from_secs(if row.address == CONNECT { 2 } else { 3 });
-        let is_good = row.figures.lost_nothing() && row.figures.longest_wait <= wait_max;
+        let is_good = row.figures.lost_nothing() && waits.allow(row.figures.longest_wait, wait_max);
         !is_good && row.address != OLD_NAMES
     };
     let bad = table.rows.iter().filter(is_bad);
@@ -259,11 +347,11 @@ pub(crate) fn verdict(problems: &[String]) -> Result<()> {
     Ok(())
 }
 
-/// The full number of clients on each address that the guide recommends.
-pub(crate) fn recommended(ensemble: &Ensemble<'_>, connect: String) -> Vec<Group> {
+/// This many clients of each library on each address that the guide recommends.
+pub(crate) fn recommended(ensemble: &Ensemble<'_>, connect: String, clients: usize) -> Vec<Group> {
     vec![
-        group(CONNECT, connect, CLIENTS),
-        group("client", ensemble.service("client"), CLIENTS),
+        group(CONNECT, connect, clients),
+        group("client", ensemble.service("client"), clients),
     ]
 }
 

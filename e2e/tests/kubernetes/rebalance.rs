@@ -17,14 +17,21 @@ use serde_json::{Value, json};
 
 use crate::autoscaling::zke;
 use crate::clients::verdict;
+use crate::crowd::{Crowd, Waits};
 use crate::{AT_REST, Stage};
 
 #[test]
 fn new_observers_and_restarted_members_get_their_share_of_real_clients() -> Result<()> {
-    needs::long_on_cluster()?;
-    let stage = Stage::set("rebalancing", "rebalance")?;
     let calm = std::env::var("ZK_E2E_CALM_SECONDS").map_or(Ok(600), |it| it.parse());
     let calm = Duration::from_secs(calm.context("ZK_E2E_CALM_SECONDS must be a number")?);
+    play("rebalance", Crowd::Large, calm)
+}
+
+/// Runs a whole test in the namespace `name`. At its end, nobody may be moved for `calm`.
+pub(crate) fn play(name: &str, crowd: Crowd, calm: Duration) -> Result<()> {
+    needs::long_on_cluster()?;
+    let stage = Stage::set(&format!("rebalancing: {name}"), name)?;
+    let waits = crowd.waits();
     let ensemble = &stage.ensemble_as(&Wanted {
         // Curator would otherwise replace its hosts by those of the membership.
         more: "  rebalance: {}\n  services: {advertiseMembers: false}\n  config: {maxClientCnxns: 0}\n".into(),
@@ -38,7 +45,7 @@ fn new_observers_and_restarted_members_get_their_share_of_real_clients() -> Resu
     let groups = groups.map(|(address, hosts, clients)| Group {
         address,
         hosts,
-        clients,
+        clients: crowd.of(clients),
     });
     let bed = Bed::start(
         ensemble,
@@ -67,12 +74,14 @@ fn new_observers_and_restarted_members_get_their_share_of_real_clients() -> Resu
             "{change}: {took:.0?}, {spread:?}, {}{table}",
             record["message"]
         ));
-        let is_even = spread.len() == 6 && spread.iter().all(|it| it.abs_diff(50) <= 10);
+        let share = table.total().clients as u64 / 6;
+        let is_near = |sessions: &u64| sessions.abs_diff(share) <= (share / 5).max(2);
+        let is_even = spread.len() == 6 && spread.iter().all(is_near);
         ensure!(is_even, "{change}: the members have {spread:?}: {record}");
-        if took > Duration::from_secs(120) {
+        if !waits.allow(took, Duration::from_secs(120)) {
             problems.push(format!("{change}: balanced only after {took:.0?}"));
         }
-        problems.extend(excess(&change.to_string(), &table));
+        problems.extend(excess(&change.to_string(), &table, waits));
         from = table.to;
     }
 
@@ -80,15 +89,15 @@ fn new_observers_and_restarted_members_get_their_share_of_real_clients() -> Resu
     say(format!("{calm:?} of calm:{table}"));
     ensure!(table.total().reconnects == 0, "clients were moved");
     ensure!(ensemble.see()?.0["status"]["rebalance"] == record);
-    problems.extend(excess("calm", &table));
-    name_the_flooder(ensemble)?;
+    problems.extend(excess("calm", &table, waits));
+    name_the_flooder(ensemble, waits)?;
     bed.finish()?;
     verdict(&problems)?;
     stage.passed()
 }
 
 /// Starts one more client, which reads without a pause. `zke top` must name its pod and its path.
-fn name_the_flooder(ensemble: &Ensemble<'_>) -> Result<()> {
+fn name_the_flooder(ensemble: &Ensemble<'_>, waits: Waits) -> Result<()> {
     let namespace = ensemble.namespace;
     zke(ensemble, &["create", PAUSE, "0"])?;
     let image = namespace.cluster.image(Image::Load)?;
@@ -101,7 +110,10 @@ fn name_the_flooder(ensemble: &Ensemble<'_>) -> Result<()> {
     namespace.kubectl(&["delete", "pod", "flooder", "--now"])?;
     say(format!("after {took:.1?}, zke top names {first}"));
     let is_named = first["pod"] == format!("{}/flooder", namespace.name) && first["path"] == PAUSE;
-    ensure!(is_named && took <= Duration::from_secs(10), "{seen}");
+    ensure!(
+        is_named && waits.allow(took, Duration::from_secs(10)),
+        "{seen}"
+    );
     Ok(())
 }
 
@@ -124,8 +136,8 @@ fn sessions(ensemble: &Ensemble<'_>) -> Result<Vec<u64>> {
 }
 
 /// A line if the clients have lost something, or have waited too long.
-fn excess(what: &str, table: &Table) -> Option<String> {
+fn excess(what: &str, table: &Table, waits: Waits) -> Option<String> {
     let total = table.total();
-    let is_good = total.lost_nothing() && total.longest_wait <= Duration::from_secs(2);
+    let is_good = total.lost_nothing() && waits.allow(total.longest_wait, Duration::from_secs(2));
     (!is_good).then(|| format!("{what}: {total:?}"))
 }

@@ -14,6 +14,7 @@ use e2e::report::{millis, say};
 use serde_json::{Value, json};
 
 use crate::clients::{self, Trial};
+use crate::crowd::Waits;
 use crate::{AT_REST, Stage};
 
 /// Longest acceptable time without a write. A planned leader change takes less.
@@ -25,7 +26,11 @@ fn a_changed_configuration_restarts_the_leader_last() -> Result<()> {
     let ensemble = stage.ensemble(3, 2)?;
     let dns = SlowDns::begin(stage.operator.cluster)?;
     let load = load(&stage, &ensemble)?;
-    let mut trial = Trial::begin(&ensemble, &clients::on_connect(&ensemble, clients::FEW)?)?;
+    let mut trial = Trial::begin(
+        &ensemble,
+        &clients::on_connect(&ensemble, clients::FEW)?,
+        Waits::Judged,
+    )?;
     let change = json!({"config": {"snapCount": 50_000}});
     trial.phase("real clients", || {
         roll(&stage, &ensemble, &load, "config", &change)

@@ -116,7 +116,7 @@ fn under_real_clients(
 ) -> Result<()> {
     let _dns = SlowDns::begin(ensemble.namespace.cluster)?;
     let plan = bed::Plan {
-        groups: clients::recommended(ensemble, connect),
+        groups: clients::recommended(ensemble, connect, clients::CLIENTS),
         ..bed::Plan::default()
     };
     let bed = Bed::start(ensemble, &plan)?;

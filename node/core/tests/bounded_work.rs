@@ -5,7 +5,7 @@ mod scale;
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use bytes::BytesMut;
 use node_core::limits::{self, Limit};
@@ -26,6 +26,8 @@ use node_core::replica::read::{self, Caller};
 use node_core::replica::tree::{ScanPosition, TreeOptions};
 use node_core::replica::watch::{ConnectionId, WatchKind, WatchTable};
 use node_core::zxid::{SessionId, Time, Zxid};
+
+use crate::cpu_time::CpuTime;
 
 const SESSION: SessionId = SessionId(1);
 
@@ -193,12 +195,8 @@ fn create(path: &str) -> Request {
     create_with(path, AclList::open(), 0)
 }
 
-#[expect(
-    clippy::disallowed_methods,
-    reason = "how long it takes is the question"
-)]
 fn time<T>(work: impl FnOnce() -> T) -> Duration {
-    let begin = Instant::now();
+    let begin = CpuTime::now();
     work();
     begin.elapsed()
 }

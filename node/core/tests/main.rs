@@ -3,6 +3,7 @@
 #![expect(clippy::unwrap_used, reason = "tests may panic")]
 
 mod bounded_work;
+mod cpu_time;
 mod dialects;
 mod election;
 mod golden_client;

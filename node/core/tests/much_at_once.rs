@@ -7,7 +7,7 @@ mod acls;
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use node_core::limits::{self, Limit};
@@ -28,6 +28,8 @@ use node_core::replica::read::{self, Caller};
 use node_core::replica::tree::{Change, ChangeKind, ScanPosition, TreeOptions};
 use node_core::replica::watch::{ConnectionId, WatchKind, WatchTable};
 use node_core::zxid::{SessionId, Time, Zxid};
+
+use crate::cpu_time::CpuTime;
 
 const SESSIONS: i64 = 10_000;
 
@@ -160,10 +162,6 @@ fn len(txn: &Txn) -> usize {
 }
 
 #[test]
-#[expect(
-    clippy::disallowed_methods,
-    reason = "how long it takes is the question"
-)]
 fn ten_thousand_sessions_end_at_once() {
     let mut leader = Leader::new();
     for id in (1..=SESSIONS).map(SessionId) {
@@ -173,7 +171,7 @@ fn ten_thousand_sessions_end_at_once() {
     let expired = std::iter::from_fn(|| leader.sessions.next_expired(Time(2000), 0));
     let expired: Vec<SessionId> = expired.collect();
     assert_eq!(expired.len() as i64, SESSIONS);
-    let begin = Instant::now();
+    let begin = CpuTime::now();
     for id in expired {
         let (_, txn) = leader.prepare(id, &Request::CloseSession);
         let paths = Some(vec![format!("/{}", id.0)]);
@@ -232,10 +230,6 @@ fn ask(leader: &mut Leader, session: SessionId, request: &Request, applied: bool
 }
 
 #[test]
-#[expect(
-    clippy::disallowed_methods,
-    reason = "how long it takes is the question"
-)]
 fn a_session_with_hundreds_of_thousands_of_nodes_ends_before_followers_lose_patience() {
     const NODES: usize = 200_000;
     let mut leader = Leader::new();
@@ -255,7 +249,7 @@ fn a_session_with_hundreds_of_thousands_of_nodes_ends_before_followers_lose_pati
         version: -1,
     };
     ask(&mut leader, session, &set, false);
-    let begin = Instant::now();
+    let begin = CpuTime::now();
     let txn = ask(&mut leader, session, &Request::CloseSession, false);
     let took = begin.elapsed();
     println!("{took:?}");
@@ -343,10 +337,6 @@ fn a_container_that_is_not_applied_yet_does_not_go_with_a_session_whatever_its_f
 /// A client with many identities asks for the same node again and again, and many others are in that node's ACL before
 /// it. Meanwhile the leader, or the server that reads, can do nothing else.
 #[test]
-#[expect(
-    clippy::disallowed_methods,
-    reason = "how long it takes is the question"
-)]
 fn one_request_that_needs_very_many_checks_is_answered_soon() {
     const TIMES: usize = 20_000;
     let mut leader = Leader::new();
@@ -374,7 +364,7 @@ fn one_request_that_needs_very_many_checks_is_answered_soon() {
         path: path(),
         watch: false,
     };
-    let begin = Instant::now();
+    let begin = CpuTime::now();
     let txn = ask(
         &mut leader,
         session,
@@ -461,10 +451,6 @@ fn of_a_transaction_with_many_changes_one_list_is_checked_once_for_each_watcher(
 
 /// Each new quota needs the size of its whole subtree.
 #[test]
-#[expect(
-    clippy::disallowed_methods,
-    reason = "how long it takes is the question"
-)]
 fn a_quota_that_comes_and_goes_very_often_keeps_no_server_busy() {
     const NODES: usize = 100_000;
     let mut leader = Leader::new();
@@ -484,7 +470,7 @@ fn a_quota_that_comes_and_goes_very_often_keeps_no_server_busy() {
     };
     ask(&mut leader, session, &create(&stats, 0), true);
     assert_eq!(usage(&leader), "count=100001,bytes=0");
-    let begin = Instant::now();
+    let begin = CpuTime::now();
     for _ in 0..1000 {
         ask(&mut leader, session, &delete(&stats), true);
         ask(&mut leader, session, &create(&stats, 0), true);
@@ -497,10 +483,6 @@ fn a_quota_that_comes_and_goes_very_often_keeps_no_server_busy() {
 
 /// The parent's data is part of the tree's digest, and each child changes the parent.
 #[test]
-#[expect(
-    clippy::disallowed_methods,
-    reason = "how long it takes is the question"
-)]
 fn very_many_children_come_and_go_below_a_node_with_much_data() {
     let mut leader = Leader::new();
     leader.replica = Replica::new(TreeOptions::default());
@@ -512,7 +494,7 @@ fn very_many_children_come_and_go_below_a_node_with_much_data() {
     ask(&mut leader, session, &parent, true);
     let ops = (0..2000).flat_map(|_| [create("/a/b", 0), delete("/a/b")]);
     let (header, txn) = leader.prepare(session, &Request::Multi(ops.collect()));
-    let begin = Instant::now();
+    let begin = CpuTime::now();
     assert!(leader.replica.apply(&header, &txn).result.is_ok());
     let took = begin.elapsed();
     println!("{took:?}");
@@ -522,10 +504,6 @@ fn very_many_children_come_and_go_below_a_node_with_much_data() {
 /// A recursive watch at the root gets every event, however deep. Finding it must not take longer with every level: one
 /// request can change a node a hundred times, and every server does that under a lock that all others wait for.
 #[test]
-#[expect(
-    clippy::disallowed_methods,
-    reason = "how long it takes is the question"
-)]
 fn changes_far_below_a_watch_are_told_soon() {
     const DEPTH: usize = 4_000;
     let path = "/a".repeat(DEPTH);
@@ -541,7 +519,7 @@ fn changes_far_below_a_watch_are_told_soon() {
         parent_acl: acl,
     };
     let mut fired = Vec::new();
-    let begin = Instant::now();
+    let begin = CpuTime::now();
     watches.trigger(&vec![change; times], |_, _, _| true, &mut fired);
     let took = begin.elapsed();
     println!("{took:?}");

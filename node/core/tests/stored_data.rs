@@ -1,6 +1,6 @@
 //! Small transactions that delete much, and snapshots of it. The work of one step must not grow with what clients have stored.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use bytes::Bytes;
 use node_core::hash::Seed;
@@ -12,16 +12,14 @@ use node_core::replica::tree::{ImageReader, TreeOptions};
 use node_core::replica::watch::{ConnectionId, WatchKind, WatchTable};
 use node_core::zxid::{SessionId, Zxid};
 
+use crate::cpu_time::CpuTime;
+
 const END: Txn = Txn::CloseSession { paths: None };
 
 /// Returns how long it took.
-#[expect(
-    clippy::disallowed_methods,
-    reason = "how long it takes is the question"
-)]
 fn apply(replica: &mut Replica, txn: Txn) -> Duration {
     let zxid = Zxid(replica.last_zxid().0 + 1);
-    let (entry, begin) = (TxnEntry::new(SessionId(1), 0, zxid, 0, txn), Instant::now());
+    let (entry, begin) = (TxnEntry::new(SessionId(1), 0, zxid, 0, txn), CpuTime::now());
     assert!(replica.apply(&entry.header, &entry.txn).result.is_ok());
     begin.elapsed()
 }

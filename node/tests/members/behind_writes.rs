@@ -6,6 +6,7 @@ use std::time::Duration;
 use node_core::proto::client::Request;
 
 use crate::ensemble::{Client, Ensemble, wait};
+use crate::own_process::alone;
 use crate::time::let_notice;
 use crate::turns::{create, slowest_answer};
 
@@ -77,21 +78,23 @@ fn reads_behind_a_write_are_answered_though_their_node_has_grown() {
 /// Nobody else is served while they are answered.
 #[test]
 fn reads_behind_many_writes_do_not_block_others_though_their_node_has_grown() {
-    const CLIENTS: usize = 300;
-    const READS: usize = 32;
-    let settings = "maxClientCnxns=1000\nclientMemoryLimitInMb=200\n";
-    let (ensemble, mut clients) = with_growing_node(settings, CLIENTS + 1);
-    let mut modest = clients.pop().unwrap();
-    for (n, client) in clients.iter_mut().enumerate() {
-        write_and_read(client, format!("/{n}"), READS);
-    }
-    wait_for_writes(&ensemble, 1 + CLIENTS);
-    let_notice(Duration::from_millis(300));
-    let slowest = thread::scope(|scope| {
-        let slowest = scope.spawn(|| slowest_answer(&mut modest, Duration::from_secs(6)));
-        let_notice(Duration::from_millis(200));
-        ensemble.disk(1).set_faults(|faults| faults.hangs = false);
-        slowest.join().unwrap()
+    alone(|| {
+        const CLIENTS: usize = 300;
+        const READS: usize = 32;
+        let settings = "maxClientCnxns=1000\nclientMemoryLimitInMb=200\n";
+        let (ensemble, mut clients) = with_growing_node(settings, CLIENTS + 1);
+        let mut modest = clients.pop().unwrap();
+        for (n, client) in clients.iter_mut().enumerate() {
+            write_and_read(client, format!("/{n}"), READS);
+        }
+        wait_for_writes(&ensemble, 1 + CLIENTS);
+        let_notice(Duration::from_millis(300));
+        let slowest = thread::scope(|scope| {
+            let slowest = scope.spawn(|| slowest_answer(&mut modest, Duration::from_secs(6)));
+            let_notice(Duration::from_millis(200));
+            ensemble.disk(1).set_faults(|faults| faults.hangs = false);
+            slowest.join().unwrap()
+        });
+        assert!(slowest < Duration::from_secs(4), "{slowest:?}");
     });
-    assert!(slowest < Duration::from_secs(4), "{slowest:?}");
 }

@@ -198,7 +198,6 @@ fn a_handshake_abandoned_while_the_server_was_busy_takes_no_session() {
     assert!(client.exists("/a").unwrap_or(false));
 }
 
-/// The client has sent more requests at once than its server reads ahead, so its pings wait behind them.
 #[test]
 fn with_grace_a_session_outlives_its_timeout_after_its_server_has_gone() {
     let mut ensemble = Ensemble::start_with(3, "sessionGrace=100\n");
@@ -211,6 +210,7 @@ fn with_grace_a_session_outlives_its_timeout_after_its_server_has_gone() {
     assert_eq!(again.session.id, session.id);
 }
 
+/// The client has sent more requests at once than its server reads ahead, so its pings wait behind them.
 #[test]
 fn a_client_that_slowly_reads_many_answers_keeps_its_session() {
     const TIMEOUT_MS: i32 = 2000;

@@ -1,6 +1,6 @@
 //! Limits for what one client can do to the others.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use bytes::Bytes;
 use node_core::limits;
@@ -12,6 +12,7 @@ use node_core::proto::data::{Acl, AclList, Id};
 use crate::ensemble::{Client, Ensemble, wait};
 use crate::large::{owner, search};
 use crate::memory::outstanding;
+use crate::own_process::{CpuTimes, alone};
 use crate::time::outlast;
 
 fn entry(perms: i32, scheme: &str) -> Acl {
@@ -283,16 +284,18 @@ fn clients_that_search_many_nodes_again_and_again_do_not_block_others() {
 /// Answers are of no use to a client that has long given up its server.
 #[test]
 fn the_first_of_many_answers_arrives_long_before_the_last() {
-    const TIMES: usize = 3_000;
-    let ensemble = Ensemble::start(1);
-    let mut client = owner(&ensemble, 0, 1_000);
-    let begin = Instant::now();
-    client.send_often(&search(), TIMES).unwrap();
-    assert_eq!(client.answer().unwrap(), 0);
-    let first = begin.elapsed();
-    (1..TIMES).for_each(|_| assert_eq!(client.answer().unwrap(), 0));
-    let all = begin.elapsed();
-    assert!(first < all / 4, "{first:?} of {all:?}");
+    alone(|| {
+        const TIMES: usize = 3_000;
+        let ensemble = Ensemble::start(1);
+        let mut client = owner(&ensemble, 0, 1_000);
+        let begin = CpuTimes::now();
+        client.send_often(&search(), TIMES).unwrap();
+        assert_eq!(client.answer().unwrap(), 0);
+        let first = begin.busiest();
+        (1..TIMES).for_each(|_| assert_eq!(client.answer().unwrap(), 0));
+        let all = begin.busiest();
+        assert!(first < all / 4, "{first:?} of {all:?}");
+    });
 }
 
 /// A client that does one thing after the other reads nothing while it writes.

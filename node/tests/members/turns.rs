@@ -10,6 +10,7 @@ use node_core::proto::client::{CreateRequest, OpCode, Request, SetWatches};
 use node_core::proto::data::{Acl, AclList, Id, perms};
 
 use crate::ensemble::{Client, Ensemble, wait};
+use crate::own_process::{CpuTimes, alone};
 use crate::time::pace;
 
 pub(crate) fn create(path: String, data: Option<Bytes>) -> Request {
@@ -23,14 +24,14 @@ pub(crate) fn create(path: String, data: Option<Bytes>) -> Request {
     })
 }
 
-/// The longest time that the client waits for an answer, if it asks again and again for this long.
+/// The most [work](CpuTimes) that one answer waits for, if the client asks again and again for this long.
 pub(crate) fn slowest_answer(client: &mut Client, time: Duration) -> Duration {
     let begin = Instant::now();
     let mut slowest = Duration::ZERO;
     while begin.elapsed() < time {
-        let asked = Instant::now();
+        let asked = CpuTimes::now();
         assert!(client.exists("/a").unwrap());
-        slowest = slowest.max(asked.elapsed());
+        slowest = slowest.max(asked.busiest());
     }
     slowest
 }
@@ -72,65 +73,69 @@ fn a_leader_with_many_large_requests_is_heard_by_its_followers() {
 /// There is always more to read from its socket.
 #[test]
 fn a_client_that_never_stops_sending_lets_others_have_their_turn() {
-    let ensemble = Ensemble::start(1);
-    let mut modest = ensemble.client(1);
-    assert_eq!(modest.create("/a").unwrap(), 0);
-    let begin = Instant::now();
-    let mut talkative = ensemble.client(1);
-    let slowest = std::thread::scope(|scope| {
-        scope.spawn(|| {
-            let path = format!("/{}", "x".repeat(1_000_000));
-            let exists = Request::Exists { path, watch: false };
-            while begin.elapsed() < Duration::from_secs(4) {
-                talkative.send(&exists).unwrap();
-            }
+    alone(|| {
+        let ensemble = Ensemble::start(1);
+        let mut modest = ensemble.client(1);
+        assert_eq!(modest.create("/a").unwrap(), 0);
+        let begin = Instant::now();
+        let mut talkative = ensemble.client(1);
+        let slowest = std::thread::scope(|scope| {
+            scope.spawn(|| {
+                let path = format!("/{}", "x".repeat(1_000_000));
+                let exists = Request::Exists { path, watch: false };
+                while begin.elapsed() < Duration::from_secs(4) {
+                    talkative.send(&exists).unwrap();
+                }
+            });
+            wait("it talks", || {
+                ensemble.count(1, "bytes_received_count") > 1_000_000
+            });
+            slowest_answer(&mut modest, Duration::from_secs(3))
         });
-        wait("it talks", || {
-            ensemble.count(1, "bytes_received_count") > 1_000_000
-        });
-        slowest_answer(&mut modest, Duration::from_secs(3))
+        assert!(slowest < Duration::from_secs(1), "{slowest:?}");
     });
-    assert!(slowest < Duration::from_secs(1), "{slowest:?}");
 }
 
 /// Each check compares every entry of the list with every identity of the client, and these have a long common beginning.
 #[test]
 fn reads_of_a_node_with_a_long_acl_do_not_block_others() {
-    const CLIENTS: usize = 20;
-    let ensemble = Ensemble::start_with(1, "skipACL=no\n");
-    let mut modest = ensemble.client(1);
-    assert_eq!(modest.create("/a").unwrap(), 0);
-    let user = "x".repeat(960);
-    let entry = |n| {
-        let (scheme, id) = ("digest".into(), format!("{user}:{n:028}"));
-        let (perms, id) = (perms::READ, Id { scheme, id });
-        Acl { perms, id }
-    };
-    let acl = (0..limits::ACL_ENTRIES).map(entry).collect();
-    let secret = Request::Create(CreateRequest {
-        op: OpCode::Create,
-        path: "/secret".into(),
-        data: None,
-        acl,
-        flags: 0,
-        ttl: -1,
-    });
-    modest.send(&secret).unwrap();
-    assert_eq!(modest.answer().unwrap(), 0);
-    let mut clients: Vec<Client> = (0..CLIENTS).map(|_| ensemble.client(1)).collect();
-    let (path, watch) = ("/secret".into(), false);
-    let exists = Request::Exists { path, watch };
-    for client in &mut clients {
-        for n in 1..limits::IDENTITIES {
-            let auth = format!("{user}:{n}").into();
-            assert_eq!(client.authenticate(auth).unwrap(), 0);
+    alone(|| {
+        const CLIENTS: usize = 20;
+        let ensemble = Ensemble::start_with(1, "skipACL=no\n");
+        let mut modest = ensemble.client(1);
+        assert_eq!(modest.create("/a").unwrap(), 0);
+        let user = "x".repeat(960);
+        let entry = |n| {
+            let (scheme, id) = ("digest".into(), format!("{user}:{n:028}"));
+            let (perms, id) = (perms::READ, Id { scheme, id });
+            Acl { perms, id }
+        };
+        let acl = (0..limits::ACL_ENTRIES).map(entry).collect();
+        let secret = Request::Create(CreateRequest {
+            op: OpCode::Create,
+            path: "/secret".into(),
+            data: None,
+            acl,
+            flags: 0,
+            ttl: -1,
+        });
+        modest.send(&secret).unwrap();
+        assert_eq!(modest.answer().unwrap(), 0);
+        let mut clients: Vec<Client> = (0..CLIENTS).map(|_| ensemble.client(1)).collect();
+        let (path, watch) = ("/secret".into(), false);
+        let exists = Request::Exists { path, watch };
+        for client in &mut clients {
+            for n in 1..limits::IDENTITIES {
+                let auth = format!("{user}:{n}").into();
+                assert_eq!(client.authenticate(auth).unwrap(), 0);
+            }
         }
-    }
-    for client in &mut clients {
-        client.send_often(&exists, 3_000).unwrap();
-    }
-    let slowest = slowest_answer(&mut modest, Duration::from_secs(3));
-    assert!(slowest < Duration::from_secs(1), "{slowest:?}");
+        for client in &mut clients {
+            client.send_often(&exists, 3_000).unwrap();
+        }
+        let slowest = slowest_answer(&mut modest, Duration::from_secs(3));
+        assert!(slowest < Duration::from_secs(1), "{slowest:?}");
+    });
 }
 
 /// Each request takes the thread for a while that the clients share with the driver on a small machine.
@@ -202,24 +207,28 @@ fn costly_write() -> Request {
 
 #[test]
 fn small_writes_with_costly_events_do_not_block_others() {
-    let ensemble = Ensemble::start_with(1, "skipACL=no\n");
-    let mut modest = ensemble.client(1);
-    assert_eq!(modest.create("/a").unwrap(), 0);
-    let _clients = costly_writes(&ensemble, 1_000);
-    let slowest = slowest_answer(&mut modest, Duration::from_secs(2));
-    assert!(slowest < Duration::from_secs(1), "{slowest:?}");
+    alone(|| {
+        let ensemble = Ensemble::start_with(1, "skipACL=no\n");
+        let mut modest = ensemble.client(1);
+        assert_eq!(modest.create("/a").unwrap(), 0);
+        let _clients = costly_writes(&ensemble, 1_000);
+        let slowest = slowest_answer(&mut modest, Duration::from_secs(2));
+        assert!(slowest < Duration::from_secs(1), "{slowest:?}");
+    });
 }
 
 /// Clients of other servers would go on writing, and all of that would wait in this server's memory.
 #[test]
 fn watchers_do_not_keep_a_server_far_behind_its_commits() {
-    let ensemble = Ensemble::start_with(1, "skipACL=no\n");
-    let (mut writer, _watchers) = costly_writes(&ensemble, 1_000);
-    let begin = Instant::now();
-    for applied in 0..1_000 {
-        assert_eq!(writer.answer().unwrap(), 0);
-        assert!(begin.elapsed() < Duration::from_secs(8), "{applied}");
-    }
+    alone(|| {
+        let ensemble = Ensemble::start_with(1, "skipACL=no\n");
+        let (mut writer, _watchers) = costly_writes(&ensemble, 1_000);
+        let begin = CpuTimes::now();
+        for applied in 0..1_000 {
+            assert_eq!(writer.answer().unwrap(), 0);
+            assert!(begin.busiest() < Duration::from_secs(8), "{applied}");
+        }
+    });
 }
 
 /// Some transactions always wait to be applied, and there is always a message for the driver.

@@ -11,6 +11,7 @@ import (
 	"net"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -25,6 +26,25 @@ var (
 
 func now() int64 { return int64(time.Since(start)) }
 
+// The operations of all clients.
+var noted struct {
+	sync.Mutex
+	history []operation
+}
+
+func note(op operation) {
+	noted.Lock()
+	defer noted.Unlock()
+	noted.history = append(noted.history, op)
+}
+
+// historySoFar needs no copy, because operations are only appended.
+func historySoFar() []operation {
+	noted.Lock()
+	defer noted.Unlock()
+	return noted.history
+}
+
 type client struct {
 	number int
 	conn   *zk.Conn
@@ -36,7 +56,6 @@ type client struct {
 	roams bool
 	// The last version that it has seen of each key.
 	versions [keys]int
-	history  []operation
 }
 
 func connect(number int, servers []string, session time.Duration) *client {
@@ -120,7 +139,7 @@ func (c *client) write(steps []step) {
 	default:
 		log.Fatalf("%s answered %+v with: %v", op.Server, steps, err)
 	}
-	c.history = append(c.history, op)
+	note(op)
 }
 
 func (c *client) send(steps []step) (answer, error) {
@@ -197,7 +216,8 @@ func (c *client) read(key int) bool {
 		return false
 	}
 	op.Answer = answer{Outcome: done, Value: seen.Value, Numbers: []int{seen.Version}}
-	c.history, c.versions[key] = append(c.history, op), seen.Version
+	c.versions[key] = seen.Version
+	note(op)
 	return true
 }
 

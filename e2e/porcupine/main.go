@@ -76,6 +76,7 @@ func record(all, writable []string) ([]operation, fault) {
 	stop, faults := make(chan struct{}), make(chan fault)
 	go func() {
 		f := listen()
+		waitForEnough(f, all[len(all)-1])
 		close(stop)
 		// This also ends the requests that hang.
 		each(clients, func(c *client) { c.conn.Close() })
@@ -94,11 +95,17 @@ func record(all, writable []string) ([]operation, fault) {
 		}
 		c.conn.Close()
 	})
-	var history []operation
-	for _, c := range clients {
-		history = append(history, c.history...)
+	return historySoFar(), f
+}
+
+// waitForEnough lets the clients go on until the history proves something. After a fault that has ended all servers,
+// go-zookeeper sleeps for a second, and may miss all of the calm that follows.
+func waitForEnough(f fault, observer string) {
+	for begin := time.Now(); time.Since(begin) < patience; time.Sleep(pace) {
+		if _, isEnough := tally(historySoFar(), f, observer); isEnough {
+			return
+		}
 	}
-	return history, f
 }
 
 // listen notes when the fault begins and ends, and returns at the end of the input.

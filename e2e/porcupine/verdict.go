@@ -33,7 +33,22 @@ type report struct {
 }
 
 func judge(history []operation, f fault, observer string, timeout time.Duration) report {
-	var r report
+	r, isEnough := tally(history, f, observer)
+	switch result := porcupine.CheckOperationsTimeout(model, forPorcupine(history), timeout); {
+	case result == porcupine.Illegal:
+		r.Verdict = "illegal"
+	case result != porcupine.Ok:
+		r.Verdict = "timeout"
+	case !isEnough || r.DuringFault == 0:
+		r.Verdict = "thin"
+	default:
+		r.Verdict = "linearizable"
+	}
+	return r
+}
+
+// tally counts the operations, and tells if there are enough of each kind.
+func tally(history []operation, f fault, observer string) (r report, isEnough bool) {
 	succeeded := map[string]bool{}
 	for _, op := range history {
 		kind := op.Steps[0].Kind
@@ -51,17 +66,7 @@ func judge(history []operation, f fault, observer string, timeout time.Duration)
 		count(&r.MovedReads, op.Moved)
 	}
 	hasAllKinds := succeeded[read] && succeeded[set] && succeeded[create] && succeeded["multi"]
-	switch result := porcupine.CheckOperationsTimeout(model, forPorcupine(history), timeout); {
-	case result == porcupine.Illegal:
-		r.Verdict = "illegal"
-	case result != porcupine.Ok:
-		r.Verdict = "timeout"
-	case r.Answered < fewestAnswers || r.DuringFault == 0 || r.ObserverReads == 0 || !hasAllKinds:
-		r.Verdict = "thin"
-	default:
-		r.Verdict = "linearizable"
-	}
-	return r
+	return r, r.Answered >= fewestAnswers && r.ObserverReads > 0 && hasAllKinds
 }
 
 func count(counter *int, counts bool) {

@@ -67,17 +67,21 @@ pub fn run(histories: &Histories) -> Result<()> {
             ..Progress::default()
         }),
     };
-    let ends: Vec<Result<()>> = std::thread::scope(|scope| {
-        let labs = Vec::from_iter((0..histories.labs).map(|_| scope.spawn(|| run.ensembles())));
-        let ends = labs.into_iter().map(|lab| lab.join());
-        ends.map(|end| end.expect("no lab panics")).collect()
+    std::thread::scope(|scope| {
+        for _ in 0..histories.labs {
+            scope.spawn(|| run.ensembles());
+        }
     });
     let progress = run.progress();
     say(progress.to_string());
-    ends.into_iter().collect::<Result<()>>()?;
+    ensure!(
+        progress.failures.is_empty(),
+        "{}",
+        progress.failures.join("\n")
+    );
     match (histories.control, &progress.illegal) {
-        (None, None) => ensure!(progress.passed > 0, "no history was recorded"),
-        (None, Some(picture)) => bail!("a history is not linearizable: {}", picture.display()),
+        (None, _) => ensure!(progress.passed > 0, "no history was recorded"),
+
         (Some(control), None) => bail!("the checker has not found the control {control:?}"),
         (Some(control), Some(picture)) => say(format!(
             "the control {control:?} is not linearizable, as expected: {}",
@@ -101,44 +105,54 @@ impl Run {
         self.progress.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Runs one ensemble after the other, until no seeds are left or a history fails.
-    fn ensembles(&self) -> Result<()> {
+    /// Runs one ensemble after the other, until no seeds are left or the control is found.
+    fn ensembles(&self) {
         loop {
-            let Some(seeds) = self.progress().take_seeds() else {
-                return Ok(());
+            let Some(mut seeds) = self.progress().take_seeds() else {
+                return;
             };
-            let number = seeds.start / PER_ENSEMBLE;
-            let voters = if number % 3 == 2 { 5 } else { 3 };
-            let mut spec = Spec::new(Kind::Ours, voters, 1).reconfigurable();
-            spec = SETTINGS.into_iter().fold(spec, Spec::setting);
-            if number % 2 == 1 {
-                spec = spec.setting("observerMasterPort=2191");
+            // A failure may leave its ensemble in any state, so the next seed gets a new one.
+            while let Err(error) = self.lab(&mut seeds) {
+                let failure = match seeds.next() {
+                    Some(seed) => format!("history {seed}: {error:#}"),
+                    None => format!("after history {}: {error:#}", seeds.end - 1),
+                };
+                say(&failure);
+                self.progress().failures.push(failure);
+                if seeds.is_empty() {
+                    break;
+                }
             }
-            in_lab(voters as u32 + 1, DISK, |lab| {
-                self.ensemble(lab, spec, seeds)
-            })
-            .inspect_err(|_| self.progress().is_over = true)?;
         }
     }
 
-    fn ensemble(&self, lab: &mut Lab, spec: Spec, seeds: Range<u64>) -> Result<()> {
+    /// Plays seeds on one ensemble, and takes those that pass out of `seeds`.
+    fn lab(&self, seeds: &mut Range<u64>) -> Result<()> {
+        let number = seeds.start / PER_ENSEMBLE;
+        let voters = if number % 3 == 2 { 5 } else { 3 };
+        let mut spec = Spec::new(Kind::Ours, voters, 1).reconfigurable();
+        spec = SETTINGS.into_iter().fold(spec, Spec::setting);
+        if number % 2 == 1 {
+            spec = spec.setting("observerMasterPort=2191");
+        }
+        in_lab(voters as u32 + 1, DISK, |lab| {
+            self.ensemble(lab, spec, seeds)
+        })
+    }
+
+    fn ensemble(&self, lab: &mut Lab, spec: Spec, seeds: &mut Range<u64>) -> Result<()> {
         let ensemble = Ensemble::start(&spec.at(lab.places()).binary(self.server.clone()))?;
         let mut stage = Stage::without_load(lab, ensemble, Kind::Ours);
         recover(&mut stage)?;
-        for seed in seeds.take_while(|_| !self.progress().is_over) {
-            let is_linearizable = self
-                .judge(&mut stage, seed)
-                .with_context(|| format!("history {seed}"))?;
-            if !is_linearizable && self.control.is_none() {
-                // Dropping the ensemble keeps its logs.
-                return Ok(());
-            }
+        while !seeds.is_empty() && self.progress().illegal.is_none() {
+            self.judge(&mut stage, seeds.start)?;
+            seeds.start += 1;
         }
         stage.ensemble.take().map_or(Ok(()), Ensemble::passed)
     }
 
-    /// Returns true if the history of this seed is linearizable. One that proves too little is recorded again.
-    fn judge(&self, stage: &mut Stage<'_>, seed: u64) -> Result<bool> {
+    /// Records and checks the history of this seed. One that proves too little is recorded again.
+    fn judge(&self, stage: &mut Stage<'_>, seed: u64) -> Result<()> {
         for attempt in 1..=ATTEMPTS {
             let name = match self.control {
                 Some(control) => format!("{control:?}-{seed}-{attempt}"),
@@ -159,12 +173,13 @@ impl Run {
             match verdict {
                 Verdict::Linearizable => {
                     progress.pass(report.counts, &faults);
-                    return Ok(true);
+                    return Ok(());
                 }
-                Verdict::Illegal => {
-                    (progress.is_over, progress.illegal) = (true, Some(picture));
-                    return Ok(false);
+                Verdict::Illegal if self.control.is_some() => {
+                    progress.illegal = Some(picture);
+                    return Ok(());
                 }
+                Verdict::Illegal => bail!("it is not linearizable: {}", picture.display()),
                 Verdict::Timeout => bail!("the checker has timed out: {}", picture.display()),
                 Verdict::Thin => progress.thin += 1,
             }
@@ -348,8 +363,8 @@ struct Counts {
 #[derive(Default)]
 struct Progress {
     left: Range<u64>,
-    is_over: bool,
-    /// Porcupine's picture of a history that is not linearizable.
+    failures: Vec<String>,
+    /// Porcupine's picture of a history in which it has found the control. That ends the run.
     illegal: Option<PathBuf>,
     passed: usize,
     thin: usize,
@@ -363,7 +378,7 @@ impl Progress {
         let end = (self.left.start + 1).next_multiple_of(PER_ENSEMBLE);
         let seeds = self.left.start..end.min(self.left.end);
         self.left.start = seeds.end;
-        (!self.is_over && !seeds.is_empty()).then_some(seeds)
+        (self.illegal.is_none() && !seeds.is_empty()).then_some(seeds)
     }
 
     fn pass(&mut self, counts: Counts, faults: &Faults) {

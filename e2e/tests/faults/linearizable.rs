@@ -32,6 +32,12 @@ fn histories_under_faults_are_linearizable() -> Result<()> {
     check(0..depth::pick(3, 200), None)
 }
 
+/// This seed kills all servers, and the clients sleep through most of the calm behind that.
+#[test]
+fn clients_go_on_until_a_history_proves_enough() -> Result<()> {
+    check(7114..7115, None)
+}
+
 #[test]
 fn the_checker_finds_reads_without_sync() -> Result<()> {
     check(0..10, Some(Control::PlainReads))

@@ -47,8 +47,6 @@ pub struct Place {
     pub namespace: Option<String>,
     /// The folder for its data, or `None` to keep it next to the member's other files.
     pub data: Option<PathBuf>,
-    /// The cgroup of its process, or `None` if it has no cgroup of its own.
-    pub cgroup: Option<PathBuf>,
 }
 
 impl Place {
@@ -57,7 +55,6 @@ impl Place {
         address: Ipv4Addr::LOCALHOST,
         namespace: None,
         data: None,
-        cgroup: None,
     };
 
     /// The address as a person would write it.

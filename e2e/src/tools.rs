@@ -5,6 +5,7 @@
 //! skipped.
 
 use std::fs::{self, File};
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::OnceLock;
@@ -150,6 +151,21 @@ pub(crate) fn porcupine() -> Result<PathBuf> {
     let lock = File::create(program.with_extension("lock"))?;
     lock.lock()?;
     run(go("build")?.arg("-o").arg(&program))?;
+    Ok(program)
+}
+
+/// Compiles a program of one file, once for each content of that file.
+pub(crate) fn c_program(name: &str, source: &Path, library: &str) -> Result<PathBuf> {
+    let content = BuildHasherDefault::<DefaultHasher>::new().hash_one(fs::read(source)?);
+    let dir = cache_dir()?.join(format!("{name}-{content:x}"));
+    let program = dir.join(name);
+    provision(&dir, || {
+        fs::create_dir_all(&dir)?;
+        run(Command::new("cc")
+            .args(["-O2", "-Wall", "-Wextra", "-Werror", "-o"])
+            .args([&program, source])
+            .arg(library))
+    })?;
     Ok(program)
 }
 
@@ -348,6 +364,14 @@ pub fn need(program: &str, package: &str) -> Result<()> {
         "{program} is missing although the package {package} was installed"
     );
     Ok(())
+}
+
+/// The same for a file that is no program.
+pub(crate) fn need_file(path: &str, package: &str) -> Result<()> {
+    match Path::new(path).exists() {
+        true => Ok(()),
+        false => install(package),
+    }
 }
 
 fn on_path(program: &str) -> bool {

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
 use clap::{Parser, ValueEnum};
+use e2e::conditions::Conditions;
 use e2e::faults::campaign::{self, Campaign};
 use e2e::faults::histories::{self, Control, Histories};
 use e2e::faults::row::{self, Outcome, Row};
@@ -27,6 +28,8 @@ struct Args {
     /// Which servers to test
     #[arg(long, value_enum, default_value_t = Servers::Ours)]
     servers: Servers,
+    #[arg(long, default_value = "loopback", help = Conditions::HELP)]
+    conditions: Conditions,
     /// Number of times that each row is played; the table shows the median of the gaps
     #[arg(long, default_value_t = 1)]
     repeat: usize,
@@ -96,10 +99,12 @@ fn main() -> Result<ExitCode> {
         print!("{}", table::compare(&files)?);
         return Ok(ExitCode::SUCCESS);
     }
+    say(format!("conditions: {}", args.conditions));
     if let Some(count) = args.histories {
         histories::run(&Histories {
             seeds: args.seed..args.seed + count,
             labs: args.labs,
+            conditions: args.conditions,
             control: args.control,
             keep: args.keep,
         })?;
@@ -123,6 +128,7 @@ fn random(args: &Args) -> Result<bool> {
         kept &= campaign::run(&Campaign {
             kind: *kind,
             voters: args.members,
+            conditions: args.conditions,
             time: Duration::from_secs(args.seconds),
             seed: args.seed,
             keep: args.keep.clone(),
@@ -161,7 +167,14 @@ fn play(args: &Args) -> Result<bool> {
             for time in 0..args.repeat {
                 say(format!("{} with {kind:?}: {}", row.name, row.about));
                 let seed = args.seed + time as u64;
-                let outcome = row::play(row, *kind, args.members, seed, args.keep.as_deref())?;
+                let outcome = row::play(
+                    row,
+                    *kind,
+                    args.members,
+                    args.conditions,
+                    seed,
+                    args.keep.as_deref(),
+                )?;
                 for violation in &outcome.violations {
                     say(format!("violation: {violation}"));
                 }

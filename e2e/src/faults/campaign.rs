@@ -17,6 +17,7 @@ use super::row::load_average;
 use super::stage::{Setting, Stage};
 use super::verdict::Verdict;
 use crate::check::SUPER_DIGEST;
+use crate::conditions::Conditions;
 use crate::config::Role;
 use crate::report::say;
 use crate::servers::Kind;
@@ -35,6 +36,8 @@ pub struct Campaign {
     pub kind: Kind,
     /// Number of voters: 3 or 5. With `None`, the seed decides. There is always one observer in addition.
     pub voters: Option<usize>,
+    /// The conditions under which the servers run.
+    pub conditions: Conditions,
     /// Duration of the campaign.
     pub time: Duration,
     /// Seed for all random decisions. The machine's timing is still different each time.
@@ -131,7 +134,7 @@ pub fn run(campaign: &Campaign) -> Result<bool> {
         voters,
         observers: 1,
         settings: settings.map(str::to_owned).to_vec(),
-        memory: None,
+        conditions: campaign.conditions,
         first: Vec::new(),
         write_pace: Duration::from_millis(100),
         record_pace: Duration::from_millis(20),
@@ -139,6 +142,7 @@ pub fn run(campaign: &Campaign) -> Result<bool> {
     };
     let medium = Medium::Memory { mib, memory_mib };
     campaign.kind.provide()?;
+    campaign.conditions.provide()?;
     let verdict = in_lab(voters as u32 + 1, medium, |lab| {
         let mut stage = Stage::start(lab, &setting)?;
         let converged = rounds(&mut stage, &mut random, campaign.time, &mut log)?;

@@ -19,6 +19,7 @@ use super::campaign::{self, Fault};
 use super::disk::Medium;
 use super::lab::{Lab, in_lab};
 use super::stage::Stage;
+use crate::conditions::Conditions;
 use crate::config::Role;
 use crate::report::say;
 use crate::servers::{Ensemble, Kind, MAX_WAIT, Spec};
@@ -31,6 +32,8 @@ pub struct Histories {
     pub seeds: Range<u64>,
     /// Number of ensembles that run side by side.
     pub labs: usize,
+    /// The conditions under which the servers run.
+    pub conditions: Conditions,
     /// A flaw that the checker must find.
     pub control: Option<Control>,
     /// Folder for the histories that do not pass. `None` means a folder in the target folder.
@@ -53,7 +56,9 @@ pub fn run(histories: &Histories) -> Result<()> {
         None => tools::work_dir()?.join("histories"),
     };
     fs::create_dir_all(&keep)?;
+    histories.conditions.provide()?;
     let run = Run {
+        conditions: histories.conditions,
         control: histories.control,
         // There is no network in a lab, so everything is built first.
         recorder: tools::porcupine()?,
@@ -93,6 +98,7 @@ pub fn run(histories: &Histories) -> Result<()> {
 
 /// The state that all labs share.
 struct Run {
+    conditions: Conditions,
     control: Option<Control>,
     recorder: PathBuf,
     server: PathBuf,
@@ -130,7 +136,9 @@ impl Run {
     fn lab(&self, seeds: &mut Range<u64>) -> Result<()> {
         let number = seeds.start / PER_ENSEMBLE;
         let voters = if number % 3 == 2 { 5 } else { 3 };
-        let mut spec = Spec::new(Kind::Ours, voters, 1).reconfigurable();
+        let mut spec = Spec::new(Kind::Ours, voters, 1)
+            .reconfigurable()
+            .under(self.conditions);
         spec = SETTINGS.into_iter().fold(spec, Spec::setting);
         if number % 2 == 1 {
             spec = spec.setting("observerMasterPort=2191");

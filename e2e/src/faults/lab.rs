@@ -23,8 +23,6 @@ use crate::report::say;
 use crate::tools;
 
 const PREFIX: &str = "zkf";
-/// Parent of the cgroups that limit memory (version 1).
-const MEMORY: &str = "/sys/fs/cgroup/memory";
 /// Folder with a lock file for each run. Later runs use the locks to find out which runs still exist.
 const STATE: &str = "/run/zookeeper-faults";
 const CLEAN: &str = include_str!("../../faults/clean");
@@ -101,19 +99,8 @@ impl Lab {
             address: address(id),
             namespace: Some(self.network.namespace(id)),
             data: Some(disk.data()),
-            cgroup: None,
         };
         self.disks.iter().zip(1..).map(place).collect()
-    }
-
-    /// Creates a cgroup for member `id`'s process that limits its memory. A process that exceeds the limit is killed.
-    pub fn limit_memory(&self, id: u32, mib: u64) -> Result<PathBuf> {
-        let group = Path::new(MEMORY).join(format!("{}-{id}", self.name));
-        fs::create_dir_all(&group).with_context(|| format!("cannot create {}", group.display()))?;
-        let limit = group.join("memory.limit_in_bytes");
-        fs::write(&limit, (mib << 20).to_string())
-            .with_context(|| format!("cannot write {}", limit.display()))?;
-        Ok(group)
     }
 
     /// The disk of member `id`.

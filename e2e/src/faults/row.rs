@@ -11,6 +11,7 @@ use super::disk::Medium;
 use super::lab::in_lab;
 use super::stage::{Setting, Stage};
 use super::verdict::Verdict;
+use crate::conditions::Conditions;
 use crate::servers::Kind;
 
 /// Timeout for the ensemble to recover after the fault.
@@ -33,8 +34,8 @@ pub struct Row {
     pub medium: Medium,
     /// Additional lines for every `zoo.cfg`.
     pub settings: &'static [&'static str],
-    /// Memory limit of each member, in MiB.
-    pub memory: Option<u64>,
+    /// Memory limit of each member, in MiB, unless the conditions have one.
+    pub memory: Option<u32>,
     /// Members to start first.
     pub first: &'static [u32],
     /// Injects the fault.
@@ -93,6 +94,7 @@ pub fn play(
     row: &Row,
     kind: Kind,
     voters: Option<usize>,
+    conditions: Conditions,
     seed: u64,
     keep: Keep<'_>,
 ) -> Result<Outcome> {
@@ -102,7 +104,10 @@ pub fn play(
         voters,
         observers: row.observers,
         settings: row.settings.iter().map(|line| (*line).to_owned()).collect(),
-        memory: row.memory,
+        conditions: Conditions {
+            memory_mib: conditions.memory_mib.or(row.memory),
+            ..conditions
+        },
         first: row.first.to_vec(),
         write_pace: Duration::from_millis(10),
         record_pace: Duration::from_millis(10),
@@ -110,6 +115,7 @@ pub fn play(
     };
     let members = (voters + row.observers) as u32;
     kind.provide()?;
+    conditions.provide()?;
     let (verdict, recovered, leader_changes, dir) = in_lab(members, row.medium, |lab| {
         let mut stage = Stage::start(lab, &setting)?;
         stage.watch(Duration::from_secs(2))?;

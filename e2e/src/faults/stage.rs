@@ -14,6 +14,7 @@ use super::lab::Lab;
 use super::readers::Readers;
 use super::recorder::Recorder;
 use super::verdict::{self, Verdict};
+use crate::conditions::Conditions;
 use crate::config::Role;
 use crate::report::millis;
 use crate::servers::{Ensemble, Kind, MAX_WAIT, Server, Spec, wait_for};
@@ -42,8 +43,8 @@ pub struct Setting {
     pub observers: usize,
     /// Additional lines for every `zoo.cfg`.
     pub settings: Vec<String>,
-    /// Memory limit of each member, in MiB.
-    pub memory: Option<u64>,
+    /// The conditions under which the servers run.
+    pub conditions: Conditions,
     /// Members to start first. The others start when these have elected a leader.
     pub first: Vec<u32>,
     /// Pause between two batches of a writer.
@@ -81,20 +82,16 @@ pub struct Stage<'a> {
     ends: BTreeMap<u32, (usize, String)>,
 }
 
-/// Adds the settings of a server that runs in a container with this many MiB.
-fn within_memory(spec: Spec, setting: &Setting, mib: u64) -> Spec {
+/// Adds the settings of a server that runs in a container with a memory limit.
+fn within_memory(spec: Spec, setting: &Setting) -> Spec {
     match setting.kind {
-        // In a real container, it finds out its limit by itself, and allows clients a quarter of it.
         Kind::Ours => spec
-            .setting(format!("clientMemoryLimitInMb={}", mib / 4))
             .setting("metricsProvider.className=org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider")
             .setting(format!("metricsProvider.httpPort={}", super::hostile::METRICS_PORT)),
         Kind::Apache => {
-            // The rest of the limit is for threads, buffers and the code itself.
-            let mut options = vec![format!("-Xmx{}m", mib * 3 / 4)];
             // It does not read these from `zoo.cfg`.
             let properties = setting.settings.iter().filter(|line| line.starts_with("znode."));
-            options.extend(properties.map(|line| format!("-D{line}")));
+            let options = Vec::from_iter(properties.map(|line| format!("-D{line}")));
             spec.java(&options.iter().map(String::as_str).collect::<Vec<_>>())
         }
     }
@@ -103,15 +100,12 @@ fn within_memory(spec: Spec, setting: &Setting, mib: u64) -> Spec {
 impl<'a> Stage<'a> {
     /// Starts the servers and the load. Returns when all members serve and writes are acknowledged.
     pub fn start(lab: &'a mut Lab, setting: &Setting) -> Result<Self> {
-        let mut places = lab.places();
-        let mut spec = Spec::new(setting.kind, setting.voters, setting.observers);
-        if let Some(mib) = setting.memory {
-            for (place, id) in places.iter_mut().zip(1..) {
-                place.cgroup = Some(lab.limit_memory(id, mib)?);
-            }
-            spec = within_memory(spec, setting, mib);
+        let mut spec = Spec::new(setting.kind, setting.voters, setting.observers)
+            .at(lab.places())
+            .under(setting.conditions);
+        if setting.conditions.memory_mib.is_some() {
+            spec = within_memory(spec, setting);
         }
-        spec = spec.at(places);
         for line in &setting.settings {
             spec = spec.setting(line);
         }

@@ -1,6 +1,7 @@
 //! Ensembles of real servers on loopback: Apache's, ours, or a mix of both. Tests can kill and pause them. They end
 //! when the ensemble is dropped.
 
+use std::ffi::OsString;
 use std::fs::{self, File, OpenOptions};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -12,6 +13,7 @@ use node_client::blocking;
 use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
 
+use crate::conditions::SlowLink;
 use crate::config::{self, Place, Ports, Role};
 use crate::pki;
 use crate::relay::Relay;
@@ -21,6 +23,7 @@ pub use spec::{Kind, Spec};
 
 mod observer_masters;
 mod spec;
+mod surroundings;
 
 /// Timeout for a server to start serving, for an election, and so on. It is far longer than any of them should take.
 pub const MAX_WAIT: Duration = Duration::from_secs(60);
@@ -51,6 +54,7 @@ pub struct Server {
     /// The server's location.
     pub place: Place,
     dir: PathBuf,
+    wrappers: Vec<OsString>,
     java: Vec<String>,
     /// The build of our server for its next start, if not the usual one.
     pub binary: Option<PathBuf>,
@@ -147,25 +151,13 @@ impl Server {
         Ok(())
     }
 
-    /// A command that runs `program` at the member's place. `nsenter` replaces itself with the program, so the child
-    /// process is the program itself.
+    /// A command that runs `program` at the member's place and under its conditions.
     fn program(&self, program: &Path) -> Command {
-        let Some(namespace) = &self.place.namespace else {
+        let Some((first, rest)) = self.wrappers.split_first() else {
             return Command::new(program);
         };
-        let mut command = match &self.place.cgroup {
-            None => Command::new("nsenter"),
-            Some(group) => {
-                let mut command = Command::new("sh");
-                command.args(["-c", "echo $$ > \"$0\"/cgroup.procs && exec nsenter \"$@\""]);
-                command.arg(group);
-                command
-            }
-        };
-        command
-            .arg(format!("--net=/run/netns/{namespace}"))
-            .arg("--")
-            .arg(program);
+        let mut command = Command::new(first);
+        command.args(rest).arg(program);
         command
     }
 
@@ -344,6 +336,7 @@ pub struct Ensemble {
     /// The members. Member N is at index N − 1.
     pub servers: Vec<Server>,
     dir: Option<TempDir>,
+    _links: Vec<SlowLink>,
 }
 
 impl Ensemble {
@@ -361,9 +354,11 @@ impl Ensemble {
                 kind: *kind,
                 role: *role,
                 ports: place.ports()?,
+                wrappers: spec.wrappers(&place)?,
                 place,
                 dir: dir.path().join(format!("server-{id}")),
-                java: spec.java.clone(),
+                // Of two sizes for the heap, the later one counts.
+                java: [spec.java.clone(), spec.conditions.java_heap()].concat(),
                 binary: spec.binary.clone(),
                 apache_version: tools::APACHE_VERSION,
                 child: None,
@@ -399,6 +394,7 @@ impl Ensemble {
             File::create(dir.join("log.txt"))?;
         }
         Ok(Self {
+            _links: spec.slow_links(&servers)?,
             servers,
             dir: Some(dir),
         })

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use anyhow::{Result, bail};
 
+use crate::conditions::Conditions;
 use crate::config::{Place, Role};
 use crate::secure::Protection;
 use crate::tools;
@@ -45,6 +46,7 @@ pub struct Spec {
     pub(super) java: Vec<String>,
     pub(super) binary: Option<PathBuf>,
     pub(super) protection: Protection,
+    pub(super) conditions: Conditions,
 }
 
 impl Spec {
@@ -67,6 +69,7 @@ impl Spec {
             java,
             binary: None,
             protection: Protection::chosen(),
+            conditions: Conditions::LOOPBACK,
         }
     }
 
@@ -82,6 +85,12 @@ impl Spec {
     pub fn setting(mut self, line: impl Into<String>) -> Self {
         self.settings.push(line.into());
         self
+    }
+
+    /// Sets the conditions under which the servers run.
+    #[must_use]
+    pub fn under(self, conditions: Conditions) -> Self {
+        Self { conditions, ..self }
     }
 
     /// Protects all ports.

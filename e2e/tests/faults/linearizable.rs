@@ -3,6 +3,7 @@
 use std::ops::Range;
 
 use anyhow::{Result, ensure};
+use e2e::conditions::Conditions;
 use e2e::faults::disk::Medium;
 use e2e::faults::histories::{self, Control, Histories};
 use e2e::faults::lab::in_lab;
@@ -17,6 +18,7 @@ fn check(seeds: Range<u64>, control: Option<Control>) -> Result<()> {
     histories::run(&Histories {
         seeds,
         labs: depth::pick(1, 4),
+        conditions: Conditions::LOOPBACK,
         control,
         keep: None,
     })

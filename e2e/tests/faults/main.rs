@@ -3,6 +3,7 @@
 #[macro_use]
 extern crate e2e_attribute;
 
+mod conditions;
 mod linearizable;
 
 use std::process::{Child, Command, Stdio};
@@ -10,6 +11,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
+use e2e::conditions::Conditions;
 use e2e::faults::campaign::{self, Campaign};
 use e2e::faults::row::{self, Outcome};
 use e2e::faults::rows;
@@ -33,7 +35,7 @@ fn alone(name: &str) -> MutexGuard<'static, ()> {
 fn bears(name: &str) -> Result<Outcome> {
     let _alone = alone(name);
     let row = rows::find(name).context("there is no such row")?;
-    let outcome = row::play(row, Kind::chosen()?, None, 1, None)?;
+    let outcome = row::play(row, Kind::chosen()?, None, Conditions::LOOPBACK, 1, None)?;
     say(format!(
         "no writes for {} ms, no reads for {} ms; {} writes acknowledged; {}",
         outcome.write_gap_ms, outcome.read_gap_ms, outcome.acknowledged, outcome.what
@@ -118,6 +120,7 @@ fn random_faults_break_no_promise() -> Result<()> {
     let kept = campaign::run(&Campaign {
         kind: Kind::chosen()?,
         voters: Some(3),
+        conditions: Conditions::LOOPBACK,
         time: Duration::from_secs(depth::pick(10, 30)),
         seed: 1,
         keep: None,

@@ -4,6 +4,7 @@ use std::net::{SocketAddr, ToSocketAddrs};
 use std::path::PathBuf;
 
 use clap::{Parser, ValueEnum};
+use e2e::conditions::Conditions;
 use serde::Serialize;
 
 /// Compares the performance of Apache ZooKeeper and our server.
@@ -31,6 +32,8 @@ pub(crate) struct Args {
     /// Add this etcd to the parts `failover` and `keys`; `.ci/packages etcd` fetches one
     #[arg(long, value_name = "PATH")]
     pub(crate) etcd: Option<PathBuf>,
+    #[arg(long, default_value = "loopback", help = Conditions::HELP, conflicts_with_all = ["servers", "etcd"])]
+    pub(crate) conditions: Conditions,
     /// Number of rounds; the tables show the medians
     #[arg(long, default_value_t = 5)]
     pub(crate) rounds: usize,

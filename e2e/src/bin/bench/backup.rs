@@ -55,7 +55,7 @@ pub(crate) fn table(cx: &mut Rounds<'_>) -> Result<()> {
 
 /// Seeds a server, and starts it.
 fn restore(args: &Args, stored: &Zke) -> Result<Sample> {
-    let mut new = Ensemble::prepare(&Spec::new(Kind::Ours, 1, 0))?;
+    let mut new = Ensemble::prepare(&Spec::new(Kind::Ours, 1, 0).under(args.conditions))?;
     let (began, dir) = (Instant::now(), new.server(1).data_dir());
     let mut sample = timed(
         stored,

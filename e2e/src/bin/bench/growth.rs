@@ -71,7 +71,7 @@ struct Size {
 
 fn measure(args: &Args, size: Size) -> Result<Sample> {
     let mut ensemble = setup::start(
-        &Spec::new(Kind::Ours, size.voters, size.observers),
+        &Spec::new(Kind::Ours, size.voters, size.observers).under(args.conditions),
         size.nodes,
     )?;
     let idle = Storm::start(&ensemble.addresses(), size.sessions)?;

@@ -4,6 +4,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail};
 
+use e2e::conditions::Conditions;
 use e2e::load::{self, Load};
 use e2e::mix::{self, Mix};
 use e2e::report::ratio;
@@ -20,7 +21,9 @@ pub(crate) fn compare(cx: &mut Rounds<'_>, loads: &[Load]) -> Result<()> {
     let mut kept: Vec<(System, Ensemble)> = Vec::new();
     for load in loads {
         let mut warmed = Vec::new();
-        let systems = [&args.systems, limit(load).as_slice()].concat();
+        // The bare disk and the echo server are not slowed, so they bound nothing under other conditions.
+        let limit = limit(load).filter(|_| args.conditions == Conditions::LOOPBACK);
+        let systems = [&args.systems, limit.as_slice()].concat();
         cx.run(load.name, &systems, |system| {
             match system {
                 System::Echo => return echo::measure(args, load),

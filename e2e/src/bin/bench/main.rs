@@ -31,6 +31,11 @@ use std::fs;
 
 use anyhow::{Result, ensure};
 use clap::Parser;
+use e2e::conditions::Conditions;
+use e2e::faults::disk::Medium;
+use e2e::faults::lab::in_lab;
+use e2e::servers::Kind;
+use e2e::tools;
 
 use args::{Args, Part, System};
 use results::Results;
@@ -41,8 +46,29 @@ fn main() -> Result<()> {
     if let Some(first) = args.first_session {
         return sessions::run(&args, first);
     }
+    if args.conditions == Conditions::LOOPBACK {
+        return run(&args);
+    }
+    provide(&args)?;
+    // Clients and servers share the lab's own namespace, as they otherwise share the machine's.
+    in_lab(0, Medium::Folder, |_| run(&args))
+}
+
+/// Fetches and builds all that the run needs, because a lab has no network.
+fn provide(args: &Args) -> Result<()> {
+    tools::fault_tools()?;
+    Kind::Ours.provide()?;
+    Kind::Apache.provide()?;
+    if args.parts.contains(&Part::Backup) {
+        tools::need("time", "time")?;
+        tools::packaged("weed")?;
+    }
+    args.conditions.provide()
+}
+
+fn run(args: &Args) -> Result<()> {
     let mut results = Results {
-        conditions: conditions(&args)?,
+        conditions: conditions(args)?,
         ..Results::default()
     };
     println!("{}", results.conditions);
@@ -50,7 +76,7 @@ fn main() -> Result<()> {
     let clients = e2e::faults::storm::room_for(args.clients);
     for &part in args.selected_parts() {
         let mut cx = Rounds {
-            args: &args,
+            args,
             part,
             results: &mut results,
         };
@@ -78,7 +104,7 @@ fn main() -> Result<()> {
                 recovery::storm(args, system, clients)
             }),
             Part::Scrapes => cx.run("metrics of all servers", &[System::Ours], |_| {
-                scrapes::measure(&args)
+                scrapes::measure(args)
             }),
             Part::Growth => growth::table(&mut cx, clients),
             Part::Observers => observers::table(&mut cx),
@@ -107,7 +133,10 @@ fn main() -> Result<()> {
 fn conditions(args: &Args) -> Result<String> {
     let cores = std::thread::available_parallelism()?;
     let place = match &args.servers[..] {
-        [] => format!("Servers and load on {cores} cores, fsync on"),
+        [] => format!(
+            "Servers and load on {cores} cores, {}, fsync on",
+            args.conditions
+        ),
         servers => format!("Servers at {servers:?}, load from one thread"),
     };
     Ok(format!(

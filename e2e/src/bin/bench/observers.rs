@@ -26,7 +26,7 @@ pub(crate) fn table(cx: &mut Rounds<'_>) {
 }
 
 fn compare(args: &Args, batch: usize, pace: Duration) -> Result<Sample> {
-    let spec = |observers| Spec::new(Kind::Ours, 3, observers);
+    let spec = |observers| Spec::new(Kind::Ours, 3, observers).under(args.conditions);
     let time = Duration::from_secs(3 * args.seconds);
     let measure = |ensemble| leader_us(ensemble, batch, pace, time);
     let alone = measure(Ensemble::start(&spec(0))?)?;

@@ -27,6 +27,7 @@ pub(crate) fn spec_of(args: &Args, system: System, voters: usize, observers: usi
         Kind::Ours
     };
     let spec = Spec::new(kind, voters, observers)
+        .under(args.conditions)
         .java(&java(system))
         .setting(format!("maxSessionTimeout={}", SESSION_TIMEOUT.as_millis()));
     match (system, &args.before) {

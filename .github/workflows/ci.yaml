@@ -17,7 +17,7 @@ jobs:
     # The tests take programs from Debian's packages. Those that inject faults need root, network namespaces and loop mounts.
     container:
       image: rust:1.95-bookworm
-      options: --init --privileged --volume /dev:/dev
+      options: --init --privileged --cgroupns=host --volume /dev:/dev
     steps:
       - uses: actions/checkout@v4
         with:
@@ -28,7 +28,7 @@ jobs:
         run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: .ci/run
         env:
-          # The project's cluster needs root and cgroup v1. GitHub's runners have cgroup v2.
+          # The project's cluster is not tested inside a container.
           ZK_E2E_KUBERNETES: "no"
       - if: github.ref_type == 'tag'
         run: e2e/kerberos-image

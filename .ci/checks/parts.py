@@ -1,0 +1,96 @@
+"""The table of parts in .ci/parts.toml, and the fingerprint of all that a part's result depends on."""
+
+import hashlib
+import os
+import subprocess
+from dataclasses import dataclass, field
+from difflib import get_close_matches
+from pathlib import Path
+
+import tomllib
+
+ROOT = Path(__file__).resolve().parents[2]
+MINUTES_MAX = 30
+# Variables that change what the tests do, by their beginnings. A run with fewer seeds must not pass for a whole one.
+SETTINGS = ("ZK_", "SIM_", "CAMPAIGN_", "MUTANT", "PIPELINE_", "PROPTEST_", "KAZOO_", "UPDATE_EXPECT", "KUBECONFIG", "NODES")
+CLUSTER_SETTINGS = {"ZK_E2E_KUBERNETES", "KUBECONFIG", "NODES"}
+FOLDERS = {"ZK_E2E_CACHE", "ZK_E2E_TOOLS"}
+
+
+class UsageError(Exception):
+    """A mistake in the command line or in the table."""
+
+
+@dataclass(frozen=True)
+class Part:
+    """One entry of the table, which explains the fields. Here, `inputs` holds git's pathspecs."""
+
+    name: str
+    about: str
+    minutes: int
+    inputs: list[str]
+    run: list[str]
+    needs: list[str] = field(default_factory=list)
+    quick: bool = False
+    may_ignore: bool = False
+    builds_release: bool = False
+
+    def settings(self) -> dict[str, str]:
+        """The caller's variables that can change this part."""
+        without_effect = FOLDERS if "cluster" in self.needs else FOLDERS | CLUSTER_SETTINGS
+        return {name: value for name, value in sorted(os.environ.items()) if name.startswith(SETTINGS) and name not in without_effect}
+
+    def fingerprint(self) -> str:
+        """Covers the work tree as it is, committed or not. The description and the minutes do not count."""
+        settings = self.settings()
+        digest = hashlib.sha256(repr((self.run, self.needs, self.quick, self.may_ignore, settings)).encode())
+        listing = ["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard", "--", *self.inputs]
+        names = set(os.fsdecode(subprocess.check_output(listing, cwd=ROOT)).split("\0"))
+        # These name finished programs, which are tested in place of the sources.
+        for variable in settings.keys() & {"ZK_PROGRAMS", "ZK_RELEASE"}:
+            names.update(map(str, (ROOT / settings[variable]).glob("*")))
+        for name in sorted(names):
+            path = ROOT / name
+            if path.is_file():
+                content = hashlib.sha256(path.read_bytes()).digest()
+                digest.update(repr((name, os.access(path, os.X_OK), content)).encode())
+        return digest.hexdigest()[:16]
+
+
+@dataclass(frozen=True)
+class Table:
+    parts: list[Part]
+    needs: dict[str, str]
+
+    @staticmethod
+    def read() -> "Table":
+        try:
+            table = tomllib.loads((ROOT / ".ci/parts.toml").read_text(encoding="utf-8-sig"))
+        except tomllib.TOMLDecodeError as error:
+            raise UsageError(f".ci/parts.toml: {error}") from error
+        parts = []
+        for name, fields in table["parts"].items():
+            try:
+                inputs = [path for group in fields["inputs"] for path in table["inputs"][group]]
+                part = Part(name, **(fields | {"inputs": inputs}))
+            except (KeyError, TypeError) as error:
+                raise UsageError(f".ci/parts.toml: in the part {name}, this is missing or unknown: {error}") from error
+            if unknown := set(part.needs) - set(table["needs"]):
+                raise UsageError(f".ci/parts.toml: the part {name} has unknown needs: {', '.join(unknown)}")
+            if part.minutes > MINUTES_MAX and not part.builds_release:
+                raise UsageError(f".ci/parts.toml: the part {name} takes over {MINUTES_MAX} minutes; split it")
+            parts.append(part)
+        return Table(parts, table["needs"])
+
+    def select(self, names: list[str]) -> list[Part]:
+        """The parts that these names stand for, each once."""
+        return list({part.name: part for name in names for part in self.named(name)}.values())
+
+    def named(self, name: str) -> list[Part]:
+        if name in ("all", "quick"):
+            return [part for part in self.parts if part.quick or name == "all"]
+        if found := [part for part in self.parts if part.name == name or (name.endswith("*") and part.name.startswith(name[:-1]))]:
+            return found
+        similar = get_close_matches(name, [part.name for part in self.parts], n=1)
+        hint = f"did you mean {similar[0]}? " if similar else ""
+        raise UsageError(f"there is no part {name}; {hint}.ci/check --list shows all")

@@ -46,11 +46,13 @@ pub enum Limit {
     SoftQuota,
     /// The leader lacks one of ClickHouse's operations: the request fails.
     OldLeader,
+    /// [`PIPELINED_GROWTH_BYTES`]: the connection closes.
+    PipelinedReads,
 }
 
 impl Limit {
     /// All limits.
-    pub const ALL: [Self; 18] = [
+    pub const ALL: [Self; 19] = [
         Self::Connections,
         Self::Acl,
         Self::Identities,
@@ -69,6 +71,7 @@ impl Limit {
         Self::Quota,
         Self::SoftQuota,
         Self::OldLeader,
+        Self::PipelinedReads,
     ];
 
     /// The name in the metrics.
@@ -93,6 +96,7 @@ impl Limit {
             Self::Quota => "quota",
             Self::SoftQuota => "soft_quota",
             Self::OldLeader => "old_leader",
+            Self::PipelinedReads => "pipelined_reads",
         }
     }
 
@@ -128,6 +132,9 @@ impl Limit {
             Self::SoftQuota => "a write exceeds a soft quota. /zookeeper/quota shows the usage",
             Self::OldLeader => {
                 "write refused: the leader lacks ClickHouse's operations. Upgrade all voters, or turn clickHouseExtensions off"
+            }
+            Self::PipelinedReads => {
+                "connection closed: reads waited between its writes, and other clients have made their replies megabytes larger meanwhile. Send fewer reads of such nodes at once"
             }
             Self::Unread => {
                 "connection closed: the client does not read its watch events. Raise jute.maxbuffer to let more of them wait"
@@ -379,17 +386,16 @@ pub const BACKLOG: Duration = Duration::from_secs(2);
 /// Unanswered requests of one connection. At this number, its socket is not read any more.
 pub const CONNECTION_OUTSTANDING: usize = 1_000;
 
-/// Reads that may wait behind the writes of one connection, and of all connections. They are answered together with the
-/// write, when nobody else is served. By then, other clients may have put as much into each node as one request holds
-/// (`frame_max` bytes). All these answers must fit the outbox, and must not take so long that other servers give this one up.
-#[must_use]
-pub const fn reads_behind_writes(frame_max: usize) -> [usize; 2] {
-    let times = 1 + frame_max / (1024 * 1024);
-    [32 / times, 500 / times]
-}
+/// The most that the reads between the unanswered writes of one connection may [cost](crate::replica::cost). Sending that much takes
+/// longer than a commit, so a longer pipeline would gain little.
+pub const PIPELINED_READ_BYTES: usize = OUTBOX_CLOSE_BYTES / 4;
 
-/// The most bytes that such a read may have and may ask for when it arrives, and that the writes before it may have.
-pub const READ_BEHIND_WRITES_BYTES: usize = 8 * 1024;
+/// The same for all connections. A commit of another client may wait for all of it.
+pub const ALL_PIPELINED_READ_BYTES: usize = 4 * PIPELINED_READ_BYTES;
+
+/// Other clients can make such reads costlier while they wait. This much growth is borne in one [backlog](BACKLOG) of commits.
+/// That is 500 nodes which have grown from nothing to their largest size.
+pub const PIPELINED_GROWTH_BYTES: usize = 512 * 1024 * 1024;
 
 /// Bytes of write requests that may wait for their commits, on all connections together, including the memory that
 /// decoding and `auth` entries add. With its buffer and its proposal, a write takes about twice as much. That must fit

@@ -91,6 +91,8 @@ mutants! {
     NoTruncation,
     /// A watch fires after the reply that shows the change.
     WatchAfterReply,
+    /// Reads between two writes of a session keep their place among the replies, but already show the second write.
+    ReadsAfterNextWrite,
     /// A client that reconnects is not told what its watches missed.
     MissedWatches,
     /// A session may still write through a connection that its client has left.

@@ -14,9 +14,8 @@ use node_core::proto::code::ErrorCode;
 use node_core::proto::data::{Acl, Id, perms};
 use node_core::proto::txn::{CreateOp, CreateTxn, Txn, TxnHeader};
 use node_core::replica::Replica;
-use node_core::replica::read::{
-    Caller, is_long_list, is_plain_and_small, needs_watches, read, read_plainly,
-};
+use node_core::replica::cost::{self, Growth};
+use node_core::replica::read::{Caller, is_long_list, needs_watches, read, read_plainly};
 use node_core::replica::tree::TreeOptions;
 use node_core::replica::watch::{ConnectionId, WatchTable};
 use node_core::zxid::{SessionId, Zxid};
@@ -140,19 +139,54 @@ fn the_short_way_says_the_same_as_the_long_one() {
     }
 }
 
-/// Until they are answered, a node may get any number of children, but no more data than a request holds.
 #[test]
-fn only_reads_of_little_data_may_wait_behind_a_write() {
+fn the_cost_of_a_read_covers_its_reply_and_the_callers_own_writes() {
     let mut replica = replica();
-    let large = create("/large", Some(&[0; 11]), Acl::open(), false);
-    apply(&mut replica, &large);
-    let may_wait = |op, path| is_plain_and_small(&replica, &frame(1, &plain(op, path)), 10);
-    assert!(may_wait(OpCode::GetData, "/a"));
-    assert!(may_wait(OpCode::GetData, "/none"));
-    assert!(may_wait(OpCode::Exists, "/large"));
-    assert!(!may_wait(OpCode::GetData, "/large"));
-    assert!(!may_wait(OpCode::GetChildren, "/a"));
-    assert!(!may_wait(OpCode::GetChildren2, "/none"));
+    let long = format!("/a/{}", "x".repeat(5000));
+    apply(
+        &mut replica,
+        &create(&long, Some(&[0; 20_000]), Acl::open(), false),
+    );
+    let caller = Caller {
+        connection: ConnectionId(1),
+        session: SessionId(1),
+        ids: &[],
+        answer_bytes: usize::MAX,
+    };
+    let cost = |request: &Request, bytes| {
+        let growth = Growth {
+            largest: bytes,
+            all: bytes,
+        };
+        cost::of_read(
+            &replica,
+            &caller,
+            request.op(),
+            &frame(1, request)[8..],
+            growth,
+        )
+    };
+    let (get, list) = (
+        plain(OpCode::GetData, &long),
+        plain(OpCode::GetChildren, "/a"),
+    );
+    let both = Request::MultiRead(vec![get.clone(), list.clone()]);
+    for request in [&get, &list, &both] {
+        let mut reply = BytesMut::new();
+        read(
+            &replica,
+            &mut WatchTable::new(),
+            &caller,
+            request,
+            &mut Vec::new(),
+        )
+        .unwrap()
+        .encode(&mut reply);
+        assert!((reply.len()..2 * reply.len()).contains(&cost(request, 0).unwrap()));
+        assert!(cost(request, 100_000).unwrap() > 100_000);
+    }
+    assert_eq!(cost(&list, 3_000_000), None, "it may need pieces");
+    assert_eq!(cost(&Request::Sync { path: "/a".into() }, 0), None);
 }
 
 #[test]

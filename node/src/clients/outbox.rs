@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, AtomicI32, AtomicI64, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
-use bytes::{Bytes, BytesMut};
+use bytes::BytesMut;
 use node_core::proto::data::{Id, SessionTimeout};
 use node_core::replica::watch::ConnectionId;
 use node_core::zxid::{SessionId, Zxid};
@@ -104,7 +104,7 @@ impl Outbox {
     }
 
     /// Throws all frames away. The connection is to close.
-    fn discard(&mut self) {
+    pub(crate) fn discard(&mut self) {
         (self.bytes, self.older) = Default::default();
         self.closing = true;
     }
@@ -270,41 +270,21 @@ impl Connection {
 
     /// Appends frames. Returns the number of bytes that wait now.
     pub fn push(&self, fill: impl FnOnce(&mut BytesMut)) -> usize {
-        self.append(&mut self.outbox.lock(), fill)
+        self.append(&mut self.outbox.lock(), |it| fill(&mut it.bytes))
     }
 
-    /// Appends the answer to the oldest write, which has this xid and zxid, and those to the reads behind it. Returns the number of
+    /// Appends the answer to the oldest write, which has this xid and zxid. Returns the number of
     /// bytes that wait now, and that write with the time that it took.
     pub fn answer(
         &self,
-        write: (i32, Zxid),
-        fill: impl FnOnce(&mut BytesMut),
-        read: impl FnMut(&Bytes, &[Id], &mut BytesMut),
-    ) -> (usize, Option<(Write, Duration)>) {
-        self.answer_with_prefetch(write, fill, |_| {}, read)
-    }
-
-    /// The same, but shows all those reads to `prefetch` first.
-    pub(crate) fn answer_with_prefetch(
-        &self,
         (xid, zxid): (i32, Zxid),
         fill: impl FnOnce(&mut BytesMut),
-        prefetch: impl FnOnce(&[Bytes]),
-        mut read: impl FnMut(&Bytes, &[Id], &mut BytesMut),
     ) -> (usize, Option<(Write, Duration)>) {
         let mut outbox = self.outbox.lock();
-        let write = outbox.unanswered.take();
-        let mut waiting = self.append(&mut outbox, fill);
-        let Some(write) = write else {
+        let waiting = self.append(&mut outbox, |it| fill(&mut it.bytes));
+        let Some(write) = outbox.unanswered.take() else {
             return (waiting, None);
         };
-        if !write.reads.is_empty() {
-            prefetch(&write.reads);
-            let ids = self.ids.lock().clone();
-            for frame in &write.reads {
-                waiting = self.append(&mut outbox, |out| read(frame, &ids, out));
-            }
-        }
         let took = write.since.elapsed();
         let at = write.since + took - self.established;
         outbox.answered.note((write.op, xid, zxid), at, took);
@@ -313,7 +293,7 @@ impl Connection {
 
     /// Appends nothing if the connection is to be closed: a client that does not read loses its connection, and a later
     /// answer would make it believe that it has seen everything before.
-    fn append(&self, outbox: &mut Outbox, fill: impl FnOnce(&mut BytesMut)) -> usize {
+    pub(crate) fn append(&self, outbox: &mut Outbox, fill: impl FnOnce(&mut Outbox)) -> usize {
         if outbox.closing {
             return outbox.waiting();
         }
@@ -325,7 +305,7 @@ impl Connection {
         if outbox.bytes.capacity() == 0 {
             outbox.bytes = BytesMut::with_capacity(FIRST_BYTES);
         }
-        fill(&mut outbox.bytes);
+        fill(outbox);
         if outbox.is_overfull(self.unread_max) {
             outbox.discard();
             outbox.has_overflowed = true;
@@ -460,11 +440,9 @@ mod tests {
     fn nothing_is_said_after_something_was_thrown_away() {
         let connection = Connection::new(ConnectionId(1), "127.0.0.1:5".parse().unwrap());
         connection.push(|out| out.resize(limits::OUTBOX_CLOSE_BYTES + 1, 7));
-        connection.answer(
-            (1, Zxid::ZERO),
-            |out| out.extend_from_slice(b"an answer that shows what was lost"),
-            |_, _, _| {},
-        );
+        connection.answer((1, Zxid::ZERO), |out| {
+            out.extend_from_slice(b"an answer that shows what was lost")
+        });
         let outbox = connection.outbox.lock();
         assert!(outbox.closing && outbox.bytes.is_empty());
     }

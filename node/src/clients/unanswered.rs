@@ -1,4 +1,4 @@
-//! The requests of one connection that wait for the driver, in order: writes, and the reads behind them.
+//! The requests of one connection that wait for the driver, in order: writes, and the reads between them.
 //!
 //! Reads wait for the writes before them, because a client must see what it has written. If they waited in the socket,
 //! later writes would wait behind them.
@@ -7,9 +7,9 @@ use std::collections::VecDeque;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Instant;
 
-use bytes::Bytes;
 use node_core::limits;
 use node_core::proto::client::OpCode;
+use node_core::replica::cost::Growth;
 
 /// The approximate memory for a write's places in the queues. On the wire it can be as small as 12 bytes.
 const QUEUED_BYTES: usize = limits::DECODED_PART_BYTES;
@@ -23,8 +23,10 @@ pub struct Write {
     pub since: Instant,
     /// Its size on the way to the leader, and what decoding and `auth` add there. It counts until the answer.
     pub bytes: usize,
-    /// The frames of the reads that follow it, without their lengths. The driver answers them together with the write.
-    pub reads: Vec<Bytes>,
+    /// The frames of the reads that follow it, with their lengths. The driver answers them right after the write.
+    pub reads: Vec<u8>,
+    /// The room that is reserved for those reads.
+    pub reserved: usize,
 }
 
 /// The waiting requests of a connection; see the module.
@@ -33,8 +35,12 @@ pub struct Unanswered {
     writes: VecDeque<Write>,
     /// Size of all these writes.
     bytes: usize,
-    /// Number of all these reads.
-    reads: usize,
+    /// No write is larger than this.
+    largest: usize,
+    /// The answers until `largest` is looked for again. That is once for each turnover of the queue, so it costs a write one step.
+    largest_lasts: usize,
+    /// The room that is reserved for reads, including those that the driver is answering.
+    reserved: usize,
 }
 
 impl Unanswered {
@@ -44,44 +50,64 @@ impl Unanswered {
         self.writes.len()
     }
 
-    /// True if no write waits.
+    /// True if no request waits.
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        self.writes.is_empty()
+        self.writes.is_empty() && self.reserved == 0
     }
 
     /// Adds a write of this size.
     pub fn write(&mut self, op: OpCode, bytes: usize) {
         self.bytes += bytes;
+        self.largest = self.largest.max(bytes);
         self.writes.push_back(Write {
             op,
             since: Instant::now(),
             bytes,
             reads: Vec::new(),
+            reserved: 0,
         });
     }
 
-    /// True if a small read may wait behind the last write, and if at most `reads_max` wait then. The writes before it must
-    /// be small, too: they may change what it reads.
-    #[must_use]
-    pub fn has_room_for_read(&self, reads_max: usize) -> bool {
-        !self.is_empty() && self.reads < reads_max && self.bytes <= limits::READ_BEHIND_WRITES_BYTES
-    }
-
-    /// Adds a read behind the last write.
-    pub fn read(&mut self, frame: Bytes) {
-        if let Some(write) = self.writes.back_mut() {
-            write.reads.push(frame);
-            self.reads += 1;
+    /// How much the writes can add to the reply of a read behind them.
+    pub(crate) fn growth(&self) -> Growth {
+        Growth {
+            largest: self.largest,
+            all: self.bytes,
         }
     }
 
-    /// Takes the oldest write with the reads behind it.
+    /// True if a read of this cost may wait behind the last write.
+    #[must_use]
+    pub fn has_room_for_read(&self, cost: usize) -> bool {
+        !self.writes.is_empty() && self.reserved + cost <= limits::PIPELINED_READ_BYTES
+    }
+
+    /// Adds a read that [has room](Self::has_room_for_read). Its frame begins with its length.
+    pub fn read(&mut self, frame: &[u8], cost: usize) {
+        let write = self
+            .writes
+            .back_mut()
+            .expect("a read has room only behind a write");
+        write.reads.extend_from_slice(frame);
+        write.reserved += cost;
+        self.reserved += cost;
+    }
+
+    /// Takes the oldest write. The reads behind it count until they are [answered](Self::reads_answered).
     pub fn take(&mut self) -> Option<Write> {
         let write = self.writes.pop_front()?;
         self.bytes -= write.bytes;
-        self.reads -= write.reads.len();
+        self.largest_lasts = self.largest_lasts.saturating_sub(1);
+        if self.largest_lasts == 0 {
+            self.largest = self.writes.iter().map(|it| it.bytes).max().unwrap_or(0);
+            self.largest_lasts = self.writes.len();
+        }
         Some(write)
+    }
+
+    pub(crate) fn reads_answered(&mut self, write: &Write) {
+        self.reserved -= write.reserved;
     }
 }
 
@@ -91,7 +117,8 @@ pub struct Outstanding {
     write_bytes: AtomicUsize,
     /// The part of them that small writes take.
     small_bytes: AtomicUsize,
-    reads: AtomicUsize,
+    /// The room that is reserved for reads.
+    reserved: AtomicUsize,
     forwards: AtomicBool,
 }
 
@@ -137,12 +164,12 @@ impl Outstanding {
         small.into_iter().chain([&self.write_bytes])
     }
 
-    /// True if one more read may wait behind a write, and if at most `reads_max` wait then. Then counts it until
+    /// True if a read of this cost may wait, so that all of them together need at most `room`. Then counts it until
     /// [`answered`](Self::answered).
-    pub fn admit_read(&self, reads_max: usize) -> bool {
-        let is_admitted = self.reads.fetch_add(1, Ordering::Relaxed) < reads_max;
+    pub fn admit_read(&self, cost: usize, room: usize) -> bool {
+        let is_admitted = self.reserved.fetch_add(cost, Ordering::Relaxed) + cost <= room;
         if !is_admitted {
-            self.reads.fetch_sub(1, Ordering::Relaxed);
+            self.reserved.fetch_sub(cost, Ordering::Relaxed);
         }
         is_admitted
     }
@@ -153,7 +180,7 @@ impl Outstanding {
             count.fetch_sub(write.bytes + QUEUED_BYTES, Ordering::Relaxed);
         }
         if !write.reads.is_empty() {
-            self.reads.fetch_sub(write.reads.len(), Ordering::Relaxed);
+            self.reserved.fetch_sub(write.reserved, Ordering::Relaxed);
         }
     }
 }
@@ -172,24 +199,33 @@ mod tests {
     }
 
     #[test]
-    fn reads_wait_behind_the_last_write_unless_they_are_many_or_the_writes_are_large() {
-        const MOST: usize = 3;
+    fn reads_keep_their_room_until_they_are_answered() {
         let mut unanswered = Unanswered::default();
         assert!(
-            !unanswered.has_room_for_read(MOST),
+            !unanswered.has_room_for_read(1),
             "there is nothing to wait for"
         );
         unanswered.write(OpCode::Sync, 10);
-        unanswered.write(OpCode::Sync, limits::READ_BEHIND_WRITES_BYTES);
-        assert!(!unanswered.has_room_for_read(MOST));
-        assert!(unanswered.take().is_some());
-        for _ in 0..MOST {
-            assert!(unanswered.has_room_for_read(MOST));
-            unanswered.read(Bytes::new());
+        assert!(unanswered.has_room_for_read(limits::PIPELINED_READ_BYTES));
+        unanswered.read(b"frame", limits::PIPELINED_READ_BYTES);
+        assert!(!unanswered.has_room_for_read(1));
+        let write = unanswered.take().unwrap();
+        assert!(!unanswered.is_empty());
+        unanswered.reads_answered(&write);
+        assert!(unanswered.is_empty());
+    }
+
+    #[test]
+    fn a_large_write_counts_while_it_waits_and_is_forgotten_in_a_queue_that_never_empties() {
+        let mut unanswered = Unanswered::default();
+        for bytes in [10, 10, 9000] {
+            unanswered.write(OpCode::SetData, bytes);
         }
-        unanswered.write(OpCode::Sync, 0);
-        assert!(!unanswered.has_room_for_read(MOST));
-        assert_eq!(unanswered.take().map(|write| write.reads.len()), Some(MOST));
-        assert!(unanswered.has_room_for_read(MOST));
+        let largest = [(); 5].map(|()| {
+            unanswered.write(OpCode::SetData, 10);
+            unanswered.take();
+            unanswered.growth().largest
+        });
+        assert_eq!(largest, [9000, 9000, 9000, 10, 10]);
     }
 }

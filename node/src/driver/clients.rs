@@ -13,16 +13,15 @@ use node_core::proto::client::{
 use node_core::proto::code::ErrorCode;
 use node_core::proto::data::Id;
 use node_core::replica::Replica;
-use node_core::replica::ahead::likely_path;
-use node_core::replica::read;
-use node_core::replica::watch::ConnectionId;
+use node_core::replica::watch::{ConnectionId, WatchTable};
 use node_core::zxid::{SessionId, Zxid};
 
 use super::trace::Late;
 use crate::clients::memory::Part;
 use crate::clients::outbox::Connection;
+use crate::clients::unanswered::Write;
 use crate::measure::Totals;
-use crate::metrics::tally::Reads;
+use crate::net::pipelined::{self, Overdraft};
 use crate::shared::Shared;
 
 /// This server's clients, as the work on the replica sees them.
@@ -33,6 +32,9 @@ pub(crate) struct LocalClients {
     answer_sizes: Totals,
     /// The request that was just answered, if it was slow.
     pub(super) late: Option<Late>,
+    /// The same with the time that it took, if reads wait behind it.
+    before_reads: Option<(Write, Duration)>,
+    pub(super) overdraft: Overdraft,
 }
 
 impl LocalClients {
@@ -42,6 +44,8 @@ impl LocalClients {
             touched: Vec::new(),
             answer_sizes: Totals::default(),
             late: None,
+            before_reads: None,
+            overdraft: Overdraft::default(),
         }
     }
 
@@ -162,25 +166,12 @@ impl Clients for LocalClients {
             replica.last_zxid(),
             result.as_ref().err().map_or(0, |code| code.0),
         );
-        let (metrics, mut reads) = (&self.shared.metrics, Reads::default());
-        let (waiting, write) = connection.answer_with_prefetch(
-            (xid, zxid),
-            |out| {
-                let start = out.len();
-                write_reply(ReplyHeader { xid, zxid, err }, result.as_ref().ok(), out);
-                self.answer_sizes.add(out.len() - start - 4);
-            },
-            |frames| {
-                let paths = frames.iter().filter_map(|it| likely_path(it.get(8..)?));
-                replica.tree().prefetch(paths);
-            },
-            |frame, ids, out| {
-                let start = out.len();
-                let is_plain = read::read_plainly(replica, ids, frame, out);
-                debug_assert!(is_plain, "other reads do not wait here");
-                reads.add_plain(metrics, frame, &out[start..]);
-            },
-        );
+        let metrics = &self.shared.metrics;
+        let (waiting, write) = connection.answer((xid, zxid), |out| {
+            let start = out.len();
+            write_reply(ReplyHeader { xid, zxid, err }, result.as_ref().ok(), out);
+            self.answer_sizes.add(out.len() - start - 4);
+        });
         if let Some((write, took)) = write {
             metrics.counted.write_latency.time(took);
             if took >= self.shared.config.storage.slow_write {
@@ -192,12 +183,28 @@ impl Clients for LocalClients {
                     took,
                 });
             }
-            if reads.count > 0 {
-                reads.hand_in(metrics, took);
-            }
             self.shared.outstanding.answered(&write);
+            if !write.reads.is_empty() {
+                self.before_reads = Some((write, took));
+            }
         }
         self.sent(connection, waiting);
+    }
+
+    fn answer_reads(&mut self, to: ConnectionId, replica: &Replica, watches: &mut WatchTable) {
+        if let Some((write, took)) = self.before_reads.take()
+            && let Some(connection) = self.open(to)
+        {
+            let waiting = pipelined::answer(
+                &self.shared,
+                replica,
+                watches,
+                &mut self.overdraft,
+                &connection,
+                (&write, took),
+            );
+            self.shared.count_memory(&connection, Part::Outbox, waiting);
+        }
     }
 
     fn connected(&mut self, to: ConnectionId, response: &ConnectResponse) {

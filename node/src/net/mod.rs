@@ -7,6 +7,7 @@ pub mod gate;
 pub(crate) mod listeners;
 mod login;
 pub mod metrics_port;
+pub(crate) mod pipelined;
 pub mod quorum;
 mod request;
 mod restore;

@@ -43,6 +43,8 @@ pub(super) struct OneRequest<'a> {
     pub(super) shared: &'a Shared,
     pub(super) outbox: &'a mut Outbox,
     pub(super) ids: &'a Arc<[Id]>,
+    /// The watches, if the caller holds their lock.
+    pub(super) watches: Option<&'a mut WatchTable>,
 }
 
 impl OneRequest<'_> {
@@ -175,16 +177,18 @@ impl OneRequest<'_> {
     /// Answers from the tree and the watches. Events that a returning client has missed are sent before the answer.
     fn look_up(&mut self, request: &Request, replica: &Replica) -> Result<Response, ErrorCode> {
         let connection = self.connection;
-        let caller = Caller {
-            connection: connection.id,
-            session: self.connection.session(),
-            ids: self.ids,
-            answer_bytes: limits::LIST_BYTES,
-        };
+        let caller = caller(connection, self.ids);
         let mut missed = Vec::new();
         let answer = if read::needs_watches(request) {
-            let mut watches = self.shared.watches.lock();
-            let answer = read::read(replica, &mut watches, &caller, request, &mut missed);
+            let mut locked;
+            let watches = match &mut self.watches {
+                Some(watches) => &mut **watches,
+                None => {
+                    locked = self.shared.watches.lock();
+                    &mut *locked
+                }
+            };
+            let answer = read::read(replica, watches, &caller, request, &mut missed);
             // If this is too much, it is noticed once the locks are free.
             let bytes = watches.bytes(connection.id);
             self.shared
@@ -271,6 +275,16 @@ impl OneRequest<'_> {
     /// Answers an unknown operation. The connection closes afterwards.
     pub(super) fn unimplemented(&mut self, mut frame: Bytes) {
         self.reply(frame.get_i32(), Zxid(-1), ErrorCode::UNIMPLEMENTED);
+    }
+}
+
+/// A connection as a read sees it that is answered in one step.
+pub(super) fn caller<'a>(connection: &Connection, ids: &'a [Id]) -> Caller<'a> {
+    Caller {
+        connection: connection.id,
+        session: connection.session(),
+        ids,
+        answer_bytes: limits::LIST_BYTES,
     }
 }
 

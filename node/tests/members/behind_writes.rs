@@ -1,4 +1,4 @@
-//! Reads that follow a write on the same connection. They wait in the server, and the driver answers them with the write.
+//! Reads that follow a write on the same connection. They wait for it, and hold back no later write.
 
 use std::thread;
 use std::time::Duration;
@@ -9,6 +9,93 @@ use crate::ensemble::{Client, Ensemble, wait};
 use crate::own_process::alone;
 use crate::time::let_notice;
 use crate::turns::{create, slowest_answer};
+
+/// The disk hangs, so a write that waited for the reads before it would never reach the leader.
+#[test]
+fn no_kind_of_read_holds_back_a_later_write() {
+    const TIMES: usize = 100;
+    let ensemble = Ensemble::start(1);
+    let mut client = ensemble.client(1);
+    assert_eq!(client.create("/a").unwrap(), 0);
+    let (path, watch) = (|| "/a".to_owned(), true);
+    let get = Request::GetData {
+        path: path(),
+        watch,
+    };
+    let reads = [
+        Request::MultiRead(vec![get.clone()]),
+        get,
+        Request::Exists {
+            path: path(),
+            watch,
+        },
+        Request::GetChildren {
+            path: path(),
+            watch,
+        },
+        Request::GetChildren2 {
+            path: path(),
+            watch,
+        },
+        Request::GetAcl { path: path() },
+        Request::GetAllChildrenNumber { path: path() },
+        Request::GetEphemerals { prefix: None },
+        Request::AddWatch {
+            path: path(),
+            mode: 0,
+        },
+        Request::WhoAmI,
+    ];
+    ensemble.disk(1).set_faults(|faults| faults.hangs = true);
+    client
+        .send(&create("/large".into(), Some(vec![7; 20_000].into())))
+        .unwrap();
+    for (n, read) in reads.iter().enumerate() {
+        client.send_often(read, TIMES).unwrap();
+        client.send(&create(format!("/{n}"), None)).unwrap();
+        wait_for_writes(&ensemble, 2 + n);
+    }
+    ensemble.disk(1).set_faults(|faults| faults.hangs = false);
+    for n in 0..=reads.len() * (TIMES + 1) {
+        assert_eq!(client.answer().ok(), Some(0), "answer {n}");
+    }
+}
+
+/// Their replies are larger than an outbox may be, so not all of them can be queued.
+#[test]
+fn large_reads_between_writes_wait_for_room_and_are_all_answered() {
+    const READS: usize = 100;
+    let ensemble = Ensemble::start(1);
+    let mut client = ensemble.client(1);
+    ensemble.disk(1).set_faults(|faults| faults.hangs = true);
+    client
+        .send(&create("/a".into(), Some(vec![7; 1_000_000].into())))
+        .unwrap();
+    write_and_read(&mut client, "/b".into(), READS);
+    client.send(&create("/c".into(), None)).unwrap();
+    let_notice(Duration::from_millis(300));
+    wait_for_writes(&ensemble, 2);
+    ensemble.disk(1).set_faults(|faults| faults.hangs = false);
+    for n in 0..READS + 3 {
+        assert_eq!(client.answer().ok(), Some(0), "answer {n}");
+    }
+}
+
+#[test]
+fn reads_between_writes_may_grow_by_megabytes_but_not_by_a_gigabyte() {
+    let (ensemble, mut clients) = with_growing_node("", 2);
+    for (client, reads) in clients.iter_mut().zip([1000, 30]) {
+        write_and_read(client, format!("/{reads}"), reads);
+        client
+            .send(&create(format!("/{reads}/next"), None))
+            .unwrap();
+    }
+    wait_for_writes(&ensemble, 5);
+    ensemble.disk(1).set_faults(|faults| faults.hangs = false);
+    assert!((0..32).all(|_| clients[1].answer().ok() == Some(0)));
+    assert!((0..1002).any(|_| clients[0].answer().is_err()));
+    assert!(clients[1].exists("/1000").unwrap());
+}
 
 /// Requests that wait in memory have a limit, so the rest must wait in the socket.
 #[test]
@@ -86,8 +173,9 @@ fn reads_behind_many_writes_do_not_block_others_though_their_node_has_grown() {
         let mut modest = clients.pop().unwrap();
         for (n, client) in clients.iter_mut().enumerate() {
             write_and_read(client, format!("/{n}"), READS);
+            client.send(&create(format!("/{n}/next"), None)).unwrap();
         }
-        wait_for_writes(&ensemble, 1 + CLIENTS);
+        wait_for_writes(&ensemble, 1 + 2 * CLIENTS);
         let_notice(Duration::from_millis(300));
         let slowest = thread::scope(|scope| {
             let slowest = scope.spawn(|| slowest_answer(&mut modest, Duration::from_secs(6)));

@@ -129,8 +129,7 @@ pub trait Clients {
     }
     /// Sends a watch event to these connections.
     fn event(&mut self, to: &[ConnectionId], zxid: Zxid, event: EventType, path: &str);
-    /// Answers a write or a sync, and then the reads that the client has sent behind it, from the replica as it is now. So a
-    /// client sees what it has written, and nothing that it writes later.
+    /// Answers a write or a sync.
     fn reply(
         &mut self,
         to: ConnectionId,
@@ -138,6 +137,9 @@ pub trait Clients {
         replica: &Replica,
         result: &Result<Response, ErrorCode>,
     );
+    /// Answers the reads that the client has sent between that request and its next write. So they show what it has written, and
+    /// nothing that it writes later. Their watches miss the events of the first write, and get those of the second.
+    fn answer_reads(&mut self, _to: ConnectionId, _replica: &Replica, _watches: &mut WatchTable) {}
     /// Answers a handshake.
     fn connected(&mut self, to: ConnectionId, response: &ConnectResponse);
     /// Closes a connection, after everything that was sent to it before.
@@ -185,7 +187,13 @@ pub fn perform(
             connection,
             xid,
             result,
-        } => clients.reply(connection, xid, replica, &result),
+        } => {
+            if mutant!(ReadsAfterNextWrite) {
+                clients.answer_reads(connection, replica, watches);
+            }
+            clients.reply(connection, xid, replica, &result);
+            clients.answer_reads(connection, replica, watches);
+        }
         Work::Connected {
             connection,
             response,
@@ -270,6 +278,9 @@ fn apply(
         op,
     }) = waiting
     {
+        if mutant!(ReadsAfterNextWrite) {
+            clients.answer_reads(connection, replica, watches);
+        }
         match (connected, applied.result) {
             (Some(response), Ok(_)) => clients.connected(connection, &response),
             (_, Err(ErrorCode::SESSION_MOVED)) => clients.close(connection),
@@ -282,6 +293,9 @@ fn apply(
                 clients.reply(connection, xid, replica, &only_result(results))
             }
             (_, result) => clients.reply(connection, xid, replica, &result),
+        }
+        if !mutant!(ReadsAfterNextWrite) {
+            clients.answer_reads(connection, replica, watches);
         }
     }
     if mutant!(WatchAfterReply) {

@@ -8,17 +8,27 @@ pub fn likely_path(body: &[u8]) -> Option<&[u8]> {
     split_counted(body).map(|(path, _)| path)
 }
 
-/// The likely paths of the reads among the first `count` whole frames of a client's input.
-pub fn paths_of_reads(mut input: &[u8], count: usize) -> impl Iterator<Item = &[u8]> {
-    let frames = std::iter::from_fn(move || {
+/// The whole frames at the start of a client's input, without their lengths.
+pub fn frames(mut input: &[u8]) -> impl Iterator<Item = &[u8]> {
+    std::iter::from_fn(move || {
         let frame;
         (frame, input) = split_counted(input)?;
         Some(frame)
-    });
-    frames.take(count).filter_map(|frame| {
-        let (number, body) = frame.get(4..)?.split_first_chunk()?;
-        OpCode::from_number(i32::from_be_bytes(*number)).filter(|op| !op.is_write())?;
-        likely_path(body)
+    })
+}
+
+/// The operation of a frame, if it is known. The frame's header is enough.
+#[inline]
+#[must_use]
+pub fn operation(frame: &[u8]) -> Option<OpCode> {
+    OpCode::from_number(i32::from_be_bytes(*frame.get(4..)?.first_chunk()?))
+}
+
+/// The likely paths of the reads among the first `count` of those frames.
+pub fn paths_of_reads(input: &[u8], count: usize) -> impl Iterator<Item = &[u8]> {
+    frames(input).take(count).filter_map(|frame| {
+        operation(frame).filter(|op| !op.is_write())?;
+        likely_path(&frame[8..])
     })
 }
 

@@ -6,6 +6,7 @@ pub mod acl;
 pub mod ahead;
 pub mod click_house;
 pub mod confinement;
+pub mod cost;
 pub(crate) mod grant;
 mod index;
 pub mod long_read;

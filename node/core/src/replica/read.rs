@@ -432,22 +432,6 @@ impl<'a> PlainRead<'a> {
     }
 }
 
-/// True if [`read_plainly`] can answer this request frame, and if the data that it asks for has at most `bytes_max` bytes
-/// now. False for lists of children: a node may get any number of them until the request is answered.
-#[must_use]
-pub fn is_plain_and_small(replica: &Replica, frame: &[u8], bytes_max: usize) -> bool {
-    let Some(PlainRead { op, path, .. }) = PlainRead::parse(replica, frame) else {
-        return false;
-    };
-    if matches!(op, OpCode::GetChildren | OpCode::GetChildren2) {
-        return false;
-    }
-    let Some(node) = replica.tree().get(path) else {
-        return true;
-    };
-    op != OpCode::GetData || node.data().unwrap_or_default().len() <= bytes_max
-}
-
 /// True if the body of a `getChildren` request names a node with more than [`limits::LONG_LIST`] children.
 #[must_use]
 pub fn is_long_list(replica: &Replica, body: &[u8]) -> bool {

@@ -478,6 +478,12 @@ impl World {
             "{session:?} goes back from {} to {zxid}",
             client.last_zxid
         );
+        let is_transaction =
+            sent.request.op().is_write() && !matches!(sent.request, Request::Sync { .. });
+        assert!(
+            !is_transaction || answer.is_err() || zxid > client.last_zxid,
+            "{session:?} has read at {zxid}, before it wrote that"
+        );
         client.last_zxid = zxid;
         if let Request::SetWatches(set) = &sent.request {
             client.watches_are_set(&self.checkers, set, zxid);

@@ -22,8 +22,8 @@ use crate::model::Answer;
 use crate::world::World;
 use crate::world::events::Event;
 
-/// The reads that may wait behind one write. Few, so that others have to wait in the input.
-const READS_MAX: usize = 2;
+/// The reads that may wait between two writes. Few, so that others have to wait in the input.
+const READS_MAX: usize = 3;
 
 /// A message from a client.
 #[derive(Clone, Debug)]
@@ -56,6 +56,8 @@ pub(crate) struct Connection {
     input: VecDeque<(i32, Request)>,
     /// The writes in flight, each with the reads behind it.
     in_flight: VecDeque<Vec<(i32, Request)>>,
+    /// The reads behind the write that was answered last.
+    due: Vec<(i32, Request)>,
     closing: bool,
 }
 
@@ -83,6 +85,7 @@ impl Connection {
             touched: false,
             input: VecDeque::new(),
             in_flight: VecDeque::new(),
+            due: Vec::new(),
             closing: false,
         }
     }
@@ -154,7 +157,18 @@ impl Clients for Outbox<'_> {
         let Some(connection) = self.open(to) else {
             return;
         };
-        let reads = connection.in_flight.pop_front().expect("it is in flight");
+        connection.due = connection.in_flight.pop_front().expect("it is in flight");
+        self.say(
+            to,
+            ToClient::Reply(xid, replica.last_zxid(), result.clone()),
+        );
+    }
+
+    fn answer_reads(&mut self, to: ConnectionId, replica: &Replica, watches: &mut WatchTable) {
+        let Some(connection) = self.open(to).filter(|it| !it.due.is_empty()) else {
+            return;
+        };
+        let reads = std::mem::take(&mut connection.due);
         let caller = Caller {
             connection: to,
             session: connection.session.unwrap().session,
@@ -162,10 +176,8 @@ impl Clients for Outbox<'_> {
             answer_bytes: usize::MAX,
         };
         let zxid = replica.last_zxid();
-        self.say(to, ToClient::Reply(xid, zxid, result.clone()));
         for (xid, request) in reads {
-            let (mut none, mut missed) = (WatchTable::new(), vec![]);
-            let answer = read::read(replica, &mut none, &caller, &request, &mut missed);
+            let answer = read::read(replica, watches, &caller, &request, &mut Vec::new());
             self.say(to, ToClient::Reply(xid, zxid, answer));
         }
     }
@@ -315,10 +327,17 @@ impl World {
             if !request.op().is_write()
                 && let Some(reads) = connection.in_flight.back_mut()
             {
-                if !serving || !may_wait_behind_writes(request) || reads.len() == READS_MAX {
+                // As in the server, reads leave the input only to make way for a write.
+                let write = connection
+                    .input
+                    .iter()
+                    .position(|(_, it)| !may_wait_behind_writes(it));
+                let write =
+                    write.filter(|at| *at <= READS_MAX && connection.input[*at].1.op().is_write());
+                let Some(write) = write.filter(|_| serving) else {
                     return;
-                }
-                reads.extend(connection.input.pop_front());
+                };
+                reads.extend(connection.input.drain(..write));
                 continue;
             }
             if !serving && *request != Request::Ping {
@@ -361,14 +380,13 @@ impl World {
     }
 }
 
-/// True for requests that are answered together with the write before them. Those that set watches are not.
+/// True for requests that can be answered together with the write before them.
 fn may_wait_behind_writes(request: &Request) -> bool {
-    matches!(
-        request,
-        Request::Exists { watch: false, .. }
-            | Request::GetData { watch: false, .. }
-            | Request::GetChildren2 { watch: false, .. }
-    )
+    !request.op().is_write()
+        && !matches!(
+            request,
+            Request::SetWatches(_) | Request::SetWatches2 { .. }
+        )
 }
 
 fn write_request(session: SessionId, xid: i32, request: &Request, ids: &Arc<[Id]>) -> WriteRequest {

@@ -6,6 +6,7 @@
 
 mod identity;
 mod long_read;
+mod lookahead;
 mod requests;
 mod set_watches;
 mod socket;
@@ -114,6 +115,7 @@ pub async fn listen(
             login: None,
             shipping: None,
             input: BytesMut::new(),
+            without_write: 0,
             input_capacity: 0,
             read_bytes: FIRST_READ_BYTES,
             state: State::New,
@@ -167,6 +169,8 @@ struct Task {
     shipping: Option<Box<super::shipping::Position>>,
     picker: Picker,
     input: BytesMut,
+    /// The whole frames at the start of `input` that are known to be no writes, in bytes.
+    without_write: usize,
     /// The greatest capacity of `input` since it was last shrunk. Taking a frame lowers its capacity, but frees nothing.
     input_capacity: usize,
     /// The size of the next buffer for input. It starts small, and follows what the client sends.

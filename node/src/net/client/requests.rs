@@ -180,6 +180,7 @@ impl Task {
         let sampler = &self.shared.sampler;
         sampler.offer(&mut self.picker, &self.connection, &self.input);
         self.input.advance(4 + len);
+        self.without_write = self.without_write.saturating_sub(4 + len);
     }
 
     /// Processes a batch that begins at this time. Counts its reads, and passes its writes to the driver.
@@ -333,13 +334,16 @@ impl Task {
                 return Ok(Batch::Paused(Pause::Input));
             };
             let is_write = may_ask && op.is_some_and(|op| op.is_write() && may_send(op, &ids));
-            let waits = must_wait(op, is_write, serving, &outbox);
-            if waits && !(serving && self.may_wait_behind_writes(&outbox, &replica)) {
+            if !serving && op != Some(OpCode::Ping) {
                 return Ok(Batch::Paused(Pause::Outbox));
             }
-            if waits {
-                outbox.unanswered.read(self.frame());
-                continue;
+            if serving && !is_write && !outbox.unanswered.is_empty() {
+                match self.queue_read(op, &replica, &ids, &mut outbox.unanswered) {
+                    // To find the cost of a long list takes about as long as to make it.
+                    Ok(limits::LARGE_REQUEST_BYTES..) if began.elapsed() >= TIME_SLICE => break,
+                    Ok(_) => continue,
+                    Err(pause) => return Ok(Batch::Paused(pause)),
+                }
             }
             if let Some(batch) = without_locks(op, may_ask && !is_write) {
                 return Ok(batch);
@@ -357,6 +361,7 @@ impl Task {
                 shared: &shared,
                 outbox: &mut outbox,
                 ids: &ids,
+                watches: None,
             };
             let costly_since = is_costly.then(Instant::now);
             let is_taken = match op.filter(|_| is_write) {
@@ -489,17 +494,6 @@ impl Task {
         Ok(Some(op.filter(is_known)))
     }
 
-    /// True if the driver may answer the read in the next whole frame together with the write before it.
-    fn may_wait_behind_writes(&self, outbox: &Outbox, replica: &Replica) -> bool {
-        let frame = &self.input[4..][..8 + self.body_len()];
-        let frame_max = self.shared.config.sessions.frame_max_bytes;
-        let [reads_max, all_reads_max] = limits::reads_behind_writes(frame_max);
-        frame.len() <= limits::READ_BEHIND_WRITES_BYTES
-            && outbox.unanswered.has_room_for_read(reads_max)
-            && read::is_plain_and_small(replica, frame, limits::READ_BEHIND_WRITES_BYTES)
-            && self.shared.outstanding.admit_read(all_reads_max)
-    }
-
     /// Takes the write in the next whole frame, unless there is no room for it. The leader gets none that cannot be decoded.
     fn take_write(
         &mut self,
@@ -547,7 +541,7 @@ impl Task {
     }
 
     /// Length of the next whole frame without its header.
-    fn body_len(&self) -> usize {
+    pub(super) fn body_len(&self) -> usize {
         self.frame_len().unwrap_or_default().saturating_sub(8)
     }
 
@@ -564,14 +558,6 @@ fn is_list(op: OpCode) -> bool {
         op,
         OpCode::GetChildren | OpCode::GetChildren2 | OpCode::FilteredList
     )
-}
-
-/// True if a request must wait for the answers to earlier ones, or for the server to be `serving`.
-fn must_wait(op: Option<OpCode>, is_write: bool, serving: bool, outbox: &Outbox) -> bool {
-    match serving {
-        true => !outbox.unanswered.is_empty() && !is_write,
-        false => op != Some(OpCode::Ping),
-    }
 }
 
 /// The end of the batch, if a request must be answered without any lock.

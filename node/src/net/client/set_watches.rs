@@ -60,6 +60,7 @@ impl Task {
             shared: &self.shared,
             outbox: &mut self.connection.outbox.lock(),
             ids: &ids,
+            watches: None,
         };
         let outcome = request.read_part(op, frame, &replica);
         threads::count_costly(began.elapsed());

@@ -43,7 +43,8 @@ impl Facts<'_> {
             _ => Timeout::None,
         };
         let writable = matches!(self.output, Output::Blocked | Output::Closing);
-        if self.pause == Pause::Input && !writable && timeout == Timeout::None {
+        let wants_input = matches!(self.pause, Pause::Input | Pause::Lookahead);
+        if wants_input && !writable && timeout == Timeout::None {
             return None;
         }
         let has_all = self.pause == Pause::Input && self.output == Output::Done;
@@ -111,6 +112,8 @@ pub(super) enum Pause {
     Input,
     /// The next request waits for the driver's answer, or for the server to have a leader.
     Outbox,
+    /// The next request waits for the driver's answer, too, unless a write arrives that it would hold back.
+    Lookahead,
     /// The next request is a write, and too much is waiting for commits already.
     Room,
     /// Queued answers must be sent first: a client that does not read gets no more answers.
@@ -122,7 +125,7 @@ pub(super) enum Pause {
 impl Pause {
     /// True if a request has arrived, and waits for the driver.
     pub(super) fn is_for_driver(self) -> bool {
-        matches!(self, Self::Outbox | Self::Room)
+        matches!(self, Self::Outbox | Self::Lookahead | Self::Room)
     }
 }
 
@@ -180,6 +183,8 @@ mod tests {
         driver owed                 | Later
         driver owed due             | read Due
         driver owed half            | read Later
+        lookahead owed              | idle
+        lookahead left              | Later NewFarewell
         room                        | Later
         room full                   | Later
         room full due               | Unread
@@ -215,6 +220,7 @@ mod tests {
                 "connecting" => it.state = State::Connecting,
                 "ended" => it.state = State::Ended,
                 "driver" => it.pause = Pause::Outbox,
+                "lookahead" => it.pause = Pause::Lookahead,
                 "room" => it.pause = Pause::Room,
                 "stale" => it.pause = Pause::Freshness,
                 "owed" => it.output = Output::Owed,

@@ -214,10 +214,11 @@ impl Disk {
         let storage = &shared.config.storage;
         let log = TxnLog::open(dirs.log_dir(), storage.log_options())?.with_marks(marks)?;
         let to_driver = report.clone();
-        let log = LogWriter::start(
+        let log = LogWriter::start_with_patience(
             log,
             dirs.snap_dir().clone(),
             storage.fsync_warning,
+            shared.patience(limits::DISK_STUCK_MS),
             move |event| to_driver.send(message(event)),
         )?;
         Ok(Self {

@@ -421,7 +421,7 @@ fn peer_config(config: &Config, ensemble: &Ensemble) -> PeerConfig {
         sync_limit: quorum.sync_limit,
         resend_min_ms: quorum.min_notification_interval_ms.into(),
         resend_max_ms: quorum.max_notification_interval_ms.into(),
-        ..Timing::default()
+        ..Timing::with_silence(quorum.silence_min_ms.into())
     });
     PeerConfig {
         my_id: ensemble.my_id,

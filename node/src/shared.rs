@@ -8,6 +8,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use foldhash::HashMap;
+use node_core::peer::Timing;
 use node_core::proto::data::SessionTimeout;
 use node_core::replica::Replica;
 use node_core::replica::tree::{SnapshotId, TreeOptions};
@@ -24,7 +25,7 @@ use crate::clients::outbox::Connection;
 use crate::clients::sampler::Sampler;
 use crate::clients::unanswered::Outstanding;
 use crate::clients::write_queue::WriteQueue;
-use crate::config::{Config, Passwords};
+use crate::config::{Config, Passwords, Quorum};
 use crate::metrics::Metrics;
 use crate::status::Status;
 use crate::storage::files::FileSystem;
@@ -125,6 +126,13 @@ impl Shared {
             return (bytes.max(more_bytes), operations.max(more_operations));
         }
         (bytes, operations)
+    }
+
+    /// A timeout for another server or for the disk, which is `ms` unless `minSilenceMs` raises it.
+    pub(crate) fn patience(&self, ms: u64) -> Duration {
+        let stretched =
+            |quorum: &Quorum| Timing::with_silence(quorum.silence_min_ms.into()).stretched(ms);
+        Duration::from_millis(self.config.quorum.as_ref().map_or(ms, stretched))
     }
 
     /// See [`limits::scale`].

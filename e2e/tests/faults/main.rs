@@ -5,6 +5,7 @@ extern crate e2e_attribute;
 
 mod conditions;
 mod linearizable;
+mod slow;
 
 use std::process::{Child, Command, Stdio};
 use std::sync::{Mutex, MutexGuard, PoisonError};

@@ -476,7 +476,7 @@ pub const EPOCH_FILES_FLUSH: Duration = Duration::from_secs(1);
 /// How long to wait before checking again if a full disk has space.
 pub const FULL_DISK_PAUSE: Duration = Duration::from_millis(200);
 
-/// The log's disk counts as stuck if an operation takes longer than this, in ms. A leader then hands over.
+/// The log's disk counts as stuck if no flush of an operation has ended for this long, in ms. A leader then hands over.
 pub const DISK_STUCK_MS: u64 = 3_000;
 
 /// How far, in bytes, the remains of one unflushed batch can reach beyond a broken record, not counting that record
@@ -533,6 +533,10 @@ pub const LEADER_DIAL_MS: u64 = 500;
 
 /// The same with the TLS and SASL that follow, which take several round trips, and maybe a call to the KDC.
 pub const SECURE_LEADER_DIAL_MS: u64 = 2_000;
+
+/// How often a server says that it is alive while its pings or answers are held up. It is longer than the interval of pings, so that
+/// a server that is not held up says nothing, and fits four times into the shortest silence.
+pub const ALIVE_EVERY: Duration = Duration::from_millis(250);
 
 /// How often to note that a snapshot is still being sent or received.
 pub const SNAPSHOT_PROGRESS: Duration = Duration::from_millis(500);

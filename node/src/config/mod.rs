@@ -369,6 +369,8 @@ pub struct Quorum {
     pub election_port_bind_retry: u32,
     /// Maximum duration of connecting to an election port.
     pub connect_timeout_ms: u32,
+    /// The shortest silence after which another server counts as gone.
+    pub silence_min_ms: u32,
     /// Minimum time between notifications.
     pub min_notification_interval_ms: u32,
     /// Maximum time between notifications.

@@ -488,6 +488,7 @@ fn quorum(values: &mut Values, ensemble: Ensemble) -> Quorum {
         listen_on_all_ips: values.flag("quorumListenOnAllIPs"),
         election_port_bind_retry: values.count("electionPortBindRetry"),
         connect_timeout_ms: values.count("cnxTimeout"),
+        silence_min_ms: values.count("minSilenceMs"),
         min_notification_interval_ms: min_notification_interval_ms
             .min(max_notification_interval_ms),
         max_notification_interval_ms,

@@ -3,12 +3,12 @@
 use std::time::Instant;
 
 use anyhow::anyhow;
-use node_core::member;
 use node_core::peer::effect::{Effect, LinkId, RoleInfo};
 use node_core::peer::logged_diff::LoggedDiff;
 use node_core::proto::quorum::Packet;
 use node_core::quorum::config::QuorumConfig;
 use node_core::zxid::{ServerId, Zxid};
+use node_core::{limits, member};
 
 use super::persist;
 use super::{Driver, no_disk};
@@ -19,6 +19,7 @@ use crate::link::CatchUp;
 use crate::net::election::ElectionCommand;
 use crate::net::{listeners, quorum};
 use crate::storage::StorageError;
+use crate::storage::pulse::Pulse;
 
 impl Driver {
     pub(super) async fn effect(&mut self, effect: Effect) -> anyhow::Result<()> {
@@ -153,7 +154,8 @@ impl Driver {
         done
     }
 
-    /// Runs work on the disk that must be done before anything else happens.
+    /// Runs work on the disk that must be done before anything else happens. While its flushes end in time, the other servers
+    /// hear that this one is alive.
     async fn wait_for<T: Send + 'static>(
         &mut self,
         act: impl FnMut() -> anyhow::Result<T> + Send + 'static,
@@ -161,8 +163,29 @@ impl Driver {
         let lease_ms = self.server.member().peer().leader_heard_at().0;
         let heard_at = self.started + std::time::Duration::from_millis(lease_ms);
         let begun = Instant::now();
+        let pulse = Pulse::default();
+        let patience = self.shared.patience(limits::DISK_STUCK_MS);
         // Boxed, because it is rare, and every step of the driver would have to make room for it.
-        let done = Box::pin(persist::until_done(&mut self.clients, heard_at, act)).await;
+        let mut work = Box::pin(persist::until_done(
+            &mut self.clients,
+            heard_at,
+            pulse.clone(),
+            act,
+        ));
+        let done = loop {
+            if let Ok(done) = tokio::time::timeout(limits::ALIVE_EVERY, &mut work).await {
+                break done;
+            }
+            if pulse
+                .stuck_at(patience)
+                .is_some_and(|at| Instant::now() < at)
+            {
+                for link in self.server.member().peer().links_for_alive() {
+                    self.links.send(link, &Packet::Alive);
+                }
+                self.links.wake();
+            }
+        };
         self.requests.note_wait(begun);
         self.clock = super::clock(self.started);
         done

@@ -9,6 +9,7 @@ use node_core::member::work::Clients;
 
 use super::clients::LocalClients;
 use crate::disk;
+use crate::storage::pulse::Pulse;
 use node_core::limits;
 
 /// How often to disconnect clients that have connected in the meantime.
@@ -20,19 +21,20 @@ const CHECK_EVERY: Duration = Duration::from_millis(50);
 /// Runs `act` on a thread of its own, repeats it while the disk is full, and returns its result. Meanwhile the driver
 /// does nothing else, but the connections go on. If that takes longer than clients wait for a leader, disconnects them,
 /// because other servers may serve them. Serves clients again afterwards if it did before. `heard_at` is the start of
-/// this server's lease.
+/// this server's lease. `pulse` follows only the first attempt, because a full disk is not merely slow.
 pub(crate) async fn until_done<T: Send + 'static>(
     clients: &mut LocalClients,
     heard_at: Instant,
+    pulse: Pulse,
     mut act: impl FnMut() -> anyhow::Result<T> + Send + 'static,
 ) -> anyhow::Result<T> {
     let mut work = tokio::task::spawn_blocking(move || {
-        loop {
-            match act() {
-                Err(error) if disk::is_full(&error) => std::thread::sleep(limits::FULL_DISK_PAUSE),
-                outcome => return outcome,
-            }
+        let mut outcome = pulse.during(&mut act);
+        while outcome.as_ref().is_err_and(disk::is_full) {
+            std::thread::sleep(limits::FULL_DISK_PAUSE);
+            outcome = act();
         }
+        outcome
     });
     let served = clients.are_served();
     let (begun, mut waits) = (Instant::now(), CHECK_EVERY);

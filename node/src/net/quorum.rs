@@ -119,13 +119,15 @@ pub async fn dial(id: LinkId, addresses: Vec<(String, u16)>, shared: Arc<Shared>
         .quorum
         .as_ref()
         .map_or(u32::MAX, |it| it.connect_timeout_ms);
-    let timeout = Duration::from_millis(most_ms.min(allowed_ms.into()));
+    let timeout = shared
+        .patience(most_ms)
+        .min(Duration::from_millis(allowed_ms.into()));
     let mut arrived = Arrived::default();
     let call = async {
-        let tcp_timeout = Duration::from_millis(limits::LEADER_DIAL_MS);
+        let tcp_timeout = shared.patience(limits::LEADER_DIAL_MS);
         let (host, mut wire) = Wire::dial(&shared, &addresses, tcp_timeout).await?;
         login::prove(&shared, &host, &mut wire, &mut arrived.input).await?;
-        let ack_timeout = Duration::from_millis(limits::LEADER_UNACKNOWLEDGED_MS);
+        let ack_timeout = shared.patience(limits::LEADER_UNACKNOWLEDGED_MS);
         super::guard(wire.socket(), ack_timeout).map(|()| wire)
     };
     let port = match id.is_relayed() {
@@ -207,6 +209,8 @@ async fn receive(
         mut packets,
         mut input,
     } = arrived;
+    // The last ping, or the last sign of life in its place.
+    let mut heard_at = Instant::now();
     let mut decoder = PacketDecoder::default();
     loop {
         // Room for a proposal and a commit of each small write, so that the list is not copied while it grows.
@@ -217,6 +221,10 @@ async fn receive(
                     return Err(invalid("a learner has sent a snapshot"));
                 }
                 Packet::Snap(zxid) => Some(zxid),
+                Packet::Ping { .. } => {
+                    heard_at = Instant::now();
+                    None
+                }
                 _ => None,
             };
             packets.push(packet);
@@ -233,6 +241,10 @@ async fn receive(
         }
         if !packets.is_empty() {
             report.send(Message::Packets(id, std::mem::take(&mut packets)));
+        }
+        if heard_at.elapsed() >= limits::ALIVE_EVERY {
+            heard_at = Instant::now();
+            report.send(Message::Peer(Input::SignOfLife(id)));
         }
         fill(&mut stream, &mut input).await?;
     }

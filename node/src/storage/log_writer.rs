@@ -14,10 +14,10 @@ use std::time::{Duration, Instant};
 
 use node_core::proto::quorum::Proposal;
 use node_core::zxid::Zxid;
-use parking_lot::Mutex;
 
 use super::StorageError;
 use super::files::Dir;
+use super::pulse::Pulse;
 use super::txn_log::{Flush, TxnLog};
 use crate::measure::{Counter, Distribution};
 use node_core::limits;
@@ -63,7 +63,7 @@ pub enum DiskState {
     Works,
     /// The disk has no room for pending writes.
     Full,
-    /// One operation has taken longer than [`limits::DISK_STUCK_MS`].
+    /// One flush has taken longer than [`limits::DISK_STUCK_MS`].
     Stuck,
 }
 
@@ -96,8 +96,9 @@ pub struct LogStats {
     pub(crate) batches: Distribution,
     pub(crate) slow_flushes: Counter,
     queued_bytes: AtomicUsize,
-    /// When the current operation began.
-    busy: Mutex<Option<Instant>>,
+    pulse: Pulse,
+    /// The time after which a flush counts as stuck.
+    patience: Duration,
     full: AtomicBool,
     /// True while a snapshot that must be written waits for room.
     snapshot_waits: AtomicBool,
@@ -122,9 +123,7 @@ impl LogStats {
 
     /// State of the disk.
     pub fn disk_state(&self) -> DiskState {
-        let since = *self.busy.lock();
-        let stuck = Duration::from_millis(limits::DISK_STUCK_MS);
-        if since.is_some_and(|since| since.elapsed() >= stuck) {
+        if self.stuck_at().is_some_and(|at| at <= Instant::now()) {
             DiskState::Stuck
         } else if [&self.full, &self.snapshot_waits]
             .iter()
@@ -146,10 +145,9 @@ impl LogStats {
         self.snapshot_waits.swap(waits, Ordering::Relaxed)
     }
 
-    /// When the disk will count as stuck if the current operation has not finished by then.
+    /// When the disk will count as stuck if the current flush has not finished by then.
     pub fn stuck_at(&self) -> Option<Instant> {
-        let since = *self.busy.lock();
-        since.map(|since| since + Duration::from_millis(limits::DISK_STUCK_MS))
+        self.pulse.stuck_at(self.patience)
     }
 
     fn count(&self, flush: &Flush, slow: Duration) {
@@ -183,8 +181,23 @@ impl LogWriter {
         slow: Duration,
         report: impl FnMut(LogEvent) + Send + 'static,
     ) -> Result<Self, StorageError> {
+        let patience = Duration::from_millis(limits::DISK_STUCK_MS);
+        Self::start_with_patience(log, snap_dir, slow, patience, report)
+    }
+
+    /// The same with another time after which a flush counts as stuck.
+    pub(crate) fn start_with_patience(
+        log: TxnLog,
+        snap_dir: Dir,
+        slow: Duration,
+        patience: Duration,
+        report: impl FnMut(LogEvent) + Send + 'static,
+    ) -> Result<Self, StorageError> {
         let (commands, received) = channel();
-        let stats = Arc::new(LogStats::default());
+        let stats = Arc::new(LogStats {
+            patience,
+            ..LogStats::default()
+        });
         let thread = Thread {
             log,
             snap_dir,
@@ -360,9 +373,10 @@ impl<R: FnMut(LogEvent)> Thread<R> {
         act: impl Fn(&mut TxnLog, &Dir) -> Result<T, StorageError>,
     ) -> Result<T, StorageError> {
         loop {
-            *self.stats.busy.lock() = Some(Instant::now());
-            let done = act(&mut self.log, &self.snap_dir);
-            *self.stats.busy.lock() = None;
+            let done = self
+                .stats
+                .pulse
+                .during(|| act(&mut self.log, &self.snap_dir));
             let gives_up = self.stats.stopping.load(Ordering::Relaxed)
                 || self.stats.queued_bytes() > limits::FULL_DISK_BYTES;
             let waits = !gives_up && matches!(&done, Err(error) if error.is_full());

@@ -330,6 +330,7 @@ keys! {
     "quorumListenOnAllIPs", "false", "", TrueFalse, Used, "If true, the quorum and election ports bind to all addresses instead of this server's own.";
     "electionPortBindRetry", "3", "attempts", Number(0, INT), Used, "How often the server tries to bind the election port; 0 means forever.";
     "leaderServes", "yes", "", YesNo, Used, "If no, the leader leaves the clients to the other servers, unless it is the only voter.";
+    "minSilenceMs", "1200", "milliseconds", Number(1200, 600_000), Used, "The shortest silence after which a leader or a quorum counts as gone; `syncLimit` is the longest. Raise it on all servers if they or their network stall for longer. A frozen leader is then replaced that much later. [Other timeouts](server.md#slow-networks-and-disks) grow with it.";
     "cnxTimeout", "5000", "milliseconds", Number(1, INT), Used, "How long connecting to another server's election port may take.";
     "fastleader.minNotificationInterval", "200", "milliseconds", Number(1, INT), Used, "The shortest time between two notifications in an election.";
     "fastleader.maxNotificationInterval", "60000", "milliseconds", Number(1, INT), Used, "The longest time between two notifications in an election.";

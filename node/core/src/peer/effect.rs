@@ -110,8 +110,8 @@ pub enum Input {
         /// A node that shows it.
         path: String,
     },
-    /// The other side of this connection is not silent, though no packet follows yet. Another part of a snapshot was sent or
-    /// received, or requests of clients have arrived and wait for their turn.
+    /// The other side of this connection is not silent, though no packet follows yet. Bytes arrive while a ping is overdue,
+    /// another part of a snapshot was sent or received, or requests of clients have arrived and wait for their turn.
     SignOfLife(LinkId),
     /// The snapshot of [`LogCommand::Replace`] is on stable storage.
     SnapshotSaved(Zxid),

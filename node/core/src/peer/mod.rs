@@ -11,6 +11,7 @@
 //!          └── Settling (waits for a truncation or a blocked disk) ◄──┘
 //! ```
 
+mod alive;
 pub mod backlog;
 mod batches;
 mod blocked_disk;
@@ -26,7 +27,7 @@ mod timing;
 mod zab;
 
 use crate::peer::early::EarlyLearners;
-use crate::peer::effect::{Effect, Effects, Forward, Input, Leave, LinkId, Output};
+use crate::peer::effect::{Answer, Effect, Effects, Forward, Input, Leave, LinkId, Output};
 use crate::peer::election::{Elected, Election};
 pub use crate::peer::local::standby::Standby;
 pub use crate::peer::local::standing;
@@ -237,6 +238,7 @@ impl Roles {
             Input::Batch { link, packets } => self.batch(cx, link, packets),
             Input::SignOfLife(link) => {
                 self.sign_of_life(cx, link);
+                self.pass_on_life(cx, link);
                 Ok(())
             }
             Input::SnapshotReceived { link, zxid, config } => {
@@ -259,9 +261,7 @@ impl Roles {
                 Ok(())
             }
             Input::Answer { link, answer } => {
-                if let Role::Leading(leader) = &mut self.current {
-                    leader.answer(link, answer, cx.effects);
-                }
+                self.answer(cx, link, answer);
                 Ok(())
             }
             Input::Touched {
@@ -342,6 +342,12 @@ impl Roles {
     fn forward(&self, cx: &mut Context<'_>, forward: Forward) {
         if let Role::Following(learner) | Role::Observing(learner) = &self.current {
             learner.forward(forward, cx.effects);
+        }
+    }
+
+    fn answer(&mut self, cx: &mut Context<'_>, link: LinkId, answer: Answer) {
+        if let Role::Leading(leader) = &mut self.current {
+            leader.answer(link, answer, cx.effects);
         }
     }
 

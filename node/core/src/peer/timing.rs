@@ -79,6 +79,28 @@ impl Default for Timing {
 }
 
 impl Timing {
+    /// The defaults with a longer shortest silence (`minSilenceMs`). Where servers stall for longer, they also take longer to
+    /// connect, so the timeouts for that grow alike.
+    #[must_use]
+    pub fn with_silence(silence_min_ms: u64) -> Self {
+        let usual = Self {
+            silence_min_ms,
+            ..Self::default()
+        };
+        Self {
+            connect_ms: usual.stretched(usual.connect_ms),
+            discovery_ms: usual.stretched(usual.discovery_ms),
+            early_learner_ms: usual.stretched(usual.early_learner_ms),
+            ..usual
+        }
+    }
+
+    /// A timeout of `ms`, raised by the same factor as the shortest silence.
+    #[must_use]
+    pub fn stretched(&self, ms: u64) -> u64 {
+        ms * self.silence_min_ms / Self::default().silence_min_ms
+    }
+
     pub(crate) fn init_ms(&self) -> u64 {
         self.tick_ms * u64::from(self.init_limit)
     }
@@ -145,6 +167,15 @@ impl Silence {
     pub(crate) fn heard(&mut self, now: Time) {
         self.heard_at = now;
         self.quiet_since = now;
+    }
+
+    /// It is alive, though its next beat may be held up. The gap so far counts already: on a congested link, one connection can get
+    /// nothing for seconds while the others fill the queue.
+    pub(crate) fn held_up(&mut self, now: Time) {
+        self.heard(now);
+        if let (Some(gap), Some(last)) = (&mut self.gap_ms, self.beat_at) {
+            *gap = now.0.saturating_sub(last.0).max(*gap);
+        }
     }
 
     /// A beat came. An extra one, requested between two regular beats, does not count for the gaps.
@@ -239,6 +270,17 @@ mod tests {
         assert_eq!(stalled(1), 4000);
         assert!((1500..3000).contains(&stalled(12)), "{}", stalled(12));
         assert_eq!(stalled(100), 1200);
+    }
+
+    #[test]
+    fn who_is_held_up_gets_more_time_before_its_next_beat_arrives() {
+        let timing = Timing::default();
+        let mut silence = Silence::new(Time(0));
+        (1..=5).for_each(|n| silence.beat(Time(n * 200), &timing));
+        silence.held_up(Time(1250));
+        assert_eq!(silence.ends_at(&timing), Time(1250 + 1200));
+        silence.held_up(Time(2000));
+        assert_eq!(silence.ends_at(&timing), Time(2000 + 4000));
     }
 
     #[test]

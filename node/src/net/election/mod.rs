@@ -108,6 +108,8 @@ struct ElectionPort {
     voters: Vec<ServerId>,
     /// True if this server calls with TLS. Otherwise it could not tell who answers at an address.
     uses_sightings: bool,
+    /// See [`limits::PEER_UNACKNOWLEDGED_MS`].
+    ack_timeout: Duration,
     report: Report,
     events: mpsc::UnboundedSender<Event>,
     connections: u64,
@@ -142,6 +144,7 @@ pub async fn run(
         peers: BTreeMap::new(),
         voters: vec![],
         uses_sightings: shared.config.tls.dials,
+        ack_timeout: shared.patience(limits::PEER_UNACKNOWLEDGED_MS),
         report,
         events,
         connections: 0,
@@ -325,9 +328,9 @@ impl ElectionPort {
         if rest.is_empty() && wire.has_hung_up() {
             return;
         }
-        let ack_timeout = Duration::from_millis(limits::PEER_UNACKNOWLEDGED_MS);
         let socket = wire.socket();
-        let address = match super::guard(socket, ack_timeout).and_then(|()| socket.peer_addr()) {
+        let address = match super::guard(socket, self.ack_timeout).and_then(|()| socket.peer_addr())
+        {
             Ok(address) => Arc::new(address.ip().to_canonical()),
             Err(error) => {
                 return tracing::debug!(peer = %from, %error, "an election connection broke at once");

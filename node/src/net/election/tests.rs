@@ -22,6 +22,7 @@ fn election() -> (ElectionPort, mpsc::UnboundedReceiver<Message>) {
         peers: BTreeMap::new(),
         voters: vec![],
         uses_sightings: false,
+        ack_timeout: Duration::from_millis(limits::PEER_UNACKNOWLEDGED_MS),
         report: Report::new(driver),
         events,
         connections: 0,

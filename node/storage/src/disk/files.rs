@@ -14,6 +14,7 @@ use std::sync::Arc;
 use rustix::fs::{FallocateFlags, fallocate};
 
 use crate::StorageError;
+use crate::disk::pulse;
 
 /// Mode for opening a file for writing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -339,11 +340,11 @@ impl DiskFile for File {
 
     /// On macOS, both flushes of the standard library use `F_FULLFSYNC`, which also empties the drive's cache.
     fn sync_data(&self) -> io::Result<()> {
-        Self::sync_data(self)
+        Self::sync_data(self).inspect(|()| pulse::beat())
     }
 
     fn sync_all(&self) -> io::Result<()> {
-        Self::sync_all(self)
+        Self::sync_all(self).inspect(|()| pulse::beat())
     }
 }
 
@@ -386,7 +387,7 @@ impl FileSystem for RealFiles {
     }
 
     fn sync_dir(&self, dir: &Path) -> io::Result<()> {
-        File::open(dir).and_then(|dir| dir.sync_all())
+        File::open(dir).and_then(|dir| DiskFile::sync_all(&dir))
     }
 
     fn is_dir(&self, path: &Path) -> bool {
@@ -472,7 +473,7 @@ fn take_ownership(path: &Path) -> io::Result<()> {
         .truncate(true)
         .mode(mode)
         .open(&tmp)?;
-    if let Err(error) = io::copy(&mut old, &mut copy).and_then(|_| copy.sync_all()) {
+    if let Err(error) = io::copy(&mut old, &mut copy).and_then(|_| DiskFile::sync_all(&copy)) {
         fs::remove_file(&tmp)?;
         return Err(error);
     }

@@ -34,6 +34,8 @@ pub enum Extension {
     ClickHouseWrites,
     /// A farewell can name the next leader.
     Successor,
+    /// A server whose pings or answers are held up says that it is alive.
+    Alive,
 }
 
 impl Dialect {
@@ -42,7 +44,7 @@ impl Dialect {
     /// The oldest set of extensions.
     pub const FIRST: Self = Self(1);
     /// All extensions that this release knows.
-    pub const LATEST: Self = Self(3);
+    pub const LATEST: Self = Self(4);
 
     /// True if both sides of a connection with this dialect know the extension.
     #[must_use]
@@ -58,6 +60,7 @@ impl Dialect {
             | Extension::Farewell => 1,
             Extension::ClickHouseWrites => 2,
             Extension::Successor => 3,
+            Extension::Alive => 4,
         };
         self.0 >= since
     }

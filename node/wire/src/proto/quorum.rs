@@ -216,6 +216,8 @@ pub enum Packet {
     UpToDate,
     /// leader → learner, only among our servers: I step down on purpose, perhaps for this successor (docs/reference/protocol.md §4.13).
     Farewell(Option<ServerId>),
+    /// In both directions, only among our servers: my pings or answers wait for a flush or behind a large packet. It confirms nothing.
+    Alive,
     /// leader → learner: your history is a prefix of mine; what is missing follows.
     Diff(Zxid),
     /// leader → learner: truncate your history; what is missing follows.
@@ -287,6 +289,7 @@ pub mod kind {
     pub const ACK_EPOCH: i32 = 18;
     pub const INFORM_AND_ACTIVATE: i32 = 19;
     pub const FAREWELL: i32 = 1000;
+    pub const ALIVE: i32 = 1001;
 }
 
 /// Sent in packets that have no zxid.
@@ -345,6 +348,7 @@ impl Packet {
             ),
             Self::UpToDate => plain(kind::UP_TO_DATE, NO_ZXID, None),
             Self::Farewell(next) => plain(kind::FAREWELL, NO_ZXID, next.as_ref().map(jute::encode)),
+            Self::Alive => plain(kind::ALIVE, NO_ZXID, None),
             Self::Diff(zxid) => plain(kind::DIFF, *zxid, None),
             Self::Trunc { to, txn } => plain(kind::TRUNC, *to, txn.as_ref().map(jute::encode)),
             Self::Snap(zxid) => plain(kind::SNAP, *zxid, None),
@@ -449,6 +453,7 @@ impl Packet {
             },
             kind::UP_TO_DATE => Self::UpToDate,
             kind::FAREWELL => Self::Farewell(has_data.then(|| jute::decode(bytes)).transpose()?),
+            kind::ALIVE => Self::Alive,
             kind::DIFF => Self::Diff(zxid),
             kind::TRUNC => Self::Trunc {
                 to: zxid,

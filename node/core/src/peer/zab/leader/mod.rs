@@ -16,7 +16,7 @@ use crate::earlier;
 use crate::peer::effect::{Answer, Effect, Effects, Leave, LinkId, Notice, Reason};
 use crate::peer::local::standing::NO_HISTORY;
 use crate::peer::local::{Context, Local};
-use crate::proto::dialect::Extension;
+use crate::proto::dialect::{Dialect, Extension};
 use crate::proto::quorum::{LearnerInfo, PROTOCOL_VERSION, Packet};
 use crate::proto::txn::TxnHeader;
 use crate::zxid::{Epoch, ServerId, Time, Zxid};
@@ -114,6 +114,10 @@ impl Leader {
             .map(|l| (l.id, l.observer))
     }
 
+    pub(crate) fn dialects(&self) -> impl Iterator<Item = (LinkId, Dialect)> {
+        self.learners.iter().map(|(link, l)| (*link, l.dialect))
+    }
+
     /// The server at the other end of a connection.
     pub(crate) fn learner_of(&self, link: LinkId) -> Option<ServerId> {
         self.learners.get(&link).map(|l| l.id)
@@ -187,7 +191,8 @@ impl Leader {
         if matches!(self.phase, Phase::Discovery) {
             self.establish_by = self.establish_by.after(ms);
         }
-        self.deserted_since = None;
+        // Most ticks are a millisecond late, so this wait must not begin again.
+        self.deserted_since = self.deserted_since.map(|since| since.after(ms));
         for learner in self.learners.values_mut() {
             learner.excuse(now, ms, local);
         }
@@ -313,6 +318,7 @@ impl Leader {
                 let last = (last_zxid, last_txn);
                 self.ack_epoch(cx, link, last, current_epoch)
             }
+            Packet::Alive => Ok(()),
             Packet::Ack(zxid) => self.ack(cx, link, zxid),
             Packet::Ping { sessions, .. } => {
                 let sessions = sessions.unwrap_or_default();
@@ -339,7 +345,7 @@ impl Leader {
         if let Some(learner) = self.learners.get_mut(&link) {
             learner.silent_at = now.after(learner.limit_ms(local));
             if learner.state == LearnerState::Active {
-                learner.silence.heard(now);
+                learner.silence.held_up(now);
             }
         }
     }

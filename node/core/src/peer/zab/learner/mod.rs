@@ -142,6 +142,11 @@ impl Learner {
         )
     }
 
+    /// True if the other side has answered the current call, and so has agreed to the dialect.
+    pub(crate) fn is_answered(&self) -> bool {
+        !self.is_calling() && !matches!(self.state, State::AwaitingLeaderInfo { .. })
+    }
+
     pub(crate) fn is_broadcasting(&self) -> bool {
         self.state == State::Broadcasting
     }
@@ -228,12 +233,14 @@ impl Learner {
             return self.other_packet(cx, link, &packet);
         }
         self.silence.heard(cx.now);
-        if matches!(packet, Packet::Ping { .. }) {
-            self.silence.beat(cx.now, &cx.local.timing);
-            self.note_stall(cx.now, cx.local);
-        }
-        if matches!(packet, Packet::NewLeader { .. }) {
-            self.replace_history(cx)?;
+        match packet {
+            Packet::Alive => {
+                self.extend_call(cx);
+                return Ok(());
+            }
+            Packet::Ping { .. } => self.note_ping(cx),
+            Packet::NewLeader { .. } => self.replace_history(cx)?,
+            _ => {}
         }
         let Some(packet) = self.hold_back(packet) else {
             return Ok(());
@@ -283,6 +290,23 @@ impl Learner {
             }
             packet if self.has_history() => self.broadcast(cx, packet),
             packet => Err(self.unexpected(&packet)),
+        }
+    }
+
+    /// Waits longer for the answer to the call. A leader that is alive may be writing to a slow disk.
+    fn extend_call(&mut self, cx: &Context<'_>) {
+        let until = cx.now.after(cx.local.timing.silence_min_ms);
+        self.answers_by = self.answers_by.max(until);
+    }
+
+    fn note_ping(&mut self, cx: &mut Context<'_>) {
+        self.silence.beat(cx.now, &cx.local.timing);
+        self.note_stall(cx.now, cx.local);
+        // The ping is held back, and a truncation takes several flushes.
+        if matches!(self.state, State::AwaitingTruncation { .. })
+            && self.dialect.has(Extension::Alive)
+        {
+            self.send(Packet::Alive, cx.effects);
         }
     }
 

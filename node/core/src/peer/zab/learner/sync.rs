@@ -15,10 +15,10 @@ use crate::quorum::config::QuorumConfig;
 use crate::zxid::{Epoch, Time, Zxid};
 
 impl Learner {
-    /// More of the leader's snapshot has arrived.
+    /// More of a snapshot or of a large packet has arrived.
     pub(crate) fn sign_of_life(&mut self, now: Time, link: LinkId) {
         if link == self.link {
-            self.silence.heard(now);
+            self.silence.held_up(now);
         }
     }
 

@@ -70,6 +70,12 @@ impl Relay {
             .filter(|it| it.state == LearnerState::Active)
     }
 
+    pub(crate) fn dialects(&self) -> impl Iterator<Item = (LinkId, Dialect)> {
+        self.observers
+            .iter()
+            .map(|(link, it)| (*link, it.learner.dialect))
+    }
+
     pub(crate) fn link_up(&mut self, cx: &Context<'_>, link: LinkId) {
         self.unidentified
             .insert(link, cx.now.after(cx.local.timing.init_ms()));
@@ -115,6 +121,7 @@ impl Relay {
             (Some(_), Packet::Ping { sessions, .. }) => {
                 self.reported(cx, link, sessions.unwrap_or_default())
             }
+            (Some(_), Packet::Alive) => {}
             (_, packet) => self.join(cx, link, packet),
         }
     }

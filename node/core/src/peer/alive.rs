@@ -1,0 +1,45 @@
+//! Tells a slow server from a dead one.
+//!
+//! Pings share their connection with everything else. Suppose leader 3 sends a proposal that takes four seconds on the wire. Server 1
+//! sees its bytes arrive, but gets no ping to answer, so the leader would hear nothing. And a server that flushes an epoch neither
+//! pings nor answers. In both cases it sends ALIVE. That only puts off the moment at which it is given up: it answers no round,
+//! and renews no lease. A frozen process sends none, so it is missed as soon as without them.
+
+use super::{Peer, Role, Roles};
+use crate::peer::effect::LinkId;
+use crate::peer::local::Context;
+use crate::proto::dialect::Extension;
+use crate::proto::quorum::Packet;
+
+impl Peer {
+    /// The connections on which [`Packet::Alive`] is understood. A caller that waits for its disk cannot step the peer, and sends it itself.
+    #[must_use]
+    pub fn links_for_alive(&self) -> Vec<LinkId> {
+        self.roles.links_for_alive()
+    }
+}
+
+impl Roles {
+    /// Bytes arrive without a ping. If they are the leader's, both it and this server's observers wait for that ping's effect.
+    pub(super) fn pass_on_life(&self, cx: &mut Context<'_>, from: LinkId) {
+        if matches!(&self.current, Role::Following(it) | Role::Observing(it) if it.link() == from) {
+            for link in self.links_for_alive() {
+                cx.effects.send(link, Packet::Alive);
+            }
+        }
+    }
+
+    fn links_for_alive(&self) -> Vec<LinkId> {
+        let own = match &self.current {
+            Role::Leading(leader) => leader.dialects().collect(),
+            Role::Following(learner) | Role::Observing(learner) if learner.is_answered() => {
+                vec![(learner.link(), learner.dialect)]
+            }
+            _ => Vec::new(),
+        };
+        let observers = self.relay.iter().flat_map(|relay| relay.dialects());
+        let all = own.into_iter().chain(observers);
+        all.filter_map(|(link, dialect)| dialect.has(Extension::Alive).then_some(link))
+            .collect()
+    }
+}

@@ -26,6 +26,8 @@ class Server:
         self.plain, self.secure = f"localhost:{self.port}", f"localhost:{self.port + 1}"
         self.settings = {"dataDir": folder / "data", "tickTime": 2000, "maxClientCnxns": 0, "clientPort": self.port,
                          "clientPortAddress": "127.0.0.1", "admin.enableServer": "false", **settings}
+        if threads := os.environ.get("ZK_E2E_CLIENT_THREADS"):
+            self.settings["clientThreads"] = threads
         if "ssl.keyStore.location" in settings:
             self.settings |= {"secureClientPort": self.port + 1, "secureClientPortAddress": "127.0.0.1"}
         (folder / "data").mkdir(parents=True)

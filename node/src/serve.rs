@@ -21,7 +21,6 @@ use node_core::server::{Server, SnapshotSettings};
 use node_core::zxid::{Epoch, ServerId, Time, Zxid};
 use parking_lot::{Mutex, RwLock};
 use rustix::process::{Resource, getrlimit, setrlimit};
-use tokio::runtime::Handle;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use zoo::server_list::Member as ServerEntry;
@@ -49,6 +48,7 @@ use crate::storage::StorageError;
 use crate::storage::files::{FileSystem, RealFiles};
 use crate::storage::recovery::Effort;
 use crate::storage::store;
+use crate::threads::Workers;
 use node_core::limits;
 
 /// The id of a standalone server.
@@ -66,7 +66,7 @@ pub struct Call {
 }
 
 /// Reads the configuration and runs the server until a signal or an error ends it. The clients' tasks run on `workers`.
-pub async fn serve(call: Call, workers: Handle) -> anyhow::Result<()> {
+pub async fn serve(call: Call, workers: Workers) -> anyhow::Result<()> {
     // A container's first process receives only those signals that it handles.
     let mut signals = Signals::listen()?;
     raise_open_files();
@@ -91,7 +91,7 @@ pub async fn serve(call: Call, workers: Handle) -> anyhow::Result<()> {
 pub async fn serve_on(
     call: Call,
     files: Arc<dyn FileSystem>,
-    workers: Handle,
+    workers: Workers,
     stop: impl Future<Output = ()> + Send + 'static,
 ) -> anyhow::Result<()> {
     let resolver = Arc::new(addresses::ask_the_system);
@@ -103,7 +103,7 @@ pub async fn serve_with(
     call: Call,
     files: Arc<dyn FileSystem>,
     resolver: Resolver,
-    workers: Handle,
+    workers: Workers,
     stop: impl Future<Output = ()> + Send + 'static,
 ) -> anyhow::Result<()> {
     let (order, orders) = watch::channel(Order::Serve);
@@ -118,11 +118,11 @@ async fn run(
     call: Call,
     files: Arc<dyn FileSystem>,
     resolver: Resolver,
-    workers: Handle,
+    workers: Workers,
     orders: watch::Receiver<Order>,
 ) -> anyhow::Result<()> {
     let (driver, _acceptors, messages, _home) = tokio::select! {
-        started = start(call, files, resolver, &workers) => started?,
+        started = start(call, files, resolver, workers) => started?,
         () = Order::Stop.given(orders.clone()) => {
             tracing::info!("told to stop before the start was complete: stopped");
             return Ok(());
@@ -149,7 +149,7 @@ async fn start(
     call: Call,
     files: Arc<dyn FileSystem>,
     resolver: Resolver,
-    workers: &Handle,
+    workers: Workers,
 ) -> anyhow::Result<Started> {
     let started = Instant::now();
     let mut is_logged = false;
@@ -492,7 +492,7 @@ fn server(config: &Config, member: Member, keeps: bool, replica: &Replica, log: 
 
 impl Loaded {
     /// Opens the log and the ports.
-    async fn open(self, workers: &Handle) -> anyhow::Result<Started> {
+    async fn open(self, workers: Workers) -> anyhow::Result<Started> {
         let Self {
             home,
             shared,
@@ -512,7 +512,8 @@ impl Loaded {
             true => Some(open_quorum_ports(&shared, &ensemble, &report, &mut acceptors).await?),
             false => None,
         };
-        open_client_ports(&shared, &report, &mut acceptors, workers).await?;
+        let workers = workers.start(shared.config.sessions.client_threads)?;
+        open_client_ports(&shared, &report, &mut acceptors, &workers).await?;
         chores::start(&shared, &report);
         let driver = Driver::new(server, shared, disk, election, report, started)?;
         Ok((driver, acceptors, messages, home))

@@ -8,7 +8,7 @@
 use std::cell::Cell;
 use std::future::poll_fn;
 use std::pin::Pin;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use tokio::runtime::{Builder, Handle, Runtime};
@@ -16,6 +16,10 @@ use tokio::sync::{Mutex, OwnedMutexGuard};
 
 /// Up to this number of processors, clients have no threads of their own.
 const FEW_PROCESSORS: usize = 2;
+
+/// The clients get no more threads than this, unless `clientThreads` asks for them. A pod without a CPU limit sees all processors of
+/// its machine, however little it has requested. And each further reader that the system suspends can keep the driver from the tree.
+const USUAL_CLIENT_THREADS: usize = 4;
 
 /// The number of processors that this process may use.
 #[must_use]
@@ -139,33 +143,53 @@ impl TimeSlice {
 pub type Turn = TimeSlice;
 
 /// Runs a server until it ends, with threads for this number of processors. `serve` gets those for the clients' tasks.
-pub fn run<F>(processors: usize, serve: impl FnOnce(Handle) -> F) -> anyhow::Result<()>
+pub fn run<F>(processors: usize, serve: impl FnOnce(Workers) -> F) -> anyhow::Result<()>
 where
     F: Future<Output = anyhow::Result<()>>,
 {
     let mut builder = Builder::new_current_thread();
     builder.on_thread_park(|| ROUND_BEGAN.set(None));
     let protocol = builder.enable_all().build()?;
-    let workers = workers(processors)?;
-    let clients = workers.as_ref().unwrap_or(&protocol).handle().clone();
-    let result = protocol.block_on(serve(clients));
+    let runtime = Arc::default();
+    let result = protocol.block_on(serve(Workers {
+        processors,
+        runtime: Arc::clone(&runtime),
+    }));
     // Do not wait for a name lookup or a snapshot that is still being written.
+    let workers = Arc::into_inner(runtime).and_then(OnceLock::into_inner);
     for runtime in workers.into_iter().chain([protocol]) {
         runtime.shutdown_background();
     }
     result
 }
 
-/// Threads for the clients' tasks, if there are enough processors.
-fn workers(processors: usize) -> std::io::Result<Option<Runtime>> {
-    if processors <= FEW_PROCESSORS {
-        return Ok(None);
+/// The threads for the clients' tasks. They start only when the configuration is read, and end with [`run`].
+#[derive(Debug)]
+pub struct Workers {
+    processors: usize,
+    runtime: Arc<OnceLock<Runtime>>,
+}
+
+impl Workers {
+    /// Starts as many as are `wanted`, or else as suit the machine. Without any, the clients' tasks run on the calling thread.
+    pub(crate) fn start(self, wanted: Option<usize>) -> std::io::Result<Handle> {
+        let threads = wanted.unwrap_or(client_threads(self.processors));
+        if threads == 0 {
+            return Ok(Handle::current());
+        }
+        let mut builder = Builder::new_multi_thread();
+        builder.worker_threads(threads).thread_name("clients");
+        builder.on_thread_park(|| ROUND_BEGAN.set(None));
+        let runtime = builder.enable_all().build()?;
+        Ok(self.runtime.get_or_init(|| runtime).handle().clone())
     }
-    let threads = processors - 1;
-    let mut builder = Builder::new_multi_thread();
-    builder.worker_threads(threads).thread_name("clients");
-    builder.on_thread_park(|| ROUND_BEGAN.set(None));
-    builder.enable_all().build().map(Some)
+}
+
+fn client_threads(processors: usize) -> usize {
+    match processors {
+        ..=FEW_PROCESSORS => 0,
+        _ => USUAL_CLIENT_THREADS.min(processors - 1),
+    }
 }
 
 #[cfg(test)]

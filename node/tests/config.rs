@@ -175,7 +175,7 @@ fn doubtful_keys_are_named() {
         warn DIR/zoo.cfg:4: the key ticktime is unknown and has no effect; did you mean tickTime?
         warn DIR/zoo.cfg:5: tickTime was already set on line 3; this one counts
         warn DIR/zoo.cfg:6: the key foo.bar is unknown and has no effect
-        note DIR/zoo.cfg:7: nio.numWorkerThreads has no meaning in this server: threads and buffers are not configured here
+        note DIR/zoo.cfg:7: nio.numWorkerThreads has no meaning in this server: clientThreads is the only setting for threads, and buffers need none
         warn DIR/zoo.cfg:8: ssl.keyStore.location has no effect: no port uses it; set secureClientPort or client.portUnification
         warn DIR/zoo.cfg:10: forceSync=no: a power failure loses writes that were acknowledged
         warn DIR/zoo.cfg:11: skipACL=yes: every client may read and change everything

@@ -57,6 +57,7 @@ known:
 - clientPortAddress
 - clientPortListenBacklog
 - clientTcpKeepAlive
+- clientThreads
 - closeSessionTxn.enabled
 - cnxTimeout
 - commitLogCount
@@ -135,6 +136,7 @@ known:
 - metricsProvider.ssl.trustStore.type
 - metricsProvider.ssl.want.client.auth
 - minSessionTimeout
+- minSilenceMs
 - observer.election.DelayMs
 - observer.reconnectDelayMs
 - observer.syncEnabled

@@ -62,10 +62,13 @@ impl Spec {
     #[must_use]
     pub fn mixed(members: Vec<(Kind, Role)>) -> Self {
         let java = ["-Xms128m", "-Xmx768m"].map(str::to_owned).to_vec();
+        // On two cores, the tests would never reach the threads that every larger machine has. Apache ignores the key.
+        let threads =
+            std::env::var("ZK_E2E_CLIENT_THREADS").map(|count| format!("clientThreads={count}"));
         Self {
             members,
             places: Vec::new(),
-            settings: Vec::new(),
+            settings: Vec::from_iter(threads),
             java,
             binary: None,
             protection: Protection::chosen(),

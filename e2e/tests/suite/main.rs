@@ -17,6 +17,7 @@ mod operator;
 mod operator_tls;
 mod outside;
 mod page;
+mod pipelines;
 mod rebalance;
 mod secure;
 mod sessions;

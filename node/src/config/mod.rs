@@ -244,6 +244,8 @@ pub struct Sessions {
     pub ephemeral_bytes: usize,
     /// Watch events that one transaction may cause.
     pub events_max: usize,
+    /// Threads for the clients' tasks; `None` leaves that to the number of processors.
+    pub client_threads: Option<usize>,
     /// Length of the largest request in bytes (`jute.maxbuffer`).
     pub frame_max_bytes: usize,
     /// The clients that a member of an ensemble takes, and the sessions that they get.

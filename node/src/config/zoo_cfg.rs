@@ -183,6 +183,7 @@ fn sessions(values: &mut Values) -> Sessions {
             mib => Some(u64::from(mib) << 20),
         },
         ephemeral_bytes: ephemeral_bytes(values),
+        client_threads: values.number("clientThreads").map(|it| it as usize),
         events_max: match values.count("watchEventLimit") {
             0 => usize::MAX,
             events => events as usize,

@@ -11,6 +11,7 @@ mod blocked_disk;
 mod busy;
 mod catch_up;
 mod client_port;
+mod client_threads;
 mod ensemble;
 mod fairness;
 mod full_sockets;

@@ -212,7 +212,8 @@ pub const ZONE: &str = "availabilityZone";
 pub const SESSION_GRACE: &str = "sessionGrace";
 
 const JVM: Support = Meaningless("there is no JVM");
-const THREADS: Support = Meaningless("threads and buffers are not configured here");
+const THREADS: Support =
+    Meaningless("clientThreads is the only setting for threads, and buffers need none");
 const BUDGETS: Support = Meaningless(
     "clients always wait when the writes in flight take 40 MiB (5 MiB on a learner), or one connection has 1,000 unanswered requests; clientMemoryLimitInMb limits the rest",
 );
@@ -318,6 +319,7 @@ keys! {
     "maxClientCnxns", "60", "connections", Number(0, INT), Used, "The most connections from one address; 0 means no limit.";
     "maxCnxns", "0", "connections", Number(0, INT), Used, "The most connections in total; 0 means as many as the system lets the server open.";
     "clientMemoryLimitInMb", "0", "MiB", Number(0, INT), Used, "The most memory for all clients together: unread answers and events, unfinished requests, identities, watches. Above it, the connection that uses the most is closed. A list of children or the reply to a `multiRead` may take half of it. 0 means a quarter of the server's memory, and follows a container's limit when that changes. Apache's server does not know this key.";
+    "clientThreads", "", "threads", Number(0, 256), Used, "The threads that answer reads and serve the clients' connections. With 0, the thread of the protocol does that, too. By default there are none on one or two processors, and otherwise one less than the processors, but at most four.";
     "ephemeralLimitInKb", "24576", "KiB", Number(0, INT), Used, "The limit on the ephemeral nodes of one session. Each counts with the length of its path, but with at least 200 bytes and 25 for each level, so the default allows about 125,000 nodes. Unless this key is set, the limit is at least twice `jute.maxbuffer`. More are refused with `QuotaExceeded`, because all servers pause while they delete a session's nodes. 0 means no limit. The leader's value counts. Apache's server does not know this key.";
     "watchEventLimit", "1000000", "events", Number(0, INT), Used, "The most watch events that one transaction may cause on this server, which serves nobody else meanwhile. Clients that would get more lose their connections, and reconnect. A multiple of the default also multiplies the limits on the paths and ACL checks of these events. 0 means no limit. Apache's server does not know this key.";
     "shutdownDelayMs", "0", "milliseconds", Number(0, INT), Used, "How long a server that is [told to stop](server.md#stopping) serves on while `zookeeper-node ready` fails, so that a load balancer can take it out first. Apache's server does not know this key.";

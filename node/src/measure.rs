@@ -1,30 +1,35 @@
 //! Counters and distributions that many threads update. This module knows no metric by name.
 
-use std::collections::BTreeMap;
+mod per_thread;
+
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use node_core::limits;
 use parking_lot::Mutex;
 
+use per_thread::PerThread;
+pub(crate) use per_thread::count_apart;
+
 /// A number that grows.
 #[derive(Debug, Default)]
-pub struct Counter(AtomicU64);
+pub struct Counter(PerThread<AtomicU64>);
 
 impl Counter {
     /// Adds to it.
     pub fn add(&self, n: u64) {
-        self.0.fetch_add(n, Ordering::Relaxed);
+        self.0.own().fetch_add(n, Ordering::Relaxed);
     }
 
     /// Its value.
     #[must_use]
     pub fn get(&self) -> u64 {
-        self.0.load(Ordering::Relaxed)
+        self.0.all().map(|it| it.load(Ordering::Relaxed)).sum()
     }
 
     pub(crate) fn reset(&self) {
-        self.0.store(0, Ordering::Relaxed);
+        self.0.all().for_each(|it| it.store(0, Ordering::Relaxed));
     }
 }
 
@@ -111,7 +116,7 @@ const PERIOD: Duration = Duration::from_secs(60);
 
 /// Values, counted in buckets.
 #[derive(Debug, Default)]
-pub struct Distribution(Mutex<Spread>);
+pub struct Distribution(PerThread<Mutex<Spread>>);
 
 /// The state of a [`Distribution`].
 #[derive(Clone, Debug)]
@@ -123,6 +128,8 @@ pub(crate) struct Spread {
     /// The buckets at the start of the previous and of the current period, and the largest value in each.
     periods: [([u64; BUCKETS], u64); 2],
     period_began: Option<Instant>,
+    /// Tells which thread has the last of the values that were [merged](Distribution::merge).
+    merged_at: Option<Instant>,
 }
 
 impl Default for Spread {
@@ -133,6 +140,7 @@ impl Default for Spread {
             buckets: [0; BUCKETS],
             periods: [([0; BUCKETS], 0); 2],
             period_began: None,
+            merged_at: None,
         }
     }
 }
@@ -152,36 +160,67 @@ impl Distribution {
 
     fn observe(&self, value: u64, times: u64) {
         let bucket = BOUNDS[..BUCKETS - 1].partition_point(|bound| *bound < value);
-        let mut spread = self.0.lock();
+        let mut spread = self.0.own().lock();
         spread.buckets[bucket] += times;
         spread.merge(&Totals::of(value, times));
     }
 
     /// Adds values that count for no bucket, and so for no quantile.
     pub(crate) fn merge(&self, totals: &Totals) {
-        self.0.lock().merge(totals);
+        if totals.count > 0 {
+            let mut spread = self.0.own().lock();
+            spread.merge(totals);
+            spread.merged_at = Some(Instant::now());
+        }
     }
 
     pub(crate) fn since_reset(&self) -> Totals {
-        self.0.lock().since_reset
+        self.sum(|_| {}).since_reset
     }
 
     pub(crate) fn reset(&self) {
-        self.0.lock().since_reset = Totals::default();
+        for spread in self.0.all() {
+            spread.lock().since_reset = Totals::default();
+        }
     }
 
     /// The current state. Periods end only here, so that adding a value needs no clock.
     pub(crate) fn read(&self, now: Instant) -> Spread {
-        let mut spread = self.0.lock();
-        if now.saturating_duration_since(*spread.period_began.get_or_insert(now)) >= PERIOD {
-            spread.periods = [spread.periods[1], (spread.buckets, 0)];
-            spread.period_began = Some(now);
-        }
-        spread.clone()
+        self.sum(|spread| {
+            if now.saturating_duration_since(*spread.period_began.get_or_insert(now)) >= PERIOD {
+                spread.periods = [spread.periods[1], (spread.buckets, 0)];
+                spread.period_began = Some(now);
+            }
+        })
+    }
+
+    /// Adds up the copies of all threads, after it has let `update` see each.
+    fn sum(&self, update: impl Fn(&mut Spread)) -> Spread {
+        let mut copies = Vec::from_iter(self.0.all().map(|it| {
+            let mut spread = it.lock();
+            update(&mut spread);
+            spread.clone()
+        }));
+        copies.sort_by_key(|it| it.merged_at);
+        copies.iter().fold(Spread::default(), Spread::plus)
     }
 }
 
 impl Spread {
+    fn plus(mut self, other: &Self) -> Self {
+        let add = |sums: &mut [u64], more: &[u64]| {
+            sums.iter_mut().zip(more).for_each(|(sum, it)| *sum += it)
+        };
+        self.all.merge(&other.all);
+        self.since_reset.merge(&other.since_reset);
+        add(&mut self.buckets, &other.buckets);
+        for (own, (buckets, max)) in self.periods.iter_mut().zip(&other.periods) {
+            add(&mut own.0, buckets);
+            own.1 = own.1.max(*max);
+        }
+        self
+    }
+
     fn merge(&mut self, totals: &Totals) {
         self.all.merge(totals);
         self.since_reset.merge(totals);
@@ -209,18 +248,26 @@ impl Spread {
 
 /// Totals for each of a limited number of keys.
 #[derive(Debug, Default)]
-pub struct PerKey(Mutex<BTreeMap<String, Totals>>);
+pub struct PerKey {
+    totals: PerThread<Mutex<BTreeMap<String, Totals>>>,
+    /// The keys of all threads. A thread looks here only for one that it has not counted yet.
+    admitted: Mutex<BTreeSet<String>>,
+}
 
 /// Stands for all further keys. No node has such a name.
 pub(crate) const OTHER_KEYS: &str = "/other";
 
 impl PerKey {
     pub(crate) fn merge(&self, key: &str, totals: &Totals) {
-        let mut keys = self.0.lock();
+        let mut keys = self.totals.own().lock();
         if let Some(known) = keys.get_mut(key) {
             return known.merge(totals);
         }
-        let key = match keys.len() < limits::METRIC_KEYS {
+        let mut admitted = self.admitted.lock();
+        if admitted.len() < limits::METRIC_KEYS {
+            admitted.insert(key.to_owned());
+        }
+        let key = match admitted.contains(key) {
             true => key,
             false => OTHER_KEYS,
         };
@@ -233,7 +280,11 @@ impl PerKey {
     }
 
     pub(crate) fn read(&self) -> BTreeMap<String, Totals> {
-        self.0.lock().clone()
+        let mut sums = BTreeMap::<String, Totals>::new();
+        for (key, totals) in self.totals.all().flat_map(|it| it.lock().clone()) {
+            sums.entry(key).or_default().merge(&totals);
+        }
+        sums
     }
 }
 
@@ -258,6 +309,26 @@ mod tests {
             (later.all.count, later.all.last_min_max(-1)),
             (100, [70, 0, 70])
         );
+    }
+
+    #[test]
+    fn the_counts_of_all_threads_add_up() {
+        let (count, sizes, keys) = <(Counter, Distribution, PerKey)>::default();
+        for size in (1..=150).rev() {
+            let work = || {
+                count_apart();
+                count.add(1);
+                sizes.amount(500);
+                sizes.merge(&Totals::of(1000 * size, 1));
+                keys.time(&size.to_string(), Duration::ZERO);
+            };
+            std::thread::scope(|scope| drop(scope.spawn(work)));
+        }
+        let spread = sizes.read(Instant::now());
+        assert_eq!((count.get(), spread.all.count), (150, 300));
+        assert_eq!(spread.all.last_min_max(-1), [1, 1, 500]);
+        assert_eq!(spread.quantile(0.5), Some(500.0));
+        assert_eq!(keys.read()[OTHER_KEYS].count, 50);
     }
 
     #[test]

@@ -37,6 +37,7 @@ use crate::config::{Config, ConfigError, Passwords, Role, dynamic, image};
 use crate::disk::{self, Disk, Files};
 use crate::driver::{Driver, END_TIMEOUT};
 use crate::inbox::{Message, Report};
+use crate::measure;
 use crate::metrics::Metrics;
 use crate::ports::{Ensemble, open_client_ports, open_quorum_ports};
 use crate::promotion;
@@ -512,7 +513,7 @@ impl Loaded {
             true => Some(open_quorum_ports(&shared, &ensemble, &report, &mut acceptors).await?),
             false => None,
         };
-        let workers = workers.start(shared.config.sessions.client_threads)?;
+        let workers = workers.start(shared.config.sessions.client_threads, measure::count_apart)?;
         open_client_ports(&shared, &report, &mut acceptors, &workers).await?;
         chores::start(&shared, &report);
         let driver = Driver::new(server, shared, disk, election, report, started)?;

@@ -281,7 +281,7 @@ impl ActiveSnapshot {
     /// Appends the next piece, and returns true if it was the last. `None` if the replica was replaced, which makes
     /// this snapshot useless.
     pub fn chunk(&self, piece: &mut Vec<u8>) -> Option<bool> {
-        let mut replica = self.shared.replica.write();
+        let replica = self.shared.replica.read();
         let is_current = self.shared.generation.load(Ordering::Relaxed) == self.generation;
         is_current.then(|| replica.snapshot_chunk(self.id, SNAPSHOT_NODES, piece))
     }

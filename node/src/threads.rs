@@ -172,13 +172,15 @@ pub struct Workers {
 
 impl Workers {
     /// Starts as many as are `wanted`, or else as suit the machine. Without any, the clients' tasks run on the calling thread.
-    pub(crate) fn start(self, wanted: Option<usize>) -> std::io::Result<Handle> {
+    /// Each thread calls `prepare` first.
+    pub(crate) fn start(self, wanted: Option<usize>, prepare: fn()) -> std::io::Result<Handle> {
         let threads = wanted.unwrap_or(client_threads(self.processors));
         if threads == 0 {
             return Ok(Handle::current());
         }
         let mut builder = Builder::new_multi_thread();
         builder.worker_threads(threads).thread_name("clients");
+        builder.on_thread_start(prepare);
         builder.on_thread_park(|| ROUND_BEGAN.set(None));
         let runtime = builder.enable_all().build()?;
         Ok(self.runtime.get_or_init(|| runtime).handle().clone())

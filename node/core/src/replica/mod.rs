@@ -171,7 +171,7 @@ impl Replica {
     }
 
     /// See [`DataTree::snapshot_chunk`].
-    pub fn snapshot_chunk(&mut self, id: SnapshotId, nodes_max: usize, out: &mut Vec<u8>) -> bool {
+    pub fn snapshot_chunk(&self, id: SnapshotId, nodes_max: usize, out: &mut Vec<u8>) -> bool {
         self.tree.snapshot_chunk(id, nodes_max, out)
     }
 

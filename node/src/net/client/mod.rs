@@ -266,8 +266,10 @@ impl Task {
     async fn run(&mut self, accepts: Accepts, ended: &Notify) {
         let is_admitted = accepts == Accepts::Plain || Box::pin(self.secure(accepts)).await;
         let mut slice = TimeSlice::new(TIME_SLICE);
+        // Its locks are held while the task changes. A clone for each batch would write to a count that all threads share.
+        let shared = self.shared.clone();
         // Boxed, because the work takes twice the memory of all the rest, and most connections are idle.
-        while is_admitted && Box::pin(self.work(&mut slice)).await == Worked::Idle {
+        while is_admitted && Box::pin(self.work(&shared, &mut slice)).await == Worked::Idle {
             self.idle(&mut slice).await;
         }
         // It may no longer count towards the memory of clients, and the rest can take seconds.
@@ -282,14 +284,14 @@ impl Task {
         }
     }
 
-    async fn work(&mut self, slice: &mut TimeSlice) -> Worked {
+    async fn work(&mut self, shared: &Shared, slice: &mut TimeSlice) -> Worked {
         let mut unsent = Unsent::default();
         // Most requests are answered without any timer.
         let mut timers: Option<Timers> = None;
         let mut was_closing = false;
         loop {
             let pause = match unsent.is_empty() {
-                true => self.process().await,
+                true => self.process(shared).await,
                 false => Pause::Sending,
             };
             self.set_queued(self.is_queued && pause == Pause::Room);

@@ -19,6 +19,7 @@ use crate::clients::outbox::{Outbox, Unsent};
 use crate::inbox::Message;
 use crate::metrics::tally::Reads;
 use crate::net::request::{OneRequest, TIME_SLICE, while_in_time};
+use crate::shared::Shared;
 use crate::status::Stage;
 use crate::threads;
 
@@ -51,7 +52,7 @@ struct Taken {
 
 impl Task {
     /// Processes the requests that have arrived.
-    pub(super) async fn process(&mut self) -> Pause {
+    pub(super) async fn process(&mut self, shared: &Shared) -> Pause {
         match self.state {
             State::New => match self
                 .input
@@ -66,9 +67,9 @@ impl Task {
             }
             State::Connecting => {
                 self.state = State::Open;
-                self.requests().await
+                self.requests(shared).await
             }
-            State::Open => self.requests().await,
+            State::Open => self.requests(shared).await,
             State::Ended => Pause::Outbox,
         }
     }
@@ -184,9 +185,9 @@ impl Task {
     }
 
     /// Processes a batch that begins at this time. Counts its reads, and passes its writes to the driver.
-    fn take_batch(&mut self, began: Instant, is_first: bool) -> Result<Batch, ()> {
+    fn take_batch(&mut self, shared: &Shared, began: Instant, is_first: bool) -> Result<Batch, ()> {
         let (mut taken, waited) = (Taken::default(), self.input.len());
-        let outcome = self.batch(&mut taken, began, is_first);
+        let outcome = self.batch(shared, &mut taken, began, is_first);
         let (took, metrics, connection) = (began.elapsed(), &self.shared.metrics, &self.connection);
         // The driver may have waited for the lock all this time.
         if took >= TIME_SLICE {
@@ -216,7 +217,7 @@ impl Task {
     }
 
     /// Answers reads and collects writes until it must wait. Yields after each batch, so that others get a turn.
-    async fn requests(&mut self) -> Pause {
+    async fn requests(&mut self, shared: &Shared) -> Pause {
         let mut slow_line = None;
         loop {
             let began = match threads::within_round() {
@@ -245,7 +246,7 @@ impl Task {
             if self.input.is_empty() && self.unreadable.is_none() {
                 return pause_for(&self.connection.outbox.lock()).unwrap_or(Pause::Input);
             }
-            let outcome = self.take_batch(began, slow_line.take().is_some());
+            let outcome = self.take_batch(shared, began, slow_line.take().is_some());
             if matches!(outcome, Ok(Batch::More | Batch::Paused(Pause::Sending))) {
                 tokio::task::yield_now().await;
             }
@@ -311,8 +312,14 @@ impl Task {
 
     /// Processes up to [`BATCH`](crate::net::request::BATCH) requests under one lock. One of them may be costly if
     /// the task is first in the slow line, or if there is time for it and its last one was quick.
-    fn batch(&mut self, taken: &mut Taken, began: Instant, is_first: bool) -> Result<Batch, ()> {
-        let (connection, shared) = (self.connection.clone(), self.shared.clone());
+    fn batch(
+        &mut self,
+        shared: &Shared,
+        taken: &mut Taken,
+        began: Instant,
+        is_first: bool,
+    ) -> Result<Batch, ()> {
+        let connection = self.connection.clone();
         let ids = connection.ids.lock().clone();
         let may_ask = shared.config.access.is_enough(&ids);
         let replica = shared.replica.read();
@@ -324,11 +331,8 @@ impl Task {
                 return Ok(Batch::Paused(pause));
             }
             self.read_ahead(n, &replica);
-            if let Some(xid) = self.unreadable {
-                if !outbox.unanswered.is_empty() || !serving {
-                    return Ok(Batch::Paused(Pause::Outbox));
-                }
-                self.answer_unreadable(xid, &replica, &mut outbox);
+            if !self.answer_unreadable(serving, &replica, &mut outbox) {
+                return Ok(Batch::Paused(Pause::Outbox));
             }
             let Some(op) = self.next_op()? else {
                 return Ok(Batch::Paused(Pause::Input));
@@ -350,15 +354,11 @@ impl Task {
             }
             let is_costly = self.is_costly(op, &replica);
             if is_costly && !is_first && threads::must_join_slow_line(self.was_slow) {
-                // The answers of this batch do not wait in that line. Events do, because there may always be another.
-                return Ok(match n > 0 && !outbox.bytes.is_empty() {
-                    true => Batch::Paused(Pause::Sending),
-                    false => Batch::Costly,
-                });
+                return Ok(before_slow_line(n, &outbox));
             }
             let request = OneRequest {
                 connection: &connection,
-                shared: &shared,
+                shared,
                 outbox: &mut outbox,
                 ids: &ids,
                 watches: None,
@@ -464,13 +464,21 @@ impl Task {
         }
     }
 
-    /// Answers a write that cannot be decoded.
-    fn answer_unreadable(&mut self, xid: i32, replica: &Replica, outbox: &mut Outbox) {
+    /// Answers the write that could not be decoded, if there is one. Returns false if it is not its turn yet.
+    #[inline]
+    fn answer_unreadable(&mut self, serving: bool, replica: &Replica, outbox: &mut Outbox) -> bool {
+        let Some(xid) = self.unreadable else {
+            return true;
+        };
+        if !serving || !outbox.unanswered.is_empty() {
+            return false;
+        }
         self.unreadable = None;
         let (zxid, err) = (replica.last_zxid(), ErrorCode::MARSHALLING_ERROR.0);
         write_reply(ReplyHeader { xid, zxid, err }, None, &mut outbox.bytes);
         self.connection.sent.fetch_add(1, Ordering::Relaxed);
         self.shared.metrics.counted.sent.add(1);
+        true
     }
 
     /// Peeks at the operation of the next whole frame. `Some(None)` if its number is unknown.
@@ -558,6 +566,15 @@ fn is_list(op: OpCode) -> bool {
         op,
         OpCode::GetChildren | OpCode::GetChildren2 | OpCode::FilteredList
     )
+}
+
+/// The end of a batch that has `taken` some requests, and whose next one must wait in the slow line. The answers of the batch do not
+/// wait there. Events do, because there may always be another.
+fn before_slow_line(taken: usize, outbox: &Outbox) -> Batch {
+    match taken > 0 && !outbox.bytes.is_empty() {
+        true => Batch::Paused(Pause::Sending),
+        false => Batch::Costly,
+    }
 }
 
 /// The end of the batch, if a request must be answered without any lock.

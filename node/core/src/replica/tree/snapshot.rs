@@ -10,6 +10,7 @@
 
 use std::collections::BTreeMap;
 
+use atomic_refcell::AtomicRefCell;
 use bytes::BufMut;
 
 use super::DataTree;
@@ -27,13 +28,14 @@ const CHUNK_BYTES: usize = 1 << 20;
 /// The snapshots in progress.
 #[derive(Debug, Default)]
 pub(super) struct Snapshots {
-    active: Vec<Snapshot>,
+    /// The cells let a snapshot advance while clients read the tree. They are no locks: each snapshot has one reader, and a change
+    /// has the whole tree to itself.
+    active: Vec<(SnapshotId, AtomicRefCell<Snapshot>)>,
     next: u64,
 }
 
 #[derive(Debug)]
 struct Snapshot {
-    id: SnapshotId,
     /// All slots below this one have been visited.
     cursor: u32,
     /// The end of the slots when the snapshot began.
@@ -131,8 +133,12 @@ impl Snapshot {
 }
 
 impl Snapshots {
+    fn each(&mut self) -> impl Iterator<Item = &mut Snapshot> {
+        self.active.iter_mut().map(|(_, it)| it.get_mut())
+    }
+
     pub(super) fn created(&mut self, id: NodeId) {
-        for snapshot in &mut self.active {
+        for snapshot in self.each() {
             if !snapshot.saved.contains_key(&id) {
                 snapshot.mark(id);
             }
@@ -140,7 +146,7 @@ impl Snapshots {
     }
 
     pub(super) fn before_change(&mut self, nodes: &Znodes, acls: &AclCache, id: NodeId) {
-        for snapshot in &mut self.active {
+        for snapshot in self.each() {
             snapshot.save(nodes, acls, id);
         }
     }
@@ -219,8 +225,7 @@ impl DataTree {
         self.snapshots.next += 1;
         let end = self.nodes.end();
         let written = vec![0; (end as usize).div_ceil(64)];
-        self.snapshots.active.push(Snapshot {
-            id,
+        let snapshot = Snapshot {
             cursor: 0,
             end,
             written,
@@ -230,16 +235,17 @@ impl DataTree {
             saved: BTreeMap::new(),
             due: Vec::new(),
             encoder: Encoder::default(),
-        });
+        };
+        self.snapshots.active.push((id, snapshot.into()));
         id
     }
 
     /// Appends the next part of a snapshot to `out`: at most `nodes_max` nodes, plus those that had to be written
-    /// early. Returns true if it was the last part.
-    pub fn snapshot_chunk(&mut self, id: SnapshotId, nodes_max: usize, out: &mut Vec<u8>) -> bool {
-        let active = &mut self.snapshots.active;
-        let snapshot = active.iter_mut().find(|snapshot| snapshot.id == id);
-        let snapshot = snapshot.expect("a snapshot is asked for between its beginning and end");
+    /// early. Returns true if it was the last part. Only one thread at a time may ask for the same snapshot.
+    pub fn snapshot_chunk(&self, id: SnapshotId, nodes_max: usize, out: &mut Vec<u8>) -> bool {
+        let found = self.snapshots.active.iter().find(|(own, _)| *own == id);
+        let (_, cell) = found.expect("a snapshot is asked for between its beginning and end");
+        let snapshot = &mut *cell.borrow_mut();
         let full = out.len() + CHUNK_BYTES;
         out.extend(std::mem::take(&mut snapshot.head));
         while let Some((number, list)) = snapshot.acls.next(&self.acls) {
@@ -265,7 +271,7 @@ impl DataTree {
 
     /// Drops a use of an ACL. Snapshots that still need it keep it.
     pub(super) fn release_acl(&mut self, id: AclId) {
-        for snapshot in &mut self.snapshots.active {
+        for snapshot in self.snapshots.each() {
             snapshot.acls.before_release(&self.acls, id);
         }
         self.acls.release(id);
@@ -273,6 +279,6 @@ impl DataTree {
 
     /// Ends a snapshot, and drops what it has buffered.
     pub fn end_snapshot(&mut self, id: SnapshotId) {
-        self.snapshots.active.retain(|snapshot| snapshot.id != id);
+        self.snapshots.active.retain(|(own, _)| *own != id);
     }
 }

@@ -415,6 +415,13 @@ impl Client {
         }
     }
 
+    /// Waits for a watch event while no request is in flight, and drops it.
+    pub fn skip_event(&mut self) -> Result<()> {
+        let (header, _) = self.connection.receive()?;
+        ensure!(header.xid == NOTIFICATION_XID, "{header:?} is no event");
+        Ok(())
+    }
+
     /// Authenticates the session with the digest scheme. `credentials` has the form `name:password`.
     pub fn authenticate(&mut self, credentials: &str) -> Result<()> {
         let (scheme, auth) = ("digest".into(), credentials.to_owned().into());

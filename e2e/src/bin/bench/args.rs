@@ -100,6 +100,10 @@ fn address(text: &str) -> Result<SocketAddr, String> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ValueEnum)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Part {
+    /// Apache's Java client with one and with ten sessions: gets, watches, lists and multis among sets
+    Java,
+    /// Large values, a contended lock, 5,000 watchers, short sessions, and an observer
+    Recipes,
     /// Gets, sets and creates
     Loads,
     /// The loads of RaftKeeper and keeper-bench

@@ -7,6 +7,7 @@ mod rounds;
 mod setup;
 mod speed;
 
+mod applications;
 mod backup;
 mod crowd;
 mod growth;
@@ -24,6 +25,7 @@ mod trees;
 mod echo;
 mod etcd;
 mod flushes;
+mod java;
 mod plot;
 mod sessions;
 
@@ -58,7 +60,7 @@ fn main() -> Result<()> {
 fn provide(args: &Args) -> Result<()> {
     tools::fault_tools()?;
     Kind::Ours.provide()?;
-    Kind::Apache.provide()?;
+    tools::curator_class_path()?;
     if args.parts.contains(&Part::Backup) {
         tools::need("time", "time")?;
         tools::packaged("weed")?;
@@ -82,6 +84,8 @@ fn run(args: &Args) -> Result<()> {
         };
         let nodes = args.nodes;
         match part {
+            Part::Java => applications::shared_sessions(&mut cx)?,
+            Part::Recipes => applications::recipes(&mut cx)?,
             Part::Loads => loads::compare(&mut cx, &loads::OWN)?,
             Part::Published => loads::compare(&mut cx, &loads::PUBLISHED)?,
             Part::Keys => keys::table(&mut cx)?,

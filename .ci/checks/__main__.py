@@ -2,6 +2,7 @@
 
 A part that has passed is not run again until its inputs change: its files, its commands, or a variable of the tests.
 Results and logs are kept in $ZK_E2E_CACHE/checks (default: ~/.cache/zk-e2e-cluster/checks).
+A part is stopped after three times its minutes, plus time to compile, unless a variable asks for more seeds, seconds or tests.
 ZK_E2E_KUBERNETES=no leaves out the parts that need a cluster.
 
 exit code: 0 if all parts have passed, 1 if not, 2 for a wrong call, 130 after an interruption
@@ -9,22 +10,21 @@ exit code: 0 if all parts have passed, 1 if not, 2 for a wrong call, 130 after a
 
 import argparse
 import fcntl
+import json
 import os
 import signal
 import sys
 
 from . import coverage, running
-from .parts import Part, Table, UsageError
-from .results import FOLDER, LAST_LIST, Record, Result
+from .parts import Part, Table, UsageError, callers_settings
+from .results import FOLDER, LAST_RUN, Record, Result
 
 
 def main() -> bool:
     options = command_line()
     table = Table.read()
     if options.resume and not options.parts:
-        if not LAST_LIST.exists():
-            raise UsageError("there is no run to resume; name the parts")
-        options.parts = LAST_LIST.read_text().split()
+        options.parts = restore_last_run()
     parts = table.select(options.parts or ["all"])
     if options.list:
         show_list(table, parts)
@@ -51,13 +51,24 @@ def command_line() -> argparse.Namespace:
     for flag, text in {
         "--list": "show what the parts do and need, and how long they take",
         "--status": "show the results that hold for today's files",
-        "--resume": "go on with the parts of the last run",
+        "--resume": "go on with the parts and the variables of the last run",
         "--again": "forget the results of these parts, and run them",
         "--coverage": "find the tests that belong to no part",
         "--fingerprint": "print the hash of a part's inputs",
     }.items():
         modes.add_argument(flag, action="store_true", help=text)
     return parser.parse_args()
+
+
+def restore_last_run() -> list[str]:
+    """Returns its parts, and sets its variables, without which a failed part could pass with nothing fixed. The caller's own ones win."""
+    try:
+        names, settings = json.loads(LAST_RUN.read_text())
+    except (FileNotFoundError, json.JSONDecodeError) as error:
+        raise UsageError("there is no run to resume; name the parts") from error
+    for name, value in settings.items():
+        print(f"resuming with {name}={os.environ.setdefault(name, value)}")
+    return list(names)
 
 
 def show_list(table: Table, parts: list[Part]) -> None:
@@ -77,7 +88,7 @@ def run_all(parts: list[Part], *, again: bool) -> bool:
             fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except BlockingIOError as error:
             raise UsageError("another .ci/check is running, and both would use the same programs and cluster; wait for it") from error
-        LAST_LIST.write_text("\n".join(part.name for part in parts))
+        LAST_RUN.write_text(json.dumps([[part.name for part in parts], callers_settings()]))
         wanted = [part for part in parts if not is_left_out(part)]
         # All at once, so that --resume trusts no result from before this run.
         for part in wanted if again else []:

@@ -13,8 +13,14 @@ ROOT = Path(__file__).resolve().parents[2]
 MINUTES_MAX = 30
 # Variables that change what the tests do, by their beginnings. A run with fewer seeds must not pass for a whole one.
 SETTINGS = ("ZK_", "SIM_", "CAMPAIGN_", "MUTANT", "PIPELINE_", "PROPTEST_", "KAZOO_", "UPDATE_EXPECT", "KUBECONFIG", "NODES")
+BUILD_SETTINGS = ("RUSTFLAGS", "CARGO_PROFILE_", "ZK_RELEASE", "ZK_PROGRAMS")
 CLUSTER_SETTINGS = {"ZK_E2E_KUBERNETES", "KUBECONFIG", "NODES"}
-FOLDERS = {"ZK_E2E_CACHE", "ZK_E2E_TOOLS"}
+# These only say where files are kept.
+FOLDERS = {"ZK_E2E_CACHE", "ZK_E2E_TOOLS", "ZK_E2E_KEEP"}
+
+
+def callers_settings() -> dict[str, str]:
+    return {name: value for name, value in sorted(os.environ.items()) if name.startswith(SETTINGS + BUILD_SETTINGS) and name not in FOLDERS}
 
 
 class UsageError(Exception):
@@ -36,9 +42,17 @@ class Part:
     builds_release: bool = False
 
     def settings(self) -> dict[str, str]:
-        """The caller's variables that can change this part."""
-        without_effect = FOLDERS if "cluster" in self.needs else FOLDERS | CLUSTER_SETTINGS
-        return {name: value for name, value in sorted(os.environ.items()) if name.startswith(SETTINGS) and name not in without_effect}
+        """The caller's variables that this part gets. It runs without the others, so they cannot change its result."""
+        return {name: value for name, value in callers_settings().items() if self.takes(name)}
+
+    def takes(self, variable: str) -> bool:
+        if variable in CLUSTER_SETTINGS:
+            return "cluster" in self.needs
+        # It is meant for new seeds. In any other part, it would replace the fixed ones.
+        if variable == "SIM_SECONDS":
+            return any(variable in command for command in self.run)
+        # That part runs no tests, and takes over an hour.
+        return self.name != "release" or variable.startswith(BUILD_SETTINGS)
 
     def fingerprint(self) -> str:
         """Covers the work tree as it is, committed or not. The description and the minutes do not count."""
@@ -49,6 +63,8 @@ class Part:
         # These name finished programs, which are tested in place of the sources.
         for variable in settings.keys() & {"ZK_PROGRAMS", "ZK_RELEASE"}:
             names.update(map(str, (ROOT / settings[variable]).glob("*")))
+        # The same file can lead to another cluster tomorrow.
+        names.update(settings.get("KUBECONFIG", "").split(":"))
         for name in sorted(names):
             path = ROOT / name
             if path.is_file():

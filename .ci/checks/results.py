@@ -8,7 +8,8 @@ from pathlib import Path
 from .parts import ROOT, Part
 
 FOLDER = ROOT / (os.environ.get("ZK_E2E_CACHE") or Path.home() / ".cache/zk-e2e-cluster") / "checks"
-LAST_LIST = FOLDER / "last-list.txt"
+# The parts and the variables, for --resume.
+LAST_RUN = FOLDER / "last-run.json"
 
 
 @dataclass(frozen=True)

@@ -9,20 +9,22 @@ import time
 from contextlib import suppress
 from pathlib import Path
 
-from .parts import ROOT, Part
+from .parts import ROOT, Part, callers_settings
 from .results import Result
 
 # The time that a cold build may add to a part. A release is built for two processors.
 BUILD_MINUTES, RELEASE_MINUTES = 30, 240
 # The time that a part gets to remove its cluster.
 CLEAN_UP_SECONDS = 60
+MORE = re.compile(r"_(SECONDS|SEEDS|CASES|DUELS|RESTARTS|TIMES)=|=(all|long)$")
 TOTALS = re.compile(r"^test result: \w+\. (\d+) passed; \d+ failed; (\d+) ignored", re.MULTILINE)
 
 
 def run(part: Part, log: Path) -> Result:
     begin = time.monotonic()
     status = execute(part, log)
-    totals = TOTALS.findall(log.read_text(errors="replace"))
+    output = log.read_text(errors="replace")
+    totals = TOTALS.findall(output)
     passed = sum(int(count) for count, _ in totals)
     ignored = sum(int(count) for _, count in totals)
     seconds = round(time.monotonic() - begin)
@@ -32,6 +34,8 @@ def run(part: Part, log: Path) -> Result:
         problem = f"exit code {status}"
     elif ignored and not part.may_ignore:
         problem = f"{ignored} of its tests did not run"
+    elif "LEFT OUT:" in output and not part.may_ignore:
+        problem = "a test has left out some of its steps"
     elif totals and not passed:
         problem = "it ran no test"
     else:
@@ -63,20 +67,18 @@ def execute(part: Part, log: Path) -> int | None:
 
 
 def environment(part: Part) -> dict[str, str]:
-    variables = dict(os.environ)
+    withheld = callers_settings().keys() - part.settings().keys()
+    variables = {name: value for name, value in os.environ.items() if name not in withheld}
     if not part.quick:
         variables["ZK_TEST_DEPTH"] = "long"
     if "cluster" not in part.needs:
         variables["ZK_E2E_KUBERNETES"] = "no"
-    # It is meant for new seeds. In any other part, it would replace the fixed ones.
-    if not any("SIM_SECONDS" in command for command in part.run):
-        variables.pop("SIM_SECONDS", None)
     return variables
 
 
 def minutes_allowed(part: Part) -> float:
-    """A part that hangs must not stop the others. But the caller's variables can make a part as long as they like."""
-    if part.settings():
+    """A part that hangs must not stop the others. But it has no limit if the caller has asked for more of something."""
+    if any(MORE.search(f"{name}={value}") for name, value in part.settings().items()):
         return float("inf")
     return 3 * part.minutes + (RELEASE_MINUTES if part.builds_release or "release" in part.needs else BUILD_MINUTES)
 

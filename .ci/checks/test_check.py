@@ -67,10 +67,25 @@ class Check(unittest.TestCase):
         (self.root / "hangs").unlink()
         self.check("--resume", 0, "b c")
 
+    def test_a_resumed_run_has_the_same_variables(self):
+        self.parts(a="true", b='test -z "${SIM_SEEDS:-}"')
+        self.env["SIM_SEEDS"] = "17..18"
+        self.check("all", 1, "a b")
+        del self.env["SIM_SEEDS"]
+        self.check("--resume", 1, "b")
+
+    def test_a_result_holds_for_one_cluster(self):
+        self.parts('needs = ["cluster"]', a="true")
+        self.env["KUBECONFIG"] = f"{self.root}/kubeconfig"
+        for context in ["one", "another"]:
+            self.write("kubeconfig", context)
+            self.check("a", 0, "a")
+
     def test_a_result_holds_until_an_input_changes(self):
         self.parts(a="true")
         self.check("a", 0, "a")
         self.write("page.md", "edited")
+        self.env["SIM_SECONDS"] = "600"
         self.check("a", 0)
         self.write("new.rs", "")
         self.check("--status", 1)
@@ -85,7 +100,8 @@ class Check(unittest.TestCase):
         self.check("--status", 1)
 
     def test_a_part_fails_if_a_test_does_not_run_unless_it_declares_that(self):
-        self.parts(a="cargo test", b="cargo test -- none")
+        self.parts(a="cargo test", b="cargo test -- none", c="echo LEFT OUT: faults")
+        self.assertIn("left out some", self.check("c", 1, "c"))
         self.assertIn("1 of its tests did not run", self.check("a", 1, "a"))
         self.assertIn("it ran no test", self.check("b", 1, "b"))
         self.parts("may_ignore = true", a="cargo test")

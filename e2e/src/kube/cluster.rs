@@ -182,13 +182,19 @@ impl Cluster {
     /// The functions that inject faults, for a test that also has steps without them. Others call `needs::faults`.
     #[must_use]
     pub fn faults(&self) -> Option<Faults> {
-        let needed = Capability::RunOnNodes;
-        if !self.can(needed) {
+        self.allows(Capability::RunOnNodes, "faults")
+            .then(Faults::new)
+    }
+
+    /// True if a test can take the steps that need this capability. Otherwise says that they are left out, which fails a long part of `.ci/check`.
+    #[must_use]
+    pub fn allows(&self, capability: Capability, steps: &str) -> bool {
+        if !self.can(capability) {
             say(format!(
-                "LEFT OUT: the steps with faults need a cluster {needed}"
+                "LEFT OUT: the steps with {steps} need a cluster {capability}"
             ));
         }
-        self.can(needed).then(Faults::new)
+        self.can(capability)
     }
 
     /// The name of an image for use in pods. On the project's own cluster, the first call builds and loads the image.

@@ -189,7 +189,10 @@ pub(crate) fn play(
 fn restart_often(scene: &Scene<'_>) -> Result<()> {
     let ensemble = scene.ensemble;
     let has_patroni = scene.transport == Transport::Plain
-        && ensemble.namespace.cluster.can(Capability::ReachHost);
+        && ensemble
+            .namespace
+            .cluster
+            .allows(Capability::ReachHost, "Patroni");
     let patroni = has_patroni.then(|| start_patroni(ensemble)).transpose()?;
     let mut trial = scene.begin(&["observers"])?;
     let restarts = std::env::var("ZK_E2E_RESTARTS").map_or(Ok(10), |count| count.parse());

@@ -160,7 +160,11 @@ pub(crate) fn drain(stage: &Stage, node: &str, timeout: &str) -> Result<()> {
 /// Checks the ensemble while a node is drained. The node's member cannot run elsewhere, because its volume is there. The
 /// status must say so, and it must be impossible to drain a second node.
 fn while_away(stage: &Stage, ensemble: &Ensemble<'_>, id: u32, next: &str) -> Result<()> {
-    if stage.operator.cluster.can(Capability::UseLocalVolumes) {
+    if stage
+        .operator
+        .cluster
+        .allows(Capability::UseLocalVolumes, "a stranded member")
+    {
         let what = format!("the status to report that member {id} cannot be scheduled");
         let reported = ensemble.wait(&what, Duration::from_secs(60), |seen| {
             let blocked = seen.0["status"]["plan"]["blockedBy"].to_string();

@@ -68,7 +68,7 @@ fn a_pod_keeps_its_volume_and_is_found_by_name_before_it_is_ready() -> Result<()
         page.ends_with("served\n"),
         "the forwarded port answered {page:?}"
     );
-    if cluster.can(Capability::UseLocalVolumes) {
+    if cluster.allows(Capability::UseLocalVolumes, "a growing volume") {
         volume_grows_and_goes(&namespace)?;
     }
     namespace.passed()

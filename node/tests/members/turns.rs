@@ -77,13 +77,14 @@ fn a_client_that_never_stops_sending_lets_others_have_their_turn() {
         let ensemble = Ensemble::start(1);
         let mut modest = ensemble.client(1);
         assert_eq!(modest.create("/a").unwrap(), 0);
-        let begin = Instant::now();
+        let begin = CpuTimes::now();
         let mut talkative = ensemble.client(1);
         let slowest = std::thread::scope(|scope| {
             scope.spawn(|| {
                 let path = format!("/{}", "x".repeat(1_000_000));
                 let exists = Request::Exists { path, watch: false };
-                while begin.elapsed() < Duration::from_secs(4) {
+                // By the same clock as the limit, so that a client that is never served exceeds it on a busy machine, too.
+                while begin.busiest() < Duration::from_secs(4) {
                     talkative.send(&exists).unwrap();
                 }
             });

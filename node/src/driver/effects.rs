@@ -163,6 +163,8 @@ impl Driver {
         let lease_ms = self.server.member().peer().leader_heard_at().0;
         let heard_at = self.started + std::time::Duration::from_millis(lease_ms);
         let begun = Instant::now();
+        // The packets of earlier steps need not wait.
+        self.links.wake();
         let pulse = Pulse::default();
         let patience = self.shared.patience(limits::DISK_STUCK_MS);
         // Boxed, because it is rare, and every step of the driver would have to make room for it.

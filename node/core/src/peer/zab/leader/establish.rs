@@ -126,12 +126,14 @@ impl Leader {
             false => newest.next(),
         };
         cx.local.accepted_epoch = epoch;
-        cx.effects.push(Effect::SaveAcceptedEpoch(epoch));
         for (link, learner) in &mut self.learners {
             learner.state = LearnerState::AwaitingAckEpoch;
             let leader = learner.answer;
             cx.effects.send(*link, Packet::LeaderInfo { epoch, leader });
         }
+        // After the packets, so that all servers flush their promises at the same time. This one is on disk before any answer is
+        // read. If a crash loses it, no epoch was opened with it, and the others' promises of this epoch do not count a second time.
+        cx.effects.push(Effect::SaveAcceptedEpoch(epoch));
         self.phase = Phase::AwaitingEpochAcks;
         self.establish_by = cx.now.after(cx.local.timing.init_ms());
     }
@@ -141,8 +143,6 @@ impl Leader {
     fn open_epoch(&mut self, cx: &mut Context<'_>) {
         if !cx.local.is_standalone() {
             cx.local.current_epoch = cx.local.accepted_epoch;
-            cx.effects
-                .push(Effect::SaveCurrentEpoch(cx.local.current_epoch));
         }
         if cx.local.configs.last_seen().version == Zxid::ZERO {
             cx.local.see_config(
@@ -155,6 +155,11 @@ impl Leader {
         }
         self.phase = Phase::Synchronization;
         self.synchronize_waiting(cx);
+        // After the packets again, as in Apache. A leader that crashes in between is like a follower that has not got NEWLEADER yet.
+        if !cx.local.is_standalone() {
+            cx.effects
+                .push(Effect::SaveCurrentEpoch(cx.local.current_epoch));
+        }
     }
 
     /// Synchronizes the learners that wait for it.

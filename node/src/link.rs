@@ -8,7 +8,7 @@ use std::io;
 use std::pin::Pin;
 use std::sync::Arc;
 
-use bytes::BytesMut;
+use bytes::{Bytes, BytesMut};
 use node_core::jute::Jute;
 use node_core::limits;
 use node_core::proto::quorum::Packet;
@@ -35,6 +35,8 @@ pub struct CatchUp {
 
 enum Segment {
     Bytes(BytesMut),
+    /// A large transaction, which the history, the log and all links share.
+    Shared(Bytes),
     CatchUp(CatchUp),
     Backlog(BacklogReader),
 }
@@ -57,6 +59,18 @@ struct Queue {
 }
 
 impl Queue {
+    fn write(&mut self, fill: impl FnOnce(&mut BytesMut)) {
+        if !matches!(self.segments.back(), Some(Segment::Bytes(_))) {
+            let spare = std::mem::take(&mut self.spare);
+            self.segments.push_back(Segment::Bytes(spare));
+        }
+        if let Some(Segment::Bytes(bytes)) = self.segments.back_mut() {
+            let before = bytes.len();
+            fill(bytes);
+            self.end += (bytes.len() - before) as u64;
+        }
+    }
+
     fn note(&mut self, packet: &Packet) {
         match packet {
             Packet::Proposal(proposal) => self.proposed.push_back((proposal.zxid, self.end)),
@@ -98,17 +112,15 @@ impl Link {
     /// sent before [`wake`](Self::wake).
     pub fn push(&self, packet: &Packet) -> bool {
         let mut queue = self.queue.lock();
-        if !matches!(queue.segments.back(), Some(Segment::Bytes(_))) {
-            let spare = std::mem::take(&mut queue.spare);
-            queue.segments.push_back(Segment::Bytes(spare));
+        match packet.around_transaction(limits::LINK_SHARED_BYTES) {
+            None => queue.write(|out| packet.encode(out)),
+            Some((head, transaction, tail)) => {
+                queue.write(|out| out.extend_from_slice(&head));
+                queue.end += transaction.len() as u64;
+                queue.segments.push_back(Segment::Shared(transaction));
+                queue.write(|out| out.extend_from_slice(&tail));
+            }
         }
-        let Some(Segment::Bytes(bytes)) = queue.segments.back_mut() else {
-            return false;
-        };
-        let before = bytes.len();
-        packet.encode(bytes);
-        let added = bytes.len() - before;
-        queue.end += added as u64;
         queue.note(packet);
         !queue.is_too_far_behind()
     }
@@ -136,7 +148,8 @@ impl Link {
     pub fn close(&self) {
         let mut queue = self.queue.lock();
         queue.closing = true;
-        let is_snapshot = |segment: &Segment| !matches!(segment, Segment::Bytes(_));
+        let is_snapshot =
+            |segment: &Segment| matches!(segment, Segment::CatchUp(_) | Segment::Backlog(_));
         let kept = queue.segments.iter().position(is_snapshot);
         let useless = kept.map(|kept| queue.segments.split_off(kept));
         drop(queue);
@@ -183,9 +196,11 @@ async fn send_all(
         let (next, closing) = {
             let mut queue = link.queue.lock();
             let next = queue.segments.pop_front();
-            if let Some(Segment::Bytes(bytes)) = &next {
-                queue.taken += bytes.len() as u64;
-            }
+            queue.taken += match &next {
+                Some(Segment::Bytes(bytes)) => bytes.len() as u64,
+                Some(Segment::Shared(bytes)) => bytes.len() as u64,
+                Some(Segment::CatchUp(_) | Segment::Backlog(_)) | None => 0,
+            };
             (next, queue.closing)
         };
         match next {
@@ -196,6 +211,7 @@ async fn send_all(
                     link.queue.lock().spare = bytes;
                 }
             }
+            Some(Segment::Shared(bytes)) => send(stream, &bytes).await?,
             Some(Segment::CatchUp(catch_up)) => {
                 send_catch_up(stream, link, catch_up, progress).await?
             }
@@ -265,6 +281,27 @@ mod tests {
     fn proposal(zxid: i64) -> Proposal {
         let (zxid, data) = (Zxid(zxid), vec![7; 1_000_000].into());
         Proposal { zxid, data }
+    }
+
+    #[tokio::test]
+    async fn a_large_transaction_is_not_copied_and_arrives_as_if_it_were() {
+        let (link, large) = (Link::default(), proposal(1));
+        let mut expected = BytesMut::new();
+        for packet in [
+            Packet::Proposal(large.clone()),
+            Packet::Commit(Zxid(1)),
+            Packet::Inform(proposal(2)),
+        ] {
+            packet.encode(&mut expected);
+            assert!(link.push(&packet));
+        }
+        assert!(!large.data.is_unique());
+        link.close();
+        let mut sent = Vec::new();
+        send_all(&mut sent, &link, &mut || {}).await.unwrap();
+        assert!(sent == expected && large.data.is_unique());
+        let queue = link.queue.lock();
+        assert_eq!([queue.taken, queue.end], [sent.len() as u64; 2]);
     }
 
     #[test]

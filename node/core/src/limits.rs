@@ -454,6 +454,10 @@ pub const LOGGED_DIFF_BYTES: usize = 64 * 1024 * 1024;
 /// How long that may take. The learner hears nothing meanwhile, and gives up after twice this time.
 pub const LOGGED_DIFF_TIME: Duration = Duration::from_millis(600);
 
+/// A transaction of this size is sent from the history's own buffer. That costs two system calls more than a copy. But a DIFF can
+/// have all of [`COMMITTED_LOG_BYTES`], and a leader sends no ping while it copies that into memory that it has never touched.
+pub const LINK_SHARED_BYTES: usize = 16 * 1024;
+
 /// The largest buffer that a connection to another server keeps after it was sent.
 pub const LINK_KEPT_BYTES: usize = 256 * 1024;
 

@@ -296,6 +296,26 @@ pub mod kind {
 const NO_ZXID: Zxid = Zxid(-1);
 
 impl Packet {
+    /// The bytes of a PROPOSAL or an INFORM in three parts, if its transaction has at least `least` bytes. That is the middle part,
+    /// and is not copied.
+    #[inline]
+    #[must_use]
+    pub fn around_transaction(&self, least: usize) -> Option<(Vec<u8>, Bytes, [u8; 4])> {
+        let (kind, Proposal { zxid, data }) = match self {
+            Self::Proposal(it) if it.data.len() >= least => (kind::PROPOSAL, it),
+            Self::Inform(it) if it.data.len() >= least => (kind::INFORM, it),
+            _ => return None,
+        };
+        let len = i32::try_from(data.len()).ok()?;
+        let head = [
+            &kind.to_be_bytes()[..],
+            &zxid.0.to_be_bytes(),
+            &len.to_be_bytes(),
+        ];
+        let no_identities = (-1_i32).to_be_bytes();
+        Some((head.concat(), data.clone(), no_identities))
+    }
+
     /// True if a learner forwards it for a client. On a busy leader, other packets overtake it.
     #[must_use]
     pub fn is_of_client(&self) -> bool {

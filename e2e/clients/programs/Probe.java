@@ -50,8 +50,11 @@ public class Probe {
                 steps.add(field);
             }
         }
-        zk = new ZooKeeper(address, 20_000, event -> connected.release(event.getState() == KeeperState.SyncConnected ? 1 : 0), config);
+        zk = new ZooKeeper(address, 20_000, event -> connected.release(isSettled(event.getState()) ? 1 : 0), config);
         List<String> results = new ArrayList<>();
+        if (mustAwaitLogin() && !connected.tryAcquire(15, TimeUnit.SECONDS)) {
+            results.add("the login does not end");
+        }
         try {
             for (String step : steps) {
                 results.add(step(step.split(" ", 3)));
@@ -65,6 +68,21 @@ public class Probe {
         new Thread(this::close).start();
         results.removeIf(String::isEmpty);
         return results.isEmpty() ? "ok" : String.join("; ", results);
+    }
+
+    /**
+     * With Netty, one thread of the client lets requests out after a SASL login, and another notes that the login has ended. An
+     * answer that arrives in between is taken for a token, and its caller waits forever.
+     */
+    private boolean mustAwaitLogin() {
+        return config.isSaslClientEnabled() && config.getBoolean(ZKClientConfig.SECURE_CLIENT);
+    }
+
+    private boolean isSettled(KeeperState state) {
+        if (mustAwaitLogin()) {
+            return state == KeeperState.SaslAuthenticated || state == KeeperState.AuthFailed;
+        }
+        return state == KeeperState.SyncConnected;
     }
 
     private String step(String[] words) throws Exception {

@@ -64,6 +64,16 @@ fn wrong(zoo_cfg: &str, my_id: Option<&str>, expected: Expect) {
 }
 
 #[test]
+fn the_shortest_silence_ends_at_the_sync_limit() {
+    let files = Files::new(
+        &format!("dataDir=DIR/data\n{ENSEMBLE}minSilenceMs=60000\n"),
+        Some("1"),
+    );
+    assert_eq!(files.read().unwrap().quorum.unwrap().silence_min_ms, 10_000);
+    assert!(files.warnings().contains("raise syncLimit, too"));
+}
+
+#[test]
 fn the_smallest_configuration_is_a_standalone_server() {
     let files = Files::new("dataDir=DIR/data\nclientPort=2181\n", None);
     let config = files.read().unwrap();

@@ -458,6 +458,22 @@ fn peer_options(values: &mut Values, role: Role) -> PeerOptions {
     }
 }
 
+/// `syncLimit` ends every silence. The timeouts that grow with the key must not grow beyond that either, or a hanging disk would
+/// go unnoticed for minutes.
+fn silence_min_ms(values: &mut Values, sync_limit: u32) -> u32 {
+    let wanted = values.count("minSilenceMs");
+    let usual = node_core::peer::Timing::default().silence_min_ms as u32;
+    let most = values
+        .count("tickTime")
+        .saturating_mul(sync_limit)
+        .max(usual);
+    if wanted > most {
+        let line = values.line("minSilenceMs");
+        values.warn(line, format!("minSilenceMs is above syncLimit times tickTime, so it counts as {most}; raise syncLimit, too"));
+    }
+    wanted.min(most)
+}
+
 fn quorum(values: &mut Values, ensemble: Ensemble) -> Quorum {
     let why = "an ensemble needs it";
     let init_limit = values.required_count("initLimit", why);
@@ -489,7 +505,7 @@ fn quorum(values: &mut Values, ensemble: Ensemble) -> Quorum {
         listen_on_all_ips: values.flag("quorumListenOnAllIPs"),
         election_port_bind_retry: values.count("electionPortBindRetry"),
         connect_timeout_ms: values.count("cnxTimeout"),
-        silence_min_ms: values.count("minSilenceMs"),
+        silence_min_ms: silence_min_ms(values, sync_limit),
         min_notification_interval_ms: min_notification_interval_ms
             .min(max_notification_interval_ms),
         max_notification_interval_ms,

@@ -51,7 +51,7 @@ pub(crate) async fn until_done<T: Send + 'static>(
         }
         if waits != DISCONNECT_EVERY {
             tracing::error!(
-                "the disk is full or hangs: clients are disconnected, and this server goes on by itself once the disk works again"
+                "this server waits for work on its disk, which is long or finds the disk slow or full: clients are disconnected, so that they try other servers. It goes on by itself afterwards"
             );
         }
         clients.close_all();

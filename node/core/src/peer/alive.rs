@@ -3,7 +3,7 @@
 //! Pings share their connection with everything else. Suppose leader 3 sends a proposal that takes four seconds on the wire. Server 1
 //! sees its bytes arrive, but gets no ping to answer, so the leader would hear nothing. And a server that flushes an epoch neither
 //! pings nor answers. In both cases it sends ALIVE. That only puts off the moment at which it is given up: it answers no round,
-//! and renews no lease. A frozen process sends none, so it is missed as soon as without them.
+//! and renews no lease. A frozen process sends none.
 
 use super::{Peer, Role, Roles};
 use crate::peer::effect::LinkId;

@@ -10,14 +10,17 @@ mod controller;
 mod ensemble;
 pub mod members;
 pub mod objects;
+mod parts;
 mod recovery;
+mod schedule;
 pub mod seen;
 mod solr;
 mod standby;
 mod take_over;
 
-pub use controller::{queue, run, show, web};
+pub use controller::{run, show, web};
 pub use ensemble::{context, owned, pass, shared};
+pub use schedule::queue;
 
 use crate::membership::{Address, ServerId};
 use crate::wanted::cluster::Cluster;

@@ -21,7 +21,6 @@ pub(super) fn render(
     id: ServerId,
     record: &MemberRecord,
 ) -> String {
-    let source = membership_source(home, record, observed, id);
     let (data_dir, secret) = (home.data_dir(), certificates.secret(CertSecret::Members));
     let (key_store, trust_store) = (
         secret.join(key_file(Holder::Member(id))),
@@ -54,8 +53,11 @@ pub(super) fn render(
             .entry("admin.serverAddress".into())
             .or_insert(record.address.host.clone());
     }
-    observed.add_standby_keys(&mut template.keys);
-    let role = observed.standby().map_or(record.role, |_| Role::Observer);
+    let (role, list) = observed.as_standby(id, record.role, &mut template.keys);
+    let source = list.map_or_else(
+        || membership_source(home, record, observed, id),
+        MembershipSource::Servers,
+    );
     zoo_cfg(&template, &place, role, &source)
 }
 
@@ -69,9 +71,6 @@ fn membership_source(
     observed: &Observed,
     id: ServerId,
 ) -> MembershipSource {
-    if let Some(list) = observed.standby_list(id) {
-        return MembershipSource::Servers(list);
-    }
     let lists_source = home.read_zoo_cfg().is_some_and(|it| is_standby_file(&it));
     let kept = home
         .kept_membership()

@@ -3,7 +3,7 @@
 use std::fs;
 
 use tidy::house::{draw, floors};
-use tidy::imports::{circle, imports};
+use tidy::imports::{Imports, Module, circle, imports};
 use tidy::{check, root, sources};
 
 const CRATES: &[&str] = &[
@@ -43,6 +43,25 @@ fn no_modules_import_each_other_in_a_circle() {
         Some(format!("{folder}: {} -> {}", names.join(" -> "), names[0]))
     });
     check(&circles.collect::<Vec<_>>());
+}
+
+#[test]
+fn nor_do_the_folders_of_the_kubernetes_backend() {
+    let folder = |module: &Module| {
+        module
+            .get(..2)
+            .filter(|it| it[0] == "kubernetes")
+            .map(<[_]>::to_vec)
+    };
+    let mut folders = Imports::new();
+    for (module, used) in imports(&sources(), "operator/src") {
+        if let Some(own) = folder(&module) {
+            let others = used.iter().filter_map(folder).filter(|it| *it != own);
+            folders.entry(own.clone()).or_default().extend(others);
+        }
+    }
+    assert!(folders.len() > 5, "{folders:?}");
+    assert_eq!(circle(&folders), None);
 }
 
 #[test]

@@ -61,6 +61,21 @@ impl Observed {
         Some(list)
     }
 
+    /// Applies a standby's rules to the makings of a member's `zoo.cfg`. Returns the role to write, and the servers that it must list
+    /// in place of the membership.
+    pub fn as_standby(
+        &self,
+        id: ServerId,
+        role: Role,
+        keys: &mut BTreeMap<String, String>,
+    ) -> (Role, Option<Membership>) {
+        self.add_standby_keys(keys);
+        (
+            self.standby().map_or(role, |_| Role::Observer),
+            self.standby_list(id),
+        )
+    }
+
     /// Adds the keys of a standby, or of a promoted one. They are no part of a template, so a promotion restarts nobody.
     pub fn add_standby_keys(&self, keys: &mut BTreeMap<String, String>) {
         // A recovery may go back to before the promotion.

@@ -13,8 +13,8 @@ use crate::contact::{Contact, endpoint};
 use crate::kubernetes::api::ensemble::EnsembleApi;
 use crate::kubernetes::ensemble::certificates::CertCache;
 use crate::kubernetes::ensemble::context::Context;
-use crate::kubernetes::ensemble::secrets;
 use crate::kubernetes::members::Members;
+use crate::kubernetes::parts::secrets;
 use crate::membership::ServerId;
 use crate::tenant::{Enforcement, NotReady};
 

@@ -9,13 +9,13 @@ use crate::backend::BackendError;
 use crate::crd::sharing::{ZooKeeperAccess, ZooKeeperAccessStatus};
 use crate::kubernetes::api::merge_patch::difference;
 use crate::kubernetes::api::{ApiError, call};
-use crate::kubernetes::controller::queue::Key;
 use crate::kubernetes::ensemble::context::Context;
+use crate::kubernetes::schedule::queue::Key;
 use crate::status::Now;
 use crate::tenant::{NOT_ALLOWED, NotReady, Tenant};
 
 /// The ensemble that an access asks for.
-pub(super) fn ensemble_of(access: &ZooKeeperAccess) -> Key {
+pub(crate) fn ensemble_of(access: &ZooKeeperAccess) -> Key {
     let named = access.spec.ensemble.clone();
     Key {
         namespace: named.namespace.or(access.namespace()).unwrap_or_default(),

@@ -11,9 +11,9 @@ use crate::certificates::{Files, Offer, Request};
 use crate::crd::sharing::{IdentityKind, ZooKeeperAccess};
 use crate::kubernetes::api::call;
 use crate::kubernetes::api::ensemble::{EnsembleApi, post};
-use crate::kubernetes::ensemble::secrets;
 use crate::kubernetes::objects::certificate::Certificate;
 use crate::kubernetes::objects::names;
+use crate::kubernetes::parts::secrets;
 use crate::reconfigure::new_password;
 use crate::tenant::{NotReady, Tenant};
 

@@ -23,7 +23,6 @@ use tokio::task::JoinSet;
 use crate::crd::ZooKeeperEnsemble;
 
 use super::labelled::{Labelled, owner_key};
-use super::queue::Key;
 use crate::kubernetes::api::call;
 use crate::kubernetes::api::ensemble::Namespaced;
 use crate::kubernetes::api::watches::{Watch, Watches};
@@ -31,6 +30,7 @@ use crate::kubernetes::ensemble::context::View;
 use crate::kubernetes::ensemble::owned::{Owned, OwnedObject};
 use crate::kubernetes::objects::monitor::PodMonitor;
 use crate::kubernetes::objects::names;
+use crate::kubernetes::schedule::queue::Key;
 use crate::kubernetes::seen::{Seen, condition};
 
 /// A watched ensemble. One that cannot be parsed does not hide the others.

@@ -7,8 +7,8 @@ use kube::runtime::reflector::{ObjectRef, Store, store};
 use kube::runtime::watcher::Event;
 use kube::{Resource, ResourceExt};
 
-use super::queue::Key;
 use crate::kubernetes::objects::names;
+use crate::kubernetes::schedule::queue::Key;
 
 /// The objects of one kind that have the label of an ensemble.
 #[derive(Clone)]

@@ -1,12 +1,10 @@
 //! Schedules the passes: several ensembles at a time, but only one pass at a time for each.
 
-pub(super) mod caches;
+mod accesses;
+mod caches;
 mod labelled;
-pub mod queue;
 pub mod run;
 pub mod show;
-pub(super) mod update_slots;
-pub(super) mod urgency;
 pub mod web;
 
 use std::panic::AssertUnwindSafe;
@@ -29,14 +27,14 @@ use crate::monitor::Monitor;
 use crate::monitor::board::Name;
 
 use self::caches::{Caches, Trigger};
-use self::queue::{Key, Queue};
 use self::show::show;
-use self::urgency::Urgency;
 use self::web::Health;
 use super::ensemble::context::{Context, Memory};
 use super::ensemble::pass::{errors, pass, pause};
 use super::members::Members;
 use crate::kubernetes::api::events::Notice;
+use crate::kubernetes::schedule::queue::{Key, Queue};
+use crate::kubernetes::schedule::urgency::Urgency;
 
 /// Manages all ensembles.
 pub(super) struct Controller<'a, M> {

@@ -18,7 +18,6 @@ use crate::monitor::metrics::Metrics;
 use crate::signals::Signals;
 
 use super::caches::Caches;
-use super::update_slots::UpdateSlots;
 use super::web::{self, Health};
 use super::{Controller, Lanes};
 use crate::kubernetes::api::events::Events;
@@ -28,7 +27,8 @@ use crate::kubernetes::api::{ApiError, call};
 use crate::kubernetes::ensemble::context::{Context, Crash};
 use crate::kubernetes::ensemble::password::Passwords;
 use crate::kubernetes::members::Network;
-use crate::kubernetes::{Settings, access, solr};
+use crate::kubernetes::schedule::update_slots::UpdateSlots;
+use crate::kubernetes::{Settings, solr};
 
 /// The options of `zookeeper-operator run`.
 #[derive(Clone, Debug)]
@@ -176,7 +176,7 @@ async fn work(
     monitor.metrics.set_lease_held(true);
     tracing::info!(ensembles = caches.keys().len(), "managing these ensembles");
     let broken = caches.take_tasks();
-    let accesses = Box::pin(access::controller::run(ctx, &caches, &options.namespaces));
+    let accesses = Box::pin(super::accesses::run(ctx, &caches, &options.namespaces));
     let controller = Controller {
         lanes,
         caches: &caches,

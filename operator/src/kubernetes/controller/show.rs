@@ -5,10 +5,10 @@ use crate::crd::ZooKeeperEnsemble;
 use crate::monitor::board::{Board, Name};
 use crate::status::Now;
 
-use super::queue::Key;
 use crate::kubernetes::ensemble::context::{Context, Memory};
 use crate::kubernetes::ensemble::pass::{Outcome, errors};
 use crate::kubernetes::ensemble::status::accepted;
+use crate::kubernetes::schedule::queue::Key;
 
 /// Shows what a pass over `ensemble` has found. If it has not got that far, shows the stored status: an ensemble must
 /// not vanish from the metrics just when something is wrong with it.

@@ -11,12 +11,12 @@ use k8s_openapi::api::discovery::v1::Endpoint;
 use kube::api::{ListParams, ObjectMeta};
 use kube::{Resource, ResourceExt};
 
-use super::claims::check_ensemble_is_current;
 use crate::backend::BackendError;
 use crate::crd::take_over::Alias;
 use crate::kubernetes::api::call;
 use crate::kubernetes::api::ensemble::EnsembleApi;
 use crate::kubernetes::objects::{alias, names};
+use crate::kubernetes::parts::claims::check_ensemble_is_current;
 use crate::kubernetes::seen::{by_name, health};
 use crate::observed::Observed;
 use crate::status::Now;

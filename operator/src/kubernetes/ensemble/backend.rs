@@ -5,7 +5,7 @@
 use super::context::{Context, Memory};
 use super::gather::gather;
 use super::status::{accepted_text, notices, unobserved, write_status};
-use super::{boxed, claims, in_place, pods, sasl, secrets};
+use super::{boxed, in_place, pods};
 use crate::backend::{Backend, BackendError, Class, leader_first, removal, rewrite};
 use crate::contact::Contact;
 use crate::crd::ZooKeeperEnsembleStatus;
@@ -14,6 +14,7 @@ use crate::kubernetes::api::ensemble::EnsembleApi;
 use crate::kubernetes::api::events::Notice;
 use crate::kubernetes::members::Members;
 use crate::kubernetes::objects::names;
+use crate::kubernetes::parts::{claims, sasl, secrets};
 use crate::kubernetes::recovery;
 use crate::membership::{Role, ServerId, with_roles};
 use crate::move_leader::MoveError;

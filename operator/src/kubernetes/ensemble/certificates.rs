@@ -10,7 +10,6 @@ use k8s_openapi::api::core::v1::Secret;
 use kube::ResourceExt;
 use kube::api::ObjectMeta;
 
-use super::secrets::{self, ServerSecrets, files};
 use crate::backend::{BackendError, Class};
 use crate::certificates::{CertSecret, Offer, Reports, Request, Store, review};
 use crate::contact::Contact;
@@ -18,6 +17,7 @@ use crate::crd::tls::IssuerRef;
 use crate::kubernetes::api::ensemble::EnsembleApi;
 use crate::kubernetes::objects::certificate::Certificate;
 use crate::kubernetes::objects::{alias, names};
+use crate::kubernetes::parts::secrets::{self, ServerSecrets, files};
 use crate::kubernetes::seen::{ask_at, health, stages};
 use crate::membership::ServerId;
 use crate::observed::Observed;

@@ -7,6 +7,7 @@ use crate::backend::{BackendError, ask_all};
 use crate::kubernetes::api::ensemble::EnsembleApi;
 use crate::kubernetes::members::Members;
 use crate::kubernetes::objects::record;
+use crate::kubernetes::parts::tasks;
 use crate::kubernetes::take_over::progress::translate;
 use crate::kubernetes::{recovery, seen, standby};
 use crate::membership::ServerId;
@@ -26,7 +27,7 @@ pub(super) async fn gather(
     Box::pin(memory.certificates.read(cx)).await?;
     let contacts = memory.certificates.contacts(cx);
     let asked = ask_all(&contacts, |it| members.ask(it));
-    let (mut reports, shipper) = futures::join!(asked, super::tasks::ask_shipper(cx, members));
+    let (mut reports, shipper) = futures::join!(asked, tasks::ask_shipper(cx, members));
     let silent = contacts.into_keys().filter(|id| !reports.contains_key(id));
     memory.pods.note_silent(silent, cx.now);
     let has_old_names = translate(cx.cluster, cx.settings, &mut reports);

@@ -7,11 +7,12 @@ use std::time::Duration;
 use k8s_openapi::api::core::v1::Secret;
 use kube::ResourceExt;
 
+use super::in_place;
 use super::password::Passwords;
-use super::{in_place, sasl, secrets};
 use crate::backend::{BackendError, Class};
 use crate::kubernetes::api::ensemble::EnsembleApi;
 use crate::kubernetes::objects::names;
+use crate::kubernetes::parts::{sasl, secrets};
 use crate::kubernetes::seen::health;
 use crate::observed::Observed;
 use crate::status::Now;

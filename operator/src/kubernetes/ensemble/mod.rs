@@ -3,9 +3,7 @@
 
 mod aliases;
 mod backend;
-pub(super) mod bucket_keys;
 pub(super) mod certificates;
-pub(super) mod claims;
 pub mod context;
 mod failures;
 mod gather;
@@ -16,11 +14,8 @@ mod ownership;
 pub mod pass;
 pub(super) mod password;
 mod pods;
-pub(super) mod sasl;
-pub(super) mod secrets;
 pub mod shared;
 pub(super) mod status;
-pub(super) mod tasks;
 mod volumes;
 
 /// Makes a future in a stack frame of its own, and boxes it. An unoptimized build reserves room in the caller's frame for each future

@@ -13,7 +13,7 @@ use super::status::patch_status;
 use crate::backend::BackendError;
 use crate::crd::status::KeeperStatus;
 use crate::crd::{ZooKeeperEnsemble, ZooKeeperEnsembleStatus};
-use crate::kubernetes::controller::queue::Key;
+use crate::kubernetes::schedule::queue::Key;
 use crate::kubernetes::seen::health;
 use crate::status::Now;
 

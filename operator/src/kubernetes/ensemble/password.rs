@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use kube::ResourceExt;
 
-use super::secrets;
 use crate::kubernetes::api::ensemble::EnsembleApi;
+use crate::kubernetes::parts::secrets;
 use crate::kubernetes::seen::health;
 use crate::observed::{Member, Observed};
 use crate::status::Now;

@@ -7,15 +7,15 @@ use k8s_openapi::api::core::v1::{ConfigMap, Pod};
 use kube::ResourceExt;
 use serde_json::{Value, json};
 
-use super::claims;
-use super::sasl::prepare_start;
-use super::secrets::ServerSecrets;
 use crate::backend::{BackendError, Class};
 use crate::crd::spec::Retention;
 use crate::kubernetes::api::ensemble::{EnsembleApi, exactly};
 use crate::kubernetes::api::{ApiError, call};
 use crate::kubernetes::objects::given::Given;
 use crate::kubernetes::objects::{member_config, names, pod, requests, sasl, zones};
+use crate::kubernetes::parts::claims;
+use crate::kubernetes::parts::sasl::prepare_start;
+use crate::kubernetes::parts::secrets::ServerSecrets;
 use crate::kubernetes::seen::{Seen, condition, health, templates, trouble};
 use crate::membership::{Role, ServerId};
 use crate::observed::{Instance, Member, Observed, TroubleKind};
@@ -136,7 +136,7 @@ impl Pods {
         instead: Option<&Cluster>,
     ) -> Result<(), BackendError> {
         if let Some(pod) = cx.pod_seen(id) {
-            if requests::are_in_the_way(pod) {
+            if condition::lacks_room_for_defaults(pod) {
                 self.lack_room.insert(id);
             }
             // The pod has ended, or fails with an old template. The next pass creates a new one.

@@ -38,6 +38,7 @@ pub(super) mod record;
 pub(super) mod requests;
 pub(super) mod sasl;
 mod services;
+pub(super) mod take_over;
 pub(super) mod task;
 pub(super) mod zones;
 
@@ -59,7 +60,6 @@ use crate::crd::ZooKeeperEnsemble;
 use crate::kubernetes::Settings;
 use crate::kubernetes::objects::monitor::PodMonitor;
 use crate::kubernetes::objects::pod::{DATA, KEY_STORE, LOG, SECRETS, TLS, shutdown_delay_ms};
-use crate::kubernetes::take_over::objects as take_over;
 use crate::membership::{Membership, Role, Server, ServerId};
 use crate::observed::Observed;
 use crate::plan::safety::lacks_third_voter;
@@ -214,7 +214,6 @@ pub fn member_config(
         trust_store: &format!("{TLS}/{TRUST_FILE}"),
         probes_from: "127.0.0.1,::1",
     };
-    let source = MembershipSource::Servers(observed.standby_list(id).unwrap_or(membership));
     let mut template = desired.template(meant).clone();
     if observed.was_led() && !may_begin_again(cluster, observed) {
         let (key, value) = NO_NEW_HISTORY;
@@ -228,10 +227,10 @@ pub fn member_config(
         domain,
         zoo::network::ID,
     ));
-    observed.add_standby_keys(&mut template.keys);
     let delay = template.keys.entry(SHUTDOWN_DELAY.into());
     delay.or_insert_with(|| shutdown_delay_ms(cluster, meant).to_string());
-    let role = observed.standby().map_or(meant, |_| Role::Observer);
+    let (role, list) = observed.as_standby(id, meant, &mut template.keys);
+    let source = MembershipSource::Servers(list.unwrap_or(membership));
     let text = zoo_cfg(&template, &place, role, &source);
     let text = take_over::with_shared_sessions(cluster, &text);
     let scope = Scope { ensemble, cluster };

@@ -7,7 +7,6 @@ use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use kube::ResourceExt;
 
 use super::names;
-use crate::kubernetes::seen::condition::unscheduled;
 
 /// The pod with the default requests; `None` if the manifest sets its resources.
 pub(crate) fn with_default(pod: &Pod) -> Option<Pod> {
@@ -22,15 +21,6 @@ pub(crate) fn with_default(pod: &Pod) -> Option<Pod> {
     pod.annotations_mut()
         .insert(names::DEFAULT_REQUESTS.into(), "true".into());
     Some(pod)
-}
-
-/// True if the default requests may be why the scheduler or the kubelet has no room for a pod.
-pub(crate) fn are_in_the_way(pod: &Pod) -> bool {
-    let scheduler = unscheduled(pod).and_then(|it| it.message.as_ref());
-    let kubelet = pod.status.as_ref().and_then(|it| it.reason.as_ref());
-    pod.annotations().contains_key(names::DEFAULT_REQUESTS)
-        && (scheduler.is_some_and(|it| it.contains("Insufficient"))
-            || kubelet.is_some_and(|it| it.starts_with("OutOf")))
 }
 
 const DEFAULT: [(&str, &str); 2] = [("cpu", "50m"), ("memory", "128Mi")];

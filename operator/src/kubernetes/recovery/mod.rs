@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 
 use super::api::ApiError;
 use super::api::ensemble::EnsembleApi;
-use super::ensemble::bucket_keys::BucketKeys;
-use super::ensemble::tasks;
 use super::members::Members;
 use super::objects::names::{METRICS_PORT, SEED};
+use super::parts::bucket_keys::BucketKeys;
+use super::parts::tasks;
 use super::seen::{address_of, task};
 use crate::backend::BackendError;
 use crate::membership::ServerId;

@@ -3,6 +3,7 @@
 use k8s_openapi::api::core::v1::{Node, NodeCondition, Pod, PodCondition};
 use kube::ResourceExt;
 
+use crate::kubernetes::objects::names;
 use crate::observed::Disruption;
 
 /// True if a pod has finished. It never runs again, whatever its restart policy says. Nodes leave such pods behind
@@ -39,6 +40,15 @@ pub(crate) fn of_pod<'a>(pod: &'a Pod, kind: &str) -> Option<&'a PodCondition> {
 /// The condition of a pod that finds no node.
 pub(crate) fn unscheduled(pod: &Pod) -> Option<&PodCondition> {
     of_pod(pod, "PodScheduled").filter(|condition| condition.status == "False")
+}
+
+/// True if the default requests may be why the scheduler or the kubelet has no room for a pod.
+pub(crate) fn lacks_room_for_defaults(pod: &Pod) -> bool {
+    let scheduler = unscheduled(pod).and_then(|it| it.message.as_ref());
+    let kubelet = pod.status.as_ref().and_then(|it| it.reason.as_ref());
+    pod.annotations().contains_key(names::DEFAULT_REQUESTS)
+        && (scheduler.is_some_and(|it| it.contains("Insufficient"))
+            || kubelet.is_some_and(|it| it.starts_with("OutOf")))
 }
 
 /// Why the cluster ends a pod, if it does.

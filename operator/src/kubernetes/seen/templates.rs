@@ -3,10 +3,10 @@
 use k8s_openapi::api::core::v1::Pod;
 use kube::ResourceExt;
 
-use super::{Seen, by_name};
+use super::{Seen, by_name, condition};
 use crate::crd::{ZooKeeperEnsemble, ZooKeeperEnsembleStatus};
 use crate::kubernetes::objects::given::Given;
-use crate::kubernetes::objects::{names, requests};
+use crate::kubernetes::objects::names;
 use crate::observed::{Instance, Member, Observed, Resize};
 use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::{Desired, desired};
@@ -54,7 +54,7 @@ pub(super) fn note_outdated_pod(
         member.template_hash = None;
     }
     let may_start = member.instance == Instance::Failed && !member.retired && !member.restored;
-    if may_start && requests::are_in_the_way(pod) {
+    if may_start && condition::lacks_room_for_defaults(pod) {
         // It has no node, so no quorum relies on it.
         member.instance = Instance::Stopped;
     }

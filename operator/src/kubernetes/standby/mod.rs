@@ -4,8 +4,8 @@ use kube::ResourceExt;
 use serde_json::json;
 
 use super::api::ensemble::EnsembleApi;
-use super::ensemble::claims::patch_claim;
 use super::objects::names::data_claim;
+use super::parts::claims::patch_claim;
 use super::seen::by_name;
 use crate::backend::BackendError;
 use crate::membership::ServerId;

@@ -10,13 +10,14 @@ use kube::ResourceExt;
 use kube::api::{Patch, PatchParams};
 use serde_json::json;
 
-use super::{deletion, objects};
+use super::deletion;
 use crate::backend::{BackendError, Class};
 use crate::contact::Contact;
 use crate::kubernetes::api::ApiError;
 use crate::kubernetes::api::ensemble::EnsembleApi;
-use crate::kubernetes::ensemble::{sasl, secrets};
 use crate::kubernetes::members::Members;
+use crate::kubernetes::objects::take_over as objects;
+use crate::kubernetes::parts::{sasl, secrets};
 use crate::kubernetes::seen::{by_name, health};
 use crate::observed::take_over::{Seats, replicas};
 use crate::plan::take_over::check::{Logins, OldServers, config_maps};

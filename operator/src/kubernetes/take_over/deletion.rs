@@ -6,12 +6,13 @@ use kube::api::{Patch, PatchParams};
 use kube::{Api, Client, ResourceExt};
 use serde_json::json;
 
-use super::{objects, progress};
+use super::progress;
 use crate::crd::ZooKeeperEnsemble;
 use crate::crd::take_over::{FINALIZER, Phase, is_going};
 use crate::kubernetes::api::ensemble::EnsembleApi;
 use crate::kubernetes::api::lease::Fence;
 use crate::kubernetes::api::{ApiError, call};
+use crate::kubernetes::objects::take_over as objects;
 
 /// True if an ensemble is being deleted, and needs no more care. This relies on nothing that a pass needs, since a namespace
 /// that is deleted loses its objects in any order.

@@ -3,7 +3,6 @@
 mod check;
 pub(super) mod deletion;
 mod names;
-pub(super) mod objects;
 pub(super) mod progress;
 
 use std::collections::BTreeMap;
@@ -17,9 +16,10 @@ use self::check::{Check, scale};
 use self::names::Holders;
 use super::api::ApiError;
 use super::api::ensemble::EnsembleApi;
-use super::ensemble::claims::check_ensemble_is_current;
 use super::members::Members;
 use super::objects::names::{CLIENT_PORT, is_for};
+use super::objects::take_over as objects;
+use super::parts::claims::check_ensemble_is_current;
 use super::seen::{self, by_name, health};
 use crate::backend::{BackendError, ask_all};
 use crate::contact::Contact;

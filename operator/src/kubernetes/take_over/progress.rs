@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 use k8s_openapi::api::core::v1::{ConfigMap, Pod};
 use kube::ResourceExt;
 
-use super::objects;
 use crate::crd::ZooKeeperEnsemble;
 use crate::crd::take_over::{Phase, Record};
 use crate::kubernetes::Settings;
 use crate::kubernetes::objects::names;
+use crate::kubernetes::objects::take_over as objects;
 use crate::kubernetes::seen::{Seen, by_name, condition, task, whose_claim};
 use crate::membership::{Address, Membership, Role, Server, ServerId};
 use crate::observed::backup::Task;

@@ -17,14 +17,14 @@ use kube::runtime::{WatchStreamExt, watcher};
 use kube::{Api, ResourceExt};
 use tokio::time::{Instant, sleep};
 
-use super::object::ensemble_of;
-use super::pass::pass;
 use crate::crd::sharing::ZooKeeperAccess;
+use crate::kubernetes::access::object::ensemble_of;
+use crate::kubernetes::access::pass::pass;
 use crate::kubernetes::api::call;
 use crate::kubernetes::controller::caches::Caches;
-use crate::kubernetes::controller::queue::{Key, Queue};
 use crate::kubernetes::ensemble::context::Context;
 use crate::kubernetes::members::Members;
+use crate::kubernetes::schedule::queue::{Key, Queue};
 use crate::status::Now;
 use crate::wanted::desired::hash_of;
 

@@ -50,7 +50,7 @@ pub(crate) fn record(ensemble: &ZooKeeperEnsemble, name: String, record: &Record
 }
 
 /// The trial name, and its address in the family of this old `server`. That address is set aside for examples, so nothing has it.
-pub(super) fn trial_name(
+pub(crate) fn trial_name(
     cluster: &Cluster,
     settings: &Settings,
     server: SocketAddr,
@@ -69,7 +69,7 @@ pub(super) fn trial_name(
 
 /// The slice with that name. It also has the old server's address, which OpenShift lets only some write. That is not ready, so
 /// nobody is led there.
-pub(super) fn trial(
+pub(crate) fn trial(
     cluster: &Cluster,
     settings: &Settings,
     record: &ConfigMap,

@@ -25,6 +25,8 @@ pub const ENSEMBLES: &[Rule] = &[
     rule("", "pods/eviction", &["create"]),
     rule("", "pods/resize", &["patch"]),
     rule("", "persistentvolumeclaims", OWN),
+    // To know if a new pod fits in the place of the old one.
+    rule("", "resourcequotas", &["list"]),
     rule("", "services", OWN),
     rule("", "configmaps", OWN),
     rule("policy", "poddisruptionbudgets", OWN),

@@ -356,6 +356,7 @@ fn cause(observed: &Observed, plan: &Plan, error: Option<&str>) -> (&'static str
         Some(error) if error.contains("quota") => {
             return ("QuotaOrScheduling", STALLED_AFTER_SHORT_S);
         }
+        Some(error) if error.contains("dry run") => return ("BadTemplate", STALLED_AFTER_SHORT_S),
         Some(_) if plan.next.as_ref().is_some_and(changes) => {
             return ("ReconfigRejected", STALLED_AFTER_LONG_S);
         }

@@ -5,6 +5,7 @@ pub mod cluster;
 pub mod desired;
 pub mod drill;
 pub mod earlier;
+pub mod edit;
 pub mod render;
 pub mod sasl;
 pub mod solr;

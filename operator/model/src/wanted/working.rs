@@ -5,6 +5,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::cluster::{Cluster, RoleSpec};
+use crate::crd::ZooKeeperEnsembleStatus;
 use crate::crd::sasl::SaslSpec;
 
 /// The part of a manifest that members were ready with. The status keeps it as JSON, so new fields need a serde default.
@@ -32,6 +33,12 @@ impl Working {
             observers: it.observers,
         };
         serde_json::to_string(&working).expect("a manifest is plain data")
+    }
+
+    /// The current manifest with the templates that a status has on record.
+    pub fn of(status: Option<&ZooKeeperEnsembleStatus>, cluster: &Cluster) -> Option<Cluster> {
+        let working: Self = serde_json::from_str(status?.working_template.as_ref()?).ok()?;
+        Some(working.within(cluster))
     }
 
     /// The current manifest, with this in place of its own templates.

@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 
 use super::lease::Fence;
 use super::{ApiError, call};
-use crate::backend::BackendError;
+use crate::backend::{BackendError, Class};
 use crate::crd::{ZooKeeperEnsemble, ZooKeeperEnsembleStatus};
 use crate::kubernetes::Settings;
 use crate::kubernetes::objects::claim::claims_uid;
@@ -70,6 +70,25 @@ impl EnsembleApi<'_> {
     ) -> Result<K, ApiError> {
         let what = format!("creating {noun} {}", object.name_any());
         self.write(what, self.api().create(&post(), object)).await
+    }
+
+    /// Like [`Self::create`], but nothing is stored.
+    pub(crate) async fn try_create<K: Namespaced>(&self, object: &K) -> Result<K, ApiError> {
+        let what = format!("trying {} {}", K::kind(&()), object.name_any());
+        let params = PostParams {
+            dry_run: true,
+            ..post()
+        };
+        call(what, self.api().create(&params, object))
+            .await
+            .map_err(|error| match error.why.contains("failed calling webhook") {
+                // That can last for hours, in which the rest of the API works.
+                true => ApiError {
+                    class: Class::Refused,
+                    ..error
+                },
+                false => error,
+            })
     }
 
     /// Reads the metadata of an object, if it exists.

@@ -5,7 +5,7 @@
 use super::context::{Context, Memory};
 use super::gather::gather;
 use super::status::{accepted_text, notices, unobserved, write_status};
-use super::{boxed, in_place, pods};
+use super::{boxed, in_place, pods, stopping};
 use crate::backend::{Backend, BackendError, Class, leader_first, removal, rewrite};
 use crate::contact::Contact;
 use crate::crd::ZooKeeperEnsembleStatus;
@@ -90,7 +90,8 @@ impl<M: Members> Backend for KubernetesBackend<'_, M> {
         observed: &Observed,
         step: &Step,
     ) -> Result<(), BackendError> {
-        if matches!(step, Step::Restart { .. }) {
+        if let Step::Restart { id } = step {
+            boxed(|| self.memory.pods.check_restart(&self.cx, observed, *id)).await?;
             Box::pin(sasl::update(&self.cx)).await?;
         }
         self.tell_step(step).await;
@@ -174,11 +175,11 @@ impl<M: Members> KubernetesBackend<'_, M> {
                 boxed(|| self.void_late_promotion(observed, ids)).await?;
                 let mut outcome = Ok(());
                 for id in ids {
-                    outcome = outcome.and(boxed(|| pods::delete(cx, *id)).await);
+                    outcome = outcome.and(boxed(|| stopping::delete(cx, *id)).await);
                 }
                 outcome
             }
-            Step::Retire { id, data } => boxed(|| pods::retire(cx, *id, *data)).await,
+            Step::Retire { id, data } => boxed(|| stopping::retire(cx, *id, *data)).await,
             Step::Replace { id, why } => {
                 let why = names::retired_value(&why.to_string());
                 boxed(|| claims::set_retired(cx, *id, Some(&why))).await
@@ -216,7 +217,7 @@ impl<M: Members> KubernetesBackend<'_, M> {
     ) -> Result<(), BackendError> {
         let cx = &self.cx;
         self.memory.shared.protect_voters(cx, observed).await?;
-        pods::check_all_stay(cx).await?;
+        stopping::check_all_stay(cx).await?;
         let password = secrets::super_password(cx).await?;
         let contacts = self.contacts_for_change(leader_first(observed))?;
         match self.as_superuser(&contacts, &password, change).await {

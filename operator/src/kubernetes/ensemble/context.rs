@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use kube::{Client, ResourceExt};
 
+use super::admission::Verdict;
 use super::aliases::Aliases;
 use super::certificates::CertCache;
 use super::failures::Failures;
@@ -85,6 +86,7 @@ pub struct Memory {
     /// The version of the object that could not be parsed.
     pub(crate) unreadable: Option<String>,
     pub(crate) failures: Failures,
+    pub(crate) verdict: Verdict,
     pub(crate) certificates: CertCache,
     pub(crate) password: Rejection,
     pub(crate) logins: Logins,

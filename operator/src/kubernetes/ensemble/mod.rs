@@ -1,6 +1,7 @@
 //! [`pass`] looks at one ensemble and takes at most one step. `gather` asks all questions, and `backend` hands the step to `pods`,
 //! `claims`, `certificates` or the members. Each part keeps its own piece of [`context::Memory`].
 
+mod admission;
 mod aliases;
 mod backend;
 pub(super) mod certificates;
@@ -9,6 +10,7 @@ mod failures;
 mod gather;
 mod in_place;
 mod logins;
+mod manifest;
 pub mod owned;
 mod ownership;
 pub mod pass;
@@ -16,6 +18,7 @@ pub(super) mod password;
 mod pods;
 pub mod shared;
 pub(super) mod status;
+mod stopping;
 mod volumes;
 
 /// Makes a future in a stack frame of its own, and boxes it. An unoptimized build reserves room in the caller's frame for each future

@@ -14,8 +14,8 @@ use super::backend::KubernetesBackend;
 use super::context::{Context, Memory, View};
 use super::failures::{Failures, TELL_AFTER_FAILURES};
 use super::owned::{Owned, OwnedObject};
-use super::status::{accepted, write_status};
-use super::{boxed, in_place, ownership, pods};
+use super::status::write_status;
+use super::{boxed, in_place, manifest, ownership, pods};
 use crate::backend::{Backend, BackendError, Class};
 use crate::crd::{ZooKeeperEnsemble, ZooKeeperEnsembleStatus, is_going};
 use crate::kubernetes::api::ensemble::EnsembleApi;
@@ -25,20 +25,17 @@ use crate::kubernetes::members::Members;
 use crate::kubernetes::objects::names;
 use crate::kubernetes::parts::claims;
 use crate::kubernetes::schedule::queue::Key;
-use crate::kubernetes::seen::{Seen, id_of, stages};
-use crate::kubernetes::take_over::{deletion, progress::progress};
-use crate::kubernetes::{Settings, standby};
+use crate::kubernetes::seen::{Seen, id_of};
+use crate::kubernetes::standby;
+use crate::kubernetes::take_over::deletion;
 use crate::membership::ServerId;
 use crate::monitor::board::Figures;
 use crate::observed::Observed;
 use crate::plan::{Plan, Reason, Step, next};
 use crate::reconcile;
-use crate::resolve::resume;
 use crate::status::{INVALID_SPEC, Now, blocked};
 use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::desired;
-use crate::wanted::earlier::{accepted_by_first_release, has_same_overrides, validate_after};
-use crate::wanted::validate::{backup_on_kubernetes, beyond_the_pod};
 
 /// The result of a pass.
 #[derive(Debug, Default)]
@@ -150,7 +147,8 @@ async fn attempt<M: Members>(
             return Ok(Outcome::default());
         }
         let before = ensemble.status.clone().unwrap_or_default();
-        let (cluster, problems) = manifest_in_force(&ctx.settings, &ensemble, &seen);
+        let (cluster, problems) =
+            boxed(|| manifest::in_force(ctx, &ensemble, &seen, &mut memory.verdict, now)).await?;
         let Some(cluster) = &cluster else {
             let (generation, words) = (ensemble.metadata.generation, problems.unwrap_or_default());
             let status = blocked(&before, generation, INVALID_SPEC, &words, now);
@@ -257,47 +255,6 @@ fn unlisted(
     let names = data.chain(with_log.map(|id| names::log_claim(&ensemble.name_any(), id)));
     let listed = |name: &String| found.iter().any(|claim| claim.name_any() == *name);
     names.filter(|name| !listed(name)).collect()
-}
-
-/// The manifest in force, and the problems of the current one. If that is invalid, the last valid one stays in force, so that its
-/// members are still looked after. There may never have been one.
-fn manifest_in_force(
-    settings: &Settings,
-    ensemble: &ZooKeeperEnsemble,
-    seen: &Seen,
-) -> (Option<Cluster>, Option<String>) {
-    let beyond = match settings.any_pod_overrides {
-        true => Vec::new(),
-        false => beyond_the_pod(&ensemble.spec),
-    };
-    let stored = accepted(ensemble).map(|it| it.or_else(|| accepted_by_first_release(ensemble)));
-    let before = stored.as_ref().ok().and_then(Option::as_ref);
-    let valid = validate_after(ensemble, before).and_then(|cluster| {
-        let mut problems = backup_on_kubernetes(ensemble, settings.any_pod_overrides);
-        if !before.is_some_and(|it| has_same_overrides(&cluster, it)) {
-            problems.extend(beyond);
-        }
-        problems.extend(progress(ensemble, &cluster, seen).err());
-        problems.is_empty().then_some(cluster).ok_or(problems)
-    });
-    let (cluster, problems) = match valid {
-        Ok(cluster) => (Some(cluster), None),
-        Err(problems) => {
-            let mut problems: Vec<String> = problems.iter().map(ToString::to_string).collect();
-            let before = stored.unwrap_or_else(|error| {
-                problems.push(format!("status.acceptedSpec cannot be read: {error}"));
-                None
-            });
-            (before, Some(problems.join("; ")))
-        }
-    };
-    let cluster = cluster.and_then(|it| {
-        // Without the record of a take-over, not even the last valid manifest can be followed.
-        let progress = progress(ensemble, &it, seen).ok()?;
-        let (status, running) = (ensemble.status.as_ref(), stages::running(seen));
-        Some(resume(settings.complete(it), status, &running, progress))
-    });
-    (cluster, problems)
 }
 
 /// Publishes the status, takes the planned step and updates the shared objects.

@@ -5,31 +5,35 @@ use std::time::Duration;
 
 use k8s_openapi::api::core::v1::{ConfigMap, Pod};
 use kube::ResourceExt;
-use serde_json::{Value, json};
 
+use super::admission;
+use super::stopping::{delete, end};
 use crate::backend::{BackendError, Class};
-use crate::crd::spec::Retention;
-use crate::kubernetes::api::ensemble::{EnsembleApi, exactly};
+use crate::kubernetes::api::ensemble::EnsembleApi;
 use crate::kubernetes::api::{ApiError, call};
 use crate::kubernetes::objects::given::Given;
 use crate::kubernetes::objects::{member_config, names, pod, requests, sasl, zones};
 use crate::kubernetes::parts::claims;
 use crate::kubernetes::parts::sasl::prepare_start;
 use crate::kubernetes::parts::secrets::ServerSecrets;
+use crate::kubernetes::seen::quota::Quota;
 use crate::kubernetes::seen::{Seen, condition, health, templates, trouble};
 use crate::membership::{Role, ServerId};
 use crate::observed::{Instance, Member, Observed, TroubleKind};
-use crate::plan::{safety, stays_behind};
+use crate::plan::stays_behind;
 use crate::status::Now;
 use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::desired;
 use crate::wanted::earlier;
+use crate::wanted::working::Working;
 
 /// The memory of an ensemble's pods.
 #[derive(Debug, Default)]
 pub(crate) struct Pods {
     /// Members whose pods the API server has rejected.
     refused: BTreeMap<ServerId, Refused>,
+    /// The last refusal that made a member fall back to the last template that worked.
+    fell_back: Option<Refused>,
     /// Members whose last pod found no room with the default requests.
     lack_room: BTreeSet<ServerId>,
     /// Members whose pods the operator has ended to give them the current template, which may be the cure.
@@ -44,7 +48,7 @@ pub(crate) struct Pods {
 
 /// The API server has rejected a member's pod, because of a quota or a setting. An immediate retry would fail too, so
 /// other steps come first; one of them may even help.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct Refused {
     /// Number of earlier rejections in a row.
     tries: u32,
@@ -107,8 +111,21 @@ impl Pods {
     ) -> Result<(), BackendError> {
         let instead = Box::pin(prepare_start(cx, observed)).await?;
         let (instead, mut outcome) = (instead.as_deref(), Ok(()));
-        for id in ids {
-            let started = self.start_one(cx, observed, *id, secrets, instead).await;
+        // If a quota has room for only some, voters get it.
+        let (voters, others): (Vec<&ServerId>, Vec<_>) =
+            ids.iter().partition(|id| votes(observed, **id));
+        for id in voters.into_iter().chain(others) {
+            let started = match self
+                .voter_without_room(observed)
+                .filter(|_| !votes(observed, *id))
+            {
+                Some((voter, _)) => Err(BackendError::Refused(format!(
+                    "member {id} waits until the quota has room for member {voter}, which votes"
+                ))),
+                None => {
+                    Box::pin(self.start_or_fall_back(cx, observed, *id, secrets, instead)).await
+                }
+            };
             let tries = self.refused.remove(id).map_or(0, |it| it.tries + 1);
             if let (Err(error), Some(member)) = (&started, observed.members.get(id))
                 && error.class() == Class::Refused
@@ -124,6 +141,82 @@ impl Pods {
             outcome = outcome.and(started);
         }
         outcome
+    }
+
+    /// A voter whose pod exceeds a quota, with the refusal.
+    pub(crate) fn voter_without_room(&self, observed: &Observed) -> Option<(ServerId, &str)> {
+        let waits = |id| {
+            observed
+                .members
+                .get(&id)
+                .is_some_and(|it| it.pod.name.is_none() && it.condemned.is_none())
+        };
+        let mut all = self.refused.iter().map(|(id, it)| (*id, it.words.as_str()));
+        all.find(|(id, words)| {
+            votes(observed, *id) && waits(*id) && Quota::exceeded(words).is_some()
+        })
+    }
+
+    /// If the current template keeps being refused, takes the last that worked. The first refusals say little, because a quota
+    /// counts the old pod for a moment after its end.
+    async fn start_or_fall_back(
+        &mut self,
+        cx: &EnsembleApi<'_>,
+        observed: &Observed,
+        id: ServerId,
+        secrets: &ServerSecrets,
+        instead: Option<&Cluster>,
+    ) -> Result<(), BackendError> {
+        let started = Box::pin(self.start_one(cx, observed, id, secrets, instead)).await;
+        let is_refused = started
+            .as_ref()
+            .is_err_and(|it| it.class() == Class::Refused);
+        let lasting = self
+            .refused
+            .get(&id)
+            .filter(|it| is_refused && it.tries > 0)
+            .cloned();
+        let working = Working::of(cx.ensemble.status.as_ref(), cx.cluster)
+            .filter(|it| it != cx.cluster)
+            .map(Box::new);
+        let (Some(refused), Some(working)) = (lasting, working) else {
+            return started;
+        };
+        // If both are refused, the manifest's template is the one to explain.
+        Box::pin(self.start_one(cx, observed, id, secrets, Some(&working)))
+            .await
+            .or(started)?;
+        self.fell_back = Some(Refused {
+            retry_at: cx.now + RETRY_TEMPLATE,
+            ..refused
+        });
+        Ok(())
+    }
+
+    /// Checks that a member would come back. One that serves nobody has nothing to lose.
+    pub(crate) async fn check_restart(
+        &self,
+        cx: &EnsembleApi<'_>,
+        observed: &Observed,
+        id: ServerId,
+    ) -> Result<(), BackendError> {
+        let Some(member) = observed.members.get(&id).filter(|it| !it.is_idle()) else {
+            return Ok(());
+        };
+        admission::check_restart(cx, id, member.role).await?;
+        // A webhook may let dry runs pass. Then the member would restart and fall back without end.
+        let hash = &cx.desired.template(member.role).hash;
+        match self
+            .fell_back
+            .as_ref()
+            .filter(|it| it.template_hash == *hash && cx.now < it.retry_at)
+        {
+            Some(it) => Err(BackendError::Refused(format!(
+                "{}; the next attempt is at {:.0}",
+                it.words, it.retry_at
+            ))),
+            None => Ok(()),
+        }
     }
 
     /// Makes the pod from the manifest `instead`, if there is one.
@@ -232,6 +325,10 @@ impl Refused {
     }
 }
 
+fn votes(observed: &Observed, id: ServerId) -> bool {
+    observed.known().and_then(|it| it.role(id)) == Some(Role::Voter)
+}
+
 /// Checks that a pod that already exists is ours. If it was not found by its labels, someone has removed them, and
 /// they are restored.
 async fn check_pod(cx: &EnsembleApi<'_>, id: ServerId, role: Role) -> Result<(), BackendError> {
@@ -323,108 +420,10 @@ async fn update_pod(
     }
 }
 
-/// Checks that no pod was deleted since it was observed. Until this step an older budget was in force,
-/// which may have let a drain evict two members. They still serve for a moment, so the leader would accept the change.
-pub(crate) async fn check_all_stay(cx: &EnsembleApi<'_>) -> Result<(), ApiError> {
-    let what = format!("listing the pods of {}", cx.cluster.name);
-    let live: Vec<Pod> = cx.list("pods").await?;
-    let stays = |pod: &Pod| {
-        let mut live = live.iter();
-        live.any(|it| it.uid() == pod.uid() && !condition::is_terminating(it))
-    };
-    let mut seen = cx.seen.pods.iter();
-    match seen.all(|pod| condition::is_terminating(pod) || stays(pod)) {
-        true => Ok(()),
-        false => Err(ApiError::outdated(what, "one has just been deleted")),
-    }
-}
-
-pub(crate) async fn delete(cx: &EnsembleApi<'_>, id: ServerId) -> Result<(), BackendError> {
-    match pod_to_end(cx, id)? {
-        Some(pod) => cx.delete(pod).await,
-        None => Ok(()),
-    }
-}
-
-/// Ends a pod; one that the budget counts is evicted. If a drain evicts another voter at the same moment, the budget
-/// allows only one of the two.
-async fn end(cx: &EnsembleApi<'_>, observed: &Observed, id: ServerId) -> Result<(), BackendError> {
-    if !a_drain_may_take_another(cx.cluster, observed, id) {
-        return delete(cx, id).await;
-    }
-    let Some(pod) = pod_to_end(cx, id)? else {
-        return Ok(());
-    };
-    let name = pod.name_any();
-    let eviction = json!({
-        "apiVersion": "policy/v1",
-        "kind": "Eviction",
-        "metadata": { "name": name },
-        "deleteOptions": { "preconditions": exactly(pod) },
-    });
-    let path = format!("{}/{name}/eviction", cx.api::<Pod>().resource_url());
-    let request = http::Request::post(path)
-        .header(http::header::CONTENT_TYPE, "application/json")
-        .body(eviction.to_string().into_bytes())
-        .expect("the parts are well formed");
-    let answer = cx.client.request::<Value>(request);
-    cx.write(format!("evicting pod {name}"), answer).await?;
-    Ok(())
-}
-
-/// The member's pod, unless there is none or it is already terminating.
-fn pod_to_end<'a>(cx: &'a EnsembleApi<'_>, id: ServerId) -> Result<Option<&'a Pod>, BackendError> {
-    let pod = cx.pod_seen(id);
-    let Some(pod) = pod.filter(|pod| pod.metadata.deletion_timestamp.is_none()) else {
-        return Ok(None);
-    };
-    if !cx.owns(pod) {
-        return Err(BackendError::Refused(format!(
-            "pod {} does not belong to this ensemble",
-            pod.name_any()
-        )));
-    }
-    Ok(Some(pod))
-}
-
-/// Retires a member: its data is kept or deleted by policy, and its configuration is deleted.
-pub(crate) async fn retire(
-    cx: &EnsembleApi<'_>,
-    id: ServerId,
-    data: Retention,
-) -> Result<(), BackendError> {
-    if cx.pod_seen(id).is_some() {
-        // The pod has ended, or never ran. The next pass finds it gone.
-        return delete(cx, id).await;
-    }
-    match data {
-        Retention::Delete => claims::delete(cx, id).await?,
-        Retention::Retain => claims::set_retired(cx, id, Some(names::SCALED_AWAY)).await?,
-    }
-    let name = names::member_config(&cx.cluster.name, id);
-    match cx.metadata::<ConfigMap>(&name).await? {
-        Some(config) if cx.owns(&config) => cx.delete(&config).await,
-        _ => Ok(()),
-    }
-}
-
-/// True if the budget would still let a drain evict another voter while this one restarts. The budget counts ready
-/// pods, whatever the members say. If one is already away, lacks its vote or cannot write, or if only two are left, it
-/// allows no further eviction; then our restart, which was found to be safe, does not need its permission.
-fn a_drain_may_take_another(cluster: &Cluster, observed: &Observed, id: ServerId) -> bool {
-    let counts = |id: ServerId| {
-        let member = observed.members.get(&id);
-        member
-            .is_some_and(|member| member.pod.ready == Some(true) && !member.is_ready_but_blocked())
-            && !observed.lacks_vote(id)
-    };
-    observed.committed.as_ref().is_some_and(|committed| {
-        committed.role(id) == Some(Role::Voter) && committed.voters().all(counts)
-    }) && !safety::lacks_third_voter(cluster, observed)
-}
-
 /// Longer than the pause after a failed pass.
 const RETRY_FIRST: Duration = Duration::from_secs(2);
+/// How long a template is not tried again after a member had to fall back from it.
+const RETRY_TEMPLATE: Duration = Duration::from_secs(600);
 /// How long a member must be silent before that says anything about it. Single answers may be lost.
 const SILENCE: Duration = Duration::from_secs(10);
 /// How long the kubelet may take to restart a server in its existing pod.

@@ -7,6 +7,7 @@
 pub(super) mod adoption;
 pub(super) mod condition;
 pub(super) mod health;
+pub(super) mod quota;
 pub(super) mod stages;
 pub(super) mod storage;
 pub(super) mod task;

@@ -20,8 +20,6 @@ pub(crate) fn last_working(
     seen: &Seen,
     observed: &Observed,
 ) -> Option<Cluster> {
-    let record = ensemble.status.iter().flat_map(|it| &it.working_template);
-    let recorded = record.filter_map(|text| serde_json::from_str::<Working>(text).ok());
     let pods = observed.members.values();
     let pods = pods.filter_map(|it| by_name(&seen.pods, it.pod.name.as_ref()?));
     let with_image = |pod: &Pod| Cluster {
@@ -39,7 +37,7 @@ pub(crate) fn last_working(
             earlier != current && member.file_hash.as_ref() == Some(earlier)
         })
     };
-    let candidates = recorded.map(|it| it.within(cluster));
+    let candidates = Working::of(ensemble.status.as_ref(), cluster).into_iter();
     candidates.chain(pods.map(with_image)).find(is_in_use)
 }
 

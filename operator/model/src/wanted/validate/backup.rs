@@ -136,7 +136,7 @@ fn check_logins(spec: &ZooKeeperEnsembleSpec, problems: &mut Vec<Problem>) {
         }
         for key in labels.keys().filter(|key| is_own(key)) {
             let path = format!("spec.{field}.podLabels.{key}");
-            problems.push(Problem::new(&path, super::pod::OWN.into()));
+            problems.push(Problem::new(&path, super::metadata::OWN.into()));
         }
     }
 }

@@ -7,6 +7,7 @@ mod backup;
 mod clients;
 mod config;
 mod documents;
+mod metadata;
 mod pod;
 mod reach;
 mod schema;
@@ -100,6 +101,7 @@ pub fn validate(ensemble: &ZooKeeperEnsemble) -> Result<Cluster, Vec<Problem>> {
     let mut problems = Vec::new();
     let spec = &ensemble.spec;
     check_counts(spec, &mut problems);
+    check_memory("spec", spec.resources.as_ref(), &mut problems);
     standby::check(spec, &mut problems);
     check_node_ports(&spec.services, &mut problems);
     storage::check("spec.storage", &spec.storage, &mut problems);
@@ -214,6 +216,7 @@ fn role_spec(
         own.storage.as_ref(),
         problems,
     );
+    check_memory(own.path, own.resources.as_ref(), problems);
     let overrides = pod::overrides(&format!("{}.pod", own.path), own.pod, problems);
     RoleSpec {
         replicas: usize::try_from(own.replicas).unwrap_or_default(),
@@ -223,6 +226,23 @@ fn role_spec(
         resources: own.resources.as_ref().or(spec.resources.as_ref()).cloned(),
         pod: pod::merged(&spec.pod, own.pod),
         overrides: common_overrides.iter().cloned().chain(overrides).collect(),
+    }
+}
+
+/// Kubernetes accepts `1500m`, which is a byte and a half.
+fn check_memory(path: &str, resources: Option<&ResourceRequirements>, problems: &mut Vec<Problem>) {
+    let limit = resources.and_then(|it| it.limits.as_ref()?.get("memory"));
+    if let Some(limit) =
+        limit.filter(|it| bytes(it).is_some_and(|bytes| bytes > 0.0 && bytes < 1e6))
+    {
+        let message = format!(
+            "{:?} is less than a megabyte; write a unit such as Mi or Gi (m means thousandths)",
+            limit.0
+        );
+        problems.push(Problem::new(
+            &format!("{path}.resources.limits.memory"),
+            message,
+        ));
     }
 }
 

@@ -5,6 +5,7 @@ use k8s_openapi::api::core::v1::{PodSpec, PodTemplateSpec};
 use serde_json::{Map, Value};
 
 use super::Problem;
+use super::metadata::{OWN, check_annotations, check_labels};
 use crate::crd::pod::{CONTAINER, PodSettings, is_own};
 
 /// The settings of a role over those of the ensemble. Maps are merged; lists and objects are replaced.
@@ -35,11 +36,8 @@ pub(super) fn overrides(
     pod: &PodSettings,
     problems: &mut Vec<Problem>,
 ) -> Option<PodTemplateSpec> {
-    for (field, map) in [("labels", &pod.labels), ("annotations", &pod.annotations)] {
-        for key in map.keys().filter(|key| is_own(key)) {
-            problems.push(Problem::new(&format!("{path}.{field}.{key}"), OWN.into()));
-        }
-    }
+    check_labels(path, &pod.labels, problems);
+    check_annotations(path, &pod.annotations, problems);
     let given = pod.overrides.as_ref()?;
     let path = format!("{path}.overrides");
     let template: PodTemplateSpec = match serde_json::from_value(Value::Object(given.clone())) {
@@ -141,6 +139,5 @@ fn lost(given: &Map<String, Value>, understood: &Value, path: &str) -> Vec<Strin
     fields
 }
 
-pub(super) const OWN: &str = "managed by the operator, which finds members by it; remove it";
 const OWN_VOLUMES: [&str; 3] = ["data", "log", "config"];
 const OWN_PATHS: [&str; 3] = ["/data", "/log", "/etc/zookeeper"];

@@ -1,11 +1,9 @@
 //! Validates volume sizes and merges the storage settings of a role.
 
-use std::collections::BTreeMap;
-
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 
 use super::Problem;
-use crate::crd::pod::is_own;
+use super::metadata::check_annotations;
 use crate::crd::spec::{Retention, RoleStorageSpec, StorageSpec};
 
 /// Checks the volumes of all members.
@@ -42,40 +40,6 @@ pub(super) fn merged(
         (merged.log, merged.when_scaled_down) = (None, Retention::Delete);
     }
     merged
-}
-
-/// With a key that Kubernetes refuses, no lost member could get a new claim.
-fn check_annotations(
-    path: &str,
-    annotations: &BTreeMap<String, String>,
-    problems: &mut Vec<Problem>,
-) {
-    let is_word = |word: &str, inner: &str| {
-        let plain = |c: char| c.is_ascii_alphanumeric();
-        word.len() <= 63
-            && word.starts_with(plain)
-            && word.ends_with(plain)
-            && word.chars().all(|c| plain(c) || inner.contains(c))
-    };
-    let is_key = |key: &str| match key.split_once('/') {
-        Some((domain, name)) => {
-            domain.split('.').all(|it| is_word(it, "-")) && is_word(name, "-_.")
-        }
-        None => is_word(key, "-_."),
-    };
-    for key in annotations.keys() {
-        let message = match (is_own(key), is_key(key)) {
-            (true, _) => "managed by the operator; remove it",
-            (false, false) => {
-                "is not a key of an annotation; write NAME or DOMAIN/NAME, with up to 63 letters, digits, \"-\", \"_\" and \".\" in NAME"
-            }
-            (false, true) => continue,
-        };
-        problems.push(Problem::new(
-            &format!("{path}.annotations.{key}"),
-            message.into(),
-        ));
-    }
 }
 
 fn check_sizes(

@@ -1,0 +1,89 @@
+//! Chooses the manifest in force. While the current one is invalid, or the cluster refuses its objects, the last accepted one stays,
+//! so that its members are still looked after.
+
+use std::sync::Arc;
+
+use super::admission::Verdict;
+use super::boxed;
+use super::context::Context;
+use super::status::accepted;
+use crate::crd::ZooKeeperEnsemble;
+use crate::kubernetes::Settings;
+use crate::kubernetes::api::ApiError;
+use crate::kubernetes::api::ensemble::EnsembleApi;
+use crate::kubernetes::seen::{Seen, stages};
+use crate::kubernetes::take_over::progress::progress;
+use crate::resolve::resume;
+use crate::status::Now;
+use crate::wanted::cluster::Cluster;
+use crate::wanted::desired::desired;
+use crate::wanted::earlier::{accepted_by_first_release, has_same_overrides, validate_after};
+use crate::wanted::edit::Edit;
+use crate::wanted::validate::{Problem, backup_on_kubernetes, beyond_the_pod};
+
+/// The manifest in force, if one was ever accepted, and the problems of the current one.
+pub(super) async fn in_force<M>(
+    ctx: &Context<M>,
+    ensemble: &Arc<ZooKeeperEnsemble>,
+    seen: &Seen,
+    verdict: &mut Verdict,
+    now: Now,
+) -> Result<(Option<Cluster>, Option<String>), ApiError> {
+    let stored = accepted(ensemble).map(|it| it.or_else(|| accepted_by_first_release(ensemble)));
+    let before = stored.as_ref().ok().and_then(Option::as_ref);
+    let resumed = |it: Cluster| {
+        // Without the record of a take-over, not even the last valid manifest can be followed.
+        let progress = progress(ensemble, &it, seen).ok()?;
+        Some(resume(
+            ctx.settings.complete(it),
+            ensemble.status.as_ref(),
+            &stages::running(seen),
+            progress,
+        ))
+    };
+    let mut problems = match validated(&ctx.settings, ensemble, before, seen).map(resumed) {
+        Err(problems) => Vec::from_iter(problems.iter().map(ToString::to_string)),
+        Ok(current) => {
+            let edit = before
+                .zip(current.as_ref())
+                .and_then(|(old, new)| Edit::between(old, new));
+            let (Some(edit), Some(cluster)) = (edit, &current) else {
+                return Ok((current, None));
+            };
+            let cx = EnsembleApi {
+                client: &ctx.client,
+                fence: &ctx.fence,
+                settings: &ctx.settings,
+                ensemble: Arc::clone(ensemble),
+                cluster,
+                desired: &desired(cluster),
+                seen: seen.clone(),
+                now,
+            };
+            match boxed(|| verdict.refusal(&cx, &edit)).await? {
+                None => return Ok((current, None)),
+                Some(refusal) => vec![refusal],
+            }
+        }
+    };
+    let before = stored.unwrap_or_else(|error| {
+        problems.push(format!("status.acceptedSpec cannot be read: {error}"));
+        None
+    });
+    Ok((before.and_then(resumed), Some(problems.join("; "))))
+}
+
+fn validated(
+    settings: &Settings,
+    ensemble: &ZooKeeperEnsemble,
+    before: Option<&Cluster>,
+    seen: &Seen,
+) -> Result<Cluster, Vec<Problem>> {
+    let cluster = validate_after(ensemble, before)?;
+    let mut problems = backup_on_kubernetes(ensemble, settings.any_pod_overrides);
+    if !settings.any_pod_overrides && !before.is_some_and(|it| has_same_overrides(&cluster, it)) {
+        problems.extend(beyond_the_pod(&ensemble.spec));
+    }
+    problems.extend(progress(ensemble, &cluster, seen).err());
+    problems.is_empty().then_some(cluster).ok_or(problems)
+}

@@ -9,8 +9,8 @@ use crate::observed::backup::{Backup, Task};
 use crate::observed::certificates::Certificates;
 use crate::observed::recovery::{Disk, Recovery};
 use crate::observed::{Answer, Observed};
-use crate::plan::leader;
 use crate::plan::take_over::resolve::OldSet;
+use crate::plan::{leader, trial};
 use crate::stage::TlsStage;
 use crate::status::Now;
 use crate::wanted::cluster::Cluster;
@@ -74,6 +74,7 @@ pub fn resolve(cluster: &Cluster, status: &ZooKeeperEnsembleStatus, facts: &Fact
         member.stale_file |= facts.lack_secret.contains(id);
     }
     observed.is_calm = leader::is_calm(&observed, status, facts.now);
+    observed.untried_roles = trial::untried_roles(cluster, status, &observed);
     observed.backup = facts.backup.clone();
     observed.certificates = facts.certificates.clone();
     observed

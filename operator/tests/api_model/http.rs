@@ -14,9 +14,9 @@ use tokio::sync::{Notify, Semaphore};
 
 use operator::kubernetes::objects::names;
 
-use super::safety;
 use super::store::{Deletion, Key, Refusal, selected};
 use super::world::{Crash, Shared, World};
+use super::{admission, safety};
 
 /// The connection of one operator process. Its requests end when it dies.
 #[derive(Clone, Debug)]
@@ -333,13 +333,11 @@ impl World {
             verb if (self.forbids)(verb, &call.key.resource, &call.body) => {
                 return Err(forbidden(call, "not admitted"));
             }
+            "list" if call.key.resource == "resourcequotas" => Arc::new(self.list_quotas()),
             "list" => return Ok(self.list(operator, call)),
             "get" => self.get(call)?,
             "create" if subresource.is_some() => return Err(unsupported(call)),
-            "create" if !self.has_room(&call.key.resource) => {
-                return Err(forbidden(call, "exceeded quota"));
-            }
-            "create" => self.store.create(&call.key, call.body.clone())?,
+            "create" => self.create(call)?,
             "update" => self
                 .store
                 .replace(&call.key, call.body.clone(), subresource)?,
@@ -348,10 +346,12 @@ impl World {
             "patch" => match call.content.as_str() {
                 "application/apply-patch+yaml" => {
                     check_apply(call)?;
+                    self.admit(&call.key, call.body.clone())?;
                     self.store
                         .apply(&call.key, call.body.clone(), subresource)?
                 }
                 "application/merge-patch+json" => {
+                    admission::validate(&call.key, &call.body)?;
                     self.store.merge(&call.key, &call.body, subresource)?
                 }
                 _ => return Err(unsupported(call)),
@@ -386,14 +386,12 @@ impl World {
         }
     }
 
-    /// True if the namespace has room for another object of this kind.
-    fn has_room(&self, resource: &str) -> bool {
-        let quota = match resource {
-            "pods" => self.quota,
-            "persistentvolumeclaims" => self.claims_quota,
-            _ => None,
-        };
-        quota.is_none_or(|quota| self.store.all(resource).count() < quota)
+    fn create(&mut self, call: &Call) -> Result<Arc<Value>, Refusal> {
+        let object = self.admit(&call.key, call.body.clone())?;
+        match call.parameter("dryRun").is_some() && self.store.find(&call.key).is_none() {
+            true => Ok(Arc::new(object)),
+            false => self.store.create(&call.key, object),
+        }
     }
 
     fn list(&mut self, operator: u64, call: &Call) -> Vec<u8> {

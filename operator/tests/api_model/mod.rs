@@ -4,6 +4,7 @@
 
 #![allow(unreachable_pub)]
 
+mod admission;
 mod apply;
 mod approvals;
 mod cache;
@@ -22,6 +23,7 @@ mod report;
 mod resize;
 mod safety;
 mod scheduler;
+mod sidecar;
 mod source;
 mod stateful_set;
 mod store;

@@ -38,7 +38,11 @@ impl World {
             let ready =
                 run.stage == Stage::Running && (serves || was_ready && unready <= PROBE_FAILURES);
             let report = Some((run.stage.clone(), ready));
-            if run.reported == report {
+            let sidecar = self
+                .store
+                .find(&run.key)
+                .and_then(|pod| super::sidecar::status(pod, now));
+            if run.reported == report && sidecar.is_none() {
                 continue;
             }
             self.store.edit(&run.key, |pod| {
@@ -48,7 +52,7 @@ impl World {
                         Some("Succeeded" | "Failed")
                     )
                 {
-                    write(pod, &run, ready, now);
+                    write(pod, &run, ready, sidecar, now);
                 }
             });
             if let Some(run) = self.runs.get_mut(&uid) {
@@ -129,7 +133,7 @@ fn fits(object: &Value, selector: &Value) -> bool {
         })
 }
 
-fn write(pod: &mut Value, run: &Run, ready: bool, now: Timestamp) {
+fn write(pod: &mut Value, run: &Run, ready: bool, sidecar: Option<Value>, now: Timestamp) {
     let started = matches!(run.stage, Stage::Running | Stage::Stopping(_));
     let over = matches!(run.stage, Stage::Stopping(0));
     let phase = match run.stage {
@@ -183,7 +187,8 @@ fn write(pod: &mut Value, run: &Run, ready: bool, now: Timestamp) {
         status["podIP"] = json!(address);
         status["podIPs"] = json!([{"ip": address}]);
     }
-    status["containerStatuses"] = json!([container]);
+    let ready = ready && sidecar.iter().all(|it| it["ready"] == true);
+    status["containerStatuses"] = [container].into_iter().chain(sidecar).collect();
     let truth = if ready { "True" } else { "False" };
     condition(pod, "Ready", truth, now, None);
     condition(pod, "ContainersReady", truth, now, None);

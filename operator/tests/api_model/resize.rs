@@ -32,6 +32,7 @@ impl World {
                 message: "the QoS class may not change, and resources cannot be removed".into(),
             });
         }
+        self.admit_resize(key, &live, &pod)?;
         if cpu_of(&pod) > self.free_cpu_milli {
             let now = self.store.now;
             condition(

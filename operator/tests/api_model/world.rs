@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use operator::kubernetes::Settings;
 
+use super::admission::Policies;
 use super::approvals::Approvals;
 use super::ensemble::{Disk, Ensemble};
 use super::kubelet::Run;
@@ -53,6 +54,7 @@ pub struct World {
     pub free_cpu_milli: u64,
     /// An admission plugin: true if it forbids a verb on a resource with this body.
     pub forbids: fn(&str, &str, &serde_json::Value) -> bool,
+    pub policies: Policies,
     /// Maximum number of pods in the namespace.
     pub quota: Option<usize>,
     /// Maximum number of volume claims in the namespace.
@@ -143,6 +145,7 @@ impl World {
             trouble: None,
             free_cpu_milli: 8_000,
             forbids: |_, _, _| false,
+            policies: Policies::default(),
             quota: None,
             claims_quota: None,
             drain_beside: false,

@@ -196,6 +196,7 @@ fn known(path: &str, random: &mut Random) -> Option<Value> {
                 ],
             )
         }
+        (_, "minReadySeconds") => Some(json!(random.below(40))),
         (_, "afterNodeLost") => one(random, &[json!("60s"), json!("2m"), json!("1h")]),
         // It cannot change, and has stories of its own.
         (_, "ephemeral") => Some(json!(false)),

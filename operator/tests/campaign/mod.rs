@@ -21,6 +21,7 @@ mod mutants;
 mod nodes;
 mod once;
 mod permissions;
+mod policies;
 mod process;
 mod recovery;
 mod replacements;

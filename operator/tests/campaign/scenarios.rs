@@ -6,8 +6,8 @@ use serde_json::{Value, json};
 use super::api_model::{Key, World};
 use super::sim::ensemble_key;
 use super::{
-    corrections, drains, losses, nodes, recovery, second_lives, specs, standby, take_over, tls,
-    volumes,
+    corrections, drains, losses, nodes, policies, recovery, second_lives, specs, standby,
+    take_over, tls, volumes,
 };
 
 /// A scenario.
@@ -91,6 +91,7 @@ pub fn all() -> Vec<Scenario> {
         standby::all(),
         recovery::all(),
         moves(),
+        policies::all(),
     ]
     .concat()
 }

@@ -21,6 +21,12 @@ pub struct UpdatePolicy {
     #[serde(default = "one")]
     #[schemars(range(min = 1, max = 50))]
     pub max_observers_at_once: i32,
+
+    /// How long the first pod with a new image or new settings must stay ready before the next member gets them. A restarted container
+    /// stops the rollout for ten times as long. 0 turns both off. It has no effect with `local`.
+    #[serde(default = "min_ready_seconds")]
+    #[schemars(with = "i32", range(min = 0, max = 3600))]
+    pub min_ready_seconds: u32,
 }
 
 /// Automatic replacement of members that cannot recover on their own.
@@ -54,6 +60,7 @@ impl Default for UpdatePolicy {
         Self {
             pause: false,
             max_observers_at_once: one(),
+            min_ready_seconds: min_ready_seconds(),
         }
     }
 }
@@ -67,6 +74,10 @@ impl Default for RepairSpec {
             recover_from: None,
         }
     }
+}
+
+pub(crate) fn min_ready_seconds() -> u32 {
+    30
 }
 
 fn one() -> i32 {

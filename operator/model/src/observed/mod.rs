@@ -19,7 +19,7 @@ use self::certificates::Certificates;
 use self::recovery::{Disk, Recovery};
 use self::standby::{Follow, Position};
 
-pub use self::pod::{PodFacts, Resize, Services, Withdrawal};
+pub use self::pod::{PodFacts, Resize, Services, Trial, Withdrawal};
 pub use self::trouble::{Condemned, Disruption, Trouble, TroubleKind};
 pub use self::{standby as follow, take_over as seats};
 
@@ -48,6 +48,8 @@ pub struct Observed {
     pub unwatched: bool,
     /// True if the ensemble has been ready under one leader for so long that a better one is worth an election.
     pub is_calm: bool,
+    /// The roles whose template is not known to work.
+    pub untried_roles: Vec<Role>,
     /// The zones that have a node for a new voter.
     pub zones: BTreeSet<String>,
     /// The state of the certificates.

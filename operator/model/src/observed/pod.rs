@@ -33,6 +33,22 @@ pub struct PodFacts {
     pub withdrawal: Withdrawal,
     /// The state of a change of its CPU and memory.
     pub resize: Resize,
+    /// The names of all its containers.
+    pub containers: Vec<String>,
+    /// What it shows about its template.
+    pub trial: Trial,
+}
+
+/// What a pod shows about its template.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub enum Trial {
+    /// It has been ready for `minReadySeconds`.
+    #[default]
+    Passed,
+    /// It has not.
+    Open,
+    /// This container has been restarted lately.
+    Failed(String),
 }
 
 /// How far a pod was taken out of the Services, because its server cannot leave them by itself.

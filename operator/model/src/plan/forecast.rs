@@ -7,7 +7,7 @@ use crate::crd::spec::Retention;
 use crate::membership::{Address, Membership, Role, Server, ServerId, with_roles};
 use crate::observed::backup::{Bucket, Shipper, Task};
 use crate::observed::certificates::Certificates;
-use crate::observed::{Answer, Instance, Member, Observed, Resize, State, epoch};
+use crate::observed::{Answer, Instance, Member, Observed, Resize, State, Trial, epoch};
 use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::{Desired, desired};
 
@@ -151,6 +151,9 @@ fn bootstrap(world: &mut Observed, voters: &[ServerId], observers: &[ServerId]) 
 fn settle(cluster: &Cluster, world: &mut Observed) {
     let leader = world.leader();
     settle_tasks(world);
+    for member in world.members.values_mut() {
+        member.pod.trial = Trial::Passed;
+    }
     world.certificates.waits_for = None;
     world.certificates.lacking.clear();
     if world.standby().is_some() {

@@ -26,6 +26,7 @@ pub(crate) mod standby;
 pub(crate) mod suspension;
 pub mod take_over;
 mod tls;
+pub(crate) mod trial;
 mod words;
 pub mod zones;
 
@@ -53,6 +54,7 @@ pub use repair::Hindrance;
 pub use rollout::{is_for_release, is_proven, stays_behind};
 pub use suspension::wants_shipper;
 pub use take_over as migrate;
+pub use trial::is_untried;
 pub use words::{QUORUM_LOST, SUSPENDED, are, renewal};
 
 /// The next step, or the reason why there is none.
@@ -265,6 +267,17 @@ pub enum Reason {
 }
 
 impl Plan {
+    /// True if a rollout waits because of a pod that has the new template, though that is ready.
+    pub fn waits_for_trial(&self) -> bool {
+        matches!(
+            self.waiting,
+            Some(Reason::Unsafe {
+                why: Unsafe::OnTrial(_) | Unsafe::TrialFailed(..),
+                ..
+            })
+        )
+    }
+
     /// True if the ensemble matches its manifest.
     pub fn at_rest(&self) -> bool {
         self.next.is_none()

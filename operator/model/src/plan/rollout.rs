@@ -4,9 +4,11 @@
 //!
 //! A pod that lacks only new CPU or memory is resized in its turn, under the same rules: that may kill its server, too.
 
-use super::{Reason, Step, Verdict};
+use super::{Reason, Step, Verdict, trial};
 use crate::membership::{Membership, Role, ServerId};
-use crate::observed::{Instance, LAG_MAX, Member, Observed, Resize, TroubleKind, UpdateSlot};
+use crate::observed::{
+    Instance, LAG_MAX, Member, Observed, Resize, Trial, TroubleKind, UpdateSlot,
+};
 use crate::plan::safety::{self, Unsafe};
 use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::Desired;
@@ -115,6 +117,7 @@ pub(super) fn update(observed: &Observed, id: ServerId) -> Step {
 }
 
 /// True if the current template is known to work: a majority of the voters is ready with it, and an observer if there is one.
+/// Until the last member has been stopped for it, the rollout may still stop and need the one before.
 pub fn is_proven(desired: &Desired, observed: &Observed) -> bool {
     let proves = |id: &ServerId| {
         let has_it = |it: &Member| !is_outdated(desired, it) && it.pod.resize != Resize::Pending;
@@ -123,11 +126,12 @@ pub fn is_proven(desired: &Desired, observed: &Observed) -> bool {
     observed.in_force().is_some_and(|it| {
         let mut observers = it.with_role(Role::Observer).peekable();
         it.voters().filter(proves).count() >= it.quorum()
+            && outdated(desired, observed).next().is_none()
             && (observers.peek().is_none() || observers.any(|id| proves(&id)))
     })
 }
 
-/// True if a member must not get the current template from a new pod or file, because another one has it and is not ready. A
+/// True if a member must not get the current template from a new pod or file, because another one has it and is not ready, or is on trial. A
 /// new member has nothing to lose, so it stays behind only once the other's trouble is known.
 pub fn stays_behind(desired: &Desired, observed: &Observed, id: ServerId) -> bool {
     let has_it = |it: &Member| {
@@ -137,6 +141,11 @@ pub fn stays_behind(desired: &Desired, observed: &Observed, id: ServerId) -> boo
     let Some(own) = observed.members.get(&id).filter(|it| !has_it(it)) else {
         return false;
     };
+    match trial::check(desired, observed, id) {
+        Err(Unsafe::OnTrial(_)) if own.instance == Instance::New => {}
+        Err(_) => return true,
+        Ok(()) => {}
+    }
     observed.members.iter().any(|(other, it)| {
         let counts = own.instance != Instance::New || it.trouble.is_some();
         counts && has_it(it) && observed.keeps_data(*other) && !observed.ready(*other)
@@ -151,7 +160,12 @@ fn may_update(
     observed: &Observed,
     id: ServerId,
 ) -> Result<(), Unsafe> {
-    safety::may_restart(observed, id, cluster.observers_at_once)?;
+    let at_once = match trial::is_untried(desired, observed, id) {
+        true => 1,
+        false => cluster.observers_at_once,
+    };
+    safety::may_restart(observed, id, at_once)?;
+    trial::check(desired, observed, id)?;
     let fails = |it: &Member| serves_unready(it) && !is_outdated(desired, it);
     let failing: Vec<ServerId> = running(observed)
         .filter(|other| observed.members.get(other).is_some_and(fails))
@@ -291,7 +305,7 @@ pub(super) fn running(observed: &Observed) -> impl Iterator<Item = ServerId> {
         .map(|(id, _)| *id)
 }
 
-/// The order of restarts: first members that do not serve (the new configuration may be the cure), then observers, then
+/// The order of restarts: first members that do not serve or have crashed (the new configuration may be the cure), then observers, then
 /// followers, and the leader last.
 pub(super) fn rank(observed: &Observed, id: ServerId) -> (bool, bool, bool, ServerId) {
     let committed = observed
@@ -299,7 +313,17 @@ pub(super) fn rank(observed: &Observed, id: ServerId) -> (bool, bool, bool, Serv
         .as_ref()
         .and_then(|committed| committed.role(id));
     let votes = committed == Some(Role::Voter);
-    (observed.ready(id), votes, observed.leader() == Some(id), id)
+    let has_crashed = observed
+        .members
+        .get(&id)
+        .is_some_and(|it| matches!(it.pod.trial, Trial::Failed(_)));
+    let leads = observed.leader() == Some(id);
+    (
+        observed.ready(id) && (leads || !has_crashed),
+        votes,
+        leads,
+        id,
+    )
 }
 
 /// How often a pod may crash before any other template is the better bet. The kubelet takes a minute or two for that.

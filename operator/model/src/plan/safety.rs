@@ -19,6 +19,10 @@ pub enum Unsafe {
     Reconfiguring,
     /// The member could not start again, because it has no valid certificate.
     NoCertificate,
+    /// This member has a new template, and has not been ready for long enough.
+    OnTrial(ServerId),
+    /// This member has a new template, and this container of it has been restarted.
+    TrialFailed(ServerId, String),
     /// Without this member too few voters would be healthy.
     NoSpare {
         /// Number of voters that are healthy now.
@@ -275,6 +279,15 @@ impl fmt::Display for Unsafe {
         match self {
             Self::NoLeader => f.write_str("no leader is known"),
             Self::NotServing(ids) => write!(f, "{} not serving", crate::plan::are(ids)),
+            Self::OnTrial(id) => write!(
+                f,
+                "member {id} must first stay ready for spec.updatePolicy.minReadySeconds"
+            ),
+            Self::TrialFailed(id, container) => write!(
+                f,
+                "the container {container} of member {id} has restarted since its update; see its log, and correct spec.pod.overrides, \
+                 spec.resources or spec.image. If the cause lies elsewhere, wait, or set spec.updatePolicy.minReadySeconds to 0"
+            ),
             Self::NoCertificate => f.write_str("it has no valid certificate"),
             Self::Reconfiguring => f.write_str("a change of the membership is in flight"),
             Self::NoSpare { healthy, quorum } => {

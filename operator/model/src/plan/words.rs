@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use super::safety::Unsafe;
 use super::{Hindrance, Plan, Reason, Step};
 use crate::crd::recovery::{Phase, RecoverFrom, RecoveryStatus};
 use crate::crd::spec::Retention;
@@ -367,9 +368,13 @@ impl Reason {
             Self::Resizing(_) => "Resizing",
             Self::NewAddresses(_) | Self::Withdrawing(_) => "Restarting",
             Self::Unsafe {
-                why: crate::plan::safety::Unsafe::NoSpare { .. },
+                why: Unsafe::NoSpare { .. },
                 ..
             } => "SlackTooSmall",
+            Self::Unsafe {
+                why: Unsafe::OnTrial(_),
+                ..
+            } => "Restarting",
             Self::Unsafe { .. } => "MemberNotReady",
             Self::NoFreeId => "NoFreeServerId",
             Self::Condemned { .. } => "MemberLost",

@@ -268,7 +268,9 @@ fn scale_allowed(plan: &Plan, observed: &Observed) -> Finding {
         Err(why @ (Unsafe::NotServing(_) | Unsafe::NoCertificate)) => {
             no("MemberNotSynced", why.to_string())
         }
-        Err(why @ Unsafe::Reconfiguring) => no("OperationInFlight", why.to_string()),
+        Err(why @ (Unsafe::Reconfiguring | Unsafe::OnTrial(_) | Unsafe::TrialFailed(..))) => {
+            no("OperationInFlight", why.to_string())
+        }
         Err(why @ Unsafe::NoSpare { .. }) => no("SlackTooSmall", why.to_string()),
         Ok(()) if matches!(plan.waiting, Some(Reason::Paused(_))) => no("Paused", plan.to_string()),
         Ok(()) if !plan.at_rest() => no("OperationInFlight", plan.to_string()),
@@ -318,6 +320,14 @@ fn stalled(
 ) -> Option<&'static str> {
     match plan.waiting {
         Some(Reason::Seats(SeatWait::Dns(_))) => return None,
+        Some(Reason::Unsafe {
+            why: Unsafe::OnTrial(_),
+            ..
+        }) => return None,
+        Some(Reason::Unsafe {
+            why: Unsafe::TrialFailed(..),
+            ..
+        }) => return Some("BadTemplate"),
         Some(Reason::NoFreeId) => return Some("NoFreeServerId"),
         Some(Reason::AllLost) => return Some("AllDataLost"),
         Some(Reason::BackupFound(_) | Reason::TwoBackups(_)) => return Some("BackupFound"),

@@ -56,6 +56,9 @@ pub struct Cluster {
     pub paused: bool,
     /// How many observers may be restarted at a time.
     pub observers_at_once: usize,
+    /// How long the first pod with a new template must stay ready.
+    #[serde(default = "crate::crd::maintenance::min_ready_seconds")]
+    pub min_ready_seconds: u32,
     /// True if members whose volume is lost or damaged are to be replaced.
     pub replace_damaged: bool,
     /// How long a member's node may be lost before the member is replaced; `None` if it is not replaced.

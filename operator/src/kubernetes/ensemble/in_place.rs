@@ -47,7 +47,7 @@ pub(crate) async fn resize(
             ] {
                 metadata["annotations"][key] = json!(new.annotations().get(key));
             }
-            metadata["annotations"][names::RESIZED] = json!("true");
+            metadata["annotations"][names::RESIZED] = json!(cx.now.to_string());
         }
         // A cluster that cannot resize pods answers "not found".
         Err(error) if matches!(error.class, Class::Refused | Class::Outdated) => {

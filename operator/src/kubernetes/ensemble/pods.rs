@@ -20,7 +20,7 @@ use crate::kubernetes::seen::quota::Quota;
 use crate::kubernetes::seen::{Seen, condition, health, templates, trouble};
 use crate::membership::{Role, ServerId};
 use crate::observed::{Instance, Member, Observed, TroubleKind};
-use crate::plan::stays_behind;
+use crate::plan::{is_untried, stays_behind};
 use crate::status::Now;
 use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::desired;
@@ -111,6 +111,7 @@ impl Pods {
     ) -> Result<(), BackendError> {
         let instead = Box::pin(prepare_start(cx, observed)).await?;
         let (instead, mut outcome) = (instead.as_deref(), Ok(()));
+        let mut created = Vec::new();
         // If a quota has room for only some, voters get it.
         let (voters, others): (Vec<&ServerId>, Vec<_>) =
             ids.iter().partition(|id| votes(observed, **id));
@@ -138,8 +139,14 @@ impl Pods {
                 };
                 self.refused.insert(*id, refused);
             }
+            if started.is_ok() && cx.pod_seen(*id).is_none() {
+                created.push(*id);
+            }
             outcome = outcome.and(started);
         }
+        self.updating.retain(|id| {
+            !created.contains(id) && observed.members.get(id).is_some_and(|it| !it.retired)
+        });
         outcome
     }
 
@@ -242,7 +249,14 @@ impl Pods {
             }
             return delete(cx, id).await;
         }
-        let spared = spared(cx, observed, id).filter(|_| !self.updating.contains(&id));
+        let spared = match self.updating.contains(&id) {
+            true => None,
+            // Another member is about to try the template, and no object shows that yet.
+            false if !self.updating.is_empty() && is_untried(cx.desired, observed, id) => {
+                templates::last_working(&cx.ensemble, cx.cluster, &cx.seen, observed)
+            }
+            false => spared(cx, observed, id),
+        };
         let spared = instead.or(spared.as_ref());
         let cluster = spared.unwrap_or(cx.cluster);
         write_config(cx, cluster.clone(), observed, id, secrets).await?;
@@ -269,7 +283,7 @@ impl Pods {
         match self.create_pod(cx, id, &pod).await {
             Ok(()) => {
                 self.lack_room.remove(&id);
-                self.updating.remove(&id);
+
                 Ok(())
             }
             Err(error) if error.class == Class::Outdated => check_pod(cx, id, role).await,

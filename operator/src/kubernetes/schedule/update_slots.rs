@@ -56,7 +56,10 @@ impl UpdateSlots {
         let mut taken = self.taken();
         // Other pending work may never finish, for example a volume that cannot be expanded. Other ensembles need not
         // wait for that.
-        if cluster.paused || cluster.suspended || !restarts && observed.is_whole() {
+        if cluster.paused
+            || cluster.suspended
+            || !restarts && !plan.waits_for_trial() && observed.is_whole()
+        {
             taken.remove(&key);
             return UpdateSlot::NotNeeded;
         }

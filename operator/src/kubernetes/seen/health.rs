@@ -14,9 +14,7 @@ use crate::kubernetes::seen::trouble;
 use crate::kubernetes::seen::volume;
 use crate::kubernetes::seen::{Parts, Seen, by_name};
 use crate::membership::Address;
-use crate::observed::{
-    Condemned, Instance, Member, PodFacts, Resize, Trouble, TroubleKind, Withdrawal,
-};
+use crate::observed::{Condemned, Instance, Member, PodFacts, Trouble, TroubleKind, Withdrawal};
 use crate::status::Now;
 use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::{Desired, Template};
@@ -172,8 +170,17 @@ fn facts(pod: &Pod, node: Option<&Node>, template: &Template, seen: &Seen, now: 
         is_just_deleted: deleted.is_some() && !seen.lasts(deleted, ENDING, now),
         has_new_address: started.is_some() && !seen.lasts(started, DNS_CACHED, now),
         withdrawal: withdrawal(pod, now),
-        resize: Resize::Impossible,
+        containers: container_names(pod),
+        ..PodFacts::default()
     }
+}
+
+fn container_names(pod: &Pod) -> Vec<String> {
+    let all = pod
+        .spec
+        .iter()
+        .flat_map(|it| it.init_containers.iter().flatten().chain(&it.containers));
+    all.map(|it| it.name.clone()).collect()
 }
 
 fn trouble_of(parts: &Parts<'_>, node: Option<&Node>) -> Option<Trouble> {

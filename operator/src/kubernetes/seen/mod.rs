@@ -80,7 +80,8 @@ impl Seen {
             .chain(pods)
             .chain(servers)
             .chain(deleted)
-            .chain(resizes);
+            .chain(resizes)
+            .chain(self.pods.iter().flat_map(|pod| updates::beginnings(pod)));
         let first = |since: &Time| (since.0, *self.first_seen.get(&since.0).unwrap_or(&now));
         self.first_seen = all.map(first).collect();
     }
@@ -203,6 +204,7 @@ pub fn observed(
             let anew = || pod::pod(ensemble, cluster, desired, settings, *id, role);
             let config = by_name(&seen.configs, &names::member_config(&cluster.name, *id));
             let wanted = desired.template(role);
+            member.pod.trial = updates::trial(cluster, pod, seen, now);
             updates::note_resize(&mut member, (pod, config), wanted, seen, now);
             templates::note_outdated_pod(cluster, &mut member, pod, anew);
         }

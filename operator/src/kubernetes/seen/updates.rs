@@ -1,15 +1,73 @@
-//! How far a pod has come with a resize in place, and with leaving the Services. Pure.
+//! How far a pod has come with its trial, with a resize in place, and with leaving the Services. Pure.
 
 use std::time::Duration;
 
 use k8s_openapi::api::core::v1::{ConfigMap, Pod, PodCondition};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::ResourceExt;
 
-use super::{Seen, condition};
+use super::{Seen, condition, health};
 use crate::kubernetes::objects::names;
-use crate::observed::{Instance, Member, Resize};
+use crate::observed::{Instance, Member, Resize, Trial};
 use crate::status::Now;
+use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::Template;
+
+/// What a pod shows about its template. After a resize, only what has happened since then counts.
+pub(super) fn trial(cluster: &Cluster, pod: &Pod, seen: &Seen, now: Now) -> Trial {
+    let time = Duration::from_secs(cluster.min_ready_seconds.into());
+    if time.is_zero() {
+        return Trial::Passed;
+    }
+    // By the node's clock, so that a new operator does not begin anew. By ours, in case that one is ahead.
+    let lasts = |since: &Time, limit| {
+        health::elapsed(since.0, now) >= limit || seen.lasts(Some(since), limit, now)
+    };
+    let resized = pod
+        .annotations()
+        .get(names::RESIZED)
+        .and_then(|it| it.parse().ok())
+        .map(Time);
+    let counts = |at: &Time| resized.as_ref() < Some(at) && !lasts(at, time * TRIALS_AFTER_CRASH);
+    if let Some((container, _)) = restarts(pod).find(|(_, at)| counts(at)) {
+        return Trial::Failed(container.to_owned());
+    }
+    match condition::is_ready(pod)
+        && ready_since(pod)
+            .into_iter()
+            .chain(&resized)
+            .all(|it| lasts(it, time))
+    {
+        true => Trial::Passed,
+        false => Trial::Open,
+    }
+}
+
+/// The moments from which [`trial`] counts.
+pub(super) fn beginnings(pod: &Pod) -> impl Iterator<Item = &Time> {
+    restarts(pod).map(|(_, at)| at).chain(ready_since(pod))
+}
+
+fn ready_since(pod: &Pod) -> Option<&Time> {
+    condition::of_pod(pod, "Ready")?
+        .last_transition_time
+        .as_ref()
+}
+
+/// The containers that run again, and since when. A native sidecar is listed among the init containers.
+fn restarts(pod: &Pod) -> impl Iterator<Item = (&str, &Time)> {
+    let lists = pod
+        .status
+        .iter()
+        .flat_map(|it| [&it.init_container_statuses, &it.container_statuses]);
+    let restarted = lists.flatten().flatten().filter(|it| it.restart_count > 0);
+    restarted.filter_map(|it| {
+        Some((
+            it.name.as_str(),
+            it.state.as_ref()?.running.as_ref()?.started_at.as_ref()?,
+        ))
+    })
+}
 
 /// Notes if a pod can be resized, or is being resized. If its node cannot do that, the pod counts as outdated and is replaced.
 pub(super) fn note_resize(
@@ -66,5 +124,7 @@ pub(super) fn are_marked<'a>(mut pods: impl Iterator<Item = &'a Pod> + Clone) ->
         && pods.any(|pod| mark(pod).is_some_and(|it| it == "false"))
 }
 
+/// A container that crashes a little later than a trial lasts must not pass between two crashes.
+const TRIALS_AFTER_CRASH: u32 = 10;
 /// How long a node may take to make room for a pod, or to take memory away from it.
 const RESIZE_WAIT: Duration = Duration::from_secs(60);

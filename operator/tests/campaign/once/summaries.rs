@@ -44,6 +44,10 @@ fn the_row_follows_an_upgrade_and_an_outage_even_with_an_invalid_manifest() {
         until_row(&mut sim, ["3/3", "1/1", "1", "AtRest"]).await?;
         sim.edit(|spec| spec["image"] = json!("node:2"));
         until_row(&mut sim, ["3/3", "1/1", "1,2", "Restarting"]).await?;
+        sim.until("a voter stops", |it| {
+            it.status()["summary"]["voters"] == "2/3"
+        })
+        .await?;
         sim.world.lock().quota = Some(0);
         until_row(&mut sim, ["2/3", "1/1", "1,2", "QuotaOrScheduling"]).await?;
         sim.edit(|spec| spec["config"] = json!({"tickTme": 1}));

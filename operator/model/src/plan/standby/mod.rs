@@ -196,9 +196,17 @@ fn restart(_: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
     let is_spare = |id: &ServerId| listed().all(|other| other == id || observed.ready(*other));
     let mut due = rollout::due(desired, observed).chain(stale);
     let id = due.find(|id| member(id).is_some_and(Member::is_idle) || is_spare(id));
-    id.map_or(Verdict::Pass, |id| {
-        Verdict::Do(rollout::update(observed, id))
-    })
+    let Some(id) = id else {
+        return Verdict::Pass;
+    };
+    let step = rollout::update(observed, id);
+    match super::trial::check(desired, observed, id) {
+        Err(why) if observed.ready(id) => Verdict::Wait(Reason::Unsafe {
+            step: step.to_string(),
+            why,
+        }),
+        _ => Verdict::Do(step),
+    }
 }
 
 fn reach_source(_: &Cluster, _: &Desired, observed: &Observed) -> Verdict {

@@ -137,6 +137,7 @@ pub fn validate(ensemble: &ZooKeeperEnsemble) -> Result<Cluster, Vec<Problem>> {
         observers_at_once: usize::try_from(spec.update_policy.max_observers_at_once)
             .unwrap_or(1)
             .max(1),
+        min_ready_seconds: spec.update_policy.min_ready_seconds,
         replace_damaged: spec.repair.replace_damaged,
         after_node_lost,
         pod_monitor: spec.pod_monitor.clone(),

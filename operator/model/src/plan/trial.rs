@@ -1,0 +1,97 @@
+//! The trial of a new template: one pod must stay ready with it for a while before the next one gets it. A container that restarts
+//! stops the rollout, also later on.
+//!
+//! A plain restart has no trial, unless its pods come back with other containers, which a webhook has added.
+
+use super::rollout::is_outdated;
+use super::safety::Unsafe;
+use crate::crd::ZooKeeperEnsembleStatus;
+use crate::membership::{Role, ServerId};
+use crate::observed::{Member, Observed, Trial};
+use crate::wanted::cluster::Cluster;
+use crate::wanted::desired::{Desired, desired};
+use crate::wanted::working::Working;
+
+/// The roles whose template differs from the last that worked, in more than the wish for a restart.
+pub(crate) fn untried_roles(
+    cluster: &Cluster,
+    status: &ZooKeeperEnsembleStatus,
+    observed: &Observed,
+) -> Vec<Role> {
+    let has_pods = observed.members.values().any(|it| it.pod.name.is_some());
+    let has_begun = observed.was_led() || status.working_template.is_some();
+    if !has_pods || !has_begun || cluster.min_ready_seconds == 0 {
+        return Vec::new();
+    }
+    let working = Working::of(Some(status), cluster).map(|it| Cluster {
+        restarted_at: cluster.restarted_at.clone(),
+        ..it
+    });
+    if working.as_ref() == Some(cluster) {
+        return Vec::new();
+    }
+    let (working, current) = (working.as_ref().map(desired), desired(cluster));
+    let differs = |role: &Role| {
+        working
+            .as_ref()
+            .is_none_or(|it| it.template(*role).hash != current.template(*role).hash)
+    };
+    [Role::Voter, Role::Observer]
+        .into_iter()
+        .filter(differs)
+        .collect()
+}
+
+/// Checks that the pods which have the new template speak for giving it to this member.
+pub(super) fn check(desired: &Desired, observed: &Observed, id: ServerId) -> Result<(), Unsafe> {
+    let Some(next) = observed.members.get(&id) else {
+        return Ok(());
+    };
+    let mut open = None;
+    for (other, member) in on_trial(desired, observed, next) {
+        match &member.pod.trial {
+            Trial::Failed(container) => return Err(Unsafe::TrialFailed(other, container.clone())),
+            // The rules for restarts cover a pod that is not ready.
+            Trial::Open if member.pod.ready == Some(true) => open = Some(other),
+            Trial::Open | Trial::Passed => {}
+        }
+    }
+    let open = open.filter(|_| !has_passed(desired, observed, next));
+    open.map_or(Ok(()), |other| Err(Unsafe::OnTrial(other)))
+}
+
+/// True if a member's next pod would have a new template with which no pod has passed yet.
+pub fn is_untried(desired: &Desired, observed: &Observed, id: ServerId) -> bool {
+    let next = observed.members.get(&id);
+    next.is_some_and(|it| {
+        observed.untried_roles.contains(&it.role) && !has_passed(desired, observed, it)
+    })
+}
+
+/// An observer speaks for the voters only if they have the same template.
+fn has_passed(desired: &Desired, observed: &Observed, next: &Member) -> bool {
+    on_trial(desired, observed, next)
+        .any(|(_, it)| it.pod.trial == Trial::Passed && has_template_of(desired, it, next))
+}
+
+fn on_trial<'a>(
+    desired: &Desired,
+    observed: &'a Observed,
+    next: &Member,
+) -> impl Iterator<Item = (ServerId, &'a Member)> {
+    let is_injected = move |it: &Member| {
+        next.pod.name.is_some()
+            && it.pod.containers != next.pod.containers
+            && has_template_of(desired, it, next)
+    };
+    observed
+        .members
+        .iter()
+        .map(|(id, it)| (*id, it))
+        .filter(|(id, it)| observed.keeps_data(*id) && !is_outdated(desired, it))
+        .filter(move |(_, it)| observed.untried_roles.contains(&it.role) || is_injected(it))
+}
+
+fn has_template_of(desired: &Desired, member: &Member, next: &Member) -> bool {
+    member.template_hash.as_ref() == Some(&desired.template(next.role).hash)
+}

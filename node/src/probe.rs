@@ -32,13 +32,7 @@ pub fn ask(question: Question, address: &str, timeout: Duration) -> Result<Strin
     let text = four_letter_word(address, word, timeout, ANSWER_BYTES)
         .map_err(|error| format!("no answer from {address}: {}", in_words(&error, timeout)))?;
     match question {
-        Question::Ready if Srvr(&text).is_shutting_down() => {
-            Err(format!("{address} is shutting down"))
-        }
-        Question::Ready => Srvr(&text).mode().map_or_else(
-            || Err(format!("{address} does not serve: {}", in_one_line(&text))),
-            |mode| Ok(mode.word().to_owned()),
-        ),
+        Question::Ready => readiness(&text).map_err(|why| format!("{address} {why}")),
         // A server that refuses to execute the word has answered, too.
         Question::Alive if text == "imok" || text.starts_with("ruok is not executed") => {
             Ok("alive".to_owned())
@@ -47,6 +41,15 @@ pub fn ask(question: Question, address: &str, timeout: Duration) -> Result<Strin
             "{address} answers {:?}, which is no ZooKeeper server's answer to ruok",
             first_line(&text)
         )),
+    }
+}
+
+/// The mode in an answer to `srvr`, or why the server is not ready.
+pub(crate) fn readiness(srvr: &str) -> Result<String, String> {
+    match Srvr(srvr).mode() {
+        _ if Srvr(srvr).is_shutting_down() => Err("is shutting down".into()),
+        Some(mode) => Ok(mode.word().to_owned()),
+        None => Err(format!("does not serve: {}", in_one_line(srvr))),
     }
 }
 

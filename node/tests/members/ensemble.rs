@@ -285,8 +285,13 @@ impl Ensemble {
 
     /// The metrics page.
     pub(crate) fn metrics(&self, id: usize) -> String {
-        let request = "GET /metrics HTTP/1.0\r\n\r\n";
-        ask(self.servers[id - 1].metrics_port, request).unwrap()
+        self.get(id, "/metrics")
+    }
+
+    /// The whole answer of the port for metrics.
+    pub(crate) fn get(&self, id: usize, path: &str) -> String {
+        let request = format!("GET {path} HTTP/1.0\r\n\r\n");
+        ask(self.servers[id - 1].metrics_port, &request).unwrap()
     }
 
     /// The value of a counter or a gauge.

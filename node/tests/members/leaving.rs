@@ -36,9 +36,11 @@ fn during_the_delay_a_leader_serves_and_reports_as_usual() {
     let mut ensemble = Ensemble::start_with(3, FOR_EVER);
     let leader = ensemble.leader().unwrap();
     let mut earlier = ensemble.client(leader);
+    assert!(ensemble.get(leader, "/ready").starts_with("HTTP/1.0 200"));
     assert!(!Srvr(&ensemble.ask(leader, "srvr")).is_shutting_down());
     ensemble.announce(leader);
     wait_until_told(&ensemble, leader);
+    assert!(ensemble.get(leader, "/ready").starts_with("HTTP/1.0 503"));
     let srvr = ensemble.ask(leader, "srvr");
     assert_eq!(Srvr(&srvr).mode(), Some(Mode::Leader));
     assert!(!Srvr(&srvr).is_cut_short() && !Srvr(&srvr).is_not_serving());

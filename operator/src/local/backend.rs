@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use crate::backend::{Backend, BackendError, ask_all, leader_first, removal, rewrite};
 use crate::contact::Contact;
+use crate::crd::maintenance::REPLACE_FILE;
 use crate::crd::spec::Retention;
 use crate::crd::{ZooKeeperEnsemble, ZooKeeperEnsembleStatus};
 use crate::membership::{Address, Membership, Role, Server, ServerId, with_roles};
@@ -15,7 +16,7 @@ use crate::observed::query::{Report, ask};
 use crate::observed::recovery::Disk;
 use crate::observed::source::ask_source;
 use crate::observed::standby::mark_in;
-use crate::observed::{Instance, Member, Observed, PodFacts, State};
+use crate::observed::{Instance, Member, Observed, Outgoing, PodFacts, State};
 use crate::plan::{Step, rebalance::Round, written_by};
 use crate::reconfigure::{Change, reconfigure};
 use crate::resolve::{Facts, resolve};
@@ -401,8 +402,11 @@ impl LocalBackend {
                 .as_ref()
                 .is_some_and(|it| it.state != State::NotServing);
             let zoo_cfg = files.get(id).filter(|_| serves);
+            let is_outgoing = self.dir.member(*id).path().join(REPLACE_FILE).exists();
             let member = Member {
                 retired: record.retired,
+                replaced: record.retired && is_outgoing,
+                outgoing: is_outgoing.then_some(Outgoing::Requested),
                 instance: member.process.instance(record.started),
                 template_hash: record.template_hash.clone(),
                 stages: vec![member.stage],
@@ -566,8 +570,9 @@ impl Backend for LocalBackend {
                 Ok(move_leader(&ways.unwrap_or_default(), &self.super_password, *to).await?)
             }
             Step::Retire { id, data } => self.retire(*id, *data),
-            // This backend never notices lost or damaged folders, and cannot limit their size.
-            Step::Replace { .. } | Step::GrowVolume { .. } => Ok(()),
+            Step::Replace { id, .. } => self.retire(*id, Retention::Retain),
+            // This backend cannot limit the size of a folder.
+            Step::GrowVolume { .. } => Ok(()),
             Step::Certify(step) => self.certificates.certify(cluster, step),
             // The status that was just published is its record.
             Step::Shift(_) | Step::Recover(_) | Step::PromoteStandby => Ok(()),

@@ -253,6 +253,16 @@ pub fn before_start(world: &mut World, pod: &Value, server: &Server) {
         world.violation(format!("member {} runs twice", server.id));
     }
     let claims: Vec<&str> = claims_of(pod).collect();
+    let volume = world
+        .volumes
+        .get_mut(&server.volume)
+        .expect("it was found above");
+    if *volume.claims.get_or_insert(claims.len()) != claims.len() {
+        world.violation(format!(
+            "member {} starts with its log in another place",
+            server.id
+        ));
+    }
     let role = match pod["metadata"]["labels"]["zookeeper.ensemble.dev/role"] == "voter" {
         true => Role::Voter,
         false => Role::Observer,

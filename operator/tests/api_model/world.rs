@@ -88,6 +88,8 @@ pub struct Volume {
     pub full: bool,
     /// Ensemble and id of the member that first wrote to it.
     pub identity: Option<String>,
+    /// The number of claims with which its member first ran.
+    pub claims: Option<usize>,
     /// The data of an old server that was set aside.
     pub aside: Option<Disk>,
     /// True if a file has the name of the folder that an old server needs, so that it cannot start.

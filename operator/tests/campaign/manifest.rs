@@ -1,8 +1,7 @@
 //! Generates random specs from the CRD's own schema: any field may change to any value that its schema allows. Specs
-//! that `validate` or the transition rules reject are rejected here too, as the API server would do.
+//! that `validate` rejects are rejected here too, as the API server would do.
 
 use operator::crd::ZooKeeperEnsemble;
-use operator::membership::Role;
 use operator::wanted::cluster::Cluster;
 use operator::wanted::desired::desired;
 use operator::wanted::validate::validate;
@@ -41,7 +40,7 @@ impl Specs {
                 let schema = self.schema.clone();
                 change(&mut spec, &schema, "spec", random);
             }
-            if spec != *before && allowed(before, &spec) {
+            if spec != *before && cluster(&spec).is_some() {
                 return spec;
             }
             self.refused += 1;
@@ -244,20 +243,6 @@ fn text(path: &str, random: &mut Random) -> String {
         "whenUnsatisfiable" => "ScheduleAnyway".into(),
         "topologyKey" => "kubernetes.io/hostname".into(),
         _ => format!("text-{number}"),
-    }
-}
-
-/// True if the API server would accept the spec: it is valid, and the transition rules allow the change.
-fn allowed(before: &Value, spec: &Value) -> bool {
-    match (cluster(before), cluster(spec)) {
-        (Some(before), Some(after)) => [Role::Voter, Role::Observer].into_iter().all(|role| {
-            let (before, after) = (&before.role(role).storage, &after.role(role).storage);
-            let log = |storage: &operator::crd::spec::StorageSpec| {
-                storage.log.clone().map(|log| log.storage_class)
-            };
-            after.storage_class == before.storage_class && log(before) == log(after)
-        }),
-        _ => false,
     }
 }
 

@@ -17,6 +17,7 @@ mod lossy;
 mod manifest;
 mod model;
 mod modes;
+mod moves;
 mod mutants;
 mod nodes;
 mod once;

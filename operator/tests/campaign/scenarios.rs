@@ -92,6 +92,7 @@ pub fn all() -> Vec<Scenario> {
         recovery::all(),
         moves(),
         policies::all(),
+        super::moves::all(),
     ]
     .concat()
 }

@@ -4,6 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
 use operator::crd::ZooKeeperEnsemble;
+use operator::crd::maintenance::REPLACE_ANNOTATION;
+use operator::crd::spec::StorageSpec;
 use operator::kubernetes::pass::Outcome;
 use operator::membership::{Membership, Role, ServerId};
 use operator::plan::{Plan, Reason};
@@ -449,6 +451,8 @@ fn settled_objects(world: &World, cluster: &Cluster, committed: &Membership) -> 
                 "the claim of member {id} says that it has no volume"
             ));
         }
+        settled_volumes(&cluster.role(server.role).storage, claim, pod)
+            .map_err(|why| format!("member {id} {why}"))?;
         let wanted = &cluster.role(server.role).storage.size.0;
         let size = claim["status"]["capacity"]["storage"]
             .as_str()
@@ -460,6 +464,20 @@ fn settled_objects(world: &World, cluster: &Cluster, committed: &Membership) -> 
         }
     }
     Ok(())
+}
+
+fn settled_volumes(wanted: &StorageSpec, claim: &Value, pod: &Value) -> Result<(), &'static str> {
+    let mut volumes = pod["spec"]["volumes"].as_array().into_iter().flatten();
+    if volumes.any(|it| it["name"] == "log") != wanted.log.is_some() {
+        return Err("has its log in the wrong place");
+    }
+    if claim["spec"]["storageClassName"] != wanted.storage_class.as_deref().unwrap_or("standard") {
+        return Err("has the wrong storage class");
+    }
+    match claim["metadata"]["annotations"][REPLACE_ANNOTATION].is_null() {
+        true => Ok(()),
+        false => Err("was to be replaced"),
+    }
 }
 
 /// Checks that the shared objects exist if they should, and only then.

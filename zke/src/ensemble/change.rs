@@ -125,6 +125,32 @@ impl Change {
     }
 }
 
+/// Judges the replacement of a member. `has_left` remembers its absence, since a later member may get the same id.
+pub(super) fn replacement(ensemble: &ZooKeeperEnsemble, id: u32, has_left: &mut bool) -> State {
+    let unseen =
+        || State::Underway("waiting for the operator, 0.4.0 or later, to see the request".into());
+    let Some(status) = current(ensemble) else {
+        return unseen();
+    };
+    let member = status
+        .members
+        .iter()
+        .find(|it| it.id == id && it.state != "retired");
+    *has_left |= member.is_none();
+    if !*has_left && member.is_some_and(|it| it.outgoing.is_none()) {
+        return unseen();
+    }
+    // Other reasons may be about the very member that is being replaced.
+    let stalled = status
+        .condition("Stalled", "True")
+        .filter(|it| it.reason == "QuotaOrScheduling" && status.plan.last_error.is_some());
+    match stalled {
+        Some(it) => State::Stuck(format!("{}: {}", it.reason, it.message)),
+        None if *has_left && status.condition("Ready", "True").is_some() => State::Done,
+        None => State::Underway(status.plan.summary.clone()),
+    }
+}
+
 /// The status, if it answers the present spec.
 pub(crate) fn current(ensemble: &ZooKeeperEnsemble) -> Option<&ZooKeeperEnsembleStatus> {
     let status = ensemble.status.as_ref();

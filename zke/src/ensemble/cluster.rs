@@ -5,11 +5,12 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
 use k8s_openapi::NamespaceResourceScope;
-use k8s_openapi::api::core::v1::Secret;
+use k8s_openapi::api::core::v1::{ConfigMap, PersistentVolumeClaim, Secret};
 use kube::api::{ListParams, Patch, PatchParams};
 use kube::config::{KubeConfigOptions, Kubeconfig};
 use kube::{Api, Client, Config, Resource, ResourceExt};
 use operator_model::crd::ZooKeeperEnsemble;
+use operator_model::crd::maintenance::REPLACE_ANNOTATION;
 use serde_json::json;
 
 use super::change::Change;
@@ -95,6 +96,36 @@ impl Cluster {
             .await
             .with_context(|| format!("cannot change {name} in {}", self.title))?;
         Ok(())
+    }
+
+    pub(super) async fn mark_for_replacement(
+        &self,
+        name: &str,
+        id: u32,
+        is_wanted: bool,
+    ) -> Result<()> {
+        let patch = Patch::Merge(
+            json!({"metadata": {"annotations": {REPLACE_ANNOTATION: is_wanted.then_some("true")}}}),
+        );
+        let (claim, params) = (format!("data-{name}-{id}"), PatchParams::apply("zke"));
+        let request = async {
+            match self
+                .api::<PersistentVolumeClaim>()
+                .patch(&claim, &params, &patch)
+                .await
+            {
+                // A member without a volume has a ConfigMap in place of its claim.
+                Err(kube::Error::Api(it)) if it.code == 404 => self
+                    .api::<ConfigMap>()
+                    .patch(&format!("{claim}.ephemeral"), &params, &patch)
+                    .await
+                    .map(drop),
+                outcome => outcome.map(drop),
+            }
+        };
+        answer(request)
+            .await
+            .with_context(|| format!("cannot annotate claim {claim} in {}", self.title))
     }
 
     /// One key of a Secret.

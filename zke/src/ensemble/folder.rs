@@ -1,4 +1,4 @@
-//! The folder of `zookeeper-operator local`. It is only read; changes go into the manifest that it names.
+//! The folder of `zookeeper-operator local`. Changes of the spec go into the manifest that it names.
 
 use std::fs::{self, File, TryLockError};
 use std::io::Write;
@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, bail, ensure};
 use kube::ResourceExt;
+use operator_model::crd::maintenance::REPLACE_FILE;
 use operator_model::crd::{MANIFEST_FILE, ZooKeeperEnsemble};
 use tempfile::NamedTempFile;
 
@@ -32,6 +33,16 @@ impl Folder {
     pub(super) fn file(&self, name: &str) -> Result<Vec<u8>> {
         let path = self.0.join(name);
         fs::read(&path).with_context(|| format!("cannot read {}", path.display()))
+    }
+
+    pub(super) fn mark_for_replacement(&self, id: u32, is_wanted: bool) -> Result<()> {
+        let path = self.0.join(format!("member-{id}")).join(REPLACE_FILE);
+        let done = match is_wanted {
+            true => fs::write(&path, ""),
+            false if path.exists() => fs::remove_file(&path),
+            false => Ok(()),
+        };
+        done.with_context(|| format!("cannot change {}", path.display()))
     }
 
     /// Fails unless an operator holds the folder's lock.

@@ -55,6 +55,17 @@ pub(crate) enum Command {
         #[arg(long, value_name = "MEMBER")]
         to: Option<String>,
     },
+    /// Replace one member by a new one with a new volume, as for a bad disk or the wrong zone. The new one catches up first
+    Replace {
+        #[command(flatten)]
+        changed: Changed,
+        /// Its server id, or the name of its pod
+        #[arg(long, value_name = "MEMBER")]
+        member: String,
+        /// Take the request back
+        #[arg(long)]
+        cancel: bool,
+    },
     /// Spread the clients evenly over the members. Those that move reconnect, and keep their sessions
     Rebalance {
         #[command(flatten)]
@@ -142,6 +153,11 @@ pub(crate) async fn run(
         Command::Why(named) => show::why(output, &look(named).await?),
         Command::Restart(changed) => order(changed).await?.restart().await,
         Command::MoveLeader { changed, to } => order(changed).await?.move_leader(to).await,
+        Command::Replace {
+            changed,
+            member,
+            cancel,
+        } => order(changed).await?.replace(&member, cancel).await,
         Command::Rebalance { named, rebalance } => {
             let (place, ensemble) = find(named).await?;
             let reach = reach::reach_at(&place, &ensemble, true).await?;

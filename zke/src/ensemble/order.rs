@@ -6,10 +6,11 @@ use anyhow::{Context, Result, bail, ensure};
 use jiff::{SignedDuration, Timestamp};
 use kube::ResourceExt;
 use operator_model::crd::recovery::{CopyStatus, Phase};
+use operator_model::crd::status::MemberStatus;
 use operator_model::crd::{ZooKeeperEnsemble, ZooKeeperEnsembleStatus};
 use operator_model::observed::LAG_MAX;
 
-use super::change::{Change, State, condition};
+use super::change::{self, Change, State, condition};
 use super::place::Place;
 use super::promote::{Guard, Proof};
 use super::show;
@@ -102,8 +103,37 @@ impl Order {
         self.give(Change::MoveLeader(epoch, to)).await
     }
 
-    /// The id of a member that could lead now.
-    fn successor(&self, name: &str) -> Result<u32> {
+    pub(super) async fn replace(&self, name: &str, cancel: bool) -> Result<()> {
+        let (member, spec) = (self.member(name)?, &self.ensemble.spec);
+        let id = member.id;
+        ensure!(member.state != "retired", "member {id} has left already");
+        if cancel {
+            self.place
+                .mark_for_replacement(&self.name, id, false)
+                .await?;
+            output::note(format!("took back the request to replace member {id}"));
+            return Ok(());
+        }
+        self.check_awake()?;
+        ensure!(
+            !self.status.is_standby() && spec.take_over.as_ref().is_none_or(|it| it.finish),
+            "members cannot be replaced in a standby or during a take-over; promote or finish {} first",
+            self.name
+        );
+        self.confirm(&format!("will get a new member in place of member {id}, whose data is deleted unless storage.whenScaledDown is Retain"))?;
+        self.place
+            .mark_for_replacement(&self.name, id, true)
+            .await?;
+        output::note(format!("asked for the replacement of member {id}"));
+
+        let mut has_left = false;
+        self.wait_for("request", |seen| {
+            change::replacement(seen, id, &mut has_left)
+        })
+        .await
+    }
+
+    fn member(&self, name: &str) -> Result<&MemberStatus> {
         let mut members = self.status.members.iter();
         let id = name.strip_prefix(&format!("{}-", self.name));
         let (id, pod) = (id.unwrap_or(name), Some(name));
@@ -114,6 +144,12 @@ impl Order {
                 self.name
             )));
         };
+        Ok(member)
+    }
+
+    /// The id of a member that could lead now.
+    fn successor(&self, name: &str) -> Result<u32> {
+        let member = self.member(name)?;
         let lag = member.lag.unwrap_or_default();
         let why = match member.state.as_str() {
             _ if member.role != "voter" => "it is not a voter".into(),
@@ -252,8 +288,16 @@ impl Order {
         self.follow(&change).await
     }
 
-    /// Outlasts a restart of the operator or the API server.
     async fn follow(&self, change: &Change) -> Result<()> {
+        self.wait_for("field", |seen| change.state(seen)).await
+    }
+
+    /// Outlasts a restart of the operator or the API server. Errors call what was set `noun`.
+    async fn wait_for(
+        &self,
+        noun: &str,
+        mut state: impl FnMut(&ZooKeeperEnsemble) -> State,
+    ) -> Result<()> {
         if self.wait.no_wait {
             return Ok(());
         }
@@ -261,10 +305,10 @@ impl Order {
         loop {
             let words = match self.place.read(&self.name).await {
                 Err(error) => format!("{error:#}"),
-                Ok(seen) => match change.state(&seen) {
+                Ok(seen) => match state(&seen) {
                     State::Done => return show::status(self.output, &seen),
                     State::Stuck(words) => {
-                        bail!("the field is set, but the operator cannot go on. {words}")
+                        bail!("the {noun} is set, but the operator cannot go on. {words}")
                     }
                     State::Underway(words) => words,
                 },
@@ -272,7 +316,7 @@ impl Order {
             let limit = self.wait.max_wait;
             ensure!(
                 began.elapsed() < limit.unsigned_abs(),
-                "not done after {limit:#}: {words}. The field stays set; see the command `why`"
+                "not done after {limit:#}: {words}. The {noun} stays set; see the command `why`"
             );
             progress.set(words);
             tokio::time::sleep(POLL).await;

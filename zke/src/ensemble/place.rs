@@ -67,6 +67,19 @@ impl Place {
         Ok(())
     }
 
+    /// Puts the request on a member's home, or takes it away.
+    pub(super) async fn mark_for_replacement(
+        &self,
+        name: &str,
+        id: u32,
+        is_wanted: bool,
+    ) -> Result<()> {
+        match self {
+            Self::Cluster(cluster) => cluster.mark_for_replacement(name, id, is_wanted).await,
+            Self::Folder(folder) => folder.mark_for_replacement(id, is_wanted),
+        }
+    }
+
     pub(super) async fn super_password(&self, name: &str) -> Result<Vec<u8>> {
         match self {
             Self::Cluster(cluster) => cluster.secret(&format!("{name}-super"), "password").await,

@@ -87,3 +87,9 @@ fn one() -> i32 {
 fn yes() -> bool {
     true
 }
+
+/// Annotation of a member's claim: `true` asks for the member's replacement. It is no field of the spec, because it must end with
+/// that member, whose id a later one may get.
+pub const REPLACE_ANNOTATION: &str = "zookeeper.ensemble.dev/replace";
+/// The same with `local`: a file in the member's folder.
+pub const REPLACE_FILE: &str = "replace";

@@ -1,26 +1,9 @@
 //! CEL rules that compare a changed spec with the previous one. They compare the effective value for a role, whether it
 //! comes from `spec.storage` or from the role's own `storage`.
 
-/// The role's storage class must not change once it is in use.
-pub(super) fn same_class(role: &str) -> String {
-    same_if_bound(role, |spec| value(spec, role, "storageClass", "''"))
-}
-
 /// The role must not change between volumes and `emptyDir` once either is in use.
 pub(super) fn same_medium(role: &str) -> String {
     same_if_bound(role, |spec| value(spec, role, "ephemeral", "false"))
-}
-
-/// The role's log volume must not be added or removed.
-pub(super) fn same_log(role: &str) -> String {
-    same(|spec| format!("({} || has({spec}.storage.log))", own(spec, role, "log")))
-}
-
-/// The storage class of the role's log volume must not change once it is in use.
-pub(super) fn same_log_class(role: &str) -> String {
-    same_if_bound(&format!("{role}.log"), |spec| {
-        value(spec, role, "log.storageClass", "''")
-    })
 }
 
 /// A rule for the whole object, since only such a rule sees the status.

@@ -16,7 +16,7 @@ use super::backup::{BackupSpec, RestoreSpec};
 use super::maintenance::{RepairSpec, UpdatePolicy};
 use super::pod::PodSettings;
 use super::rebalance::RebalanceSpec;
-use super::rules::{same_class, same_log, same_log_class, same_medium};
+use super::rules::same_medium;
 use super::sasl::SaslSpec;
 use super::schema;
 use super::setting::Setting;
@@ -81,19 +81,13 @@ pub const OBSERVERS_MAX: i32 = 200;
         .message("the name may have at most 40 characters, because pod names are derived from it"),
     validation = Rule::new("self.metadata.name.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$')")
         .message("the name must consist of lower-case letters, digits and \"-\", start with a letter and not end with \"-\", because host names are derived from it"),
-    validation = Rule::new(same_class("voters")).message("the storage class of the voters cannot change once their claims are bound, because volumes cannot be moved; create a new ensemble instead"),
-    validation = Rule::new(same_class("observers")).message("the storage class of the observers cannot change once their claims are bound, because volumes cannot be moved; create a new ensemble instead"),
-    validation = Rule::new(same_log_class("voters")).message("the storage class of the voters' log volumes cannot change once their claims are bound"),
-    validation = Rule::new(same_log_class("observers")).message("the storage class of the observers' log volumes cannot change once their claims are bound"),
     validation = Rule::new(same_medium("voters")).message("storage.ephemeral of the voters cannot change once they have a place for their data; create a new ensemble instead"),
     validation = Rule::new(same_medium("observers")).message("storage.ephemeral of the observers cannot change once they have a place for their data; create a new ensemble instead")
 )]
 #[serde(rename_all = "camelCase")]
 #[x_kube(
     validation = Rule::new("self.allowEvenVoters || self.voters.replicas % 2 == 1")
-        .message("voters.replicas must be odd: an even number tolerates no more failures than one voter less; set allowEvenVoters to allow it anyway"),
-    validation = Rule::new(same_log("voters")).message("the voters' log volumes cannot be added or removed later; set storage.log when you create the ensemble"),
-    validation = Rule::new(same_log("observers")).message("the observers' log volumes cannot be added or removed later; set storage.log when you create the ensemble")
+        .message("voters.replicas must be odd: an even number tolerates no more failures than one voter less; set allowEvenVoters to allow it anyway")
 )]
 pub struct ZooKeeperEnsembleSpec {
     /// The members that vote. Writes need a majority of them.
@@ -300,17 +294,17 @@ pub struct ObserversSpec {
 #[derive(KubeSchema, Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct StorageSpec {
-    /// Size of the volume. Volumes never shrink; a smaller size only corrects an expansion that has not succeeded.
+    /// Size of the volume. A larger size expands it. A size below its capacity replaces the members one at a time.
     #[serde(default = "ten_gibibytes")]
     #[schemars(schema_with = "schema::size")]
     pub size: Quantity,
 
-    /// Storage class. Defaults to the cluster's default class.
+    /// Storage class. Defaults to the cluster's default class. A change replaces the members one at a time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 253))]
     pub storage_class: Option<String>,
 
-    /// A separate volume for the transaction log, so that writing snapshots does not slow it down.
+    /// A separate volume for the transaction log, so that writing snapshots does not slow it down. Adding or removing it replaces the members one at a time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub log: Option<LogStorageSpec>,
 
@@ -337,12 +331,12 @@ pub struct StorageSpec {
 #[derive(KubeSchema, Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct LogStorageSpec {
-    /// Size of the volume. Volumes never shrink; a smaller size only corrects an expansion that has not succeeded.
+    /// Size of the volume. A larger size expands it. A size below its capacity replaces the members one at a time.
     #[serde(default = "ten_gibibytes")]
     #[schemars(schema_with = "schema::size")]
     pub size: Quantity,
 
-    /// Storage class. Defaults to the cluster's default class.
+    /// Storage class. Defaults to the cluster's default class. A change replaces the members one at a time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 253))]
     pub storage_class: Option<String>,

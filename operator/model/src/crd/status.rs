@@ -29,7 +29,7 @@ pub struct ZooKeeperEnsembleStatus {
     /// The columns of `kubectl get`.
     pub summary: Summary,
 
-    /// The storage whose claims are all bound, so that its class cannot change: `voters`, `voters.log`, `observers`, `observers.log`.
+    /// The storage whose claims are all bound, so that `ephemeral` cannot change: `voters`, `voters.log`, `observers`, `observers.log`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 4), inner(length(max = 16)))]
     pub bound_storage: Vec<String>,
@@ -283,6 +283,10 @@ pub struct MemberStatus {
     /// Why it does not serve, and what to do about it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub trouble: Option<String>,
+    /// Why it is to be replaced once its successor has caught up: `Storage` or `Requested`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub outgoing: Option<String>,
+
     /// The last slow write that it has logged since its start.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub slow_write: Option<SlowWriteStatus>,

@@ -20,7 +20,7 @@ use self::recovery::{Disk, Recovery};
 use self::standby::{Follow, Position};
 
 pub use self::pod::{PodFacts, Resize, Services, Trial, Withdrawal};
-pub use self::trouble::{Condemned, Disruption, Trouble, TroubleKind};
+pub use self::trouble::{Condemned, Disruption, Outgoing, Trouble, TroubleKind};
 pub use self::{standby as follow, take_over as seats};
 
 /// The observations of one pass over an ensemble.
@@ -147,6 +147,10 @@ pub struct Member {
     pub expansion: Option<String>,
     /// True if it has never run, and waits for a volume that the manifest no longer asks for.
     pub waits_for_wrong_volume: bool,
+    /// Why it is to be replaced, once its successor has caught up.
+    pub outgoing: Option<Outgoing>,
+    /// True if its log has a volume of its own. `None` until its first start, which follows the manifest.
+    pub has_log_volume: Option<bool>,
 }
 
 /// The state of a member's process or pod.
@@ -354,6 +358,13 @@ impl Observed {
         member.is_some_and(|member| !member.retired && member.condemned.is_none())
     }
 
+    /// True if a member is to make way for a new one.
+    pub(crate) fn is_outgoing(&self, id: ServerId) -> bool {
+        self.members
+            .get(&id)
+            .is_some_and(|it| it.outgoing.is_some())
+    }
+
     /// True if a voter serves without a vote, as an observer. It has lost its data, and votes again only after a while.
     pub fn lacks_vote(&self, id: ServerId) -> bool {
         let member = self.members.get(&id);
@@ -449,6 +460,8 @@ impl Member {
             undersized: false,
             expansion: None,
             waits_for_wrong_volume: false,
+            outgoing: None,
+            has_log_volume: None,
         }
     }
 

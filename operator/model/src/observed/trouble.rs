@@ -39,6 +39,15 @@ pub enum TroubleKind {
     OtherContainer,
 }
 
+/// Why a member is to make way for a new one, though it may work.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Outgoing {
+    /// The manifest asks for volumes that its own cannot become.
+    Storage,
+    /// A user has asked for it.
+    Requested,
+}
+
 /// Why a member can never come back with its data.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Condemned {
@@ -51,6 +60,8 @@ pub enum Condemned {
     /// Its node has not been ready for longer than the manifest allows. Holds the node in words, for example `its node
     /// n2`.
     NodeLost(String),
+    /// A user has asked for its replacement, and it is down.
+    Requested,
 }
 
 impl fmt::Display for Trouble {
@@ -65,6 +76,7 @@ impl fmt::Display for Condemned {
             Self::VolumeDeleted => f.write_str("its volume was deleted"),
             Self::VolumeLost => f.write_str("its volume is lost"),
             Self::StorageDamaged => f.write_str("its data is damaged"),
+            Self::Requested => f.write_str("that was requested, and it is down"),
             Self::NodeLost(node) => write!(f, "{node} is lost"),
         }
     }

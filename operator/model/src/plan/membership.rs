@@ -4,6 +4,8 @@
 //! different, see [`join_single`]. A voter that leaves is first removed from the membership, then stopped, and then its data is dealt
 //! with. An id becomes free only when its home is gone, so a new member never finds the data of an old one.
 
+use std::cmp::Reverse;
+
 use super::{Reason, Step, Verdict, repair, rollout};
 use crate::crd::spec::Retention;
 use crate::membership::{Membership, Role, SERVER_ID_MAX, Server, ServerId};
@@ -252,7 +254,12 @@ fn shrink_voters(
     if cluster.voters.replicas == 1 {
         // The last voter should need no restart. That matters more than who leads.
         ids = ranked(observed, committed, Role::Voter);
-        ids.sort_by_key(|id| rollout::proves_template(desired, observed, *id));
+        let stays = |id| {
+            committed.role(id) == Some(Role::Voter)
+                && observed.keeps_data(id)
+                && !observed.is_outgoing(id)
+        };
+        ids.sort_by_key(|id| (stays(*id), rollout::proves_template(desired, observed, *id)));
         ids.pop();
         // The last voter must not come to need one that was given up, and may never come back once it has stopped.
         ids.extend(committed.voters().filter(|id| is_given_up(observed, *id)));
@@ -369,7 +376,11 @@ fn frees_its_node(observed: &Observed) -> Option<ServerId> {
 fn kept(cluster: &Cluster, observed: &Observed, role: Role) -> Option<ServerId> {
     let returns = |member: &Member| {
         let away = matches!(member.instance, Instance::New | Instance::Stopped);
-        member.role == Role::Observer && member.retired && !member.replaced && away
+        member.role == Role::Observer
+            && member.retired
+            && !member.replaced
+            && away
+            && member.outgoing.is_none()
     };
     let mut members = observed
         .members
@@ -427,7 +438,7 @@ fn surplus(
 }
 
 /// The members of a role in the order in which to remove them: first those that are not in the membership, then future
-/// voters, then those that will lose their data, then those that do not serve, then those whose node is not ready, then
+/// voters, then those that will lose their data, then outgoing ones, then those that do not serve, then those whose node is not ready, then
 /// voters that share their zone or node with the most others, then the highest id, and the leader last.
 fn ranked(observed: &Observed, committed: &Membership, role: Role) -> Vec<ServerId> {
     let mut ids: Vec<ServerId> = members(observed, committed, role).collect();
@@ -439,14 +450,18 @@ fn ranked(observed: &Observed, committed: &Membership, role: Role) -> Vec<Server
         let stays = member.is_some_and(|member| member.condemned.is_none());
         let trouble = member.and_then(|member| member.trouble.as_ref());
         let has_node = trouble.is_none_or(|trouble| trouble.kind != TroubleKind::Node);
+        let (in_zone, on_node) = voters_beside(observed, committed, *id);
         (
             known,
             full,
             stays,
+            !observed.is_outgoing(*id),
             observed.healthy(*id),
             has_node,
+            // A successor takes the place of the voter in its zone, even if that leads.
+            observed.is_outgoing(*id).then_some(Reverse(in_zone)),
             leader == Some(*id),
-            std::cmp::Reverse((voters_beside(observed, committed, *id), *id)),
+            Reverse((in_zone, on_node, *id)),
         )
     });
     ids

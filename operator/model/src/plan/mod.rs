@@ -20,6 +20,7 @@ mod password;
 pub mod rebalance;
 pub(crate) mod recovery;
 mod repair;
+mod replacement;
 mod rollout;
 pub mod safety;
 pub(crate) mod standby;
@@ -534,7 +535,7 @@ fn grow_full(_: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
 
 /// Expands volumes while they are in use.
 fn grow(_: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
-    grow_if(observed, |_| true)
+    grow_if(observed, |member| member.outgoing.is_none())
 }
 
 fn grow_if(observed: &Observed, holds: impl Fn(&Member) -> bool) -> Verdict {

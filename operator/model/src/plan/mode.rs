@@ -1,7 +1,7 @@
 //! The modes of an ensemble, each with its list of concerns. A pause and a suspension are no modes, since they combine with them.
 
 use super::{
-    Concern, membership, password, recovery, repair, rollout, standby, suspension, take_over, tls,
+    Concern, password, recovery, repair, replacement, rollout, standby, suspension, take_over, tls,
 };
 use crate::crd::take_over::Phase;
 use crate::observed::Observed;
@@ -63,7 +63,7 @@ const NORMAL: &[Concern] = &[
     super::render,                // a `zoo.cfg` would not lead to the current voters
     repair::concern,              // the data of a member is lost
     password::concern,            // no member knows the superuser's password
-    membership::concern,          // members are to leave, vote, join or be created
+    replacement::concern,         // members are to leave, vote, join, be created or be replaced
     take_over::paced_rollout,     // members run with an old template
     repair::discard,              // replaced members have left their data
     super::grow,                  // volumes are too small

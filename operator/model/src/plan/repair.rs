@@ -6,7 +6,7 @@
 use super::{Reason, Step, Verdict, rollout};
 use crate::crd::spec::Retention;
 use crate::membership::{Membership, Role, ServerId};
-use crate::observed::{Condemned, Instance, Member, Observed};
+use crate::observed::{Condemned, Instance, Member, Observed, Outgoing};
 use crate::plan::safety::{Unsafe, confirmed, may_leave, retention, unsettled};
 use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::Desired;
@@ -20,6 +20,7 @@ pub(super) fn concern(cluster: &Cluster, desired: &Desired, observed: &Observed)
         verdict => return verdict,
     }
     let replaceable = condemned(observed)
+        .chain(requested_and_down(observed))
         .filter(|(id, _)| !waits_for_rollout(desired, observed, *id))
         .find(|(id, why)| hindrance(cluster, observed, *id, why).is_none());
     match replaceable {
@@ -92,6 +93,19 @@ fn condemned(observed: &Observed) -> impl Iterator<Item = (ServerId, &Condemned)
     members.filter_map(|(id, member)| Some((*id, member.condemned.as_ref()?)))
 }
 
+/// No voter is added while another is down, so such a member leaves before its successor comes.
+fn requested_and_down(observed: &Observed) -> impl Iterator<Item = (ServerId, &Condemned)> {
+    let is_down =
+        |it: &Member| it.is_idle() || it.instance == Instance::Failed || it.is_ready_but_blocked();
+    let requested = observed.members.iter().filter(|(id, it)| {
+        let votes = observed.known().and_then(|known| known.role(**id)) == Some(Role::Voter);
+        votes && !it.retired && it.outgoing == Some(Outgoing::Requested)
+    });
+    requested
+        .filter(move |(_, it)| is_down(it))
+        .map(|(id, _)| (*id, &Condemned::Requested))
+}
+
 fn hindrance(
     cluster: &Cluster,
     observed: &Observed,
@@ -100,7 +114,7 @@ fn hindrance(
 ) -> Option<Hindrance> {
     let off = match why {
         // The operator only detects a lost node if the manifest asks for such repairs.
-        Condemned::NodeLost(_) => false,
+        Condemned::NodeLost(_) | Condemned::Requested => false,
         _ => !cluster.replace_damaged,
     };
     if off {

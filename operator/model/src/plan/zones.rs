@@ -10,9 +10,16 @@ pub fn emptiest(observed: &Observed, id: ServerId) -> Vec<String> {
     if !observed.with_role(Role::Voter).any(|voter| voter == id) {
         return Vec::new();
     }
+    // A successor belongs where an outgoing voter is, and the leader is the last of those.
+    let outgoing = observed
+        .with_role(Role::Voter)
+        .filter(|it| observed.is_outgoing(*it));
+    let leaves = outgoing.min_by_key(|it| observed.leader() == Some(*it));
     let others = by_zone(
         observed,
-        observed.with_role(Role::Voter).filter(|it| *it != id),
+        observed
+            .with_role(Role::Voter)
+            .filter(|it| *it != id && Some(*it) != leaves),
     );
     let count = |zone: &String| others.get(zone).map_or(0, Vec::len);
     let fewest = observed.zones.iter().map(count).min();

@@ -187,6 +187,15 @@ fn progress(
         (None, Some(reason)) if !at_rest => reason_of_wait(reason, observed),
         (None, _) => "AtRest",
     };
+    let replaces = observed
+        .members
+        .values()
+        .any(|it| it.outgoing.is_some() && !it.retired);
+    let reason = if replaces && reason == "Scaling" {
+        "Replacing"
+    } else {
+        reason
+    };
     let mut why_stalled = words.clone();
     // Guesses would lead away from a cause that is known. If all members are silent, the operator's own way may be blocked.
     let is_explained = (1..status.members.len()).contains(&availability::unreachable(status).len())

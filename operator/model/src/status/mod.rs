@@ -165,6 +165,10 @@ fn member_status(
         zone: member.pod.zone.clone(),
         restarts: member.pod.name.as_ref().map(|_| member.pod.restarts),
         trouble: member.trouble.as_ref().map(ToString::to_string),
+        outgoing: member
+            .outgoing
+            .filter(|_| !member.retired)
+            .map(|it| format!("{it:?}")),
         slow_write: serving.and_then(|answer| slow_write(answer.slow_write?)),
         usage: serving.and_then(|answer| Some(usage::usage(answer.usage?, before))),
     }

@@ -126,7 +126,7 @@ fn crowded_node(observed: &Observed) -> Option<String> {
     let spare = known.voters().count() - known.quorum();
     let (node, ids) = nodes.iter().find(|(_, ids)| ids.len() > spare)?;
     Some(format!(
-        "{} on node {node}, and there is no quorum without them; make room on another node, and move one voter at a time",
+        "{} on node {node}, and there is no quorum without them; make room on another node, and move a voter there with kubectl zke replace",
         are(ids)
     ))
 }
@@ -138,14 +138,9 @@ fn crowded_zone(cluster: &Cluster, observed: &Observed) -> Option<String> {
     let Cluster {
         name, namespace, ..
     } = cluster;
-    let (first, object) = match (cluster.voters.storage.ephemeral, cluster.replace_damaged) {
-        (true, _) => ("", "pod "),
-        (false, true) => ("", "pvc data-"),
-        (false, false) => ("set spec.repair.replaceDamaged, and ", "pvc data-"),
-    };
     Some(format!(
-        "{} in zone {zone}, and there is no quorum without them; while the ensemble is ready, {first}replace member {id} by one in \
-         another zone: kubectl -n {namespace} delete {object}{name}-{id}",
+        "{} in zone {zone}, and there is no quorum without them; replace member {id} by one in another zone: \
+         kubectl zke replace {name} --member {id} -n {namespace}",
         are(&ids)
     ))
 }

@@ -189,6 +189,18 @@ impl Cluster {
         port.ok().filter(|port| *port != 0)
     }
 
+    /// The manifest for a member that has, or lacks, a volume for its log. A member keeps the volumes with which it has begun.
+    #[must_use]
+    pub fn with_log_volume(&self, has_it: Option<bool>) -> Self {
+        let mut own = self.clone();
+        if let Some(has_it) = has_it {
+            for log in [&mut own.voters.storage.log, &mut own.observers.storage.log] {
+                *log = has_it.then(|| log.take().unwrap_or_default());
+            }
+        }
+        own
+    }
+
     /// The settings of one role.
     pub fn role(&self, role: Role) -> &RoleSpec {
         match role {

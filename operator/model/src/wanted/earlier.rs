@@ -37,17 +37,6 @@ pub fn validate_after(
         {
             inherit_no_storage(merged, own);
         }
-        // The schema's rule against this assumes that the role inherits.
-        if let Some(had) = before.map(|it| it.role(role))
-            && had.storage_stands_alone
-            && had.storage.log.is_some() != merged.storage.log.is_some()
-        {
-            let message = "log volumes cannot be added or removed later, and in this ensemble the field inherits nothing from spec.storage; set it as it was";
-            return Err(vec![Problem::new(
-                &format!("spec.{role}s.storage"),
-                message.into(),
-            )]);
-        }
     }
     Ok(cluster)
 }
@@ -167,7 +156,7 @@ mod tests {
     use crate::wanted::validate::parse;
 
     #[test]
-    fn a_role_that_inherits_no_storage_neither_gains_nor_loses_its_log_volume() {
+    fn a_role_that_inherits_no_storage_gains_or_loses_its_log_volume_only_by_an_edit() {
         let with = |voters: &str| {
             let head = "apiVersion: zookeeper.ensemble.dev/v1alpha1\nkind: ZooKeeperEnsemble\nmetadata: {name: demo}";
             parse(&format!(
@@ -183,9 +172,16 @@ mod tests {
                 &mut before.voters,
                 old.spec.voters.storage.as_ref().unwrap(),
             );
-            assert!(validate_after(&old, Some(&before)).is_ok());
-            let problems = validate_after(&new, Some(&before)).unwrap_err();
-            assert_eq!(problems[0].path, "spec.voters.storage");
+            let has_log = |it| {
+                validate_after(it, Some(&before))
+                    .unwrap()
+                    .voters
+                    .storage
+                    .log
+                    .is_some()
+            };
+            assert_eq!(has_log(&old), before.voters.storage.log.is_some());
+            assert_ne!(has_log(&new), has_log(&old));
         }
     }
 }

@@ -11,7 +11,7 @@ use crate::crd::ZooKeeperEnsemble;
 use crate::kubernetes::Settings;
 use crate::kubernetes::api::ApiError;
 use crate::kubernetes::api::ensemble::EnsembleApi;
-use crate::kubernetes::seen::{Seen, stages};
+use crate::kubernetes::seen::{Seen, outgoing, stages};
 use crate::kubernetes::take_over::progress::progress;
 use crate::resolve::resume;
 use crate::status::Now;
@@ -85,5 +85,8 @@ fn validated(
         problems.extend(beyond_the_pod(&ensemble.spec));
     }
     problems.extend(progress(ensemble, &cluster, seen).err());
+    if let (Some(before), Some(status)) = (before, &ensemble.status) {
+        problems.extend(outgoing::check_edit(before, &cluster, status, seen));
+    }
     problems.is_empty().then_some(cluster).ok_or(problems)
 }

@@ -258,11 +258,13 @@ impl Pods {
             false => spared(cx, observed, id),
         };
         let spared = instead.or(spared.as_ref());
-        let cluster = spared.unwrap_or(cx.cluster);
+        let member = observed.members.get(&id);
+        let cluster = &spared
+            .unwrap_or(cx.cluster)
+            .with_log_volume(member.and_then(|it| it.has_log_volume));
         write_config(cx, cluster.clone(), observed, id, secrets).await?;
         // Recorded before the start: a member that may have run must never be mistaken for a new one.
-        claims::note_started(cx, id).await?;
-        let member = observed.members.get(&id);
+        claims::note_started(cx, cluster, id).await?;
         let role = member.map_or(Role::Observer, |member| member.role);
         let mut pod = pod::pod(
             &cx.ensemble,

@@ -35,7 +35,9 @@ pub fn claims(
         let mut all = BTreeMap::new();
         if !storage.ephemeral {
             all = annotated(&PersistentVolumeClaim::default(), storage);
-            all.insert(names::ORDERED.into(), order(size, class.as_deref()));
+            for key in [names::ORDERED, names::FITTED] {
+                all.insert(key.into(), order(size, class.as_deref()));
+            }
         }
         all.extend(founder.then(|| (names::FOUNDER.into(), "true".into())));
         all
@@ -75,8 +77,19 @@ pub fn claims(
 
 /// The value of [`names::ORDERED`].
 pub(crate) fn order(size: &Quantity, class: Option<&str>) -> String {
-    format!("{} of {}", size.0, class.unwrap_or("the default class"))
+    format!("{} of {}", size.0, class.unwrap_or(DEFAULT_CLASS))
 }
+
+/// The size and class in such a value.
+pub(crate) fn parse_order(text: &str) -> Option<(Quantity, Option<&str>)> {
+    let (size, class) = text.split_once(" of ")?;
+    Some((
+        Quantity(size.into()),
+        Some(class).filter(|it| *it != DEFAULT_CLASS),
+    ))
+}
+
+const DEFAULT_CLASS: &str = "the default class";
 
 /// All annotations that a claim should have. Those that others have set stay, and so do their options for Argo CD.
 pub(crate) fn annotated(

@@ -199,9 +199,10 @@ pub fn member_config(
     take_over::use_old_names(cluster, settings, &mut membership);
     // A future voter gets the file of a voter, although it is still an observer in the membership. Once it can vote it
     // must start from the membership that it keeps itself, even if this file is never rewritten.
-    let meant = observed.members.get(&id);
-    let meant = meant.map_or(Role::Observer, |member| member.role);
-    let log = cluster.role(meant).storage.log.as_ref();
+    let member = observed.members.get(&id);
+    let meant = member.map_or(Role::Observer, |member| member.role);
+    let own = cluster.with_log_volume(member.and_then(|it| it.has_log_volume));
+    let log = own.role(meant).storage.log.as_ref();
     let place = Place {
         data_dir: DATA,
         log_dir: log.map(|_| LOG),

@@ -58,6 +58,8 @@ pub const VOTED: &str = "zookeeper.ensemble.dev/voted";
 pub const RETIRED: &str = "zookeeper.ensemble.dev/retired";
 /// Annotation of claims: the size and class that the manifest asked for. The cluster may fill in or change either in the claim itself.
 pub const ORDERED: &str = "zookeeper.ensemble.dev/ordered";
+/// Annotation of claims: like [`ORDERED`], but of the last manifest that the volume has fitted.
+pub const FITTED: &str = "zookeeper.ensemble.dev/fitted";
 /// Annotation of pods: its requests are the operator's default, so it may do without them.
 pub const DEFAULT_REQUESTS: &str = "zookeeper.ensemble.dev/default-requests";
 /// Annotations that keep Argo CD from deleting an object without an owner. It may take the object for its own, by the label with the instance.

@@ -140,8 +140,9 @@ impl TaskPods<'_> {
 
     /// A member's volumes, to be mounted at these paths.
     fn home(&self, id: ServerId, [data, log]: [&'static str; 2]) -> Option<Vec<Mount>> {
-        let (name, role) = (&self.cluster.name, self.observed.members.get(&id)?.role);
-        let own_log = self.cluster.role(role).storage.log.as_ref();
+        let (name, member) = (&self.cluster.name, self.observed.members.get(&id)?);
+        let own = self.cluster.with_log_volume(member.has_log_volume);
+        let own_log = own.role(member.role).storage.log.as_ref();
         let mut mounts = vec![claimed(data, names::data_claim(name, id))];
         mounts.extend(own_log.map(|_| claimed(log, names::log_claim(name, id))));
         Some(mounts)

@@ -14,7 +14,12 @@ use crate::wanted::cluster::Cluster;
 /// a node with more room, and counts voters that are leaving. This is in no hash, so it restarts nobody.
 pub(crate) fn prefer_emptiest(pod: &mut Pod, cluster: &Cluster, observed: &Observed, id: ServerId) {
     let (zones, own) = (emptiest(observed, id), &cluster.voters.pod);
-    if zones.is_empty() || own.topology_spread.is_some() {
+    // No spread can know which voter is about to leave.
+    let is_successor = observed
+        .members
+        .values()
+        .any(|it| it.outgoing.is_some() && !it.retired);
+    if zones.is_empty() || own.topology_spread.is_some() && !is_successor {
         return;
     }
     let preference = NodeSelectorTerm {

@@ -16,9 +16,10 @@ use crate::kubernetes::api::merge_patch::difference;
 use crate::kubernetes::api::{ApiError, call};
 use crate::kubernetes::objects::claim::{annotated, claims, claims_uid, goes_with_ensemble};
 use crate::kubernetes::objects::{names, record};
-use crate::kubernetes::seen::{adoption, storage, whose_claim};
+use crate::kubernetes::seen::{adoption, outgoing, storage, whose_claim};
 use crate::membership::{Role, ServerId};
 use crate::observed::{Condemned, Instance, Observed};
+use crate::wanted::cluster::Cluster;
 
 /// Creates the claims of a new member. Unfinished claims for the other role are deleted first. They have no data,
 /// and would keep the wrong role and storage settings.
@@ -119,6 +120,13 @@ pub(crate) async fn update(cx: &EnsembleApi<'_>, observed: &Observed) -> Result<
         if voters.contains(&name) && !says(names::VOTED) {
             changes["annotations"][names::VOTED] = json!("true");
         }
+        let member = whose_claim(claim, cx.cluster).and_then(|id| observed.members.get(&id));
+        if let Some(has_log) = member.and_then(|it| it.has_log_volume)
+            && says(names::STARTED)
+            && !says(names::HAS_LOG)
+        {
+            changes["annotations"][names::HAS_LOG] = json!(has_log.to_string());
+        }
         // A copy from a backup has no volume yet either, but its member may have run.
         if says(names::UNBORN) && storage::has_volume(claim) {
             changes["annotations"][names::UNBORN] = Value::Null;
@@ -129,7 +137,7 @@ pub(crate) async fn update(cx: &EnsembleApi<'_>, observed: &Observed) -> Result<
         } else {
             changes["resourceVersion"] = json!(claim.resource_version());
             let patch = json!({ "metadata": changes });
-            patch_claim(cx, claim, &patch).await?;
+            annotated = annotated.and(patch_claim(cx, claim, &patch).await);
         }
     }
     annotated
@@ -152,15 +160,19 @@ pub(crate) async fn check_ensemble_is_current(cx: &EnsembleApi<'_>) -> Result<()
     }
 }
 
-/// Records on its claim that a member may have run.
-pub(crate) async fn note_started(cx: &EnsembleApi<'_>, id: ServerId) -> Result<(), BackendError> {
+/// Records on its claim that a member may have run, with the volumes of this manifest.
+pub(crate) async fn note_started(
+    cx: &EnsembleApi<'_>,
+    cluster: &Cluster,
+    id: ServerId,
+) -> Result<(), BackendError> {
     let claim = cx.data_claim(id)?;
     let (home, annotations) = (adoption::home(claim), claim.annotations());
     if annotations.contains_key(names::STARTED) && annotations.get(names::HOME) == Some(&home) {
         return Ok(());
     }
     let role = adoption::role(claim);
-    let has_log = cx.cluster.role(role).storage.log.is_some();
+    let has_log = cluster.role(role).storage.log.is_some();
     let annotations = json!({
         names::STARTED: "true", names::HOME: home, names::HAS_LOG: has_log.to_string(),
     });
@@ -186,6 +198,7 @@ async fn keep_annotations(
 ) -> Result<(), BackendError> {
     let mut wanted = annotated(claim, &cx.cluster.role(adoption::role(claim)).storage);
     wanted.extend(storage::open_order(cx.cluster, claim).map(|it| (names::ORDERED.into(), it)));
+    wanted.extend(outgoing::fitted(cx.cluster, claim).map(|it| (names::FITTED.into(), it)));
     if wanted == *claim.annotations() || record::is_record(claim) {
         return Ok(());
     }

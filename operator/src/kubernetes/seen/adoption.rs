@@ -135,23 +135,7 @@ fn hindrance(
              such copies set spec.repair.adoptClaimsOf to {uid}, otherwise delete them"
         ));
     }
-    misplaced_log(cluster, claim).map(str::to_owned)
-}
-
-/// Explains why a member would not find its log where it left it, if so. The existence of a claim for the log proves
-/// nothing: it may have been lost, or left behind by an ensemble that never started.
-fn misplaced_log(cluster: &Cluster, claim: &PersistentVolumeClaim) -> Option<&'static str> {
-    let had_log = claim.annotations().get(names::HAS_LOG)? == "true";
-    match cluster.role(role(claim)).storage.log {
-        _ if claim.annotations().contains_key(names::RETIRED) => None,
-        Some(_) if !had_log => Some(
-            "also holds the member's log, but the manifest asks for a separate log volume; remove storage.log, as it was before",
-        ),
-        None if had_log => Some(
-            "belongs to a member with a separate log volume, but the manifest has none; set storage.log as it was before",
-        ),
-        _ => None,
-    }
+    None
 }
 
 /// The role that a member should have.

@@ -12,7 +12,7 @@ use crate::kubernetes::seen::condition;
 use crate::kubernetes::seen::storage::{self, has_volume};
 use crate::kubernetes::seen::trouble;
 use crate::kubernetes::seen::volume;
-use crate::kubernetes::seen::{Parts, Seen, by_name};
+use crate::kubernetes::seen::{Parts, Seen, by_name, outgoing};
 use crate::membership::Address;
 use crate::observed::{Condemned, Instance, Member, PodFacts, Trouble, TroubleKind, Withdrawal};
 use crate::status::Now;
@@ -54,6 +54,8 @@ pub(crate) fn member(
             .any(|it| storage::new_request(cluster, it).is_some()),
         expansion: parts.claims().find_map(storage::expansion),
         waits_for_wrong_volume: storage::waits_for_wrong_volume(cluster, parts),
+        outgoing: outgoing::of(cluster, parts),
+        has_log_volume: outgoing::has_log_volume(parts),
         ..Member::new(role, is(names::FOUNDER), address)
     }
 }
@@ -70,7 +72,7 @@ pub(crate) fn condemn(
     let mut phases = parts
         .claims()
         .filter_map(|it| it.status.as_ref()?.phase.as_deref());
-    let wants_log = cluster.role(member.role).storage.log.is_some();
+    let wants_log = outgoing::needs_log_volume(cluster, parts);
     let lost_log = wants_log && parts.log.is_none() && member.instance != Instance::New;
     member.condemned = if parts.claims().any(is_deleted) || lost_log {
         Some(Condemned::VolumeDeleted)

@@ -7,6 +7,7 @@
 pub(super) mod adoption;
 pub(super) mod condition;
 pub(super) mod health;
+pub(super) mod outgoing;
 pub(super) mod quota;
 pub(super) mod stages;
 pub(super) mod storage;
@@ -201,7 +202,17 @@ pub fn observed(
         adoption::note_copy(ensemble, parts.data, &mut member);
         if let Some(pod) = parts.pod {
             let role = member.role;
-            let anew = || pod::pod(ensemble, cluster, desired, settings, *id, role);
+            let has_log = member.has_log_volume;
+            let anew = || {
+                pod::pod(
+                    ensemble,
+                    &cluster.with_log_volume(has_log),
+                    desired,
+                    settings,
+                    *id,
+                    role,
+                )
+            };
             let config = by_name(&seen.configs, &names::member_config(&cluster.name, *id));
             let wanted = desired.template(role);
             member.pod.trial = updates::trial(cluster, pod, seen, now);

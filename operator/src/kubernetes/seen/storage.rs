@@ -92,7 +92,7 @@ pub(crate) fn is_wrong_order(cluster: &Cluster, claim: &PersistentVolumeClaim) -
     };
     is_open(claim)
         && (cluster.role(role(claim)).storage.ephemeral
-            || wanted(cluster, claim).is_some_and(differs))
+            || wanted(cluster, claim).is_none_or(differs))
 }
 
 /// The value of [`names::ORDERED`] for a claim that waits for the right volume.
@@ -145,7 +145,7 @@ fn is_open(claim: &PersistentVolumeClaim) -> bool {
 }
 
 /// Size and class that the manifest has for a claim.
-fn wanted<'a>(
+pub(super) fn wanted<'a>(
     cluster: &'a Cluster,
     claim: &PersistentVolumeClaim,
 ) -> Option<(&'a Quantity, Option<&'a str>)> {
@@ -159,7 +159,7 @@ fn wanted<'a>(
     }
 }
 
-fn class(claim: &PersistentVolumeClaim) -> Option<&str> {
+pub(super) fn class(claim: &PersistentVolumeClaim) -> Option<&str> {
     claim.spec.as_ref()?.storage_class_name.as_deref()
 }
 
@@ -168,6 +168,6 @@ pub(crate) fn requested(claim: &PersistentVolumeClaim) -> Option<&Quantity> {
     resources.requests.as_ref()?.get("storage")
 }
 
-fn capacity(claim: &PersistentVolumeClaim) -> Option<&Quantity> {
+pub(super) fn capacity(claim: &PersistentVolumeClaim) -> Option<&Quantity> {
     claim.status.as_ref()?.capacity.as_ref()?.get("storage")
 }

@@ -7,6 +7,7 @@ mod buckets;
 mod certificates;
 mod foreign_servers;
 mod in_place;
+mod moves;
 mod neighbours;
 mod rebalance;
 mod recovery;

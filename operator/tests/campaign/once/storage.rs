@@ -82,8 +82,7 @@ fn a_wrong_class_of_the_observers_is_corrected_and_bound_claims_stay() {
         sim.until_said("claim data-demo-2 waits").await?;
         assert_eq!(sim.status()["boundStorage"], json!(["voters"]));
         sim.edit(|spec| {
-            spec["observers"] = json!({"replicas": 1});
-            spec["storage"]["storageClass"] = json!("fast");
+            spec["observers"]["storage"]["storageClass"] = json!("fast");
         });
         sim.converge().await?;
         assert_eq!(

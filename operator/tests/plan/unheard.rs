@@ -278,3 +278,14 @@ fn a_member_that_is_sick_for_a_moment_does_not_bring_a_release_without_a_slot() 
         assert_eq!(step(world, to), "restart member 1");
     }
 }
+
+#[test]
+fn a_silent_voter_is_not_restarted_while_another_is_stopping() {
+    let mut world = at_rest("voters: {replicas: 5}");
+    member(&mut world, 1).instance = Instance::Stopping;
+    member(&mut world, 2).answer = None;
+    assert_eq!(
+        step(&world, &format!("voters: {{replicas: 5}}, {CHANGED}")),
+        NO_STEP
+    );
+}

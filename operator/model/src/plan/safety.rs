@@ -43,7 +43,13 @@ pub fn may_restart(
     observers_at_once: usize,
 ) -> Result<(), Unsafe> {
     let committed = led_membership(observed)?;
-    let serves = |id: ServerId| observed.members.get(&id).is_some_and(Member::serves);
+    // A member that was told to stop answers for some seconds more.
+    let serves = |id: ServerId| {
+        observed
+            .members
+            .get(&id)
+            .is_some_and(|it| it.serves() && !it.ends_soon())
+    };
     // Services send no clients to a member that the kubelet finds not ready. To restart such a member it is enough that
     // the others are healthy. And members that cannot keep up must not wait for each other: the restart may be the cure.
     let here = |other: ServerId| match observed.ready(id) {

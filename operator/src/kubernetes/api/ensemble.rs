@@ -135,6 +135,27 @@ impl EnsembleApi<'_> {
         Ok(())
     }
 
+    /// Merges changes into the metadata of an object, provided that it has not changed since it was read.
+    pub(crate) async fn patch_metadata<K: Namespaced>(
+        &self,
+        object: &K,
+        mut changes: Value,
+    ) -> Result<(), BackendError> {
+        changes["resourceVersion"] = json!(object.resource_version());
+        let (name, patch) = (
+            object.name_any(),
+            Patch::Merge(json!({ "metadata": changes })),
+        );
+        let what = format!("updating {} {name}", K::kind(&()));
+        self.write(
+            what,
+            self.api::<K>()
+                .patch(&name, &PatchParams::default(), &patch),
+        )
+        .await?;
+        Ok(())
+    }
+
     /// Sends a merge patch for a pod.
     pub(crate) async fn patch_pod(&self, pod: &Pod, patch: &Value) -> Result<(), BackendError> {
         let (name, api) = (pod.name_any(), self.api::<Pod>());

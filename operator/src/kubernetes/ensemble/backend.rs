@@ -153,7 +153,8 @@ impl<M: Members> KubernetesBackend<'_, M> {
                 Ok(())
             }
             Step::Start { ids } => {
-                let secrets = boxed(|| memory.certificates.server_secrets(cx)).await?;
+                let secrets =
+                    boxed(|| memory.certificates.server_secrets(cx, &mut memory.session)).await?;
                 boxed(|| memory.pods.start(cx, observed, ids, &secrets)).await
             }
             Step::Create { id, role } => boxed(|| claims::create_home(cx, *id, *role)).await,
@@ -189,7 +190,8 @@ impl<M: Members> KubernetesBackend<'_, M> {
             Step::Restart { id } => boxed(|| memory.pods.restart(cx, observed, *id)).await,
             Step::MoveLeader { to } => boxed(|| self.move_leader(observed, *to)).await,
             Step::Resize { id } => {
-                let secrets = boxed(|| memory.certificates.server_secrets(cx)).await?;
+                let secrets =
+                    boxed(|| memory.certificates.server_secrets(cx, &mut memory.session)).await?;
                 boxed(|| pods::render(cx, observed, *id, &secrets)).await?;
                 boxed(|| in_place::resize(cx, observed, *id)).await
             }
@@ -201,7 +203,8 @@ impl<M: Members> KubernetesBackend<'_, M> {
             Step::Seed { .. } => boxed(|| recovery::seed(cx, observed)).await,
             Step::WithdrawSeed => boxed(|| recovery::withdraw_seed(cx)).await,
             Step::Render { ids } => {
-                let secrets = boxed(|| memory.certificates.server_secrets(cx)).await?;
+                let secrets =
+                    boxed(|| memory.certificates.server_secrets(cx, &mut memory.session)).await?;
                 for id in ids {
                     boxed(|| pods::render(cx, observed, *id, &secrets)).await?;
                 }

@@ -17,7 +17,7 @@ use crate::crd::tls::IssuerRef;
 use crate::kubernetes::api::ensemble::EnsembleApi;
 use crate::kubernetes::objects::certificate::Certificate;
 use crate::kubernetes::objects::{alias, names};
-use crate::kubernetes::parts::secrets::{self, ServerSecrets, files};
+use crate::kubernetes::parts::secrets::{self, ServerSecrets, SessionSecret, files};
 use crate::kubernetes::seen::{ask_at, health, stages};
 use crate::membership::ServerId;
 use crate::observed::Observed;
@@ -124,8 +124,9 @@ impl CertCache {
     pub(crate) async fn server_secrets(
         &mut self,
         cx: &EnsembleApi<'_>,
+        session: &mut SessionSecret,
     ) -> Result<ServerSecrets, BackendError> {
-        let found = secrets::for_servers(cx).await?;
+        let found = secrets::for_servers(cx, session).await?;
         self.lacks_servers_secret &= !cx.cluster.tls.has_secret_files();
         Ok(found)
     }

@@ -20,6 +20,7 @@ use crate::kubernetes::Settings;
 use crate::kubernetes::api::events::Events;
 use crate::kubernetes::api::lease::Fence;
 use crate::kubernetes::parts::bucket_keys::BucketKeys;
+use crate::kubernetes::parts::secrets::SessionSecret;
 use crate::kubernetes::parts::tasks::ShipperPod;
 use crate::kubernetes::schedule::update_slots::UpdateSlots;
 use crate::kubernetes::seen::Seen;
@@ -90,6 +91,7 @@ pub struct Memory {
     pub(crate) certificates: CertCache,
     pub(crate) password: Rejection,
     pub(crate) logins: Logins,
+    pub(crate) session: SessionSecret,
     pub(crate) pods: Pods,
     pub(crate) volumes: Volumes,
     pub(crate) shared: SharedObjects,

@@ -7,6 +7,8 @@ use crate::kubernetes::api::events::Notice;
 #[derive(Debug, Default)]
 pub(crate) struct Failures {
     pub(crate) count: u32,
+    /// The same without errors outside the plan.
+    pub(crate) of_steps: u32,
     /// The error of the last one.
     pub(crate) last: Option<String>,
     /// The last error that was published as an event.
@@ -31,6 +33,14 @@ impl Failures {
         }
         self.published.clone_from(&self.last);
         Some(Notice::warning(reason_of(class), "Reconcile", words))
+    }
+
+    pub(crate) fn count_step(&mut self, error: Option<&BackendError>) {
+        self.of_steps = match error.map(BackendError::class) {
+            None => 0,
+            Some(Class::Outdated | Class::Deposed) => self.of_steps,
+            Some(_) => self.of_steps.saturating_add(1),
+        };
     }
 
     /// True if an error belongs in the status and in an event. A single lost answer does not.

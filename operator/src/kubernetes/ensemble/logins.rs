@@ -12,6 +12,7 @@ use super::password::Passwords;
 use crate::backend::{BackendError, Class};
 use crate::kubernetes::api::ensemble::EnsembleApi;
 use crate::kubernetes::objects::names;
+use crate::kubernetes::parts::secrets::SessionSecret;
 use crate::kubernetes::parts::{sasl, secrets};
 use crate::kubernetes::seen::health;
 use crate::observed::Observed;
@@ -35,6 +36,7 @@ impl Logins {
         cx: &EnsembleApi<'_>,
         observed: &Observed,
         passwords: &Passwords,
+        session: &mut SessionSecret,
     ) -> Option<BackendError> {
         let looked_at = *self.looked_at.get_or_insert(cx.now);
         if health::elapsed(looked_at, cx.now) < LOOK_EVERY
@@ -43,7 +45,7 @@ impl Logins {
             return None;
         }
         self.looked_at = Some(cx.now);
-        let outcome = self.follow(cx, observed, passwords).await;
+        let outcome = self.follow(cx, observed, passwords, session).await;
         let error = outcome.err().filter(|it| it.class() != Class::Outdated);
         let before = std::mem::replace(&mut self.failure, error.as_ref().map(ToString::to_string));
         error.filter(|_| self.failure != before)
@@ -54,17 +56,20 @@ impl Logins {
         cx: &EnsembleApi<'_>,
         observed: &Observed,
         passwords: &Passwords,
+        session: &mut SessionSecret,
     ) -> Result<(), BackendError> {
-        let (own, spec) = (
-            names::super_secret(&cx.cluster.name),
-            cx.cluster.sasl.as_ref(),
+        let cluster = cx.cluster;
+        let mut secrets = vec![names::super_secret(&cluster.name)];
+        // This one is made from the first, and is put back if it is lost.
+        secrets.extend(
+            cluster
+                .tls
+                .has_secret_files()
+                .then(|| names::servers_secret(&cluster.name)),
         );
+        secrets.extend(cluster.sasl.as_ref().map(|it| it.secret_name.clone()));
         let mut versions = Vec::new();
-        for name in Vec::from_iter(
-            [Some(&own), spec.map(|it| &it.secret_name)]
-                .into_iter()
-                .flatten(),
-        ) {
+        for name in &secrets {
             versions.push(
                 cx.metadata::<Secret>(name)
                     .await?
@@ -74,7 +79,7 @@ impl Logins {
         if versions == self.versions {
             return Ok(());
         }
-        let superuser = follow_superuser(cx, observed, passwords).await;
+        let superuser = follow_superuser(cx, observed, passwords, session).await;
         superuser.and(sasl::update(cx).await)?;
         // A Secret that was missing has been made, and may be missing again the next time.
         self.versions = versions.into_iter().filter(Option::is_some).collect();
@@ -86,9 +91,10 @@ async fn follow_superuser(
     cx: &EnsembleApi<'_>,
     observed: &Observed,
     passwords: &Passwords,
+    session: &mut SessionSecret,
 ) -> Result<(), BackendError> {
     passwords.before(cx, &secrets::super_password(cx).await?);
-    let digest = secrets::for_servers(cx).await?.super_digest;
+    let digest = secrets::for_servers(cx, session).await?.super_digest;
     in_place::edit_files(cx, observed, |file, _| with_super_digest(file, &digest)).await
 }
 

@@ -1,5 +1,5 @@
 //! [`pass`] looks at one ensemble and takes at most one step. `gather` asks all questions, and `backend` hands the step to `pods`,
-//! `claims`, `certificates` or the members. Each part keeps its own piece of [`context::Memory`].
+//! `claims`, `certificates` or the members. `upkeep` has the updates outside the plan. Each part keeps its own piece of [`context::Memory`].
 
 mod admission;
 mod aliases;
@@ -11,6 +11,7 @@ mod gather;
 mod in_place;
 mod logins;
 mod manifest;
+mod orphans;
 pub mod owned;
 mod ownership;
 pub mod pass;
@@ -19,6 +20,7 @@ mod pods;
 pub mod shared;
 pub(super) mod status;
 mod stopping;
+mod upkeep;
 mod volumes;
 
 /// Makes a future in a stack frame of its own, and boxes it. An unoptimized build reserves room in the caller's frame for each future

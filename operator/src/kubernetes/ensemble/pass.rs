@@ -15,18 +15,16 @@ use super::context::{Context, Memory, View};
 use super::failures::{Failures, TELL_AFTER_FAILURES};
 use super::owned::{Owned, OwnedObject};
 use super::status::write_status;
-use super::{boxed, in_place, manifest, ownership, pods};
+use super::{boxed, manifest, ownership, upkeep};
 use crate::backend::{Backend, BackendError, Class};
 use crate::crd::{ZooKeeperEnsemble, ZooKeeperEnsembleStatus, is_going};
 use crate::kubernetes::api::ensemble::EnsembleApi;
-use crate::kubernetes::api::events::Notice;
 use crate::kubernetes::api::{ApiError, call};
 use crate::kubernetes::members::Members;
 use crate::kubernetes::objects::names;
 use crate::kubernetes::parts::claims;
 use crate::kubernetes::schedule::queue::Key;
 use crate::kubernetes::seen::{Seen, id_of};
-use crate::kubernetes::standby;
 use crate::kubernetes::take_over::deletion;
 use crate::membership::ServerId;
 use crate::monitor::board::Figures;
@@ -94,7 +92,8 @@ pub async fn pass<M: Members>(
             }
         }
     }
-    if memory.failures.count >= TELL_AFTER_FAILURES
+    memory.failures.count_step(own_error(&outcome));
+    if memory.failures.of_steps >= TELL_AFTER_FAILURES
         && outcome.as_ref().is_ok_and(Outcome::kept_a_member)
     {
         // Someone else's PodDisruptionBudget may never allow it. Waiting ensembles get the slot before the next
@@ -106,17 +105,25 @@ pub async fn pass<M: Members>(
 
 /// The errors of a pass. That of its step comes before that of the shared objects.
 pub(crate) fn errors(pass: &Result<Outcome, BackendError>) -> impl Iterator<Item = &BackendError> {
-    let step = pass.iter().flat_map(|it| it.done.as_ref()?.as_ref().err());
-    let shared = pass.iter().flat_map(|it| &it.shared);
-    pass.as_ref().err().into_iter().chain(step).chain(shared)
+    own_error(pass)
+        .into_iter()
+        .chain(pass.iter().flat_map(|it| &it.shared))
 }
 
-/// How long to wait for the next pass if nothing happens before.
+/// The error of the pass itself, or of its step.
+fn own_error(pass: &Result<Outcome, BackendError>) -> Option<&BackendError> {
+    pass.as_ref()
+        .map_or_else(Some, |it| it.done.as_ref()?.as_ref().err())
+}
+
+/// How long to wait for the next pass if nothing happens before. A lasting error outside the plan must not slow down a repair.
 pub fn pause(outcome: &Result<Outcome, BackendError>, memory: &Memory) -> Duration {
-    match (errors(outcome).next().map(BackendError::class), outcome) {
+    let is_outdated = |it: &&BackendError| it.class() == Class::Outdated;
+    let error = own_error(outcome).or_else(|| errors(outcome).find(is_outdated));
+    match (error.map(BackendError::class), outcome) {
         (Some(Class::Outdated | Class::Deposed), _) => PAUSE_OUTDATED,
         (Some(_), _) => {
-            let doublings = memory.failures.count.saturating_sub(1).min(6);
+            let doublings = memory.failures.of_steps.saturating_sub(1).min(6);
             (PAUSE_ERROR * 2_u32.pow(doublings)).min(PAUSE_ERROR_MAX)
         }
         (None, Ok(outcome)) if outcome.done.is_some() => PAUSE_STEP,
@@ -287,41 +294,13 @@ async fn finish<M: Members>(
         memory.published_step = None;
     }
     let observed = outcome.observed;
-    let shared = match cluster.paused {
-        true => Ok(()),
-        false => {
-            let shared = boxed(|| memory.shared.update(cx, &observed, owned)).await;
-            if let Some(error) = boxed(|| memory.shipper.update(cx, &observed)).await {
-                tracing::warn!(%error, "cannot keep the shipper as the manifest asks");
-                let notice = Notice::warning("BackupFailed", "Ship", error.to_string());
-                backend.ctx.events.tell(&cx.ensemble, notice).await;
-            }
-            let logins = boxed(|| memory.logins.update(cx, &observed, &backend.ctx.passwords));
-            if let Some(error) = logins.await {
-                tracing::warn!(%error, "the members keep their old passwords");
-                let notice = Notice::warning("PasswordsOutdated", "Update", error.to_string());
-                backend.ctx.events.tell(&cx.ensemble, notice).await;
-            }
-            let shared = shared.and(boxed(|| memory.seats.tidy(cx)).await);
-            let shared = shared.and(pods::update(cx, &observed).await);
-            shared.and(boxed(|| in_place::update_live_keys(cx, &observed)).await)
-        }
-    };
-    let shared = shared.and(boxed(|| in_place::update_withdrawals(cx, &observed)).await);
-    // Aliases follow the pods even during a pause, as any Service does.
-    let aliases = boxed(|| memory.aliases.update(cx, &observed)).await;
-    memory.seats.note_aliases(aliases.is_ok().then_some(now));
-    let shared = shared.and(aliases);
-    // Claims are updated even during a pause, like the status: if the ensemble is deleted meanwhile, its data must be
-    // kept or deleted as the manifest says.
-    let records = claims::update(cx, &observed).await;
-    let records = records.and(boxed(|| standby::update(cx, &observed)).await);
+    let shared = boxed(|| upkeep::run(backend.ctx, cx, &observed, owned, memory)).await;
     Ok(Outcome {
         cluster: Some(cluster.clone()),
         plan: outcome.plan,
         status: outcome.status,
         done: outcome.done,
-        shared: shared.and(records).err(),
+        shared,
         figures: Figures::of(&observed),
     })
 }

@@ -2,6 +2,7 @@
 //! They are applied when their content changes or when the cluster shows something else. Otherwise nothing is sent.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use k8s_openapi::api::core::v1::{ConfigMap, Service};
 use k8s_openapi::api::networking::v1::NetworkPolicy;
@@ -14,11 +15,22 @@ use crate::kubernetes::api::ensemble::{EnsembleApi, Namespaced};
 use crate::kubernetes::objects::monitor::PodMonitor;
 use crate::kubernetes::objects::{Kind, Object, absent, names, shared};
 use crate::observed::Observed;
+use crate::status::Now;
+use crate::wanted::desired::hash_of;
 
 /// The shared objects that were applied, by kind and name.
 #[derive(Debug, Default)]
 pub(crate) struct SharedObjects {
     applied: BTreeMap<(String, String), Applied>,
+    refused: BTreeMap<(String, String), Refusal>,
+}
+
+/// An object that the cluster has refused. It alone waits before the next attempt.
+#[derive(Debug)]
+struct Refusal {
+    content_hash: String,
+    words: String,
+    retry_at: Now,
 }
 
 impl SharedObjects {
@@ -102,10 +114,33 @@ impl SharedObjects {
         if before.is_some_and(|before| before.is_current(&content, shown, cx.now)) {
             return Ok(());
         }
-        if shown.map(|shown| &shown.controller) != Some(&cx.ensemble.uid()) {
-            cx.check_name::<K>(&at.1).await?;
+        let content_hash = hash_of(&content);
+        if let Some(it) = self
+            .refused
+            .get(&at)
+            .filter(|it| it.content_hash == content_hash && cx.now < it.retry_at)
+        {
+            return Err(BackendError::Refused(it.words.clone()));
         }
-        let after: K = cx.apply(object).await?;
+        let apply = async {
+            if shown.map(|shown| &shown.controller) != Some(&cx.ensemble.uid()) {
+                cx.check_name::<K>(&at.1).await?;
+            }
+            cx.apply(object).await
+        };
+        let after = apply.await.inspect_err(|error| {
+            if error.class() == Class::Refused {
+                self.refused.insert(
+                    at.clone(),
+                    Refusal {
+                        content_hash,
+                        words: error.to_string(),
+                        retry_at: cx.now + RETRY_AFTER,
+                    },
+                );
+            }
+        })?;
+        self.refused.remove(&at);
         let applied = Applied::new(content, shown, after.resource_version(), cx.now);
         self.applied.insert(at, applied);
         Ok(())
@@ -132,4 +167,5 @@ impl SharedObjects {
     }
 }
 
+const RETRY_AFTER: Duration = Duration::from_secs(10);
 const NO_POD_MONITORS: &str = "the cluster does not know PodMonitors; install the Prometheus operator, or remove spec.podMonitor";

@@ -25,9 +25,36 @@ pub(crate) struct ServerSecrets {
     pub(crate) session: Option<String>,
 }
 
+/// The session secret as this process has last seen it. If its Secret is lost, members with another one would tell the clients of
+/// the others that their sessions have expired.
+#[derive(Default)]
+pub(crate) struct SessionSecret {
+    known: Option<String>,
+    was_lost: bool,
+}
+
+impl SessionSecret {
+    /// Fails once after the Secret had to be made from nothing.
+    pub(crate) fn report_loss(&mut self) -> Result<(), BackendError> {
+        match std::mem::take(&mut self.was_lost) {
+            true => Err(BackendError::Refused(SESSIONS_MAY_EXPIRE.into())),
+            false => Ok(()),
+        }
+    }
+}
+
+impl std::fmt::Debug for SessionSecret {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("SessionSecret").finish_non_exhaustive()
+    }
+}
+
 /// Finds the servers' secrets before a `zoo.cfg` is written. Members read them from a Secret, which this keeps up to date.
 /// In an ensemble of an earlier release, the session secret moves between that and the ConfigMaps when TLS comes or goes.
-pub(crate) async fn for_servers(cx: &EnsembleApi<'_>) -> Result<ServerSecrets, BackendError> {
+pub(crate) async fn for_servers(
+    cx: &EnsembleApi<'_>,
+    memory: &mut SessionSecret,
+) -> Result<ServerSecrets, BackendError> {
     let super_digest = super_digest(&super_password(cx).await?);
     let session = kept_session_secret(cx.seen.files());
     let has_files = cx.cluster.tls.has_secret_files();
@@ -42,16 +69,23 @@ pub(crate) async fn for_servers(cx: &EnsembleApi<'_>) -> Result<ServerSecrets, B
     let stored = before.as_ref().map(files).unwrap_or_default();
     let kept = stored.get(SESSION_SECRET).filter(|it| !it.is_empty());
     let session = session.or(kept.map(|it| String::from_utf8_lossy(it).into_owned()));
+    let session = session.or_else(|| memory.known.clone().filter(|_| has_files));
     let chosen = session
         .clone()
         .unwrap_or_else(|| session_secret(&super_digest));
     let wanted = [
         (SUPER_DIGEST, super_digest.clone()),
-        (SESSION_SECRET, chosen),
+        (SESSION_SECRET, chosen.clone()),
     ];
     let wanted = Files::from(wanted.map(|(key, value)| (key.to_owned(), value.into_bytes())));
     if has_files && wanted != stored {
         write_mounted(cx, &name, before.as_ref().map(|it| &it.metadata), wanted).await?;
+    }
+    if has_files {
+        memory.was_lost |= session.is_none()
+            && cx.seen.files().any(|it| it.contains(SESSION_SECRET))
+            && !ask_at(&cx.seen).is_empty();
+        memory.known = Some(chosen);
     }
     Ok(ServerSecrets {
         super_digest,
@@ -202,3 +236,6 @@ pub(crate) fn files(secret: &Secret) -> Files {
     data.map(|(name, it)| (name.clone(), it.0.clone()))
         .collect()
 }
+
+const SESSIONS_MAY_EXPIRE: &str = "the Secret with the session secret was lost, and is made anew; sessions may expire once when the \
+    members restart. To prevent that, restore its key sessionSecret first";

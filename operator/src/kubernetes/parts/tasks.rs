@@ -15,7 +15,9 @@ use crate::kubernetes::api::ensemble::EnsembleApi;
 use crate::kubernetes::members::Members;
 use crate::kubernetes::objects::names;
 use crate::kubernetes::objects::task::{TaskPods, backup_claim};
+use crate::kubernetes::seen::quota::{Quota, charge};
 use crate::kubernetes::seen::{address_of, by_name, health, storage, task};
+use crate::membership::ServerId;
 use crate::observed::Observed;
 use crate::observed::backup::{Backup, Task};
 use crate::observed::http::shipper_in;
@@ -49,22 +51,31 @@ impl ShipperPod {
     }
 
     /// Creates the shipper, or deletes one that is outdated. Returns an error unless it is the same as last time.
+    /// `crowded_out` is a voter whose pod exceeds a quota, with the refusal.
     pub(crate) async fn update(
         &mut self,
         cx: &EnsembleApi<'_>,
         observed: &Observed,
+        crowded_out: Option<(ServerId, &str)>,
     ) -> Option<BackendError> {
-        if self
-            .failure
-            .as_ref()
-            .is_some_and(|(_, at)| health::elapsed(*at, cx.now) < RETRY_AFTER)
-        {
+        // The room that a quota has between two pods of a voter belongs to that voter.
+        let waits = |(why, at): &(String, Now)| {
+            health::elapsed(*at, cx.now) < RETRY_AFTER
+                || why.contains(QUOTA)
+                    && pod_seen(cx, names::SHIPPER).is_none()
+                    && awaits_voter(observed)
+        };
+        if self.failure.as_ref().is_some_and(waits) {
             return None;
         }
+        let crowded_out = crowded_out.filter(|(_, refusal)| is_in_the_way(cx, refusal));
         let outcome = match self.task(cx, observed).await {
             Task::Absent => start_shipper(cx, observed).await,
             Task::Outdated | Task::Succeeded => delete(cx, names::SHIPPER).await,
-            Task::Running | Task::Failing(_) | Task::Stopping => Ok(()),
+            Task::Running | Task::Failing(_) | Task::Stopping => match crowded_out {
+Some((voter, _)) => delete(cx, names::SHIPPER).await.and(Err(BackendError::Refused(format!("the shipper gives way to member {voter}, because the quota has no room for both; raise it")))),
+None => Ok(()),
+},
         };
         let error = outcome.err().filter(|it| it.class() != Class::Outdated);
         let before = self.failure.take().map(|(why, _)| why);
@@ -86,6 +97,23 @@ impl ShipperPod {
             state => state,
         }
     }
+}
+
+/// True if a refused pod would fit without the shipper. Otherwise the backup would stop for nothing.
+fn is_in_the_way(cx: &EnsembleApi<'_>, refusal: &str) -> bool {
+    let both = Quota::exceeded(refusal).zip(pod_seen(cx, names::SHIPPER));
+    both.is_some_and(|((quota, needed), shipper)| {
+        quota.shortage(&needed, &charge(shipper)).is_none()
+    })
+}
+
+/// True if a voter that can come back is between two pods.
+fn awaits_voter(observed: &Observed) -> bool {
+    let voters = observed.known().into_iter().flat_map(|it| it.voters());
+    let mut members = voters.filter_map(|id| observed.members.get(&id));
+    members.any(|it| {
+        !it.retired && it.condemned.is_none() && (it.pod.name.is_none() || it.ends_soon())
+    })
 }
 
 /// Asks the shipper for its state.
@@ -154,7 +182,7 @@ pub(crate) async fn create_task(
     create(cx, &pod)
         .await
         .map_err(|error| match error.to_string() {
-            words if words.contains(" quota") => BackendError::Refused(format!(
+            words if words.contains(QUOTA) => BackendError::Refused(format!(
                 "{words}; raise the quota, or fit {resources} to it"
             )),
             _ => error,
@@ -195,6 +223,7 @@ pub(crate) fn pods<'a>(cx: &'a EnsembleApi<'_>, observed: &'a Observed) -> TaskP
     }
 }
 
+const QUOTA: &str = " quota";
 const RESOURCES: &str = "spec.backup.resources";
 const RETRY_AFTER: Duration = Duration::from_secs(10);
 const STUCK: &str = "the shipper's pod cannot terminate; it is safe to delete it with --force";

@@ -9,7 +9,7 @@
 //! over as a whole, by an ensemble that has no claims of its own. A copy restored by a backup tool may lack
 //! acknowledged writes, so a person has to decide about it.
 
-use k8s_openapi::api::core::v1::PersistentVolumeClaim;
+use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
 use kube::{Resource, ResourceExt};
 
 use crate::crd::{KIND, ZooKeeperEnsemble};
@@ -71,6 +71,14 @@ fn is_copy(ensemble: &ZooKeeperEnsemble, claim: &PersistentVolumeClaim) -> bool 
     let wanted = ensemble.spec.repair.adopt_claims_of.as_ref();
     let uid = claim.labels().get(names::ENSEMBLE_UID);
     written.is_some_and(|written| *written != home(claim)) && (wanted.is_none() || wanted != uid)
+}
+
+/// True if an operator has made a pod, nobody owns it, and it runs on the member's own data. A pod that a backup tool has restored
+/// has no owner either, but it runs on a copy.
+pub(crate) fn is_orphan(pod: &Pod, data: Option<&PersistentVolumeClaim>) -> bool {
+    pod.owner_references().is_empty()
+        && pod.annotations().contains_key(names::TEMPLATE_HASH)
+        && data.is_some_and(|it| it.annotations().get(names::HOME) == Some(&home(it)))
 }
 
 /// Marks a member whose claim was replaced by a copy while its ensemble exists.

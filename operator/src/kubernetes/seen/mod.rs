@@ -476,7 +476,8 @@ fn sort<'a>(
         // If the data was taken over, the pods of the earlier ensemble are the same members. On a lost node they may
         // take long to end.
         let earlier = claims_of.is_some() && adoption::is_of_earlier_ensemble(ensemble, &**pod);
-        if !earlier && !owners.any(|owner| owner.uid == uid) {
+        let is_orphan = adoption::is_orphan(pod, members.get(&id).and_then(|it| it.data));
+        if !earlier && !is_orphan && !owners.any(|owner| owner.uid == uid) {
             return Err(foreign_pod(object, ensemble, cluster, pod));
         }
         members.entry(id).or_default().pod = Some(pod);
@@ -586,7 +587,7 @@ fn foreign_pod(
         adoption::being_deleted(name)
     } else {
         format!(
-            "is not owned by this ensemble; delete it with kubectl -n {namespace} delete pod {}",
+            "is not owned by this ensemble, and no member starts until all such pods are gone; if it serves no clients, delete it with kubectl -n {namespace} delete pod {}",
             pod.name_any()
         )
     };

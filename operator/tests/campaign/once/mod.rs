@@ -9,6 +9,7 @@ mod foreign_servers;
 mod in_place;
 mod moves;
 mod neighbours;
+mod policies;
 mod rebalance;
 mod recovery;
 mod releases;
@@ -54,7 +55,7 @@ fn applied(spec: Value, prepare: impl FnOnce(&mut World)) -> Sim {
 }
 
 impl Sim {
-    /// Checks that ten minutes at rest cost no request but a look at the superuser's Secret, which cannot be watched, every 45 seconds.
+    /// Checks that ten minutes at rest cost no request but a look at the superuser's and the servers' Secret, which cannot be watched, every 45 seconds.
     async fn only_looks_at_its_password(&mut self) -> Result<(), String> {
         self.rest().await?;
         self.world.lock().calls.clear();
@@ -65,7 +66,7 @@ impl Sim {
         }
         let world = self.world.lock();
         assert_eq!(world.calls, [("get".into(), "secrets".into())].into());
-        assert_eq!(world.requests - before, 10);
+        assert_eq!(world.requests - before, 2 * 10);
         Ok(())
     }
 

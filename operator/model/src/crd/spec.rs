@@ -132,6 +132,16 @@ pub struct ZooKeeperEnsembleSpec {
     #[schemars(schema_with = "schema::plain::<ResourceRequirements>")]
     pub resources: Option<ResourceRequirements>,
 
+    /// Labels of all objects that the operator makes, also of the claims. A change restarts no member. Narrower fields win.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[schemars(schema_with = "schema::texts")]
+    pub labels: BTreeMap<String, String>,
+
+    /// Annotations of all objects that the operator makes, also of the claims. A change restarts no member. Narrower fields win.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[schemars(schema_with = "schema::texts")]
+    pub annotations: BTreeMap<String, String>,
+
     /// Scheduling and metadata of the pods.
     #[serde(default, skip_serializing_if = "PodSettings::is_empty")]
     pub pod: PodSettings,

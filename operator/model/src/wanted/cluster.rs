@@ -50,6 +50,12 @@ pub struct Cluster {
     /// Default image of the members, which comes with the operator's release.
     #[serde(skip)]
     pub release_image: Option<String>,
+    /// Labels of all objects.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub labels: BTreeMap<String, String>,
+    /// Annotations of all objects.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub annotations: BTreeMap<String, String>,
     /// When a restart was last requested.
     pub restarted_at: Option<String>,
     /// True while no steps may be taken.

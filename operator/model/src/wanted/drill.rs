@@ -33,6 +33,8 @@ pub fn copy(
     (storage["whenDeleted"], storage["ephemeral"]) = ("Delete".into(), false.into());
     let spec = json!({
         "voters": {"replicas": 1},
+        "labels": cluster.labels,
+        "annotations": cluster.annotations,
         "image": source.spec.image,
         "imagePullPolicy": source.spec.image_pull_policy,
         "imagePullSecrets": source.spec.image_pull_secrets,

@@ -48,6 +48,8 @@ fn fields(cluster: &Cluster, role: Role) -> Vec<(String, Value)> {
     let spec = cluster.role(role);
     let storage = &spec.storage;
     let plain = [
+        ("labels", json!(cluster.labels)),
+        ("annotations", json!(cluster.annotations)),
         ("image", json!(cluster.image)),
         ("resources", json!(spec.resources)),
         ("pod.overrides", json!(spec.overrides)),

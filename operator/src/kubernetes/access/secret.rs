@@ -12,6 +12,7 @@ use crate::crd::sharing::{IdentityKind, ZooKeeperAccess};
 use crate::kubernetes::api::call;
 use crate::kubernetes::api::ensemble::{EnsembleApi, post};
 use crate::kubernetes::objects::certificate::Certificate;
+use crate::kubernetes::objects::common::labelled;
 use crate::kubernetes::objects::names;
 use crate::kubernetes::parts::secrets;
 use crate::reconfigure::new_password;
@@ -114,7 +115,7 @@ impl AccessSecret {
         let data = files.into_iter().map(|(key, it)| (key, ByteString(it)));
         let secret = Secret {
             data: Some(data.collect()),
-            ..self.secret.clone()
+            ..labelled(&self.secret, cx.cluster)
         };
         let (name, params) = (self.name(), post());
         let what = format!("writing Secret {name}");

@@ -1,6 +1,7 @@
 //! One ensemble's objects during one pass: what was read of them, and the requests that all kinds have in common.
 //!
-//! Deletions name the UID and resourceVersion that were read, so they cannot hit anything else.
+//! Deletions name the UID and resourceVersion that were read, so they cannot hit anything else. All that is created or applied gets
+//! `spec.labels` and `spec.annotations`.
 
 use std::borrow::Cow;
 use std::fmt::Debug;
@@ -20,6 +21,7 @@ use crate::backend::{BackendError, Class};
 use crate::crd::{ZooKeeperEnsemble, ZooKeeperEnsembleStatus};
 use crate::kubernetes::Settings;
 use crate::kubernetes::objects::claim::claims_uid;
+use crate::kubernetes::objects::common::labelled;
 use crate::kubernetes::objects::names;
 use crate::kubernetes::seen::{Seen, by_name};
 use crate::membership::ServerId;
@@ -69,7 +71,9 @@ impl EnsembleApi<'_> {
         object: &K,
     ) -> Result<K, ApiError> {
         let what = format!("creating {noun} {}", object.name_any());
-        self.write(what, self.api().create(&post(), object)).await
+        let object = Box::new(labelled(object, self.cluster));
+        self.write(what, self.api::<K>().create(&post(), &object))
+            .await
     }
 
     /// Like [`Self::create`], but nothing is stored.
@@ -79,7 +83,8 @@ impl EnsembleApi<'_> {
             dry_run: true,
             ..post()
         };
-        call(what, self.api().create(&params, object))
+        let object = Box::new(labelled(object, self.cluster));
+        call(what, self.api::<K>().create(&params, &object))
             .await
             .map_err(|error| match error.why.contains("failed calling webhook") {
                 // That can last for hours, in which the rest of the API works.
@@ -113,7 +118,8 @@ impl EnsembleApi<'_> {
     /// Applies an object server-side and returns the result.
     pub(crate) async fn apply<K: Namespaced>(&self, object: &K) -> Result<K, BackendError> {
         let name = &object.name_any();
-        let mut object = serde_json::to_value(object).expect("an object is plain data");
+        let mut object =
+            serde_json::to_value(labelled(object, self.cluster)).expect("an object is plain data");
         // An applied object must name its type.
         object["apiVersion"] = K::api_version(&()).into();
         object["kind"] = K::kind(&()).into();

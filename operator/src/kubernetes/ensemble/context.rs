@@ -9,6 +9,7 @@ use super::admission::Verdict;
 use super::aliases::Aliases;
 use super::certificates::CertCache;
 use super::failures::Failures;
+use super::labels::Labels;
 use super::logins::Logins;
 use super::owned::Owned;
 use super::password::{Passwords, Rejection};
@@ -90,6 +91,7 @@ pub struct Memory {
     pub(crate) verdict: Verdict,
     pub(crate) certificates: CertCache,
     pub(crate) password: Rejection,
+    pub(crate) labels: Labels,
     pub(crate) logins: Logins,
     pub(crate) session: SessionSecret,
     pub(crate) pods: Pods,

@@ -9,6 +9,7 @@ pub mod context;
 mod failures;
 mod gather;
 mod in_place;
+mod labels;
 mod logins;
 mod manifest;
 mod orphans;

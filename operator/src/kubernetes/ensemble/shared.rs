@@ -12,6 +12,7 @@ use kube::ResourceExt;
 use super::owned::{Applied, Owned};
 use crate::backend::{BackendError, Class};
 use crate::kubernetes::api::ensemble::{EnsembleApi, Namespaced};
+use crate::kubernetes::objects::common::labelled;
 use crate::kubernetes::objects::monitor::PodMonitor;
 use crate::kubernetes::objects::{Kind, Object, absent, names, shared};
 use crate::observed::Observed;
@@ -108,7 +109,8 @@ impl SharedObjects {
         owned: &Owned,
     ) -> Result<(), BackendError> {
         let at = (K::kind(&()).into_owned(), object.name_any());
-        let content = serde_json::to_value(object).expect("an object is plain data");
+        let content =
+            serde_json::to_value(labelled(object, cx.cluster)).expect("an object is plain data");
         let shown = owned.get(&at);
         let before = self.applied.get(&at);
         if before.is_some_and(|before| before.is_current(&content, shown, cx.now)) {

@@ -25,6 +25,7 @@ const UPDATES: &[(&str, InPause, Shown, Update)] = &[
     ("session secret", Waits, AsEvent("SessionSecretLost", "Update"), |_, memory| Box::pin(async { memory.session.report_loss() })),
     ("take-over", Waits, InStatus, |it, memory| Box::pin(memory.seats.tidy(it.cx))),
     ("pods", Waits, InStatus, |it, _| Box::pin(pods::update(it.cx, it.observed))),
+    ("labels", Waits, InStatus, |it, memory| Box::pin(memory.labels.update(it.cx))),
     ("live keys", Waits, InStatus, |it, _| Box::pin(in_place::update_live_keys(it.cx, it.observed))),
     // Services and aliases follow the pods in a pause, as any Service does.
     ("withdrawals", Runs, InStatus, |it, _| Box::pin(in_place::update_withdrawals(it.cx, it.observed))),

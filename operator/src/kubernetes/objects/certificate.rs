@@ -51,9 +51,11 @@ impl Certificate {
     ) -> Self {
         let mut usages = vec!["digital signature", "client auth"];
         usages.extend(request.names.first().map(|_| "server auth"));
+        let mut labels = cluster.labels.clone();
+        labels.extend(names::labels(&cluster.name));
         let mut spec = json!({
             "secretName": name,
-            "secretTemplate": {"labels": names::labels(&cluster.name), "annotations": BTreeMap::from(names::NOT_ARGOS)},
+            "secretTemplate": {"labels": labels, "annotations": BTreeMap::from(names::NOT_ARGOS)},
             "issuerRef": request.issuer,
             "commonName": common_name,
             "subject": {"organizations": [organization]},

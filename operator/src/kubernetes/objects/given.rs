@@ -28,7 +28,8 @@ pub(crate) struct Given {
 impl Given {
     pub(crate) fn of(cluster: &Cluster, role: Role) -> Self {
         let pod = &cluster.role(role).pod;
-        let mut annotations = pod.annotations.clone();
+        let mut annotations = cluster.annotations.clone();
+        annotations.extend(pod.annotations.clone());
         // Budgets protect the quorum. Without this annotation the cluster autoscaler would never remove a node with a
         // member on it. But a single voter has no budget, and one without a volume would lose its data.
         let voters = &cluster.voters;
@@ -36,7 +37,8 @@ impl Given {
             let evictable = annotations.entry(SAFE_TO_EVICT.into());
             evictable.or_insert_with(|| "true".into());
         }
-        let mut labels = pod.labels.clone();
+        let mut labels = cluster.labels.clone();
+        labels.extend(pod.labels.clone());
         if cluster.pod_monitor.is_some() {
             labels.insert(names::OWN_MONITOR.into(), "true".into());
         }

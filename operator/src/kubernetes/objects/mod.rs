@@ -30,6 +30,7 @@ macro_rules! foreign_resource {
 pub mod alias;
 pub(super) mod certificate;
 pub mod claim;
+pub(super) mod common;
 pub(super) mod given;
 pub mod monitor;
 pub mod names;

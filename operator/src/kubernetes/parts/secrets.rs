@@ -9,7 +9,7 @@ use crate::backend::{BackendError, Class};
 use crate::certificates::Files;
 use crate::kubernetes::api::ensemble::{EnsembleApi, Namespaced, post};
 use crate::kubernetes::api::{ApiError, call};
-use crate::kubernetes::objects::names;
+use crate::kubernetes::objects::{common, names};
 use crate::kubernetes::seen::adoption::is_of_earlier_ensemble;
 use crate::kubernetes::seen::ask_at;
 use crate::reconfigure::new_password;
@@ -140,6 +140,7 @@ pub(crate) async fn write(
     };
     secret.metadata.name = Some(name.to_owned());
     secret.labels_mut().extend(names::labels(&cx.cluster.name));
+    common::update(&mut secret.metadata, cx.cluster);
     let lacks_owner = secret.owner_references().is_empty();
     if lacks_owner {
         secret

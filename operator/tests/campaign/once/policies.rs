@@ -7,7 +7,7 @@ use operator::kubernetes::pass::pause;
 use operator::membership::ServerId;
 use serde_json::{Value, json};
 
-use super::{play, running};
+use super::{applied, play, running};
 use crate::api_model::Key;
 use crate::campaign::policies::{pods_with_sidecar, sidecar};
 use crate::campaign::process::Watch;
@@ -174,5 +174,45 @@ fn a_lost_session_secret_is_put_back_or_its_loss_is_announced() {
         sim.steps(25).await?;
         sim.assert_event("sessions may expire");
         Ok(())
+    });
+}
+
+#[test]
+fn common_labels_satisfy_a_policy_and_change_without_a_restart() {
+    play(async || {
+        let mut sim = applied(json!({"tls": {}, "storage": {"log": {}}}), |it| {
+            it.policies.required_label = Some("team")
+        });
+        sim.until_said("the label team is required").await?;
+        for (team, note) in [("a", json!({"note": "1"})), ("b", json!({}))] {
+            sim.edit(|spec| {
+                spec["labels"] = json!({"team": team});
+                spec["annotations"] = note.clone();
+            });
+            sim.converge().await?;
+            sim.rest().await?;
+            for resource in [
+                "pods",
+                "persistentvolumeclaims",
+                "services",
+                "configmaps",
+                "secrets",
+                "poddisruptionbudgets",
+                "networkpolicies",
+            ] {
+                let all = sim.each(resource, "/metadata");
+                assert!(!all.is_empty());
+                for it in all {
+                    assert!(
+                        it["labels"]["team"] == team && it["annotations"]["note"] == note["note"],
+                        "{it}"
+                    );
+                }
+            }
+        }
+        assert!(sim.world.lock().ensemble.starts.values().all(|it| *it == 1));
+        sim.edit(|spec| spec["labels"] = json!({}));
+        sim.until_said("the cluster refuses the change of labels")
+            .await
     });
 }

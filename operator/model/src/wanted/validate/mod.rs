@@ -102,6 +102,8 @@ pub fn validate(ensemble: &ZooKeeperEnsemble) -> Result<Cluster, Vec<Problem>> {
     let spec = &ensemble.spec;
     check_counts(spec, &mut problems);
     check_memory("spec", spec.resources.as_ref(), &mut problems);
+    metadata::check_labels("spec", &spec.labels, &mut problems);
+    metadata::check_annotations("spec", &spec.annotations, &mut problems);
     standby::check(spec, &mut problems);
     check_node_ports(&spec.services, &mut problems);
     storage::check("spec.storage", &spec.storage, &mut problems);
@@ -132,6 +134,8 @@ pub fn validate(ensemble: &ZooKeeperEnsemble) -> Result<Cluster, Vec<Problem>> {
         external: spec.observers.external_ids(),
         image: spec.image.clone(),
         release_image: None,
+        labels: spec.labels.clone(),
+        annotations: spec.annotations.clone(),
         restarted_at: spec.restarted_at.clone(),
         paused: spec.update_policy.pause,
         observers_at_once: usize::try_from(spec.update_policy.max_observers_at_once)

@@ -33,6 +33,9 @@ pub(crate) struct Kube {
     /// The kubeconfig [default: $KUBECONFIG, ~/.kube/config, or the pod's service account]
     #[arg(long, global = true, value_name = "FILE")]
     kubeconfig: Option<PathBuf>,
+    /// The user or service account to impersonate
+    #[arg(long = "as", global = true, value_name = "USER")]
+    impersonated: Option<String>,
 }
 
 /// One namespace of a cluster.
@@ -47,6 +50,9 @@ impl Cluster {
         let mut config = config(kube).await.context("found no cluster; name one with --kubeconfig and --context, or name a folder of `local`, such as demo.zke")?;
         if let Some(namespace) = &kube.namespace {
             config.default_namespace.clone_from(namespace);
+        }
+        if kube.impersonated.is_some() {
+            config.auth_info.impersonate.clone_from(&kube.impersonated);
         }
         let title = format!(
             "namespace {} at {}",

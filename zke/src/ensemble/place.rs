@@ -20,7 +20,7 @@ impl Place {
     pub(crate) async fn find(kube: &Kube, name: &str) -> Result<(Self, ZooKeeperEnsemble)> {
         let place = match name.contains(['.', '/']) {
             _ if kube.all_namespaces => bail!(Exit::Usage.because("-A is for `status` without a name; choose a namespace with -n")),
-            true if *kube != Kube::default() => bail!(Exit::Usage.because(format!("{name} means a folder; leave out -n, --context and --kubeconfig, or give the bare name"))),
+            true if *kube != Kube::default() => bail!(Exit::Usage.because(format!("{name} means a folder; leave out -n, --context, --as and --kubeconfig, or give the bare name"))),
             true => Self::Folder(Folder(name.into())),
             false => Self::Cluster(Cluster::connect(kube).await?),
         };

@@ -76,6 +76,21 @@ pub fn four_letter_word(
     max_bytes: usize,
 ) -> io::Result<String> {
     let until = Instant::now() + timeout;
+    // `Endpoint::four_letter_word` has the reasons for both attempts.
+    match ask(&address, &format!("{word}\n"), until, max_bytes) {
+        Err(error) if error.kind() == ErrorKind::ConnectionReset => {
+            ask(address, word, until, max_bytes)
+        }
+        answer => answer,
+    }
+}
+
+fn ask(
+    address: impl ToSocketAddrs,
+    word: &str,
+    until: Instant,
+    max_bytes: usize,
+) -> io::Result<String> {
     let mut connected = Err(io::Error::new(
         ErrorKind::NotFound,
         "the name has no address",

@@ -40,6 +40,17 @@ impl From<Arc<ClientConfig>> for Tls {
 impl Endpoint {
     /// Sends a four-letter word such as `srvr`, and reads the whole answer. It needs no session, and has no timeout.
     pub async fn four_letter_word(&self, word: &str, max_bytes: usize) -> io::Result<String> {
+        // The proxy of a service mesh waits for more than four bytes, to guess the protocol.
+        match self.ask(&format!("{word}\n"), max_bytes).await {
+            // Apache's server closes with the newline unread, which can cut a long answer short.
+            Err(error) if error.kind() == ErrorKind::ConnectionReset => {
+                self.ask(word, max_bytes).await
+            }
+            answer => answer,
+        }
+    }
+
+    async fn ask(&self, word: &str, max_bytes: usize) -> io::Result<String> {
         let mut socket = self.connect(0).await?;
         socket.write_all(word.as_bytes()).await?;
         socket.flush().await?;

@@ -65,7 +65,7 @@ groups:
       - alert: ZooKeeperQuorumInOneZone
         expr: |-
           max by (namespace, ensemble) (
-            zookeeper_operator_ensemble_condition{condition="QuorumInOneZone", status="true"}
+            zookeeper_operator_ensemble_condition{condition="QuorumInOneZone", status="true", reason!="TooFewZones"}
           ) == 1
           unless on (namespace, ensemble) ensemble:zookeeper_suspended:bool == 1
         for: 1h

@@ -31,13 +31,21 @@ pub fn emptiest(observed: &Observed, id: ServerId) -> Vec<String> {
     }
 }
 
-/// A zone without which there is no quorum, and its voters, provided that an even spread would survive the loss of any zone.
+/// A zone without which there is no quorum, and its voters. Fewer than three voters always have one.
 pub(crate) fn crowded(observed: &Observed) -> Option<(&String, Vec<ServerId>)> {
     let known = observed.known()?;
     let voters = known.voters().count();
     let spare = voters.saturating_sub(known.quorum());
     let mut zones = by_zone(observed, known.voters()).into_iter();
-    zones.find(|(_, ids)| ids.len() > spare && observed.zones.len() * spare >= voters)
+    zones.find(|(_, ids)| ids.len() > spare && spare > 0)
+}
+
+/// True if an even spread over the zones that have nodes would survive the loss of any.
+pub(crate) fn are_enough(observed: &Observed) -> bool {
+    observed.known().is_some_and(|known| {
+        let voters = known.voters().count();
+        observed.zones.len() * voters.saturating_sub(known.quorum()) >= voters
+    })
 }
 
 fn by_zone(

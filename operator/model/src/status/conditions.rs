@@ -1,5 +1,7 @@
 //! The conditions, each with a reason and a message that says what to do.
 
+use std::time::Duration;
+
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 
 use super::Now;
@@ -8,7 +10,7 @@ use super::summary::{UPDATE_FAILING, judged};
 use crate::crd::ZooKeeperEnsembleStatus;
 use crate::crd::status::{Finding, Health, PlanStatus, Summary};
 use crate::membership::ServerId;
-use crate::observed::{Instance, Observed, TroubleKind, UpdateSlot};
+use crate::observed::{Instance, Member, Observed, TroubleKind, UpdateSlot};
 use crate::plan::recovery::copies::is_quorum_lost;
 use crate::plan::safety::{self, Unsafe};
 use crate::plan::suspension::suspends;
@@ -387,11 +389,21 @@ fn cause(observed: &Observed, plan: &Plan, error: Option<&str>) -> (&'static str
         .collect();
     if kinds.contains(&TroubleKind::Template) || kinds.contains(&TroubleKind::OtherContainer) {
         ("BadTemplate", STALLED_AFTER_SHORT_S)
+    } else if observed.members.values().any(waits_for_node) {
+        ("QuotaOrScheduling", NEW_NODE_WITHIN.as_secs().cast_signed())
     } else if kinds.contains(&TroubleKind::Scheduling) {
         ("QuotaOrScheduling", STALLED_AFTER_SHORT_S)
     } else {
         ("DeadlineExceeded", STALLED_AFTER_LONG_S)
     }
+}
+
+fn waits_for_node(member: &Member) -> bool {
+    member.pod.name.is_some()
+        && member
+            .trouble
+            .as_ref()
+            .is_some_and(|it| it.kind == TroubleKind::Scheduling)
 }
 
 /// True if all members run, so that nothing visible from here prevents an election.
@@ -409,6 +421,8 @@ const PERHAPS_LOST: &str = "; all of them run. If they can reach each other, the
      The operator sees that only in their metrics, and only if they have volumes";
 const PERHAPS_MESH: &str =
     "; if a service mesh tunnels their traffic, open its port with spec.networkPolicy.extraIngress";
+/// How long an autoscaler may take to add a node.
+pub const NEW_NODE_WITHIN: Duration = Duration::from_secs(300);
 /// Short, because a wrong image or configuration does not fix itself.
 const STALLED_AFTER_SHORT_S: i64 = 30;
 const STALLED_AFTER_LONG_S: i64 = 120;

@@ -29,7 +29,7 @@ use crate::wanted::working::Working;
 
 pub use backup::NOT_RESTORED;
 pub use conditions::blocked;
-pub use conditions::{INVALID_SPEC, WAITS_FOR_TURN, with_wrong_manifest};
+pub use conditions::{INVALID_SPEC, NEW_NODE_WITHIN, WAITS_FOR_TURN, with_wrong_manifest};
 pub use leader_changes::LastPass;
 pub use warnings::EPHEMERAL_RISK;
 

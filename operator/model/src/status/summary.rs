@@ -78,7 +78,11 @@ pub(super) fn judged(figures: Summary, status: &ZooKeeperEnsembleStatus) -> Summ
         (holds(MEMORY_PRESSURE), Health::Warning),
         (holds(EXPANSION_PENDING), Health::Warning),
         (holds(QUORUM_ON_ONE_NODE), Health::Warning),
-        (holds(QUORUM_IN_ONE_ZONE), Health::Warning),
+        // Many clusters have one zone on purpose.
+        (
+            holds(QUORUM_IN_ONE_ZONE).filter(|it| it.reason != TOO_FEW_ZONES),
+            Health::Warning,
+        ),
         (holds("Ready"), Health::Healthy),
     ];
     let Some((first, health)) = by_urgency
@@ -116,3 +120,4 @@ pub(super) const MEMORY_FULL: &str = "MemoryFull";
 pub(super) const EXPANSION_PENDING: &str = "ExpansionPending";
 pub(super) const QUORUM_ON_ONE_NODE: &str = "QuorumOnOneNode";
 pub(super) const QUORUM_IN_ONE_ZONE: &str = "QuorumInOneZone";
+pub(super) const TOO_FEW_ZONES: &str = "TooFewZones";

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use super::summary::{
     EXPANSION_PENDING, MEMORY_FULL, MEMORY_PRESSURE, QUORUM_IN_ONE_ZONE, QUORUM_ON_ONE_NODE,
+    TOO_FEW_ZONES,
 };
 use crate::crd::status::Finding;
 use crate::membership::ServerId;
@@ -27,7 +28,11 @@ pub(super) fn warnings(cluster: &Cluster, observed: &Observed) -> impl Iterator<
         ),
         (
             QUORUM_IN_ONE_ZONE,
-            "VotersShareZone",
+            if zones::are_enough(observed) {
+                "VotersShareZone"
+            } else {
+                TOO_FEW_ZONES
+            },
             crowded_zone(cluster, observed),
         ),
         (
@@ -134,6 +139,13 @@ fn crowded_node(observed: &Observed) -> Option<String> {
 /// Names a zone without which there is no quorum, and the voter to move. A volume stays in its zone, so it has to go.
 fn crowded_zone(cluster: &Cluster, observed: &Observed) -> Option<String> {
     let (zone, ids) = zones::crowded(observed)?;
+    if !zones::are_enough(observed) {
+        return Some(format!(
+            "{} in zone {zone}, and too few zones have nodes to survive its loss; an autoscaler adds nodes in other zones only for \
+             a spec.pod.topologySpread with DoNotSchedule and minDomains",
+            are(&ids)
+        ));
+    }
     let id = ids.iter().rfind(|id| observed.leader() != Some(**id))?;
     let Cluster {
         name, namespace, ..

@@ -36,6 +36,11 @@ impl Given {
         if role == Role::Observer || voters.replicas > 1 && !voters.storage.ephemeral {
             let evictable = annotations.entry(SAFE_TO_EVICT.into());
             evictable.or_insert_with(|| "true".into());
+        } else {
+            // Karpenter has the opposite default.
+            annotations
+                .entry(DO_NOT_DISRUPT.into())
+                .or_insert_with(|| "true".into());
         }
         let mut labels = cluster.labels.clone();
         labels.extend(pod.labels.clone());
@@ -110,6 +115,7 @@ fn add_missing(list: &mut Vec<Toleration>, more: &[Toleration]) {
     }
 }
 
+pub(super) const DO_NOT_DISRUPT: &str = "karpenter.sh/do-not-disrupt";
 const SAFE_TO_EVICT: &str = "cluster-autoscaler.kubernetes.io/safe-to-evict";
 
 #[cfg(test)]

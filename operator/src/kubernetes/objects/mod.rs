@@ -35,6 +35,7 @@ pub(super) mod given;
 pub mod monitor;
 pub mod names;
 pub mod pod;
+mod probes;
 pub(super) mod record;
 pub(super) mod requests;
 pub(super) mod sasl;

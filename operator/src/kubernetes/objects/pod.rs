@@ -3,14 +3,15 @@
 use k8s_openapi::DeepMerge;
 use k8s_openapi::api::core::v1::{
     Affinity, Capabilities, ConfigMapVolumeSource, Container, ContainerPort, EmptyDirVolumeSource,
-    ExecAction, KeyToPath, LocalObjectReference, PersistentVolumeClaimVolumeSource, Pod,
-    PodAffinityTerm, PodAntiAffinity, PodSecurityContext, PodSpec, PodTemplateSpec, Probe,
-    SeccompProfile, SecretVolumeSource, SecurityContext, TopologySpreadConstraint, Volume,
-    VolumeMount, WeightedPodAffinityTerm,
+    KeyToPath, LocalObjectReference, PersistentVolumeClaimVolumeSource, Pod, PodAffinityTerm,
+    PodAntiAffinity, PodSecurityContext, PodSpec, PodTemplateSpec, SeccompProfile,
+    SecretVolumeSource, SecurityContext, TopologySpreadConstraint, Volume, VolumeMount,
+    WeightedPodAffinityTerm,
 };
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::Resource;
 
+use super::probes::{probe, readiness};
 use crate::certificates::{CertSecret, TRUST_FILE, key_file};
 use crate::crd::ZooKeeperEnsemble;
 use crate::kubernetes::Settings;
@@ -70,6 +71,10 @@ pub fn pod(
     annotations.insert(names::POD_HASH.into(), hash);
     // These come after the hash: a pod that gets a toleration later is as good as one that was made with it.
     annotations.insert(names::GIVEN.into(), given.text());
+    // A webhook may put a sidecar first, which `kubectl logs` would then show.
+    annotations
+        .entry(DEFAULT_CONTAINER.into())
+        .or_insert(names::CONTAINER.into());
     if !given.tolerations.is_empty() {
         pod.spec.get_or_insert_default().tolerations = Some(given.tolerations);
     }
@@ -165,8 +170,7 @@ fn server(
         args: Some(args.map(str::to_owned).into()),
         liveness_probe: Some(probe("alive", 10, 6)),
         ports: Some(PORTS.map(|(name, port)| container_port(name, port)).into()),
-        // It must fail within `shutdown_delay_ms`.
-        readiness_probe: Some(probe("ready", 2, 2)),
+        readiness_probe: Some(readiness(cluster.role(role), image, settings)),
         resources: cluster.role(role).resources.clone(),
         security_context: Some(container_security()),
         // Reading a long history at the start may take minutes.
@@ -191,19 +195,6 @@ pub(super) fn container_port(name: &str, port: u16) -> ContainerPort {
         container_port: port.into(),
         protocol: Some("TCP".into()),
         ..ContainerPort::default()
-    }
-}
-
-/// A probe that runs the server's own program. The liveness probe does not depend on a quorum.
-fn probe(question: &str, period_seconds: i32, failure_threshold: i32) -> Probe {
-    Probe {
-        exec: Some(ExecAction {
-            command: Some(vec![PROGRAM.into(), question.into()]),
-        }),
-        period_seconds: Some(period_seconds),
-        timeout_seconds: Some(5),
-        failure_threshold: Some(failure_threshold),
-        ..Probe::default()
     }
 }
 
@@ -357,10 +348,10 @@ fn spread(cluster: &Cluster, role: Role) -> Vec<TopologySpreadConstraint> {
 
 /// Label of a node with its zone.
 pub(crate) const ZONE: &str = "topology.kubernetes.io/zone";
+const DEFAULT_CONTAINER: &str = "kubectl.kubernetes.io/default-container";
 const HOST_NAME: &str = "kubernetes.io/hostname";
 const USER: i64 = 1000;
 const GRACE_PERIOD_S: i64 = 30;
-const PROGRAM: &str = "/zookeeper-node";
 const CONFIG: &str = "/etc/zookeeper";
 const CONFIG_FILE: &str = "/etc/zookeeper/zoo.cfg";
 /// Folder of a member's data.

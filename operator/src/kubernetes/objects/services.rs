@@ -29,6 +29,8 @@ impl Scope<'_> {
         let (name, own) = (&self.cluster.name, &self.ensemble.spec.services);
         let select = |role: Option<Role>, id: Option<ServerId>| {
             let mut selector = names::selector(name, role);
+            // On EKS, an egress policy admits a Service only if it selects by the labels that the policy names.
+            selector.extend(names::labels(name));
             selector.extend(id.map(|id| (names::ID.into(), id.to_string())));
             if observed.services.are_selective {
                 selector.insert(names::STAYS.into(), "true".into());
@@ -82,7 +84,8 @@ impl Scope<'_> {
         port.node_port = own
             .node_port
             .filter(|_| own.type_ != ServiceKind::ClusterIP);
-        port.app_protocol = Some("zookeeper.ensemble.dev/client".into());
+        // With a value that it does not know, Istio waits for the client's bytes to guess the protocol.
+        port.app_protocol = Some("tcp".into());
         Service {
             metadata,
             spec: Some(ServiceSpec {

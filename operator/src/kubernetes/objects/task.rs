@@ -12,7 +12,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::{Resource, ResourceExt};
 
 use super::claim::requests;
-use super::given::Given;
+use super::given::{DO_NOT_DISRUPT, Given};
 use super::names;
 use super::pod::{self, DATA, LOG, SECRETS, TLS};
 use crate::certificates::CertSecret;
@@ -198,6 +198,10 @@ impl TaskPods<'_> {
         container.env_from = login.env_from.as_deref().map(keys);
         spec.service_account_name = login.service_account_name;
         let mut given = Given::of(cluster, Role::Voter);
+        // These pods go on wherever they start again.
+        given.annotations.retain(|key, _| {
+            key != DO_NOT_DISRUPT || cluster.voters.pod.annotations.contains_key(key)
+        });
         given.labels.extend(login.pod_labels);
         given.labels.extend(names::task_labels(&cluster.name, task));
         let mut pod = Pod {

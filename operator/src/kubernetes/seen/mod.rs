@@ -230,6 +230,7 @@ pub fn observed(
     find_memberships(&mut observed, cluster, &reports, &parts, address_of);
     recall_voters(&mut observed, cluster, &parts, seen, now);
     find_stale_files(&mut observed, cluster, seen);
+    templates::note_lack_of_room(&mut observed, seen, now);
     templates::note_outdated_service(&mut observed, desired, seen, status);
     Ok(observed)
 }

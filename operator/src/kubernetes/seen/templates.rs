@@ -7,7 +7,10 @@ use super::{Seen, by_name, condition};
 use crate::crd::{ZooKeeperEnsemble, ZooKeeperEnsembleStatus};
 use crate::kubernetes::objects::given::Given;
 use crate::kubernetes::objects::names;
+use crate::membership::Role;
 use crate::observed::{Instance, Member, Observed, Resize};
+use crate::plan::safety::healthy_voters;
+use crate::status::{NEW_NODE_WITHIN, Now};
 use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::{Desired, desired};
 use crate::wanted::working::Working;
@@ -51,15 +54,40 @@ pub(super) fn note_outdated_pod(
     if member.instance == Instance::Failed && !is_made_like(pod, &anew()) {
         member.template_hash = None;
     }
-    let may_start = member.instance == Instance::Failed && !member.retired && !member.restored;
-    if may_start && condition::lacks_room_for_defaults(pod) {
-        // It has no node, so no quorum relies on it.
-        member.instance = Instance::Stopped;
-    }
+
     if Given::of(cluster, member.role).needs_new_pod(pod) {
         // This comes from the manifest, so it does not wait for an update slot.
         (member.template_hash, member.manifest_hash) = (None, Some(String::new()));
         member.pod.resize = Resize::Impossible;
+    }
+}
+
+/// Has pods made again that find no room for the default requests. Such a pod is an autoscaler's order for a node, so it stays for
+/// a while, unless the quorum needs it.
+pub(super) fn note_lack_of_room(observed: &mut Observed, seen: &Seen, now: Now) {
+    let is_down = observed.was_led()
+        && observed
+            .known()
+            .is_some_and(|it| healthy_voters(observed) < it.quorum());
+    for member in observed.members.values_mut() {
+        let pod = member
+            .pod
+            .name
+            .as_ref()
+            .and_then(|it| by_name(&seen.pods, it));
+        let Some(pod) = pod.filter(|it| condition::lacks_room_for_defaults(it)) else {
+            continue;
+        };
+        if member.instance != Instance::Failed || member.retired || member.restored {
+            continue;
+        }
+        let since = condition::unscheduled(pod).and_then(|it| it.last_transition_time.as_ref());
+        if is_down && member.role == Role::Voter || seen.lasts(since, NEW_NODE_WITHIN, now) {
+            // It has no node, so no quorum relies on it.
+            member.instance = Instance::Stopped;
+        } else if let Some(trouble) = &mut member.trouble {
+            trouble.words += "; it does without the default requests after five minutes, or at once with resources: {}";
+        }
     }
 }
 

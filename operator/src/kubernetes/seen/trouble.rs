@@ -76,10 +76,16 @@ pub(crate) fn is_stuck(pod: &Pod) -> bool {
 fn unschedulable(pod: &Pod) -> Option<Trouble> {
     let condition = unscheduled(pod).filter(|it| it.reason.as_deref() == Some("Unschedulable"))?;
     let why = condition.message.as_deref().unwrap_or("no node accepts it");
+    let cure = match why.contains("volume node affinity")
+        || why.contains("PersistentVolume's node affinity")
+    {
+        true => "; zke replace gives up a volume on a node that is excluded",
+        false => "",
+    };
     Some(trouble(
         TroubleKind::Scheduling,
         format!(
-            "its pod cannot be scheduled: {}; free up resources on the nodes, or change resources, pod.affinity, pod.nodeSelector, pod.tolerations or storage",
+            "its pod cannot be scheduled: {}; free up resources on the nodes, or change resources, pod.affinity, pod.nodeSelector, pod.tolerations or storage{cure}",
             brief(why)
         ),
     ))

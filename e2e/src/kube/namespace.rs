@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::kube::cluster::Cluster;
 use crate::report::say;
@@ -11,6 +11,7 @@ use crate::tools;
 
 /// Timeout for a pod to become ready when its image is already loaded.
 const POD: Duration = Duration::from_secs(60);
+const REQUIRED_LABEL: &str = "zk-e2e/required-label";
 const GONE: &str = "--timeout=120s";
 
 /// A namespace that exists as long as this value.
@@ -24,21 +25,51 @@ pub struct Namespace<'a> {
 }
 
 impl<'a> Namespace<'a> {
-    /// Creates the namespace `NAME-PROCESS`. It enforces restricted pods, as a well-run cluster does.
+    /// Creates the namespace `NAME-PROCESS`. As in a company's cluster, it enforces restricted pods, a label and a quota.
     pub fn create(cluster: &'a Cluster, name: &str) -> Result<Self> {
         let name = format!("{name}-{}", std::process::id());
+        let metadata = json!({
+            "name": name,
+            "labels": {"pod-security.kubernetes.io/enforce": "restricted", "zk-e2e/policies": "true"},
+            "annotations": {REQUIRED_LABEL: "app.kubernetes.io/name"},
+        });
+        let object = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": metadata});
         cluster.apply(
             &[],
-            &format!(
-                "apiVersion: v1\nkind: Namespace\nmetadata:\n  name: {name}\n  labels:\n    \
-                 pod-security.kubernetes.io/enforce: restricted\n"
-            ),
+            &format!("{}---\n{object}", include_str!("label-policy.yaml")),
         )?;
-        Ok(Self {
+        let namespace = Self {
             cluster,
             name,
             passed: false,
-        })
+        };
+        namespace.set_quota(&json!({"pods": "500", "persistentvolumeclaims": "500"}))?;
+        Ok(namespace)
+    }
+
+    /// Replaces the limits of the quota. Returns once they are counted, because all pods are refused until then.
+    pub fn set_quota(&self, hard: &Value) -> Result<()> {
+        let quota = json!({"apiVersion": "v1", "kind": "ResourceQuota", "metadata": {"name": "team"}, "spec": {"hard": hard}});
+        self.apply(&quota.to_string())?;
+        self.wait(
+            "the quota to be counted",
+            ["resourcequota", "team"],
+            POD,
+            |it| (it["status"]["hard"] == *hard).then_some(()),
+        )
+    }
+
+    /// Demands another label on the new objects of ensembles.
+    pub fn require_label(&self, label: &str) -> Result<()> {
+        let annotation = format!("{REQUIRED_LABEL}={label}");
+        self.kubectl(&[
+            "annotate",
+            "--overwrite",
+            "namespace",
+            &self.name,
+            &annotation,
+        ])
+        .map(drop)
     }
 
     /// Runs kubectl in this namespace.
@@ -223,8 +254,6 @@ spec:
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
-
     use super::*;
 
     #[test]

@@ -89,24 +89,12 @@ const REFUSED: [(&str, &str); 19] = [
 fn refused_changes() -> Vec<(Value, &'static str)> {
     vec![
         (
-            json!({"storage": {"storageClass": "other"}}),
-            "storage class of the voters cannot change",
-        ),
-        (
             json!({"storage": {"ephemeral": true}}),
             "storage.ephemeral of the voters cannot change",
         ),
         (
             json!({"services": {"client": {"nodePort": 32181}}}),
             "nodePort needs type",
-        ),
-        (
-            json!({"storage": {"log": null}}),
-            "cannot be added or removed later",
-        ),
-        (
-            json!({"voters": {"storage": {"size": "2Gi", "storageClass": "other", "log": {"size": "2Gi"}}}}),
-            "storage class of the voters cannot change",
         ),
         (
             json!({"voters": {"replicas": 2}}),

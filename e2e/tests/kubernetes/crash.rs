@@ -16,7 +16,7 @@ use crate::{AT_REST, Stage};
 pub(crate) const CRASHED: i64 = 70;
 const MAX_WAIT: Duration = Duration::from_secs(120);
 /// Name of a storage class that allows volume expansion.
-const GROWING: &str = "zk-e2e-growing";
+pub(crate) const GROWING: &str = "zk-e2e-growing";
 
 /// Runs operators that crash at a certain step, one after the other.
 struct Crashes {
@@ -120,7 +120,7 @@ fn an_operator_that_ends_at_any_step_is_followed_by_one_that_goes_on() -> Result
 }
 
 /// Copies the default storage class under another name, and allows volume expansion.
-fn growing_class(operator: Operator) -> Result<()> {
+pub(crate) fn growing_class(operator: Operator) -> Result<()> {
     let classes = operator
         .cluster
         .get(&["storageclass"])?

@@ -2,17 +2,19 @@
 //! At the end, `zke top` must find one that floods.
 //! `ZK_E2E_CALM_SECONDS` is the time in which nobody may be moved (default 600).
 
+use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use e2e::kube::bed::table::Table;
 use e2e::kube::bed::{Bed, Group, Plan};
-use e2e::kube::cluster::Image;
+use e2e::kube::cluster::{CONTROL, Capability, Image, in_network};
 use e2e::kube::ensemble::{Ensemble, Wanted};
 use e2e::kube::namespace::pod;
 use e2e::needs;
 use e2e::readers::PAUSE;
 use e2e::report::say;
+use e2e::s3::S3;
 use serde_json::{Value, json};
 
 use crate::autoscaling::zke;
@@ -29,23 +31,46 @@ fn new_observers_and_restarted_members_get_their_share_of_real_clients() -> Resu
 
 #[test]
 fn clients_on_the_recommended_address_use_observers_that_come_and_go() -> Result<()> {
-    scale_under_clients("on-connect", false)
+    needs::long_on_cluster()?;
+    let stage = Stage::set("rebalancing on connect", "on-connect")?;
+    scale_under_clients(&stage.ensemble(3, 0)?, false)?;
+    stage.passed()
 }
 
 #[test]
-fn so_do_clients_with_tls() -> Result<()> {
-    scale_under_clients("on-connect-tls", true)
+fn so_do_clients_with_tls_and_the_example_for_production() -> Result<()> {
+    needs::long_on_cluster()?;
+    needs::cluster(&[Capability::ReachHost])?;
+    let stage = Stage::set(
+        "rebalancing with examples/production.yaml",
+        "on-connect-tls",
+    )?;
+    let namespace = stage.namespace();
+    in_network(|| {
+        let s3 = S3::start_on(CONTROL.into())?;
+        let keys = json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "bucket-keys"}, "stringData": BTreeMap::from(s3.env())});
+        namespace.apply(&keys.to_string())?;
+        namespace.apply(include_str!("../../../examples/production.yaml"))?;
+        scale_under_clients(
+            &Ensemble {
+                namespace,
+                name: "demo".into(),
+            },
+            true,
+        )?;
+        // The shipper ends while its bucket is still there.
+        namespace
+            .kubectl(&["delete", "zke", "demo", "--cascade=foreground"])
+            .map(drop)
+    })?;
+    stage.passed()
 }
 
 /// There are 40 clients in both cases, because only four of the five libraries have TLS.
-fn scale_under_clients(name: &str, tls: bool) -> Result<()> {
-    let (more, each) = if tls { ("  tls: {}\n", 10) } else { ("", 8) };
-    needs::long_on_cluster()?;
-    let stage = Stage::set("rebalancing on connect", name)?;
-    let ensemble = &stage.ensemble_as(&Wanted {
-        more: format!("  rebalance: {{}}\n{more}"),
-        ..Wanted::new(3, 0)
-    })?;
+fn scale_under_clients(ensemble: &Ensemble<'_>, tls: bool) -> Result<()> {
+    let each = if tls { 10 } else { 8 };
+    ensemble.patch(&json!({"rebalance": {}}))?;
+    ensemble.wait_at_rest(AT_REST)?;
     let mut record = next_record(ensemble, &Value::Null)?;
     let bed = Bed::start(
         ensemble,
@@ -56,7 +81,7 @@ fn scale_under_clients(name: &str, tls: bool) -> Result<()> {
     )?;
     for observers in [2, 0] {
         let began = Instant::now();
-        ensemble.patch(&json!({"observers": {"replicas": observers}}))?;
+        ensemble.scale(observers)?;
         ensemble.wait_at_rest(AT_REST)?;
         record = next_record(ensemble, &record)?;
         let (took, spread, table) = (
@@ -69,13 +94,14 @@ fn scale_under_clients(name: &str, tls: bool) -> Result<()> {
             record["message"]
         ));
         ensure!(
-            record["state"] == "Balanced" && spread.len() == 3 + observers && !spread.contains(&0),
+            record["state"] == "Balanced"
+                && spread.len() == 3 + observers as usize
+                && !spread.contains(&0),
             "{record}"
         );
         ensure!(table.total().lost_nothing(), "{table}");
     }
-    bed.finish()?;
-    stage.passed()
+    bed.finish()
 }
 
 /// Runs a whole test in the namespace `name`. At its end, nobody may be moved for `calm`.

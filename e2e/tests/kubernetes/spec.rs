@@ -19,6 +19,8 @@ use crate::{AT_REST, Stage, clients};
 
 /// Time limit until the status says what is wrong with a spec.
 const STATUS_TIMEOUT: Duration = Duration::from_secs(90);
+/// The time that a node autoscaler gets before a pod without a node counts as stalled.
+const NEW_NODE: Duration = Duration::from_secs(300);
 
 /// A mistake in a spec that the schema cannot detect.
 struct Wrong {
@@ -242,7 +244,11 @@ fn with(more: &Value) -> Result<Wanted> {
 /// Waits until the status says what is wrong, and that waiting does not help.
 fn wait_until_stalled(ensemble: &Ensemble<'_>, case: &Wrong) -> Result<Seen> {
     let what = format!("the status to report {}", case.what);
-    ensemble.wait(&what, STATUS_TIMEOUT, |seen| {
+    let max_wait = match case.reason {
+        "QuotaOrScheduling" => NEW_NODE + STATUS_TIMEOUT,
+        _ => STATUS_TIMEOUT,
+    };
+    ensemble.wait(&what, max_wait, |seen| {
         let blocked = seen.0["status"]["plan"]["blockedBy"].to_string();
         let stalled = seen.condition("Stalled")?;
         let is_stalled = stalled["status"] == "True" && stalled["reason"] == case.reason;

@@ -1,6 +1,7 @@
 //! `helm upgrade` from each earlier release with its values, while clients write. A first attempt is rolled back halfway.
 
-use std::time::Duration;
+use std::collections::BTreeSet;
+use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
 use e2e::kube::bed::{self, Bed};
@@ -10,6 +11,7 @@ use e2e::kube::ensemble::{Ensemble, KIND, Wanted};
 use e2e::kube::load::{Load, Plan};
 use e2e::kube::namespace::condition;
 use e2e::kube::operator::{NAME, NAMESPACE, Operator};
+use e2e::kube::pods::{self, Watch};
 use e2e::needs;
 use e2e::releases;
 use e2e::report::{millis, say};
@@ -44,6 +46,64 @@ fn helm_upgrades_a_running_ensemble_and_can_take_that_back() -> Result<()> {
         stage.passed()?;
     }
     Ok(())
+}
+
+#[test]
+fn an_upgrade_takes_one_rollout_or_none_if_the_image_is_held() -> Result<()> {
+    const RELEASE: &str = "effdd796";
+    needs::long_on_cluster()?;
+    needs::cluster(&[Capability::LoadImages])?;
+    needs::helm()?;
+    let stage = Stage::set("an upgrade with a held image", "held-image")?;
+    let upgraded = upgrade_with_held_image(&stage, RELEASE);
+    upgraded.and(stage.operator.install())?;
+    stage.passed()
+}
+
+fn upgrade_with_held_image(stage: &Stage, release: &str) -> Result<()> {
+    let (namespace, old) = (
+        stage.namespace(),
+        format!("localhost/zookeeper-node:{release}"),
+    );
+    let ensemble = install(stage, release, &old)?;
+    // Returns the number of new pods.
+    let rollout = |what: &str, patch| {
+        let before = pods::look(namespace, "demo")?;
+        let (watch, began) = (Watch::start(namespace, "demo")?, Instant::now());
+        ensemble.patch(&patch)?;
+        ensemble.wait_at_rest(AT_REST)?;
+        say(format!("{what}: {:.1?}", began.elapsed()));
+        let all = BTreeSet::from_iter(
+            watch
+                .end()?
+                .into_iter()
+                .chain(before.clone())
+                .map(|it| it.uid),
+        );
+        anyhow::Ok(all.len() - before.len())
+    };
+    // That release accepts the smaller size without effect.
+    rollout(
+        "a restart by the old operator",
+        json!({"image": old, "restartedAt": "1", "voters": {"storage": {"size": "1Gi"}}}),
+    )?;
+    let bed = Bed::start(&ensemble, &clients::on_connect(&ensemble, clients::FEW)?)?;
+    let before = pods::look(namespace, "demo")?;
+    stage.operator.install()?;
+    ensemble.wait("the new operator", AT_REST, |seen| {
+        (seen.0["status"]["summary"]["health"] == "Healthy").then_some(())
+    })?;
+    ensure!(
+        pods::look(namespace, "demo")? == before,
+        "the upgrade has restarted pods"
+    );
+    ensure!(rollout("a restart by the new operator", json!({"restartedAt": "2"}))? == 4);
+    ensure!(rollout("the new image", json!({"image": null}))? == 4);
+    ensure!(rollout("a restart with it", json!({"restartedAt": "3"}))? == 4);
+    let table = bed.all_along()?;
+    say(format!("clients with the old connect string:{table}"));
+    ensure!(table.total().lost_nothing());
+    bed.finish()
 }
 
 fn upgrade(stage: &Stage, release: &str) -> Result<()> {

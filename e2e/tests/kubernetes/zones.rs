@@ -71,10 +71,10 @@ fn play(stage: &Stage, stack: &Stack, faults: Faults) -> Result<()> {
 fn follow_advice(ensemble: &Ensemble<'_>) -> Result<()> {
     let command = ensemble.wait("the condition", AT_REST, |seen| {
         let message = seen.condition(CROWDED)?["message"].as_str()?;
-        Some(message.rsplit_once("kubectl ")?.1.to_owned())
+        Some(message.rsplit_once("kubectl zke ")?.1.to_owned())
     })?;
-    let arguments = Vec::from_iter(command.split(' '));
-    ensemble.namespace.kubectl(&arguments)?;
+    let arguments = Vec::from_iter(command.split(' ').chain(["--yes"]));
+    crate::autoscaling::zke(ensemble, &arguments)?;
     ensemble.wait("a voter in each zone", AT_REST, |seen| {
         let is_spread = seen.condition(CROWDED).is_none() && state_in_z3(seen).is_some();
         (is_spread && seen.is_at_rest()).then_some(())

@@ -214,6 +214,16 @@ fn storage_that_makes_no_sense() {
 }
 
 #[test]
+fn a_memory_limit_in_thousandths() {
+    check(
+        &spec("{resources: {limits: {memory: 1500m}}}"),
+        expect![[r#"
+        spec.resources.limits.memory: "1500m" is less than a megabyte; write a unit such as Mi or Gi (m means thousandths)
+    "#]],
+    );
+}
+
+#[test]
 fn another_kind_of_object() {
     check(
         "apiVersion: apps/v1\nkind: Deployment\nmetadata: {name: Demo_1}\nspec: {replicas: 3}\n",

@@ -204,3 +204,12 @@ tests:
       - expr: min(ensemble:zookeeper_writes_available:ratio5m)
         eval_time: 4m
         exp_samples: [{labels: '{}', value: 1}]
+
+  - name: only the operator knows that a backup was wiped
+    interval: 1m
+    input_series:
+      - {series: 'zookeeper_operator_ensemble_condition{namespace="shop",ensemble="demo",condition="BackedUp",status="false",reason="Gap"}', values: '1x1 stale'}
+    promql_expr_test:
+      - expr: count(ALERTS{alertname="ZooKeeperBackupGap", alertstate="firing"})
+        eval_time: 50m
+        exp_samples: [{labels: '{}', value: 1}]

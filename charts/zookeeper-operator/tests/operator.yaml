@@ -31,6 +31,7 @@ tests:
       - {series: 'zookeeper_operator_ensemble_condition{namespace="shop",ensemble="demo",condition="QuorumInOneZone",status="true",reason="VotersShareZone"}', values: '1x69 stale'}
       - {series: 'zookeeper_operator_ensemble_condition{namespace="shop",ensemble="till",condition="QuorumInOneZone",status="true",reason="VotersShareZone"}', values: '1x30 stale'}
       - {series: 'zookeeper_operator_ensemble_condition{namespace="shop",ensemble="cart",condition="QuorumInOneZone",status="unknown",reason="NotObserved"}', values: '1x80'}
+      - {series: 'zookeeper_operator_ensemble_condition{namespace="lab",ensemble="demo",condition="QuorumInOneZone",status="true",reason="TooFewZones"}', values: '1x80'}
     promql_expr_test:
       - expr: *minutes
         eval_time: 80m
@@ -44,6 +45,26 @@ tests:
               summary: ZooKeeper ensemble shop/demo would not survive the loss of a zone
               description: "One zone has too many of its voters, although the cluster has enough zones. `kubectl zke why demo -n shop` says which member to replace."
               runbook_url: docs/runbooks/ZooKeeperQuorumInOneZone.md
+
+  - name: no pod is ready, and another ensemble has no leader, which has its own alert
+    interval: 1m
+    input_series:
+      - {series: 'zookeeper_operator_lease_held{namespace="zk",job="zk/operator",pod="a"}', values: '1x10'}
+      - {series: 'zookeeper_operator_ensemble_condition{namespace="shop",ensemble="demo",condition="Available",status="false",reason="NoReadyPod"}', values: '1x5 stale'}
+      - {series: 'zookeeper_operator_ensemble_condition{namespace="shop",ensemble="till",condition="Available",status="false",reason="NoLeader"}', values: '1x10'}
+    promql_expr_test:
+      - expr: *minutes
+        eval_time: 10m
+        exp_samples: [{labels: '{alertname="ZooKeeperClientsLockedOut"}', value: 4}]
+    alert_rule_test:
+      - eval_time: 3m
+        alertname: ZooKeeperClientsLockedOut
+        exp_alerts:
+          - exp_labels: {severity: critical, namespace: shop, ensemble: demo, reason: NoReadyPod}
+            exp_annotations:
+              summary: New clients cannot connect to ZooKeeper ensemble shop/demo
+              description: The members have a quorum, but the clients' address does not lead to them (NoReadyPod).
+              runbook_url: docs/runbooks/ZooKeeperClientsLockedOut.md
 
   - name: an ensemble is stalled, after a long time of progress
     interval: 1m

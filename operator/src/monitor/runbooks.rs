@@ -18,6 +18,8 @@ pub(super) async fn runbook(
         (_, "InvalidSpec" | "BadTemplate") => runbook!("EnsembleInvalidSpec"),
         (_, "NoLeader" | "NoQuorum") => runbook!("EnsembleWithoutLeader"),
         (_, "MemoryFull") => runbook!("MemoryFull"),
+        (_, "Gap") => runbook!("BackupGap"),
+        (_, "NoReadyPod" | "AddressMissing") => runbook!("ClientsLockedOut"),
         (_, "ProofFailed") => runbook!("BackupNotProved"),
         ("MemoryPressure", _) => runbook!("MemoryFillingUp"),
         ("BackedUp", _) => runbook!("BackupBehind"),

@@ -584,6 +584,7 @@ groups:
           (max by (namespace, ensemble) (
             (zookeeper_backup_gaps_total unless last_over_time(zookeeper_backup_gaps_total[1h] offset 1h))
             or increase(zookeeper_backup_gaps_total[1h])
+            or last_over_time(zookeeper_operator_ensemble_condition{reason="Gap"}[1h])
           ) unless on (namespace, ensemble) ensemble:zookeeper_suspended:bool == 1) > 0
         labels: {severity: warning}
         annotations:

@@ -31,6 +31,18 @@ groups:
             `kubectl zke why {{ $labels.ensemble }} -n {{ $labels.namespace }}` lists the copies.
           runbook_url: docs/runbooks/ZooKeeperQuorumLost.md
 
+      - alert: ZooKeeperClientsLockedOut
+        expr: |-
+          max by (namespace, ensemble, reason) (
+            zookeeper_operator_ensemble_condition{condition="Available", reason=~"NoReadyPod|AddressMissing"}
+          )
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: New clients cannot connect to ZooKeeper ensemble {{ $labels.namespace }}/{{ $labels.ensemble }}
+          description: The members have a quorum, but the clients' address does not lead to them ({{ $labels.reason }}).
+          runbook_url: docs/runbooks/ZooKeeperClientsLockedOut.md
+
       - alert: ZooKeeperBackupMissing
         expr: |-
           max by (namespace, ensemble) (zookeeper_operator_ensemble_backup_wanted) == 1

@@ -11,7 +11,17 @@ use serde_json::Value;
 use e2e::prometheus::{Stack, chart, items};
 
 /// Parts of selectors that nothing in this test matches, each with a replacement that must have data, and the reason.
-const STAND_INS: [(&str, &str, &str); 9] = [
+const STAND_INS: [(&str, &str, &str); 11] = [
+    (
+        r#"reason="Gap""#,
+        r#"reason="AtRest""#,
+        "no backup is wiped",
+    ),
+    (
+        "NoReadyPod|AddressMissing",
+        "QuorumServes",
+        "processes have neither pods nor Services",
+    ),
     (
         "ensemble:zookeeper_deleted:bool",
         "ensemble:zookeeper_suspended:bool",

@@ -182,6 +182,9 @@ pub struct BackupStatus {
     /// The time at which `spec.restore` found no backup in this place, so that the ensemble began empty.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub began_empty_at: Option<Time>,
+    /// The last time at which all earlier points were found deleted.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub wiped_at: Option<Time>,
 }
 
 fn ca_crt() -> String {

@@ -6,7 +6,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
 use super::Now;
 use super::summary::{
-    BACKED_UP, BACKUP_FAILURES, BEHIND, PROOF_FAILED, SHIPPING_FAILS, SUSPENDED_BEHIND,
+    BACKED_UP, BACKUP_FAILURES, BEHIND, GAP, PROOF_FAILED, SHIPPING_FAILS, SUSPENDED_BEHIND,
 };
 use crate::crd::ZooKeeperEnsembleStatus;
 use crate::crd::backup::BackupStatus;
@@ -39,8 +39,20 @@ pub(super) fn status(
         .oldest
         .map(|it| it + Duration::from_nanos(999_999_999));
     let time = |at: Option<Now>| Now::from_second(at?.as_second()).ok().map(Time);
+    // A new shipper cannot know what was there before it. While no operator watches, old points also expire in the normal way.
+    let has_vanished = |end: &Time| {
+        is_empty
+            || !observed.unwatched
+                && shipper.history <= before.history
+                && time(shipper.oldest).as_ref() > Some(end)
+                && time(oldest) != before.oldest
+    };
+    let is_wiped = previous
+        .and_then(|it| it.complete_until.as_ref())
+        .is_some_and(has_vanished);
     Some(BackupStatus {
         url,
+        wiped_at: time(is_wiped.then_some(now)).or(previous.and_then(|it| it.wiped_at.clone())),
         history: shipper.history.or(before.history),
         zxid: shipper
             .last_zxid
@@ -90,6 +102,18 @@ pub(super) fn backed_up(
             BEHIND,
             "the shipper reports no progress; see its log, and whether the operator can reach it",
         ),
+        (_, Some(why)) if why.contains("has a gap") => (GAP, why.as_str()),
+        (_, None)
+            if status?
+                .wiped_at
+                .as_ref()
+                .is_some_and(|it| now.as_second() - it.0.as_second() < GAP_SHOWN_S) =>
+        {
+            (
+                GAP,
+                "the backup has a gap, because its earlier points were deleted from the bucket. Find out what else changes the bucket",
+            )
+        }
         (_, Some(why)) => (PROOF_FAILED, why.as_str()),
         (_, None) => (SHIPPING, "the backup is up to date"),
     };
@@ -182,3 +206,5 @@ const BEGAN_EMPTY_S: i64 = 24 * 3600;
 const FAILING_S: i64 = 15;
 /// Longer than a restart of the shipper, and the time by which the status may lag.
 const SILENT_S: i64 = 60;
+/// Long enough for a scrape. The alert lasts longer, but a drill of the new backup need not wait for that.
+const GAP_SHOWN_S: i64 = 120;

@@ -208,3 +208,19 @@ fn a_suspension_stops_all_pods_and_pages_nobody() {
         sim.until_said("the backup is up to date").await
     });
 }
+
+#[test]
+fn a_bucket_that_is_wiped_while_no_shipper_runs_is_a_gap() {
+    play(async || {
+        let mut sim = running(with_backup()).await;
+        sim.until_said("the backup is up to date").await?;
+        sim.edit(|spec| spec["suspended"] = json!(true));
+        sim.until("nothing runs", |it| it.each("pods", "").is_empty())
+            .await?;
+        assert!(sim.status()["backup"]["wipedAt"].is_null());
+        sim.world.lock().tasks.backup = None;
+        sim.edit(|spec| spec["suspended"] = json!(false));
+        sim.until_said("the backup has a gap").await?;
+        sim.until_said("the backup is up to date").await
+    });
+}

@@ -89,7 +89,7 @@ fn fields_that_do_not_exist() {
     check(
         &spec("{voters: {replica: 3}, observer: {replicas: 2}, colour: blue}"),
         expect![[r#"
-            spec.colour: unknown field; known fields: access, aliases, allowEvenVoters, backup, config, follow, image, imagePullPolicy, imagePullSecrets, moveLeaderOfEpoch, moveLeaderTo, networkPolicy, observers, pod, podDisruptionBudget, podMonitor, preferredLeaderZone, rebalance, repair, resources, restartedAt, restore, sasl, services, storage, suspended, takeOver, tls, updatePolicy, voters
+            spec.colour: unknown field; known fields: access, aliases, allowEvenVoters, annotations, backup, config, follow, image, imagePullPolicy, imagePullSecrets, labels, moveLeaderOfEpoch, moveLeaderTo, networkPolicy, observers, pod, podDisruptionBudget, podMonitor, preferredLeaderZone, rebalance, repair, resources, restartedAt, restore, sasl, services, storage, suspended, takeOver, tls, updatePolicy, voters
             spec.observer: unknown field; did you mean "observers"?
             spec.voters.replica: unknown field; did you mean "replicas"?
         "#]],
@@ -231,7 +231,7 @@ fn another_kind_of_object() {
             apiVersion: is "apps/v1"; write "zookeeper.ensemble.dev/v1alpha1"
             kind: is "Deployment"; write "ZooKeeperEnsemble"
             metadata.name: "Demo_1" cannot be part of a host name; use lower-case letters, digits and "-", and start with a letter
-            spec.replicas: unknown field; known fields: access, aliases, allowEvenVoters, backup, config, follow, image, imagePullPolicy, imagePullSecrets, moveLeaderOfEpoch, moveLeaderTo, networkPolicy, observers, pod, podDisruptionBudget, podMonitor, preferredLeaderZone, rebalance, repair, resources, restartedAt, restore, sasl, services, storage, suspended, takeOver, tls, updatePolicy, voters
+            spec.replicas: unknown field; known fields: access, aliases, allowEvenVoters, annotations, backup, config, follow, image, imagePullPolicy, imagePullSecrets, labels, moveLeaderOfEpoch, moveLeaderTo, networkPolicy, observers, pod, podDisruptionBudget, podMonitor, preferredLeaderZone, rebalance, repair, resources, restartedAt, restore, sasl, services, storage, suspended, takeOver, tls, updatePolicy, voters
         "#]],
     );
 }
@@ -424,7 +424,7 @@ fn node_ports_annotations_and_ephemeral_voters_that_cannot_work() {
             spec.services.client.nodePort: needs type: LoadBalancer or NodePort
             spec.services.observers.nodePort: is also the port of services.client; choose another
             spec.storage.annotations.a b: is not a key of an annotation; write NAME or DOMAIN/NAME, with up to 63 letters, digits, "-", "_" and "." in NAME
-            spec.storage.annotations.zookeeper.ensemble.dev/voted: managed by the operator; remove it
+            spec.storage.annotations.zookeeper.ensemble.dev/voted: managed by the operator, which finds members by it; remove it
         "#]],
     );
 }

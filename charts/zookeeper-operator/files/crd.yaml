@@ -121,6 +121,13 @@ spec:
                 default: false
                 description: Allow an even number of voters.
                 type: boolean
+              annotations:
+                additionalProperties:
+                  maxLength: 4096
+                  type: string
+                description: Annotations of all objects that the operator makes, also of the claims. A change restarts no member. Narrower fields win.
+                maxProperties: 100
+                type: object
               backup:
                 description: Copy every committed transaction to a bucket or a volume. Adding or removing this restarts the members one by one.
                 nullable: true
@@ -305,6 +312,13 @@ spec:
                   type: object
                 maxItems: 16
                 type: array
+              labels:
+                additionalProperties:
+                  maxLength: 4096
+                  type: string
+                description: Labels of all objects that the operator makes, also of the claims. A change restarts no member. Narrower fields win.
+                maxProperties: 100
+                type: object
               moveLeaderOfEpoch:
                 description: Set this to `status.epoch` to let the leader hand over. In any other epoch it has no effect. A leader before 0.3.0 is restarted for that.
                 format: int64
@@ -2129,29 +2143,29 @@ spec:
                       their pods at once, the ensemble stops. If all do, or the only one restarts, ALL DATA IS LOST. The other fields here have no effect then.
                     type: boolean
                   log:
-                    description: A separate volume for the transaction log, so that writing snapshots does not slow it down.
+                    description: A separate volume for the transaction log, so that writing snapshots does not slow it down. Adding or removing it replaces the members one at a time.
                     nullable: true
                     properties:
                       size:
                         default: 10Gi
-                        description: Size of the volume. Volumes never shrink; a smaller size only corrects an expansion that has not succeeded.
+                        description: Size of the volume. A larger size expands it. A size below its capacity replaces the members one at a time.
                         maxLength: 24
                         pattern: ^[0-9]+(\.[0-9]+)?(k|M|G|T|P|Ki|Mi|Gi|Ti|Pi)?$
                         type: string
                       storageClass:
-                        description: Storage class. Defaults to the cluster's default class.
+                        description: Storage class. Defaults to the cluster's default class. A change replaces the members one at a time.
                         maxLength: 253
                         nullable: true
                         type: string
                     type: object
                   size:
                     default: 10Gi
-                    description: Size of the volume. Volumes never shrink; a smaller size only corrects an expansion that has not succeeded.
+                    description: Size of the volume. A larger size expands it. A size below its capacity replaces the members one at a time.
                     maxLength: 24
                     pattern: ^[0-9]+(\.[0-9]+)?(k|M|G|T|P|Ki|Mi|Gi|Ti|Pi)?$
                     type: string
                   storageClass:
-                    description: Storage class. Defaults to the cluster's default class.
+                    description: Storage class. Defaults to the cluster's default class. A change replaces the members one at a time.
                     maxLength: 253
                     nullable: true
                     type: string
@@ -2287,6 +2301,7 @@ spec:
               updatePolicy:
                 default:
                   maxObserversAtOnce: 1
+                  minReadySeconds: 30
                   pause: false
                 description: How changes are rolled out.
                 properties:
@@ -2296,6 +2311,15 @@ spec:
                     format: int32
                     maximum: 50.0
                     minimum: 1.0
+                    type: integer
+                  minReadySeconds:
+                    default: 30
+                    description: |-
+                      How long the first pod with a new image or new settings must stay ready before the next member gets them. A restarted container
+                      stops the rollout for ten times as long. 0 turns both off. It has no effect with `local`.
+                    format: int32
+                    maximum: 3600.0
+                    minimum: 0.0
                     type: integer
                   pause:
                     default: false
@@ -2983,10 +3007,6 @@ spec:
             x-kubernetes-validations:
             - message: 'voters.replicas must be odd: an even number tolerates no more failures than one voter less; set allowEvenVoters to allow it anyway'
               rule: self.allowEvenVoters || self.voters.replicas % 2 == 1
-            - message: the voters' log volumes cannot be added or removed later; set storage.log when you create the ensemble
-              rule: (has(self.voters.storage) && has(self.voters.storage.log) || has(self.storage.log)) == (has(oldSelf.voters.storage) && has(oldSelf.voters.storage.log) || has(oldSelf.storage.log))
-            - message: the observers' log volumes cannot be added or removed later; set storage.log when you create the ensemble
-              rule: (has(self.observers.storage) && has(self.observers.storage.log) || has(self.storage.log)) == (has(oldSelf.observers.storage) && has(oldSelf.observers.storage.log) || has(oldSelf.storage.log))
           status:
             default:
               observedGeneration: -1
@@ -3035,13 +3055,18 @@ spec:
                     description: Its place, with namespace and name. Not set for a volume.
                     nullable: true
                     type: string
+                  wipedAt:
+                    description: The last time at which all earlier points were found deleted.
+                    format: date-time
+                    nullable: true
+                    type: string
                   zxid:
                     description: Its last transaction.
                     nullable: true
                     type: string
                 type: object
               boundStorage:
-                description: 'The storage whose claims are all bound, so that its class cannot change: `voters`, `voters.log`, `observers`, `observers.log`.'
+                description: 'The storage whose claims are all bound, so that `ephemeral` cannot change: `voters`, `voters.log`, `observers`, `observers.log`.'
                 items:
                   maxLength: 16
                   type: string
@@ -3400,6 +3425,10 @@ spec:
                       type: integer
                     node:
                       description: Node of its pod.
+                      nullable: true
+                      type: string
+                    outgoing:
+                      description: 'Why it is to be replaced once its successor has caught up: `Storage` or `Requested`.'
                       nullable: true
                       type: string
                     pendingUpdate:
@@ -3903,14 +3932,6 @@ spec:
           rule: size(self.metadata.name) <= 40
         - message: the name must consist of lower-case letters, digits and "-", start with a letter and not end with "-", because host names are derived from it
           rule: self.metadata.name.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$')
-        - message: the storage class of the voters cannot change once their claims are bound, because volumes cannot be moved; create a new ensemble instead
-          rule: '!(has(oldSelf.status) && has(oldSelf.status.boundStorage) && ''voters'' in oldSelf.status.boundStorage) || (has(self.spec.voters.storage) && has(self.spec.voters.storage.storageClass) ? self.spec.voters.storage.storageClass : has(self.spec.storage.storageClass) ? self.spec.storage.storageClass : '''') == (has(oldSelf.spec.voters.storage) && has(oldSelf.spec.voters.storage.storageClass) ? oldSelf.spec.voters.storage.storageClass : has(oldSelf.spec.storage.storageClass) ? oldSelf.spec.storage.storageClass : '''')'
-        - message: the storage class of the observers cannot change once their claims are bound, because volumes cannot be moved; create a new ensemble instead
-          rule: '!(has(oldSelf.status) && has(oldSelf.status.boundStorage) && ''observers'' in oldSelf.status.boundStorage) || (has(self.spec.observers.storage) && has(self.spec.observers.storage.storageClass) ? self.spec.observers.storage.storageClass : has(self.spec.storage.storageClass) ? self.spec.storage.storageClass : '''') == (has(oldSelf.spec.observers.storage) && has(oldSelf.spec.observers.storage.storageClass) ? oldSelf.spec.observers.storage.storageClass : has(oldSelf.spec.storage.storageClass) ? oldSelf.spec.storage.storageClass : '''')'
-        - message: the storage class of the voters' log volumes cannot change once their claims are bound
-          rule: '!(has(oldSelf.status) && has(oldSelf.status.boundStorage) && ''voters.log'' in oldSelf.status.boundStorage) || (has(self.spec.voters.storage) && has(self.spec.voters.storage.log) && has(self.spec.voters.storage.log.storageClass) ? self.spec.voters.storage.log.storageClass : has(self.spec.storage.log) && has(self.spec.storage.log.storageClass) ? self.spec.storage.log.storageClass : '''') == (has(oldSelf.spec.voters.storage) && has(oldSelf.spec.voters.storage.log) && has(oldSelf.spec.voters.storage.log.storageClass) ? oldSelf.spec.voters.storage.log.storageClass : has(oldSelf.spec.storage.log) && has(oldSelf.spec.storage.log.storageClass) ? oldSelf.spec.storage.log.storageClass : '''')'
-        - message: the storage class of the observers' log volumes cannot change once their claims are bound
-          rule: '!(has(oldSelf.status) && has(oldSelf.status.boundStorage) && ''observers.log'' in oldSelf.status.boundStorage) || (has(self.spec.observers.storage) && has(self.spec.observers.storage.log) && has(self.spec.observers.storage.log.storageClass) ? self.spec.observers.storage.log.storageClass : has(self.spec.storage.log) && has(self.spec.storage.log.storageClass) ? self.spec.storage.log.storageClass : '''') == (has(oldSelf.spec.observers.storage) && has(oldSelf.spec.observers.storage.log) && has(oldSelf.spec.observers.storage.log.storageClass) ? oldSelf.spec.observers.storage.log.storageClass : has(oldSelf.spec.storage.log) && has(oldSelf.spec.storage.log.storageClass) ? oldSelf.spec.storage.log.storageClass : '''')'
         - message: storage.ephemeral of the voters cannot change once they have a place for their data; create a new ensemble instead
           rule: '!(has(oldSelf.status) && has(oldSelf.status.boundStorage) && ''voters'' in oldSelf.status.boundStorage) || (has(self.spec.voters.storage) && has(self.spec.voters.storage.ephemeral) ? self.spec.voters.storage.ephemeral : has(self.spec.storage.ephemeral) ? self.spec.storage.ephemeral : false) == (has(oldSelf.spec.voters.storage) && has(oldSelf.spec.voters.storage.ephemeral) ? oldSelf.spec.voters.storage.ephemeral : has(oldSelf.spec.storage.ephemeral) ? oldSelf.spec.storage.ephemeral : false)'
         - message: storage.ephemeral of the observers cannot change once they have a place for their data; create a new ensemble instead

@@ -75,6 +75,12 @@ ensembles:
 - apiGroups:
   - ''
   resources:
+  - resourcequotas
+  verbs:
+  - list
+- apiGroups:
+  - ''
+  resources:
   - services
   verbs:
   - get

@@ -4,6 +4,7 @@
     annotations:
       argocd.argoproj.io/compare-options: IgnoreExtraneous
       argocd.argoproj.io/sync-options: Prune=false,Delete=false
+      zookeeper.ensemble.dev/fitted: 20Gi of slow
       zookeeper.ensemble.dev/founder: 'true'
       zookeeper.ensemble.dev/ordered: 20Gi of slow
     labels:
@@ -29,6 +30,7 @@
     annotations:
       argocd.argoproj.io/compare-options: IgnoreExtraneous
       argocd.argoproj.io/sync-options: Prune=false,Delete=false
+      zookeeper.ensemble.dev/fitted: 5Gi of the default class
       zookeeper.ensemble.dev/founder: 'true'
       zookeeper.ensemble.dev/ordered: 5Gi of the default class
     labels:

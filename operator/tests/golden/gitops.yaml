@@ -22,6 +22,8 @@ quorumless:
       type: ScaleAllowed
     - status: 'True'
       type: ConfigInSync
+    - status: 'True'
+      type: QuorumInOneZone
     observedGeneration: 2
     summary:
       health: Down
@@ -45,6 +47,8 @@ ready:
       type: ScaleAllowed
     - status: 'True'
       type: ConfigInSync
+    - status: 'True'
+      type: QuorumInOneZone
     observedGeneration: 2
     summary:
       health: Healthy
@@ -68,6 +72,8 @@ rolling:
       type: ScaleAllowed
     - status: 'False'
       type: ConfigInSync
+    - status: 'True'
+      type: QuorumInOneZone
     observedGeneration: 2
     summary:
       health: Progressing
@@ -91,6 +97,8 @@ stalled:
       type: ScaleAllowed
     - status: 'False'
       type: ConfigInSync
+    - status: 'True'
+      type: QuorumInOneZone
     observedGeneration: 2
     summary:
       health: Warning

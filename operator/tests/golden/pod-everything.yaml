@@ -3,6 +3,7 @@ kind: Pod
 metadata:
   annotations:
     cluster-autoscaler.kubernetes.io/safe-to-evict: 'true'
+    kubectl.kubernetes.io/default-container: zookeeper
     note: b
     zookeeper.ensemble.dev/given: '{"labels":{"team":"c"},"annotations":{"cluster-autoscaler.kubernetes.io/safe-to-evict":"true","note":"b"},"tolerations":[{"key":"only","operator":"Exists"}]}'
     zookeeper.ensemble.dev/manifest-hash: 9f17e9b24c

@@ -3,9 +3,10 @@ kind: Pod
 metadata:
   annotations:
     cluster-autoscaler.kubernetes.io/safe-to-evict: 'true'
+    kubectl.kubernetes.io/default-container: zookeeper
     zookeeper.ensemble.dev/given: '{"labels":{},"annotations":{"cluster-autoscaler.kubernetes.io/safe-to-evict":"true"}}'
     zookeeper.ensemble.dev/manifest-hash: 0a5fd7be89
-    zookeeper.ensemble.dev/pod-hash: f7d8a5567c
+    zookeeper.ensemble.dev/pod-hash: 1c45496fe6
     zookeeper.ensemble.dev/shape-hash: b8b8a65087
     zookeeper.ensemble.dev/template-hash: b8b8a65087
   labels:
@@ -68,11 +69,10 @@ spec:
       name: http-metrics
       protocol: TCP
     readinessProbe:
-      exec:
-        command:
-        - /zookeeper-node
-        - ready
       failureThreshold: 2
+      httpGet:
+        path: /ready
+        port: 7000
       periodSeconds: 2
       timeoutSeconds: 5
     securityContext:

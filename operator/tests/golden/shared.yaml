@@ -64,13 +64,15 @@ spec:
   loadBalancerSourceRanges:
   - 10.0.0.0/8
   ports:
-  - appProtocol: zookeeper.ensemble.dev/client
+  - appProtocol: tcp
     name: tcp-client
     port: 2181
     protocol: TCP
     targetPort: 2181
   selector:
+    app.kubernetes.io/instance: demo
     app.kubernetes.io/managed-by: zookeeper-operator
+    app.kubernetes.io/name: zookeeper
     zookeeper.ensemble.dev/ensemble: demo
   type: LoadBalancer
 ---
@@ -92,13 +94,15 @@ metadata:
     uid: u-1
 spec:
   ports:
-  - appProtocol: zookeeper.ensemble.dev/client
+  - appProtocol: tcp
     name: tcp-client
     port: 2181
     protocol: TCP
     targetPort: 2181
   selector:
+    app.kubernetes.io/instance: demo
     app.kubernetes.io/managed-by: zookeeper-operator
+    app.kubernetes.io/name: zookeeper
     zookeeper.ensemble.dev/ensemble: demo
     zookeeper.ensemble.dev/role: observer
   type: ClusterIP

@@ -72,7 +72,10 @@ fn what_may_not_be_the_last_state_of_the_same_ensemble_is_not_taken() {
     again("", owned).check(expect![[r#"
         volume claim data-demo-1 of an earlier ensemble demo is being deleted; this ensemble waits until it is gone
     "#]]);
+}
 
+#[test]
+fn members_keep_their_logs_where_they_are_whatever_the_new_manifest_says() {
     let has_log = |mut claim: Value, value: Value| {
         claim["metadata"]["annotations"]["zookeeper.ensemble.dev/has-log"] = value;
         claim
@@ -80,7 +83,9 @@ fn what_may_not_be_the_last_state_of_the_same_ensemble_is_not_taken() {
     let mut logs = again("", |claim| has_log(claim, json!("true")));
     (1..=3).for_each(|id| logs.claim_named("log", id, has_log(left(id), Value::Null)));
     logs.check(expect![[r#"
-        volume claim data-demo-1 belongs to a member with a separate log volume, but the manifest has none; set storage.log as it was before
+        1 voter Stopped founder
+        2 voter Stopped founder
+        3 voter Stopped founder
     "#]]);
     logs.ensemble.spec.storage = again("storage: {log: {}}", |claim| claim)
         .ensemble
@@ -88,7 +93,9 @@ fn what_may_not_be_the_last_state_of_the_same_ensemble_is_not_taken() {
         .storage;
     logs.check_plan(expect!["start members 1, 2 and 3\n"]);
     again("storage: {log: {}}", |claim| claim).check(expect![[r#"
-        volume claim data-demo-1 also holds the member's log, but the manifest asks for a separate log volume; remove storage.log, as it was before
+        1 voter Stopped founder
+        2 voter Stopped founder
+        3 voter Stopped founder
     "#]]);
 }
 
@@ -112,10 +119,12 @@ fn pods_of_the_earlier_ensemble_go_and_hold_nobody_up() {
     scene.check_plan(expect![[r#"
         waiting for members 1, 2 and 3 to elect a leader
     "#]]);
-    // Nobody deletes this pod.
+    // Nobody deletes this pod, so it is adopted.
     scene.pod(3, json!({"metadata": {"ownerReferences": null}}));
     scene.check(expect![[r#"
-        pod demo-3 is not owned by this ensemble; delete it with kubectl -n prod delete pod demo-3
+        1 voter Stopping founder
+        2 voter Stopping founder
+        3 voter Running founder
     "#]]);
 }
 

@@ -204,7 +204,7 @@ fn objects_of_others_stop_everything() {
     orphan.seen.pods.remove(0);
     orphan.pod(1, json!({"metadata": {"ownerReferences": []}}));
     orphan.check(expect![[r#"
-        pod demo-1 is not owned by this ensemble; delete it with kubectl -n prod delete pod demo-1
+        pod demo-1 is not owned by this ensemble, and no member starts until all such pods are gone; if it serves no clients, delete it with kubectl -n prod delete pod demo-1
     "#]]);
     let mut others = three();
     others.claim(

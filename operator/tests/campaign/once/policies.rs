@@ -105,8 +105,8 @@ fn the_shipper_gives_way_to_voters() {
         let mut sim = running(with_backup()).await;
         sim.world.lock().quota = Some(3);
         delete_pod(&mut sim.world.lock(), 1);
-        sim.until_said("the shipper gives way to member 1").await?;
         sim.until_ready().await?;
+        sim.assert_event("the shipper gives way to member 1");
         sim.edit(|spec| spec["restartedAt"] = json!("1"));
         sim.until("all have restarted", |sim| {
             assert_eq!(sim.object("pods", "demo-backup"), Value::Null);

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde_json::{Value, json};
 
 use super::{play, running};
-use crate::campaign::api_model::{Key, World};
+use crate::campaign::api_model::Key;
 use crate::campaign::scenarios::{delete, kill, someone, spec};
 use crate::campaign::sim::Sim;
 
@@ -127,30 +127,35 @@ fn a_zone_that_the_quorum_needs_is_named_and_the_advice_clears_that() {
         let pods = sim.each("pods", "/metadata/uid");
         label(&sim, "aabab");
         sim.steps(3).await?;
-        assert_eq!(sim.warning(CROWDED), None, "two zones allow nothing better");
+        let pages_nobody = |sim: &Sim| {
+            sim.world.lock().says("TooFewZones") && sim.status()["summary"]["health"] == "Healthy"
+        };
+        assert!(pages_nobody(&sim), "two zones allow nothing better");
         label(&sim, "aabac");
         let taint = json!([{"key": "gpu", "effect": "NoSchedule"}]);
         for (field, value) in [("taints", taint), ("unschedulable", json!(true))] {
             edit_node(&sim, 5, |node| node["spec"] = json!({field: value}));
             sim.steps(3).await?;
-            assert_eq!(sim.warning(CROWDED), None, "{field}");
+            assert!(pages_nobody(&sim), "{field}");
         }
         edit_node(&sim, 5, |node| node["spec"] = json!({}));
-        sim.until("it is named", |sim| sim.warning(CROWDED).is_some())
-            .await?;
+        sim.until("it is named", |sim| {
+            sim.world.lock().says("VotersShareZone")
+        })
+        .await?;
         let words = sim.warning(CROWDED).unwrap();
         assert!(
             words.starts_with("members 1 and 2 are in zone a"),
             "{words}"
         );
         assert!(
-            words.ends_with("kubectl -n ns delete pvc data-demo-2"),
+            words.ends_with("kubectl zke replace demo --member 2 -n ns"),
             "{words}"
         );
         assert!(sim.is_ready() && sim.each("pods", "/metadata/uid") == pods);
         assert_eq!(someone(&sim.world.lock(), Some(true)), 3);
 
-        delete(&mut sim.world.lock(), &World::claim_key(2));
+        crate::campaign::moves::request(&mut sim.world.lock(), 2);
         sim.until_succeeded(operator::membership::ServerId(2))
             .await?;
         sim.converge().await?;

@@ -4,6 +4,7 @@
 //! tests' images.
 
 mod arm;
+mod deploy;
 mod production;
 
 use std::collections::BTreeSet;
@@ -162,6 +163,30 @@ fn on_the_cluster_the_packaged_chart_and_the_images_run_the_manifest() -> Result
 
     // The other tests expect the operator with the tests' images.
     terminal.shell(UNINSTALL)?;
+    stage.operator.install()?;
+    stage.passed(terminal)
+}
+
+#[test]
+fn on_the_cluster_install_yaml_runs_the_manifest() -> Result<()> {
+    needs::long_on_cluster()?;
+    needs::cluster(&[Capability::LoadImages])?;
+    let (stage, mut terminal) = Stage::set("install-yaml")?;
+    let _outside = unpack(&mut terminal)?;
+    terminal.shell(
+        r#""$REPOSITORY/e2e/cluster/load" "$PWD"/zookeeper-{node,operator,zke}-VERSION.oci.tar"#,
+    )?;
+    terminal.replace("REGISTRY", "localhost");
+    terminal.shell(UNINSTALL)?;
+    terminal.shell("unalias kubectl; kubectl delete crd --ignore-not-found zookeeper{ensembles,accesses}.zookeeper.ensemble.dev")?;
+    terminal.shell(
+        "echo 'resources: [install.yaml]' > kustomization.yaml; kubectl kustomize > /dev/null",
+    )?;
+    terminal.run("install.yaml")?;
+    terminal.until("kubectl -n $OWN_NAMESPACE apply -f demo.yaml")?;
+    assert_eq!(stage.at_rest()?.members().len(), 5);
+    stage.operator.check_rights()?;
+    terminal.shell("kubectl delete -f install.yaml")?;
     stage.operator.install()?;
     stage.passed(terminal)
 }

@@ -14,7 +14,7 @@ use crate::terminal::{Terminal, shows};
 fn the_first_command_serves_and_a_write_outlives_the_leader() -> Result<()> {
     let mut terminal = Terminal::with_programs()?;
     terminal.shell(
-        r#"cargo() { :; }; mkdir target; ln -s ../../bin target/debug; ln -s "$REPOSITORY/e2e" ."#,
+        r#"cargo() { :; }; mkdir target; ln -s ../../bin target/debug; ln -s "$REPOSITORY/examples" ."#,
     )?;
     terminal.open("README.md")?;
     terminal.start("cargo build")?;
@@ -37,7 +37,7 @@ fn the_first_command_serves_and_a_write_outlives_the_leader() -> Result<()> {
 #[test]
 fn the_commands_for_kubernetes_are_those_that_the_guides_run() -> Result<()> {
     let readme = Page::read("README.md")?;
-    for (words, name) in [("helm install", "kubernetes"), ("drill", "backup")] {
+    for (words, name) in [("./deploy", "install"), ("drill", "backup")] {
         let guide = fs::read_to_string(format!("{REPOSITORY}/docs/guide/{name}.md"))?;
         for line in readme.block(words)?.text.lines() {
             let is_there = guide.lines().any(|it| it == line);

@@ -81,7 +81,7 @@ fn a_wrong_edit_costs_one_member_at_most_and_a_deleted_pod_returns() -> Result<(
     stage.passed()
 }
 
-fn try_edit(ensemble: &Ensemble<'_>, (patch, field): &Edit, may_stop: usize) -> Result<()> {
+fn try_edit(ensemble: &Ensemble<'_>, (patch, field): &Edit, stops: usize) -> Result<()> {
     let namespace = ensemble.namespace;
     let good = ensemble.see()?;
     let before = pods::look(namespace, "demo")?;
@@ -101,7 +101,7 @@ fn try_edit(ensemble: &Ensemble<'_>, (patch, field): &Edit, may_stop: usize) -> 
     let mut stopped = pods::reborn(&before, &watch.end()?);
     stopped.retain(|id| *id != deleted);
     ensure!(
-        stopped.len() <= may_stop,
+        stopped.len() == stops,
         "{patch} has stopped the members {stopped:?}"
     );
     let containers = namespace.kubectl(&[

@@ -36,7 +36,8 @@ pub fn all() -> Vec<Scenario> {
 
 /// The `pod` of a spec.
 pub fn sidecar(image: &str) -> Value {
-    json!({"overrides": {"spec": {"containers": [{"name": "proxy", "image": image}]}}})
+    let restricted = json!({"allowPrivilegeEscalation": false, "capabilities": {"drop": ["ALL"]}});
+    json!({"overrides": {"spec": {"containers": [{"name": "proxy", "image": image, "securityContext": restricted}]}}})
 }
 
 pub fn pods_with_sidecar(world: &World) -> usize {

@@ -1,7 +1,7 @@
 //! Finds overrides that reach beyond a member's own pod: other service accounts, Secrets, foreign volumes, the node
 //! itself. A user who may edit an ensemble is not necessarily allowed to create such pods, but the operator is.
 
-use serde_json::{Map, Value};
+use serde_json::{Map, Value, json};
 
 use super::Problem;
 use crate::crd::spec::ZooKeeperEnsembleSpec;
@@ -41,6 +41,14 @@ fn check_template(path: &str, template: &Map<String, Value>, beyond: &mut Vec<St
 
 fn check_container(path: &str, container: &Value, beyond: &mut Vec<String>) {
     others(path, container.as_object(), &CONTAINER, beyond);
+    let context = container.get("securityContext").and_then(Value::as_object);
+    if !context
+        .into_iter()
+        .flatten()
+        .all(|(field, value)| restricts(field, value))
+    {
+        beyond.push(format!("{path}.securityContext"));
+    }
     for (path, variable) in items(path, container, "env") {
         let source = variable.get("valueFrom").and_then(Value::as_object);
         others(&format!("{path}.valueFrom"), source, &SOURCE, beyond);
@@ -55,6 +63,17 @@ fn check_container(path: &str, container: &Value, beyond: &mut Vec<String>) {
                 beyond.push(format!("{path}{}", host.replace('/', ".")));
             }
         }
+    }
+}
+
+/// True for the settings without which the Pod Security Standard `restricted` refuses a sidecar, and their like.
+fn restricts(field: &str, value: &Value) -> bool {
+    match field {
+        "allowPrivilegeEscalation" | "privileged" => *value == false,
+        "readOnlyRootFilesystem" | "runAsNonRoot" => *value == true,
+        "capabilities" => *value == json!({"drop": ["ALL"]}),
+        "seccompProfile" => *value == json!({"type": "RuntimeDefault"}),
+        _ => false,
     }
 }
 
@@ -107,7 +126,7 @@ const SPEC: [&str; 20] = [
     "volumes",
 ];
 const VOLUME: [&str; 3] = ["downwardAPI", "emptyDir", "name"];
-const CONTAINER: [&str; 16] = [
+const CONTAINER: [&str; 17] = [
     "args",
     "command",
     "env",
@@ -120,6 +139,7 @@ const CONTAINER: [&str; 16] = [
     "readinessProbe",
     "resources",
     "restartPolicy",
+    "securityContext",
     "startupProbe",
     "terminationMessagePolicy",
     "volumeMounts",

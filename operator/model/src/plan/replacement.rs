@@ -9,7 +9,7 @@
 //!
 //! A single voter goes by way of three, since either of two would end the ensemble. The observers follow the voters.
 
-use super::{Reason, Step, Verdict, membership, trial};
+use super::{Reason, Step, Verdict, membership, rollout, trial};
 use crate::membership::{Membership, Role, ServerId};
 use crate::observed::{Instance, Observed};
 use crate::wanted::cluster::Cluster;
@@ -45,6 +45,7 @@ pub(super) fn concern(cluster: &Cluster, desired: &Desired, observed: &Observed)
     }
     // The same edit may have changed the template, which each successor spreads.
     match trial::check(desired, observed, id) {
+        Ok(()) if rollout::is_stopped(desired, observed) => super::rest(cluster, desired, observed),
         Ok(()) => verdict,
         Err(why) => Verdict::Wait(Reason::Unsafe {
             step: step.to_string(),

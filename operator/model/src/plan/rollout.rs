@@ -49,13 +49,15 @@ pub(super) fn would_prolong_outage(desired: &Desired, observed: &Observed) -> bo
     observed.leader().is_none() && !voters().any(works) && voters().any(fails)
 }
 
-/// True if no quorum is healthy or the rollout has stopped, and a member's pod has served since the current template
+/// True if no quorum is healthy or the rollout has stopped or waits for a trial, and a member's pod has served since the current template
 /// was asked for. That template was not meant to fix this member, and may be wrong. The pod is known to work, unless
 /// its server is silent and either keeps crashing or needs another `zoo.cfg`.
 pub(super) fn keeps_its_pod(desired: &Desired, observed: &Observed, member: &Member) -> bool {
     let is_stable = |before: i32| member.pod.restarts.saturating_sub(before) <= CRASHES_MAX;
     let works = |before: i32| member.answer.is_some() || (is_stable(before) && !member.stale_file);
-    (safety::confirmed(observed).is_err() || is_stopped(desired, observed))
+    (safety::confirmed(observed).is_err()
+        || is_stopped(desired, observed)
+        || trial::is_under_way(desired, observed, member))
         && member.served_outdated_at.is_some_and(works)
 }
 
@@ -218,6 +220,8 @@ pub(super) fn proves_template(desired: &Desired, observed: &Observed, id: Server
         |it: &Member| it.role == Role::Voter && it.trouble.is_none() && !is_outdated(desired, it);
     role == Some(Role::Voter)
         && observed.ready(id)
+        && !observed.is_outgoing(id)
+        && trial::check(desired, observed, id).is_ok()
         && observed.keeps_data(id)
         && observed.members.get(&id).is_some_and(fits)
 }

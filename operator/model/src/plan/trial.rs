@@ -44,9 +44,17 @@ pub(crate) fn untried_roles(
 
 /// Checks that the pods which have the new template speak for giving it to this member.
 pub(super) fn check(desired: &Desired, observed: &Observed, id: ServerId) -> Result<(), Unsafe> {
-    let Some(next) = observed.members.get(&id) else {
-        return Ok(());
-    };
+    let next = observed.members.get(&id);
+    next.map_or(Ok(()), |it| verdict(desired, observed, it))
+}
+
+/// True if another member has tried the template without success so far, or is about to try it.
+pub(super) fn is_under_way(desired: &Desired, observed: &Observed, next: &Member) -> bool {
+    verdict(desired, observed, next).is_err()
+        || lacks_proof(desired, observed, next) && observed.members.values().any(Member::ends_soon)
+}
+
+fn verdict(desired: &Desired, observed: &Observed, next: &Member) -> Result<(), Unsafe> {
     let mut open = None;
     for (other, member) in on_trial(desired, observed, next) {
         match &member.pod.trial {
@@ -63,9 +71,11 @@ pub(super) fn check(desired: &Desired, observed: &Observed, id: ServerId) -> Res
 /// True if a member's next pod would have a new template with which no pod has passed yet.
 pub fn is_untried(desired: &Desired, observed: &Observed, id: ServerId) -> bool {
     let next = observed.members.get(&id);
-    next.is_some_and(|it| {
-        observed.untried_roles.contains(&it.role) && !has_passed(desired, observed, it)
-    })
+    next.is_some_and(|it| lacks_proof(desired, observed, it))
+}
+
+fn lacks_proof(desired: &Desired, observed: &Observed, next: &Member) -> bool {
+    observed.untried_roles.contains(&next.role) && !has_passed(desired, observed, next)
 }
 
 /// An observer speaks for the voters only if they have the same template.

@@ -66,6 +66,8 @@ pub(crate) const SOLR_GROUP: &str = "zookeeper.pravega.io";
 pub const NODES: &[Rule] = &[
     rule("", "nodes", &["list", "watch"]),
     rule("", "persistentvolumes", &["get"]),
+    // To refuse a move to a class that does not exist.
+    rule("storage.k8s.io", "storageclasses", &["get"]),
 ];
 
 /// Rights in the operator's own namespace.

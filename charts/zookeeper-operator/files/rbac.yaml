@@ -205,6 +205,12 @@ nodes:
   - persistentvolumes
   verbs:
   - get
+- apiGroups:
+  - storage.k8s.io
+  resources:
+  - storageclasses
+  verbs:
+  - get
 solr:
 - apiGroups:
   - zookeeper.pravega.io

@@ -335,6 +335,9 @@ impl World {
             }
             "list" if call.key.resource == "resourcequotas" => Arc::new(self.list_quotas()),
             "list" => return Ok(self.list(operator, call)),
+            "get" if call.key.resource == "storageclasses" && call.key.name != "typo" => {
+                Arc::new(json!({"metadata": {}}))
+            }
             "get" => self.get(call)?,
             "create" if subresource.is_some() => return Err(unsupported(call)),
             "create" => self.create(call)?,

@@ -32,7 +32,7 @@ pub fn all() -> Vec<Scenario> {
             vec![then("fast", fast, Then::Serve(24)), converge("back", back)],
         ),
         scenario(
-            "moves: a class that does not exist",
+            "moves: a class without a provisioner",
             spec(3, 0),
             vec![
                 then(

@@ -111,7 +111,13 @@ impl Order {
             self.place
                 .mark_for_replacement(&self.name, id, false)
                 .await?;
-            output::note(format!("took back the request to replace member {id}"));
+            ensure!(
+                member.outgoing.as_deref() != Some("Storage"),
+                "member {id} is replaced because spec.storage has changed; take that edit back"
+            );
+            output::note(format!(
+                "member {id} has no request for its replacement any more"
+            ));
             return Ok(());
         }
         self.check_awake()?;
@@ -120,6 +126,9 @@ impl Order {
             "members cannot be replaced in a standby or during a take-over; promote or finish {} first",
             self.name
         );
+        if matches!(self.place, Place::Folder(_)) {
+            output::warn("the new member has another port, so clients need the new connect string");
+        }
         self.confirm(&format!("will get a new member in place of member {id}, whose data is deleted unless storage.whenScaledDown is Retain"))?;
         self.place
             .mark_for_replacement(&self.name, id, true)

@@ -2,11 +2,16 @@
 
 use crate::crd::ZooKeeperEnsembleStatus;
 use crate::crd::status::{Finding, MemberStatus};
-use crate::membership::ServerId;
+use crate::membership::{Role, ServerId};
 use crate::observed::{Instance, Member, Observed};
 use crate::plan::{are, safety};
+use crate::wanted::cluster::Cluster;
 
-pub(super) fn findings(observed: &Observed, status: &ZooKeeperEnsembleStatus) -> Vec<Finding> {
+pub(super) fn findings(
+    cluster: &Cluster,
+    observed: &Observed,
+    status: &ZooKeeperEnsembleStatus,
+) -> Vec<Finding> {
     let committed = observed.committed.as_ref();
     let voters = observed.known().map_or(0, |known| known.voters().count());
     let healthy = safety::healthy_voters(observed);
@@ -21,6 +26,15 @@ pub(super) fn findings(observed: &Observed, status: &ZooKeeperEnsembleStatus) ->
     let mut words = format!("{healthy} of {voters} voters are healthy");
     if !away.is_empty() {
         words = format!("{words}; {} not", are(&away));
+    }
+    // A lost voter leaves the membership before its successor comes. Growth is no loss, unless it is stuck.
+    let is_stuck = observed
+        .with_role(Role::Voter)
+        .any(|id| observed.members[&id].trouble.is_some());
+    let is_short =
+        voters < cluster.voters.replicas && voters.is_multiple_of(2) && (voters == 2 || is_stuck);
+    if is_short {
+        words = format!("{words}; the manifest asks for {}", cluster.voters.replicas);
     }
     let silent = unreachable(status);
     if !silent.is_empty() {
@@ -37,7 +51,7 @@ pub(super) fn findings(observed: &Observed, status: &ZooKeeperEnsembleStatus) ->
         Some((reason, why)) => ("Available", false, reason, why),
         None => ("Available", true, "QuorumServes", words.clone()),
     };
-    let degraded = !away.is_empty() || known.is_none();
+    let degraded = !away.is_empty() || known.is_none() || is_short;
     let full = if degraded {
         "NotEnoughVoters"
     } else {

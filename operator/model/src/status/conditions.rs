@@ -137,7 +137,7 @@ pub(super) fn facts(
         .then_some(QUORUM_LOST)
         .or(stalled);
     let mut facts = progress(observed, plan, status, stalled);
-    facts.extend(availability::findings(observed, status));
+    facts.extend(availability::findings(cluster, observed, status));
     for (kind, holds, reason, _) in &mut facts {
         if let ("Ready" | "Reconciling", _) | ("Available", false) | ("Degraded", true) =
             (*kind, *holds)

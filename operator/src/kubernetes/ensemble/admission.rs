@@ -5,15 +5,16 @@
 use std::time::Duration;
 
 use k8s_openapi::api::core::v1::{ConfigMap, Pod, ResourceQuota};
-use kube::ResourceExt;
+use k8s_openapi::api::storage::v1::StorageClass;
 use kube::api::{ListParams, ObjectMeta};
+use kube::{Api, ResourceExt};
 
 use crate::backend::Class;
 use crate::kubernetes::api::ensemble::{EnsembleApi, Namespaced};
 use crate::kubernetes::api::{ApiError, call};
 use crate::kubernetes::objects::{claim, names, pod, record, requests};
-use crate::kubernetes::seen::health;
 use crate::kubernetes::seen::quota::{Amounts, Quota, add, charge};
+use crate::kubernetes::seen::{health, outgoing};
 use crate::membership::{Role, ServerId};
 use crate::status::Now;
 use crate::wanted::edit::Edit;
@@ -103,7 +104,36 @@ async fn check_edit(cx: &EnsembleApi<'_>, edit: &Edit) -> Result<(), ApiError> {
             check_home(cx, id, role).await?;
         }
     }
+    if edit.reaches_homes {
+        check_classes(cx).await?;
+    }
     check_pods(cx, swaps).await
+}
+
+/// The API server accepts a claim of any class. With a mistyped one, no lost member could be replaced.
+async fn check_classes(cx: &EnsembleApi<'_>) -> Result<(), ApiError> {
+    let api = Api::<StorageClass>::all(cx.client.clone());
+    for name in outgoing::new_classes(cx.cluster, &cx.seen) {
+        let what = format!("reading storage class {name}");
+        match call(&what, api.get_metadata_opt(name)).await {
+            Ok(Some(_)) => {}
+            Ok(None) => {
+                return Err(ApiError {
+                    what,
+                    why: format!(
+                        "there is no storage class {name:?}; kubectl get storageclass lists them"
+                    ),
+                    class: Class::Refused,
+                });
+            }
+            // An operator may have no rights outside its namespaces.
+            Err(error) if error.class == Class::Refused => {
+                tracing::warn!(%error, "trusting that the class exists")
+            }
+            Err(error) => return Err(error),
+        }
+    }
+    Ok(())
 }
 
 async fn check_home(cx: &EnsembleApi<'_>, id: ServerId, role: Role) -> Result<(), ApiError> {

@@ -275,6 +275,7 @@ impl Pods {
             role,
         );
         zones::prefer_emptiest(&mut pod, cluster, observed, id);
+        zones::ignore_outgoing(&mut pod, observed, id);
         if spared.is_some() {
             tracing::warn!(
                 "the rollout has stopped: member {id} gets the last template that worked"

@@ -3,7 +3,9 @@
 use k8s_openapi::api::core::v1::{
     NodeSelectorRequirement, NodeSelectorTerm, Pod, PreferredSchedulingTerm,
 };
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelectorRequirement;
 
+use super::names;
 use super::pod::ZONE;
 use crate::membership::ServerId;
 use crate::observed::Observed;
@@ -43,4 +45,34 @@ pub(crate) fn prefer_emptiest(pod: &mut Pod, cluster: &Cluster, observed: &Obser
             preference,
             weight: 100,
         }]);
+}
+
+/// Spreads a member only against those that stay. Otherwise a successor could land in any zone. Once its predecessor is gone, a
+/// spread with `DoNotSchedule` would be broken, and a voter whose volume is in the fuller zone could never start again.
+pub(crate) fn ignore_outgoing(pod: &mut Pod, observed: &Observed, id: ServerId) {
+    let outgoing = Vec::from_iter(
+        observed
+            .members
+            .iter()
+            .filter(|(_, it)| it.outgoing.is_some() && !it.retired)
+            .map(|(id, _)| *id),
+    );
+    if outgoing.is_empty() || outgoing.contains(&id) {
+        return;
+    }
+    let spreads = pod
+        .spec
+        .iter_mut()
+        .flat_map(|it| &mut it.topology_spread_constraints)
+        .flatten();
+    for selector in spreads.filter_map(|it| it.label_selector.as_mut()) {
+        selector
+            .match_expressions
+            .get_or_insert_default()
+            .push(LabelSelectorRequirement {
+                key: names::ID.into(),
+                operator: "NotIn".into(),
+                values: Some(outgoing.iter().map(ToString::to_string).collect()),
+            });
+    }
 }

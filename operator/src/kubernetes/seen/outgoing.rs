@@ -3,6 +3,8 @@
 //! A volume may differ from the manifest without anybody's wish to move: it was expanded by hand, or an earlier release has accepted
 //! a smaller size. So only an edit counts, and each claim notes the last manifest that it has fitted.
 
+use std::collections::BTreeSet;
+
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
 use kube::ResourceExt;
 
@@ -109,6 +111,28 @@ pub(crate) fn check_edit(
             })
         })
     })
+}
+
+/// The storage classes that members are to move to, and that no volume has yet.
+pub(crate) fn new_classes<'a>(cluster: &'a Cluster, seen: &Seen) -> BTreeSet<&'a str> {
+    let moving = seen.claims.iter().filter(|it| must_move(cluster, it));
+    let classes = moving.flat_map(|claim| {
+        let storage = &cluster.role(role(claim)).storage;
+        storage
+            .storage_class
+            .iter()
+            .chain(storage.log.iter().flat_map(|it| &it.storage_class))
+    });
+    classes
+        .map(String::as_str)
+        .filter(|name| {
+            !name.is_empty()
+                && !seen
+                    .claims
+                    .iter()
+                    .any(|it| has_volume(it) && class(it) == Some(name))
+        })
+        .collect()
 }
 
 fn must_move(cluster: &Cluster, claim: &PersistentVolumeClaim) -> bool {

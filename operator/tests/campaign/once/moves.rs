@@ -95,3 +95,43 @@ fn successors_spread_no_bad_template() {
         sim.converge().await
     });
 }
+
+#[test]
+fn a_single_voter_stays_until_a_successor_has_proved_the_template() {
+    play(async || {
+        let mut sim = running(spec(1, 0)).await;
+        sim.edit(|spec| {
+            spec["pod"] = sidecar("fails-after:28");
+            spec["storage"] = json!({"storageClass": "fast"});
+        });
+        sim.steps(50).await?;
+        assert!(sim.world.lock().voters().contains(&ServerId(1)));
+        let spread = &sim.object("pods", "demo-2")["spec"]["topologySpreadConstraints"][0];
+        assert_eq!(
+            spread["labelSelector"]["matchExpressions"],
+            json!([{"key": names::ID, "operator": "NotIn", "values": ["1"]}])
+        );
+        sim.edit(|spec| spec["pod"] = json!({}));
+        sim.until("one is left", |it| it.world.lock().voters().len() == 1)
+            .await?;
+        let last = sim.world.lock().voters()[0];
+        assert!(sim.object("pods", &format!("demo-{last}"))["spec"]["containers"][1].is_null());
+        sim.converge().await
+    });
+}
+
+#[test]
+fn a_mistyped_class_is_refused_and_a_voter_without_a_successor_is_missed() {
+    play(async || {
+        let mut sim = running(spec(3, 0)).await;
+        sim.edit(|spec| spec["storage"] = json!({"storageClass": "typo"}));
+        sim.until_said("there is no storage class").await?;
+        assert_eq!(sim.each(CLAIMS, "").len(), 3);
+        sim.edit(|spec| spec["storage"] = json!({"storageClass": "absent"}));
+        sim.world.lock().damage(1);
+        sim.until_said("2 of 2 voters are healthy; the manifest asks for 3")
+            .await?;
+        assert!(sim.warning("Degraded").is_some());
+        Ok(())
+    });
+}

@@ -104,7 +104,19 @@ impl World {
             .committed
             .iter()
             .flat_map(|it| it.servers.keys());
-        let servers: Vec<&Server> = committed.filter_map(|id| self.server(*id)).collect();
+        // A pod on a node that was cut off can outlive its ensemble, whose CA was deleted with it.
+        let is_left_over = |id: u32| {
+            let both = self
+                .store
+                .find(&Self::pod_key(id))
+                .zip(self.ensemble_object());
+            both.is_some_and(|(pod, ensemble)| {
+                pod["metadata"]["deletionTimestamp"].is_string()
+                    && pod["metadata"]["ownerReferences"][0]["uid"] != ensemble["metadata"]["uid"]
+            })
+        };
+        let current = committed.filter(|id| !is_left_over(id.0));
+        let servers: Vec<&Server> = current.filter_map(|id| self.server(*id)).collect();
         let now = self.store.now.as_second();
         let pairs = servers
             .iter()

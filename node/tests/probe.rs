@@ -18,15 +18,15 @@ fn asked(question: Question, answer: &'static str) -> Result<String, String> {
     let address = listener.local_addr().unwrap().to_string();
     let server = std::thread::spawn(move || {
         let (mut stream, _) = listener.accept().unwrap();
-        let mut word = [0; 4];
+        let mut word = [0; 5];
         stream.read_exact(&mut word).unwrap();
         stream.write_all(answer.as_bytes()).unwrap();
         word
     });
     let result = ask(question, &address, LONG).map_err(|why| why.replace(&address, "ADDRESS"));
     let word = match question {
-        Question::Ready => b"srvr",
-        Question::Alive => b"ruok",
+        Question::Ready => b"srvr\n",
+        Question::Alive => b"ruok\n",
     };
     assert_eq!(&server.join().unwrap(), word);
     result
@@ -69,6 +69,21 @@ fn a_server_is_alive_whatever_its_whitelist_says() {
         asked(Question::Alive, "HTTP/1.1 400\n"),
         Err(other.to_owned())
     );
+}
+
+#[test]
+fn a_server_that_leaves_the_newline_unread_is_asked_without_it() {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = listener.local_addr().unwrap().to_string();
+    let server = std::thread::spawn(move || {
+        for answer in ["Mode: lea", "Mode: leader\n"] {
+            let (mut stream, _) = listener.accept().unwrap();
+            stream.read_exact(&mut [0; 4]).unwrap();
+            stream.write_all(answer.as_bytes()).unwrap();
+        }
+    });
+    assert_eq!(ask(Question::Ready, &address, LONG).unwrap(), "leader");
+    server.join().unwrap();
 }
 
 #[test]

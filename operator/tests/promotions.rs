@@ -15,9 +15,9 @@ use crate::demo::{at_rest, cluster};
 async fn answer(listener: TcpListener, srvr: &str, conf: &str) {
     loop {
         let (mut stream, _) = listener.accept().await.unwrap();
-        let mut word = [0; 4];
+        let mut word = [0; 5];
         stream.read_exact(&mut word).await.unwrap();
-        let text = if &word == b"srvr" { srvr } else { conf };
+        let text = if &word == b"srvr\n" { srvr } else { conf };
         stream.write_all(text.as_bytes()).await.unwrap();
     }
 }

@@ -209,9 +209,9 @@ async fn serve(listener: TcpListener, srvr: &str, version: u64) {
     let conf = format!("membership: \nserver.1=a:1:2:participant\nversion={version:x}");
     loop {
         let (mut stream, _) = listener.accept().await.unwrap();
-        let mut word = [0; 4];
+        let mut word = [0; 5];
         stream.read_exact(&mut word).await.unwrap();
-        let answer = if &word == b"srvr" { srvr } else { &conf };
+        let answer = if &word == b"srvr\n" { srvr } else { &conf };
         stream.write_all(answer.as_bytes()).await.unwrap();
     }
 }

@@ -248,7 +248,7 @@ mod tests {
             // Nothing comes back on the first connection, as if a packet had been lost.
             let _lost = listener.accept().await.unwrap();
             let (mut stream, _) = listener.accept().await.unwrap();
-            stream.read_exact(&mut [0; 4]).await.unwrap();
+            stream.read_exact(&mut [0; 5]).await.unwrap();
             stream.write_all(b"imok").await.unwrap();
             drop(stream);
             std::future::pending::<()>().await

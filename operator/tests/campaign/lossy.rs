@@ -24,14 +24,14 @@ async fn answer(listener: &TcpListener, report: &Report) {
     let mut lost = None;
     loop {
         let (mut stream, _) = listener.accept().await.unwrap();
-        let mut word = [0; 4];
+        let mut word = [0; 5];
         stream.read_exact(&mut word).await.unwrap();
         let text = match &word {
-            b"srvr" if lost.is_none() => {
+            b"srvr\n" if lost.is_none() => {
                 lost = Some(stream);
                 continue;
             }
-            b"srvr" => format!("Zxid: {:#x}\nMode: leader\n", report.answer.zxid),
+            b"srvr\n" => format!("Zxid: {:#x}\nMode: leader\n", report.answer.zxid),
             _ => format!("serverId={id}\nmembership: \n{servers}version={version:x}"),
         };
         stream.write_all(text.as_bytes()).await.unwrap();

@@ -30,6 +30,25 @@ fn default_requests_never_keep_a_member_from_running_and_restart_nobody() {
 }
 
 #[test]
+fn a_node_autoscaler_has_minutes_to_bring_a_node() {
+    play(async || {
+        let mut sim = running(spec(3, 0)).await;
+        sim.world.lock().free_cpu_milli = 0;
+        delete_pod(&mut sim.world.lock(), 1);
+        let began = sim.world.lock().store.now;
+        while sim.world.lock().store.now.duration_since(began).as_mins() < 4 {
+            sim.step().await?;
+            assert_eq!(sim.warning("Stalled"), None);
+        }
+        assert!(!sim.is_ready());
+        sim.world.lock().free_cpu_milli = 1_000;
+        sim.until_ready().await?;
+        assert_eq!(sim.each("pods", CPU), ["50m"; 3]);
+        Ok(())
+    });
+}
+
+#[test]
 fn the_autoscaler_is_not_invited_to_evict_the_last_voter() {
     play(async || {
         let mut sim = running(spec(3, 1)).await;
@@ -37,6 +56,8 @@ fn the_autoscaler_is_not_invited_to_evict_the_last_voter() {
         sim.converge().await?;
         let evictable = "/metadata/annotations/cluster-autoscaler.kubernetes.io~1safe-to-evict";
         assert_eq!(json!(sim.each("pods", evictable)), json!([null, "true"]));
+        let spared = "/metadata/annotations/karpenter.sh~1do-not-disrupt";
+        assert_eq!(json!(sim.each("pods", spared)), json!(["true", null]));
         Ok(())
     });
 }

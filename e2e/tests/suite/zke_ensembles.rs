@@ -64,6 +64,9 @@ fn an_ensemble_with_tls_is_reached_changed_and_reported() -> Result<()> {
     ensure!(operator.pids()? == before);
     says("restart .", 0, "3/3 voters")?;
     ensure!(operator.pids()?.iter().all(|(id, pid)| before[id] != *pid));
+    says("replace . --member 9 --yes", 3, "has no member 9")?;
+    says("replace . --member 1 --yes", 0, "3/3 voters")?;
+    ensure!(operator.pids()?.len() == 3 && !operator.pids()?.keys().eq(before.keys()));
     says("suspend . --yes", 0, "demo: Suspended")?;
     ensure!(operator.pids()?.is_empty());
     says("-e . get /kept", 1, "resume it")?;

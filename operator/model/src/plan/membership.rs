@@ -189,7 +189,7 @@ fn join_single(target: &Target<'_>, observed: &Observed, committed: &Membership)
     let instance = |id: &ServerId| observed.members.get(id).map(|member| member.instance);
     let outdated = |id: &ServerId| {
         let member = observed.members.get(id);
-        member.is_some_and(|member| rollout::is_outdated(desired, member))
+        member.is_some_and(|member| super::trial::is_outdated(desired, member))
     };
     let may_start = |id: &ServerId| match instance(id) {
         Some(Instance::New | Instance::Stopped) => true,

@@ -483,7 +483,7 @@ fn start(_: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
         Instance::Failed if rollout::keeps_its_pod(desired, observed, member) => false,
         // A new configuration ends the pause after a failure.
         Instance::Failed => {
-            rollout::is_outdated(desired, member)
+            trial::is_outdated(desired, member)
                 && !left(**id)
                 && !safety::may_serve_unseen(observed, **id)
         }

@@ -4,7 +4,8 @@
 //!
 //! A pod that lacks only new CPU or memory is resized in its turn, under the same rules: that may kill its server, too.
 
-use super::{Reason, Step, Verdict, trial};
+use super::trial::{self, is_outdated};
+use super::{Reason, Step, Verdict};
 use crate::membership::{Membership, Role, ServerId};
 use crate::observed::{
     Instance, LAG_MAX, Member, Observed, Resize, Trial, TroubleKind, UpdateSlot,
@@ -292,10 +293,6 @@ pub(super) fn due(desired: &Desired, observed: &Observed) -> impl Iterator<Item 
 fn outdated(desired: &Desired, observed: &Observed) -> impl Iterator<Item = ServerId> {
     let outdated = |member: &Member| is_outdated(desired, member);
     running(observed).filter(move |id| observed.members.get(id).is_some_and(outdated))
-}
-
-pub(super) fn is_outdated(desired: &Desired, member: &Member) -> bool {
-    member.template_hash.as_ref() != Some(&desired.template(member.role).hash)
 }
 
 /// Members that run and would come back after a restart. Condemned members would not.

@@ -3,7 +3,6 @@
 //!
 //! A plain restart has no trial, unless its pods come back with other containers, which a webhook has added.
 
-use super::rollout::is_outdated;
 use super::safety::Unsafe;
 use crate::crd::ZooKeeperEnsembleStatus;
 use crate::membership::{Role, ServerId};
@@ -100,6 +99,10 @@ fn on_trial<'a>(
         .map(|(id, it)| (*id, it))
         .filter(|(id, it)| observed.keeps_data(*id) && !is_outdated(desired, it))
         .filter(move |(_, it)| observed.untried_roles.contains(&it.role) || is_injected(it))
+}
+
+pub(super) fn is_outdated(desired: &Desired, member: &Member) -> bool {
+    member.template_hash.as_ref() != Some(&desired.template(member.role).hash)
 }
 
 fn has_template_of(desired: &Desired, member: &Member, next: &Member) -> bool {

@@ -7,9 +7,9 @@ use serde_json::json;
 
 use crate::backend::BackendError;
 use crate::crd::sharing::{ZooKeeperAccess, ZooKeeperAccessStatus};
-use crate::kubernetes::api::merge_patch::difference;
 use crate::kubernetes::api::{ApiError, call};
 use crate::kubernetes::ensemble::context::Context;
+use crate::kubernetes::objects::merge_patch::difference;
 use crate::kubernetes::schedule::queue::Key;
 use crate::status::Now;
 use crate::tenant::{NOT_ALLOWED, NotReady, Tenant};

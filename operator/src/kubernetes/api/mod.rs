@@ -3,7 +3,6 @@
 pub(super) mod ensemble;
 pub mod events;
 pub mod lease;
-pub(super) mod merge_patch;
 pub mod traffic;
 pub mod watches;
 

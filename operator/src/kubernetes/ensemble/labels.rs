@@ -7,8 +7,8 @@ use serde_json::{Value, json};
 use crate::backend::BackendError;
 use crate::certificates::CertSecret;
 use crate::kubernetes::api::ensemble::{EnsembleApi, Namespaced};
-use crate::kubernetes::api::merge_patch::difference;
 use crate::kubernetes::objects::certificate::Certificate;
+use crate::kubernetes::objects::merge_patch::difference;
 use crate::kubernetes::objects::{common, names, record, sasl};
 use crate::kubernetes::parts::secrets;
 

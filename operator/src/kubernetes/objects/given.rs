@@ -8,7 +8,7 @@ use kube::ResourceExt;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use crate::kubernetes::api::merge_patch::difference;
+use crate::kubernetes::objects::merge_patch::difference;
 use crate::kubernetes::objects::names;
 use crate::membership::Role;
 use crate::wanted::cluster::{Cluster, tolerates_less};

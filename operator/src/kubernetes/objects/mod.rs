@@ -32,6 +32,7 @@ pub(super) mod certificate;
 pub mod claim;
 pub(super) mod common;
 pub(super) mod given;
+pub(super) mod merge_patch;
 pub mod monitor;
 pub mod names;
 pub mod pod;

@@ -190,28 +190,17 @@ pub fn observed(
         let mut member = health::member(cluster, desired, parts, seen, address, now);
         member.stages = stages::of_member(&cluster.name, *id, seen);
         let report = parts.pod.and_then(|_| reports.get(id));
-        member.answer = report.map(|report| report.answer.clone());
-        if member.instance == Instance::Failed && member.answer.is_some() {
-            // The container runs again, but the kubelet has not reported it yet.
-            member.instance = Instance::Running;
-        }
+        note_answer(&mut member, report.copied());
         let is_of_earlier_ensemble = |pod| adoption::is_of_earlier_ensemble(ensemble, pod);
         if parts.pod.is_some_and(is_of_earlier_ensemble) {
             member.instance = Instance::Stopping;
         }
         adoption::note_copy(ensemble, parts.data, &mut member);
         if let Some(pod) = parts.pod {
-            let role = member.role;
-            let has_log = member.has_log_volume;
+            let (role, has_log) = (member.role, member.has_log_volume);
             let anew = || {
-                pod::pod(
-                    ensemble,
-                    &cluster.with_log_volume(has_log),
-                    desired,
-                    settings,
-                    *id,
-                    role,
-                )
+                let cluster = cluster.with_log_volume(has_log);
+                pod::pod(ensemble, &cluster, desired, settings, *id, role)
             };
             let config = by_name(&seen.configs, &names::member_config(&cluster.name, *id));
             let wanted = desired.template(role);
@@ -233,6 +222,14 @@ pub fn observed(
     templates::note_lack_of_room(&mut observed, seen, now);
     templates::note_outdated_service(&mut observed, desired, seen, status);
     Ok(observed)
+}
+
+fn note_answer(member: &mut Member, report: Option<&Report>) {
+    member.answer = report.map(|report| report.answer.clone());
+    if member.instance == Instance::Failed && member.answer.is_some() {
+        // The container runs again, but the kubelet has not reported it yet.
+        member.instance = Instance::Running;
+    }
 }
 
 /// Takes the leader's membership, and reconstructs those that the status lacks.

@@ -11,7 +11,7 @@ use crate::context::Context;
 
 #[derive(clap::Subcommand)]
 pub(crate) enum Command {
-    /// Back up a running ensemble once, and prove the backup
+    /// Back up a running ensemble once, and verify the backup
     Backup(ship::Backup),
     /// Back up a running ensemble all the time, until SIGTERM
     Ship(ship::Ship),

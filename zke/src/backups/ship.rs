@@ -98,10 +98,10 @@ impl Backup {
 pub(crate) struct Ship {
     #[command(flatten)]
     backup: Backup,
-    /// The time between two pieces of log
+    /// The time between two uploads of the transaction log
     #[arg(long, value_name = "DURATION", default_value = "5s", value_parser = time::duration)]
     interval: Duration,
-    /// The time between two snapshots, each with its proof
+    /// The time between two snapshots, each of which is verified
     #[arg(long, value_name = "DURATION", default_value = "1h", value_parser = time::duration)]
     prove_every: Duration,
     /// Serve /metrics and /state at this address, like 127.0.0.1:7000

@@ -36,6 +36,7 @@ groups:
           max by (namespace, ensemble, reason) (
             zookeeper_operator_ensemble_condition{condition="Available", reason=~"NoReadyPod|AddressMissing"}
           )
+          unless on (namespace, ensemble) ensemble:zookeeper_suspended:bool == 1
         for: 2m
         labels: {severity: critical}
         annotations:

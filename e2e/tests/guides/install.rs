@@ -320,3 +320,10 @@ const TAB: &str = r#"tab() {
   "$(complete -p "$1" | sed 's/.*-F \([^ ]*\).*/\1/')" "$1" "${@: -1}" "${@: -2:1}"
   echo "${COMPREPLY[*]}"
 }"#;
+
+/// Runs the guide's own block, so that a change of the page is tested.
+fn deploy_without_a_question(terminal: &mut Terminal) -> Result<String> {
+    terminal.open("docs/guide/install.md")?;
+    terminal.replace(" --registry ", " --yes --registry ");
+    terminal.run("./deploy")
+}

@@ -9,7 +9,7 @@ use e2e::kube::pods;
 use e2e::kube::program::run;
 use e2e::needs;
 
-use super::UNINSTALL;
+use super::{UNINSTALL, deploy_without_a_question};
 use crate::page::REPOSITORY;
 use crate::stage::Stage;
 use crate::terminal::shows;
@@ -44,7 +44,7 @@ fn on_the_cluster_it_asks_first_gives_a_ready_ensemble_and_can_be_repeated() -> 
     stage.demo().scale(1)?;
     stage.at_rest()?;
     let before = pods::look(&stage.namespace, "demo")?;
-    terminal.shell("./deploy --registry REGISTRY --yes")?;
+    deploy_without_a_question(&mut terminal)?;
     ensure!(
         pods::look(&stage.namespace, "demo")? == before,
         "the second run has changed the ensemble"

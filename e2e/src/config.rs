@@ -1,11 +1,10 @@
 //! `zoo.cfg` files as a person would write them, and free ports to use in them.
 
 use std::fs;
-use std::net::{Ipv4Addr, SocketAddr, TcpListener};
+use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicU16, Ordering};
 
-use anyhow::{Context, Result};
+use anyhow::Result;
 
 /// Role of a member in the ensemble.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -85,17 +84,9 @@ pub fn loopback(port: u16) -> SocketAddr {
     (Ipv4Addr::LOCALHOST, port).into()
 }
 
-/// Finds a free port below the range that the kernel uses for outgoing connections. So nobody else can take the port
-/// while its server is down.
+/// A port that stays free while its server is down.
 pub fn free_port() -> Result<u16> {
-    const FIRST: u16 = 10_240;
-    const SPAN: u16 = 22_000;
-    static NEXT: AtomicU16 = AtomicU16::new(0);
-    let start = (std::process::id() as u16).wrapping_mul(131);
-    (0..SPAN)
-        .map(|_| FIRST + start.wrapping_add(NEXT.fetch_add(1, Ordering::Relaxed)) % SPAN)
-        .find(|port| TcpListener::bind((Ipv4Addr::UNSPECIFIED, *port)).is_ok())
-        .context("there is no free port")
+    Ok(ports::free()?)
 }
 
 /// A line of the server list, in the form `server.1:localhost:2888:3888:observer`.

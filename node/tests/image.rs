@@ -389,11 +389,7 @@ struct Container {
 
 impl Container {
     fn prepare(given: &'static str) -> Self {
-        let port = std::net::TcpListener::bind("127.0.0.1:0")
-            .unwrap()
-            .local_addr()
-            .unwrap()
-            .port();
+        let port = ports::free().unwrap();
         let container = Self {
             dir: tempfile::tempdir().unwrap(),
             given,

@@ -1,6 +1,5 @@
 //! A temporary folder with a server, and a shell in it that has no settings of the user's.
 
-use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::Arc;
@@ -185,11 +184,7 @@ impl Drop for Stage {
 }
 
 pub(crate) fn free_port() -> u16 {
-    TcpListener::bind("127.0.0.1:0")
-        .unwrap()
-        .local_addr()
-        .unwrap()
-        .port()
+    ports::free().unwrap()
 }
 
 /// Replaces a word that differs from run to run.

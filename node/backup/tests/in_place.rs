@@ -1,7 +1,6 @@
 //! Restores into a running server.
 
 use std::io::Cursor;
-use std::net::TcpListener;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -139,11 +138,7 @@ struct Server {
 
 impl Server {
     fn start() -> Self {
-        let port = TcpListener::bind("127.0.0.1:0")
-            .unwrap()
-            .local_addr()
-            .unwrap()
-            .port();
+        let port = ports::free().unwrap();
         let (stop, stopped) = oneshot::channel();
         std::thread::spawn(move || {
             let dir = tempfile::tempdir().unwrap();

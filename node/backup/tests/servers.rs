@@ -1,6 +1,5 @@
 //! The whole way, with a real server in this process and a folder as the bucket.
 
-use std::net::TcpListener;
 use std::path::Path;
 use std::sync::Arc;
 use std::thread::{self, JoinHandle};
@@ -87,9 +86,7 @@ fn superuser() -> Builder {
 }
 
 fn free_ports<const N: usize>() -> [u16; N] {
-    [(); N]
-        .map(|()| TcpListener::bind("127.0.0.1:0").unwrap())
-        .map(|port| port.local_addr().unwrap().port())
+    [(); N].map(|()| ports::free().unwrap())
 }
 
 /// Writes and ships. Returns the stats that `/app` has had.

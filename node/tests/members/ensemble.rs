@@ -2,7 +2,6 @@
 
 mod running;
 
-use std::collections::BTreeSet;
 use std::io::{self, Read, Write};
 use std::net::{Shutdown, TcpStream};
 use std::path::PathBuf;
@@ -26,7 +25,6 @@ use rustix::net::sockopt::{
     set_socket_recv_buffer_size, set_socket_send_buffer_size, set_tcp_cork,
 };
 use tempfile::TempDir;
-use tokio::net::TcpSocket;
 use tokio::sync::oneshot;
 
 /// Timeout for everything that has no limit of its own. The machine may be busy.
@@ -89,18 +87,8 @@ pub(crate) struct Ensemble {
     _place: Place,
 }
 
-/// Returns a port that nobody else in this process has got. The system hands out a port again as soon as it is free,
-/// even within one ensemble. The port is free at every address, because some servers use others than 127.0.0.1.
 pub(crate) fn free_port() -> u16 {
-    static GIVEN: Mutex<BTreeSet<u16>> = Mutex::new(BTreeSet::new());
-    loop {
-        let socket = TcpSocket::new_v4().unwrap();
-        socket.bind("0.0.0.0:0".parse().unwrap()).unwrap();
-        let port = socket.local_addr().unwrap().port();
-        if GIVEN.lock().insert(port) {
-            return port;
-        }
-    }
+    ports::free().unwrap()
 }
 
 impl Ensemble {

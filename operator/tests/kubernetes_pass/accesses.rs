@@ -1,6 +1,6 @@
 //! Passes over accesses, with a real server for the nodes. That servers obey the grants is tested elsewhere.
 
-use std::net::TcpListener;
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::thread::{self, JoinHandle};
 
@@ -412,10 +412,7 @@ pub(super) struct Server {
 impl Server {
     pub(super) fn start(settings: &str) -> Self {
         let dir = tempfile::tempdir().unwrap();
-        let address = TcpListener::bind("127.0.0.1:0")
-            .unwrap()
-            .local_addr()
-            .unwrap();
+        let address = SocketAddr::from(([127, 0, 0, 1], ports::free().unwrap()));
         let (zoo_cfg, folder, port) = (
             dir.path().join("zoo.cfg"),
             dir.path().display(),

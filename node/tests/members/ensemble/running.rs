@@ -44,6 +44,8 @@ impl Ensemble {
                     Ok(()) = killed => Ok(()),
                 }
             })
+            // A test that waits for this server would otherwise time out without the reason.
+            .inspect_err(|error| eprintln!("server {id} has ended: {error:#}"))
         });
         self.servers[id - 1].running = Some(Running { stop, kill, thread });
     }

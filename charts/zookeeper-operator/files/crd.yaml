@@ -178,7 +178,7 @@ spec:
                     type: string
                   keep:
                     default: 7d
-                    description: Every point of this much time can be restored.
+                    description: How far back a restore can reach, apart from gaps in the backup.
                     maxLength: 8
                     pattern: ^[0-9]+(s|m|h|d)$
                     type: string

@@ -41,7 +41,7 @@ pub struct ShipOptions {
     pub interval: Duration,
     /// The time between two snapshots, each with its proof: an hour by default.
     pub prove_every: Duration,
-    /// Every point of this much time can be restored. By default nothing expires.
+    /// How far back a restore can reach, apart from gaps in the backup. By default nothing expires.
     pub keep: Option<Duration>,
     /// Consent that any ensemble may begin a new history after this one; see [`Error::Stranger`].
     pub abandon: Option<u32>,

@@ -58,7 +58,7 @@ pub struct BackupSpec {
     #[schemars(length(max = 8), regex(pattern = "^[0-9]+(s|m|h)$"))]
     pub interval: String,
 
-    /// Every point of this much time can be restored.
+    /// How far back a restore can reach, apart from gaps in the backup.
     #[serde(default = "seven_days")]
     #[schemars(length(max = 8), regex(pattern = "^[0-9]+(s|m|h|d)$"))]
     pub keep: String,

@@ -24,7 +24,12 @@ pub fn earlier() -> Result<Vec<&'static str>> {
 
 /// The folder with `zookeeper-node` and `zookeeper-operator` of a release, and `zke` if it has that.
 pub fn programs(commit: &str) -> Result<PathBuf> {
-    Ok(provide(&[commit])?.join("bin"))
+    Ok(sources(commit)?.join("bin"))
+}
+
+/// The folder with the files of its commit.
+pub fn sources(commit: &str) -> Result<PathBuf> {
+    provide(&[commit])
 }
 
 /// Loads the images of a release into the project's own cluster, with the commit as their tag. Returns its chart.

@@ -1,5 +1,7 @@
 //! Upgrades from each earlier release while clients write, and takes upgrades back.
 
+mod library;
+
 use std::net::SocketAddr;
 use std::path::Path;
 use std::time::{Duration, Instant};

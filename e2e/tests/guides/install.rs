@@ -48,6 +48,22 @@ fn the_programs_from_cargo_install_run_the_manifest() -> Result<()> {
 }
 
 #[test]
+fn the_programs_from_cargo_build_run_the_manifest() -> Result<()> {
+    needs::long()?;
+    let mut terminal = Terminal::new(Command::new("bash"))?;
+    let _outside = go_outside(&mut terminal)?;
+    // Rust lives in the real home folder, so only the page's paths lead elsewhere.
+    terminal.replace("~/.local", "$OLDPWD/.local");
+    terminal.shell(r#"git clone --quiet "$REPOSITORY" clone; cd clone; unset CARGO_TARGET_DIR"#)?;
+    terminal.max_wait = Duration::from_secs(3600);
+    say("cargo build --release: compiling the last commit, which takes some minutes");
+    terminal.run("cargo build --release")?;
+    terminal.shell("cd ..; cp clone/examples/demo.yaml .; rm -rf clone")?;
+    check_programs(&mut terminal)?;
+    terminal.passed()
+}
+
+#[test]
 fn the_programs_from_the_archive_run_the_manifest() -> Result<()> {
     let mut terminal = Terminal::new(Command::new("bash"))?;
     let _outside = unpack(&mut terminal)?;

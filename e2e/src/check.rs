@@ -14,7 +14,7 @@ const TIMEOUT: Duration = Duration::from_secs(20);
 const BATCH: usize = 250;
 
 /// Credentials for reading the trees. With [`SUPER_DIGEST`] in `zoo.cfg`, they allow reading everything.
-pub(crate) const SUPER: &str = "super:test";
+pub const SUPER: &str = "super:test";
 
 /// The line of `zoo.cfg` that a test needs if not all of its nodes are open to everyone.
 pub const SUPER_DIGEST: &str =

@@ -201,7 +201,12 @@ impl Operator {
 
     /// Replaces the manifest atomically, as an editor does.
     pub fn edit(&self, manifest: &Manifest) -> Result<()> {
-        fs::write(self.home.join("edited.yaml"), manifest.text(self.name))?;
+        self.edit_text(&manifest.text(self.name))
+    }
+
+    /// The same with the text of a manifest.
+    pub fn edit_text(&self, manifest: &str) -> Result<()> {
+        fs::write(self.home.join("edited.yaml"), manifest)?;
         fs::rename(
             self.home.join("edited.yaml"),
             self.home.join("ensemble.yaml"),
@@ -242,14 +247,19 @@ impl Operator {
         .with_context(|| self.log())
     }
 
-    /// The process ids of the members, by server id. Members are children of the operator whose command line contains
-    /// their `zoo.cfg`.
-    pub fn pids(&self) -> Result<BTreeMap<u32, u32>> {
-        let operator = self
+    /// The operator's own process id.
+    pub fn pid(&self) -> Result<u32> {
+        Ok(self
             .child
             .as_ref()
             .context("the operator is not running")?
-            .id();
+            .id())
+    }
+
+    /// The process ids of the members, by server id. Members are children of the operator whose command line contains
+    /// their `zoo.cfg`.
+    pub fn pids(&self) -> Result<BTreeMap<u32, u32>> {
+        let operator = self.pid()?;
         let mut pids = BTreeMap::new();
         for entry in fs::read_dir("/proc")? {
             let Ok(pid) = entry?.file_name().to_string_lossy().parse::<u32>() else {
@@ -332,7 +342,9 @@ impl Operator {
     /// Marks the test as passed: stops everything and deletes the files. Without this call, dropping the operator
     /// prints its log and keeps all files.
     pub fn passed(mut self) -> Result<()> {
-        self.stop()?;
+        if self.child.is_some() {
+            self.stop()?;
+        }
         if let Some(dir) = self.dir.take() {
             dir.close()?;
         }

@@ -54,15 +54,20 @@ impl Protection {
             lines += &(pki::write_jaas(dir)? + SASL_BETWEEN_SERVERS);
             credentials.sasl = true;
         }
-        BY_ADDRESS
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .insert(address, credentials);
+        credentials.use_for(address);
         Ok(lines)
     }
 }
 
 impl Credentials {
+    /// Notes that the server at this address expects them.
+    pub fn use_for(&self, address: SocketAddr) {
+        BY_ADDRESS
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .insert(address, self.clone());
+    }
+
     /// Those that the server at this address expects.
     pub fn of(address: SocketAddr) -> Self {
         BY_ADDRESS

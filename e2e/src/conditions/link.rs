@@ -2,6 +2,7 @@
 //! Held at the sender, they would count against its socket, and TCP would send less than on a real link.
 
 use std::io::{BufRead, BufReader};
+use std::ops::RangeInclusive;
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 use std::sync::atomic::{AtomicU16, Ordering};
@@ -14,18 +15,19 @@ use crate::tools::{self, run};
 
 /// Slows the packets that arrive in one network namespace, from or for some ports, until it is dropped.
 #[derive(Debug)]
-pub(crate) struct SlowLink {
+pub struct SlowLink {
     namespace: String,
     queue: String,
-    ports: Vec<u16>,
+    ports: Vec<RangeInclusive<u16>>,
     holder: Child,
 }
 
 impl SlowLink {
-    pub(crate) fn start(
+    /// Slows these ranges of ports.
+    pub fn start(
         conditions: Conditions,
         namespace: &str,
-        ports: impl Iterator<Item = u16>,
+        ports: impl IntoIterator<Item = RangeInclusive<u16>>,
     ) -> Result<Self> {
         // The ensembles of a benchmark share a namespace.
         static NEXT: AtomicU16 = AtomicU16::new(0);
@@ -49,18 +51,23 @@ impl SlowLink {
         let output = link.holder.stdout.take().context("there is no pipe")?;
         let ready = BufReader::new(output).lines().next().transpose()?;
         ensure!(ready.is_some(), "slow-link has failed; see above");
-        for port in ports {
-            link.rule("--append", port)?;
-            link.ports.push(port);
+        for range in ports {
+            link.rule("--append", &range)?;
+            link.ports.push(range);
         }
         Ok(link)
     }
 
     /// With iptables, because nftables needs a kernel option for queues that is often missing.
-    fn rule(&self, action: &str, port: u16) -> Result<()> {
+    fn rule(&self, action: &str, range: &RangeInclusive<u16>) -> Result<()> {
+        // A range of one port is refused.
+        let ports = match (range.start(), range.end()) {
+            (first, last) if first == last => first.to_string(),
+            (first, last) => format!("{first}:{last}"),
+        };
         run(inside(&self.namespace)
             .args(["iptables", "--wait", action, "INPUT", "--protocol", "tcp"])
-            .args(["--match", "multiport", "--ports", &port.to_string()])
+            .args(["--match", "multiport", "--ports", &ports])
             .args(["--jump", "NFQUEUE", "--queue-num", &self.queue]))
     }
 }
@@ -70,7 +77,7 @@ impl Drop for SlowLink {
         let removed = self
             .ports
             .iter()
-            .try_for_each(|port| self.rule("--delete", *port));
+            .try_for_each(|range| self.rule("--delete", range));
         // Waiting closes its input, which ends it.
         let ended = self.holder.wait().context("slow-link does not end");
         if let Err(error) = removed.and(ended) {

@@ -16,7 +16,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, bail, ensure};
 
 use crate::tools;
-pub(crate) use link::SlowLink;
+pub use link::SlowLink;
 pub(crate) use memory::MemoryLimit;
 
 /// What the servers have to live with. `None` leaves something as the machine has it.
@@ -55,6 +55,16 @@ impl Conditions {
 
     pub(crate) fn slows_links(self) -> bool {
         self.round_trip.is_some() || self.mbit.is_some()
+    }
+
+    /// The words to put before one server's command, for its flushes and its memory. Each program there replaces itself with the next.
+    pub fn wrappers(self) -> Result<Vec<OsString>> {
+        let mut words = self.flush_wrapper()?;
+        // The memory limit comes last, so that it covers the server alone.
+        if let Some(mib) = self.memory_mib {
+            words.extend(MemoryLimit::new(&lab_namespace()?, mib)?.wrapper());
+        }
+        Ok(words)
     }
 
     /// The words to put before a server's command to slow its flushes.
@@ -118,7 +128,7 @@ impl fmt::Display for Conditions {
 }
 
 /// The name of the calling thread's network namespace. Fails outside a lab.
-pub(crate) fn lab_namespace() -> Result<String> {
+pub fn lab_namespace() -> Result<String> {
     let output = Command::new("ip").args(["netns", "identify"]).output()?;
     let name = String::from_utf8(output.stdout)?.trim().to_owned();
     ensure!(

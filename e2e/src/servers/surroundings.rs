@@ -6,7 +6,7 @@ use std::ffi::OsString;
 use anyhow::Result;
 
 use super::{Server, Spec};
-use crate::conditions::{MemoryLimit, SlowLink, lab_namespace};
+use crate::conditions::{SlowLink, lab_namespace};
 use crate::config::Place;
 
 impl Spec {
@@ -18,11 +18,7 @@ impl Spec {
                 ["nsenter", &format!("--net=/run/netns/{namespace}"), "--"].map(OsString::from),
             );
         }
-        // The memory limit comes last, so that it covers the server alone.
-        words.extend(self.conditions.flush_wrapper()?);
-        if let Some(mib) = self.conditions.memory_mib {
-            words.extend(MemoryLimit::new(&lab_namespace()?, mib)?.wrapper());
-        }
+        words.extend(self.conditions.wrappers()?);
         Ok(words)
     }
 
@@ -47,8 +43,13 @@ impl Spec {
                 .iter()
                 .map(|it| it.place.namespace.as_ref().unwrap_or(&lab)),
         );
-        let start =
-            |namespace: &String| SlowLink::start(self.conditions, namespace, ports.iter().copied());
+        let start = |namespace: &String| {
+            SlowLink::start(
+                self.conditions,
+                namespace,
+                ports.iter().map(|&port| port..=port),
+            )
+        };
         namespaces.into_iter().map(start).collect()
     }
 }

@@ -23,6 +23,7 @@ mod rebalance;
 mod secure;
 mod sessions;
 mod slow_readers;
+mod soak;
 mod standby;
 mod stories;
 mod tenants;

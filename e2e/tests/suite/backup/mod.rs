@@ -3,7 +3,7 @@
 mod contenders;
 mod fronts;
 mod stores;
-mod trees;
+pub(crate) mod trees;
 mod witness;
 
 mod admin;

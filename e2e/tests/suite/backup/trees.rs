@@ -28,7 +28,7 @@ pub(super) fn served(ensemble: &Ensemble) -> Result<Tree> {
 }
 
 /// The applications' nodes as `zke export` prints them.
-pub(super) fn exported(source: &Zke) -> Result<Tree> {
+pub(crate) fn exported(source: &Zke) -> Result<Tree> {
     parse(&source.run(&EXPORT)?)
 }
 
@@ -40,7 +40,7 @@ pub(super) fn parse(export: &str) -> Result<Tree> {
     nodes.collect::<Result<_>>().map(of_applications)
 }
 
-pub(super) fn ensure_same(wanted: &Tree, found: &Tree) -> Result<()> {
+pub(crate) fn ensure_same(wanted: &Tree, found: &Tree) -> Result<()> {
     let all = check::differences(wanted, found);
     ensure!(
         all.is_empty(),
@@ -51,7 +51,7 @@ pub(super) fn ensure_same(wanted: &Tree, found: &Tree) -> Result<()> {
     Ok(())
 }
 
-fn of_applications(mut tree: Tree) -> Tree {
+pub(crate) fn of_applications(mut tree: Tree) -> Tree {
     tree.retain(|path, _| path != "/" && !path.starts_with("/zookeeper"));
     tree
 }

@@ -134,6 +134,11 @@ fn a_registry_takes_the_images_under_the_names_that_the_chart_asks_for() -> Resu
         shows(&objects, &[&image])?;
         let config = terminal.shell(&format!("skopeo inspect --config docker://{image}"))?;
         shows(&config, &[&format!("\"/{program}\""), "1000:1000"])?;
+        // `docker load` and minikube read an archive in this form.
+        let archive = format!(
+            "docker-archive:zookeeper-{name}-VERSION-linux-ARCH.oci.tar:localhost/zookeeper-{name}:VERSION"
+        );
+        terminal.shell(&format!("skopeo copy {archive} dir:{name}.loaded"))?;
         let index = terminal.shell(&format!("skopeo inspect --raw docker://{image}"))?;
         let index: Value = serde_json::from_str(&index)?;
         let processors = terminal.shell("ls kubectl-zke-*.tar.gz")?.lines().count();

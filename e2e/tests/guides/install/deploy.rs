@@ -12,7 +12,7 @@ use e2e::needs;
 use super::{UNINSTALL, deploy_without_a_question};
 use crate::page::REPOSITORY;
 use crate::stage::Stage;
-use crate::terminal::shows;
+use crate::terminal::{Terminal, shows};
 
 #[test]
 fn on_the_cluster_it_asks_first_gives_a_ready_ensemble_and_can_be_repeated() -> Result<()> {
@@ -29,16 +29,9 @@ fn on_the_cluster_it_asks_first_gives_a_ready_ensemble_and_can_be_repeated() -> 
         tools.trim()
     ))?;
     terminal.until("grep -q 'listening on' registry.log")?;
-    shows(
-        &terminal.shell("./deploy || echo code $?")?,
-        &["nothing was built", "--registry", "code 1"],
-    )?;
-    shows(
-        &terminal.shell("echo n | ./deploy --registry REGISTRY || echo code $?")?,
-        &["the cluster is", "nothing was changed", "code 1"],
-    )?;
+    stops_before_it_builds(&mut terminal)?;
     let said = terminal.shell("echo y | ./deploy --registry REGISTRY")?;
-    shows(&said, &[&stage.demo().connect()?])?;
+    shows(&said, &["the cluster is", &stage.demo().connect()?])?;
     assert_eq!(stage.at_rest()?.members().len(), 5);
 
     stage.demo().scale(1)?;
@@ -50,10 +43,52 @@ fn on_the_cluster_it_asks_first_gives_a_ready_ensemble_and_can_be_repeated() -> 
         "the second run has changed the ensemble"
     );
 
+    // This manifest has another namespace than the context, and an image of its own.
+    shows(&terminal.shell(ELSEWHERE)?, &["single is ready"])?;
+
     terminal.shell(&format!("kubectl delete zke demo; {UNINSTALL}"))?;
     stage.operator.install()?;
     stage.passed(terminal)
 }
+
+fn stops_before_it_builds(terminal: &mut Terminal) -> Result<()> {
+    terminal.shell(WRONG_FILES)?;
+    for (options, words) in [
+        ("", "--registry, with a registry"),
+        ("--registry REGISTRY", "nothing was changed"),
+        (
+            "--registry REGISTRY --values values.yaml",
+            "the chart refuses the values",
+        ),
+        (
+            "--registry REGISTRY -f other.yaml",
+            "has no ZooKeeperEnsemble",
+        ),
+        ("--registry REGISTRY -f far.yaml", "leave out --namespace"),
+    ] {
+        let said = terminal.shell(&format!("./deploy {options} <<< n || echo code $?"))?;
+        shows(&said, &[words, "code 1"])?;
+        ensure!(!said.contains("1 of 4"), "{said}");
+    }
+    Ok(())
+}
+
+const WRONG_FILES: &str = r#"echo 'replicas: 1' > values.yaml
+kubectl create configmap other --dry-run=client -o yaml > other.yaml
+sed 's/^  name: demo/&\n  namespace: far/' "$REPOSITORY/examples/demo.yaml" > far.yaml"#;
+
+const ELSEWHERE: &str = r#"cat > single.yaml << END
+apiVersion: v1
+kind: Namespace
+metadata: {name: $OWN_NAMESPACE-2}
+---
+apiVersion: zookeeper.ensemble.dev/v1alpha1
+kind: ZooKeeperEnsemble
+metadata: {name: single, namespace: $OWN_NAMESPACE-2}
+spec: {voters: {replicas: 1}, image: "localhost/zookeeper-node:e2e"}
+END
+"$REPOSITORY/e2e/cluster/inside" "$REPOSITORY/deploy" --insecure-registry --registry REGISTRY --yes -f single.yaml
+kubectl delete namespace $OWN_NAMESPACE-2"#;
 
 /// The cluster's network has no way out, so the programs are built beforehand.
 const PREPARE: &str = r#"export ZK_PROGRAMS=$("$REPOSITORY/.ci/static" images zookeeper-node zookeeper-operator zke load instructions)

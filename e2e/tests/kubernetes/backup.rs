@@ -93,10 +93,10 @@ fn lose_and_restore(namespace: &Namespace<'_>, faults: Faults) -> Result<()> {
     let disaster = Instant::now();
     drop(stop);
     let written = writer.join().expect("the writer does not panic");
-    let labels = namespace
+    let old = namespace
         .cluster
         .get(&["namespace", &namespace.name])?
-        .context("no namespace")?["metadata"]["labels"]
+        .context("no namespace")?["metadata"]
         .take();
     namespace
         .cluster
@@ -112,7 +112,10 @@ fn lose_and_restore(namespace: &Namespace<'_>, faults: Faults) -> Result<()> {
         })?;
 
     let begin = Instant::now();
-    let again = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": namespace.name, "labels": labels}});
+    // The cluster's policies read both.
+    let metadata =
+        json!({"name": namespace.name, "labels": old["labels"], "annotations": old["annotations"]});
+    let again = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": metadata});
     namespace.cluster.apply(&[], &again.to_string())?;
     let ensemble = apply(namespace, &s3)?;
     ensemble.wait("a leader", AT_REST, |seen| seen.leader())?;

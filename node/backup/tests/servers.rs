@@ -34,9 +34,10 @@ impl Server {
             home: Some(dir.join("data")),
             id: Some(4),
         };
+        // On a machine whose disk is nearly full, a purge would take the log before it is shipped.
         let text = format!(
             "dataDir={at}/data\ndataLogDir={at}/log\nclientPort={port}\nclientPortAddress=127.0.0.1\nquorumListenOnAllIPs=false\n\
-             admin.enableServer=false\npreAllocSize=64\nDigestAuthenticationProvider.superDigest={digest}\n{settings}"
+             admin.enableServer=false\npreAllocSize=64\nautopurge.purgeInterval=0\nDigestAuthenticationProvider.superDigest={digest}\n{settings}"
         );
         std::fs::write(&call.zoo_cfg, text).unwrap();
         let (stop, stopped) = oneshot::channel();

@@ -1,6 +1,6 @@
 //! The backup and the data directory of an earlier release are restored whole, and that backup goes on.
 
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
 use e2e::needs;
 use e2e::releases;
 use e2e::servers::{Ensemble, Kind, MAX_WAIT};
@@ -51,7 +51,8 @@ fn the_backup_and_the_data_of_an_earlier_release_are_restored_and_the_backup_goe
         // After a rollback, the earlier release goes on, too.
         live.run(&["create", "/last"])?;
         old(&live).run(&["backup", "--to", &folder])?;
-        let only: Value = serde_json::from_str(&backup.run(&["check", "-o", "json"])?)?;
+        let histories = backup.run(&["check", "-o", "json"])?;
+        let only: Value = serde_json::from_str(&histories).context(histories)?;
         ensure!(only["origin"] == "first", "{only}");
         ensure_same(&served(&ensemble)?, &exported(&backup)?)?;
         ensemble.passed()?;

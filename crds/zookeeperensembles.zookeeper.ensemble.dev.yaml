@@ -2301,7 +2301,6 @@ spec:
               updatePolicy:
                 default:
                   maxObserversAtOnce: 1
-                  minReadySeconds: 30
                   pause: false
                 description: How changes are rolled out.
                 properties:

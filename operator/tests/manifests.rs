@@ -35,6 +35,34 @@ fn the_shortest_manifest_has_three_voters() {
     );
 }
 
+/// The first release does not open a folder of `local` whose `status.yaml` has any other field.
+#[test]
+fn only_defaults_that_the_first_release_knows_are_written() {
+    let written = |text| serde_yaml::to_string(&parse(&spec(text)).unwrap().spec).unwrap();
+    expect![[r#"
+        voters:
+          replicas: 3
+        observers:
+          replicas: 0
+        allowEvenVoters: false
+        storage:
+          size: 10Gi
+          whenScaledDown: Delete
+          whenDeleted: Retain
+        updatePolicy:
+          pause: false
+          maxObserversAtOnce: 1
+        repair:
+          replaceDamaged: true
+        networkPolicy:
+          enabled: true
+        podDisruptionBudget:
+          enabled: true
+    "#]]
+    .assert_eq(&written("{}"));
+    assert!(written("{updatePolicy: {minReadySeconds: 0}}").contains("minReadySeconds: 0"));
+}
+
 #[test]
 fn one_voter_is_allowed_and_two_only_on_request() {
     check(

@@ -24,7 +24,9 @@ pub struct UpdatePolicy {
 
     /// How long the first pod with a new image or new settings must stay ready before the next member gets them. A restarted container
     /// stops the rollout for ten times as long. 0 turns both off. It has no effect with `local`.
-    #[serde(default = "min_ready_seconds")]
+    // The first release refuses a folder of `local` whose manifest has an unknown field, so a written default would bar the way back.
+    #[serde(default = "min_ready_seconds", skip_serializing_if = "is_usual_wait")]
+    #[schemars(extend("default" = min_ready_seconds()))]
     #[schemars(with = "i32", range(min = 0, max = 3600))]
     pub min_ready_seconds: u32,
 }
@@ -78,6 +80,10 @@ impl Default for RepairSpec {
 
 pub(crate) fn min_ready_seconds() -> u32 {
     30
+}
+
+fn is_usual_wait(seconds: &u32) -> bool {
+    *seconds == min_ready_seconds()
 }
 
 fn one() -> i32 {

@@ -43,6 +43,9 @@ fn on_the_cluster_it_asks_first_gives_a_ready_ensemble_and_can_be_repeated() -> 
         "the second run has changed the ensemble"
     );
 
+    let said = terminal.shell(SWITCH_NAMESPACE)?;
+    shows(&said, &["namespace has changed meanwhile", "code 1"])?;
+
     // This manifest has another namespace than the context, and an image of its own.
     shows(&terminal.shell(ELSEWHERE)?, &["single is ready"])?;
 
@@ -76,6 +79,18 @@ fn stops_before_it_builds(terminal: &mut Terminal) -> Result<()> {
 const WRONG_FILES: &str = r#"echo 'replicas: 1' > values.yaml
 kubectl create configmap other --dry-run=client -o yaml > other.yaml
 sed 's/^  name: demo/&\n  namespace: far/' "$REPOSITORY/examples/demo.yaml" > far.yaml"#;
+
+/// The question comes after the manifest is read, so the switch falls between that and the last step.
+const SWITCH_NAMESPACE: &str = r#"kubectl config view --flatten > switched.yaml
+(
+  export KUBECONFIG=$PWD/switched.yaml
+  {
+    until grep -qsE 'the cluster is|^code' switched.log; do sleep 0.1; done
+    kubectl config set-context --current --namespace $OWN_NAMESPACE-3 >&2
+    echo y
+  } | { "$REPOSITORY/e2e/cluster/inside" "$REPOSITORY/deploy" --insecure-registry --registry REGISTRY || echo code $?; } &> switched.log
+)
+cat switched.log"#;
 
 const ELSEWHERE: &str = r#"cat > single.yaml << END
 apiVersion: v1

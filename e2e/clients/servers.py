@@ -63,10 +63,16 @@ class Server:
             return None
         return next((line.removeprefix("Mode: ") for line in lines if line.startswith("Mode: ")), None)
 
+    def lacks_secure_port(self) -> bool:
+        """Apache's server opens it only when it serves on the plain port already."""
+        port = self.settings.get("secureClientPort")
+        with socket.socket() as probe:
+            return port is not None and probe.connect_ex(("127.0.0.1", port)) != 0
+
     def wait(self, seconds=60):
         """Waits until the server serves, and returns its mode."""
         deadline = time.monotonic() + seconds
-        while not (mode := self.mode()):
+        while not (mode := self.mode()) or self.lacks_secure_port():
             if self.process.poll() is not None or time.monotonic() > deadline:
                 raise RuntimeError(f"the server in {self.folder} does not serve:\n{(self.folder / 'log').read_text()[-1500:]}")
             time.sleep(0.05)

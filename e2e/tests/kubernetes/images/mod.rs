@@ -120,7 +120,15 @@ fn check_pods(namespace: &Namespace<'_>, program: &str, user: u64) -> Result<()>
             .flatten()
             .filter_map(|it| it.as_str())
             .collect();
-        namespace.exec(name, &probe)?;
+        // On a busy machine, `nc` misses some of Apache's answers. Ours must pass at the first try.
+        namespace
+            .cluster
+            .wait("the probe to pass", crate::AT_REST, || {
+                match namespace.exec(name, &probe) {
+                    Err(_) if program == "java" => Ok(None),
+                    answer => answer.map(Some),
+                }
+            })?;
         assert_eq!(
             namespace.exec(name, &["cat", "/proc/1/comm"])?.trim(),
             program

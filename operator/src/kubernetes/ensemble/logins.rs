@@ -2,6 +2,7 @@
 //!
 //! Secrets are not watched, so their versions are read now and then. This is no step of the plan, and its errors fail no pass.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use k8s_openapi::api::core::v1::Secret;
@@ -24,7 +25,9 @@ use crate::wanted::render::with_super_digest;
 pub(crate) struct Logins {
     looked_at: Option<Now>,
     /// The versions of the Secrets that the members' files were last made from.
-    versions: Vec<Option<String>>,
+    versions: BTreeMap<String, Option<String>>,
+    /// How many looks there have been.
+    looks: u64,
     /// The error of the last look.
     failure: Option<String>,
 }
@@ -45,6 +48,7 @@ impl Logins {
             return None;
         }
         self.looked_at = Some(cx.now);
+        self.looks += 1;
         let outcome = self.follow(cx, observed, passwords, session).await;
         let error = outcome.err().filter(|it| it.class() != Class::Outdated);
         let before = std::mem::replace(&mut self.failure, error.as_ref().map(ToString::to_string));
@@ -61,20 +65,25 @@ impl Logins {
         let cluster = cx.cluster;
         let mut secrets = vec![names::super_secret(&cluster.name)];
         // This one is made from the first, and is put back if it is lost.
+        let servers_secret = names::servers_secret(&cluster.name);
         secrets.extend(
             cluster
                 .tls
                 .has_secret_files()
-                .then(|| names::servers_secret(&cluster.name)),
+                .then(|| servers_secret.clone()),
         );
         secrets.extend(cluster.sasl.as_ref().map(|it| it.secret_name.clone()));
-        let mut versions = Vec::new();
-        for name in &secrets {
-            versions.push(
-                cx.metadata::<Secret>(name)
+        let is_thorough = self.looks.is_multiple_of(THOROUGH_EVERY);
+        let mut versions = BTreeMap::new();
+        for name in secrets {
+            let version = match self.versions.get(&name) {
+                Some(known) if name == servers_secret && !is_thorough => known.clone(),
+                _ => cx
+                    .metadata::<Secret>(&name)
                     .await?
                     .and_then(|it| it.resource_version()),
-            );
+            };
+            versions.insert(name, version);
         }
         if versions == self.versions {
             return Ok(());
@@ -82,7 +91,8 @@ impl Logins {
         let superuser = follow_superuser(cx, observed, passwords, session).await;
         superuser.and(sasl::update(cx).await)?;
         // A Secret that was missing has been made, and may be missing again the next time.
-        self.versions = versions.into_iter().filter(Option::is_some).collect();
+        versions.retain(|_, version| version.is_some());
+        self.versions = versions;
         Ok(())
     }
 }
@@ -100,3 +110,6 @@ async fn follow_superuser(
 
 /// Leaves the rest of a minute for the kubelet.
 const LOOK_EVERY: Duration = Duration::from_secs(45);
+/// Only one of so many looks includes the servers' Secret, because that costs a request for each ensemble. Running members keep
+/// their files without it, and the start of a member reads it anyway.
+const THOROUGH_EVERY: u64 = 10;

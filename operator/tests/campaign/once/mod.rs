@@ -55,7 +55,8 @@ fn applied(spec: Value, prepare: impl FnOnce(&mut World)) -> Sim {
 }
 
 impl Sim {
-    /// Checks that ten minutes at rest cost no request but a look at the superuser's and the servers' Secret, which cannot be watched, every 45 seconds.
+    /// Checks that ten minutes at rest cost no request but looks at Secrets, which cannot be watched: ten at the superuser's,
+    /// and one at the servers'.
     async fn only_looks_at_its_password(&mut self) -> Result<(), String> {
         self.rest().await?;
         self.world.lock().calls.clear();
@@ -66,7 +67,7 @@ impl Sim {
         }
         let world = self.world.lock();
         assert_eq!(world.calls, [("get".into(), "secrets".into())].into());
-        assert_eq!(world.requests - before, 2 * 10);
+        assert_eq!(world.requests - before, 10 + 1);
         Ok(())
     }
 

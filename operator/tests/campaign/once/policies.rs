@@ -156,10 +156,14 @@ fn a_lost_session_secret_is_put_back_or_its_loss_is_announced() {
             sim.object("secrets", "demo-servers")["data"]["sessionSecret"].clone()
         };
         let before = secret(&sim);
-        for lost in [&["demo-servers"][..], &["demo-servers", "demo-super"]] {
+        // Alone, it is missed only by a thorough look. With the password, it is missed by the next one.
+        for (lost, steps) in [
+            (&["demo-servers"][..], 250),
+            (&["demo-servers", "demo-super"], 25),
+        ] {
             lost.iter()
                 .for_each(|it| delete(&mut sim.world.lock(), &Key::new("secrets", "ns", it)));
-            sim.steps(25).await?;
+            sim.steps(steps).await?;
             assert_eq!(secret(&sim), before);
         }
         assert!(

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::process::Command;
 
 use anyhow::{Result, ensure};
-use e2e::kube::cluster::{CONTROL, Capability};
+use e2e::kube::cluster::{CONTROL, Capability, Image};
 use e2e::kube::pods;
 use e2e::kube::program::run;
 use e2e::needs;
@@ -34,6 +34,9 @@ fn on_the_cluster_it_asks_first_gives_a_ready_ensemble_and_can_be_repeated() -> 
     shows(&said, &["the cluster is", &stage.demo().connect()?])?;
     assert_eq!(stage.at_rest()?.members().len(), 5);
 
+    let said = terminal.shell(SWITCH_NAMESPACE)?;
+    shows(&said, &["namespace has changed meanwhile", "code 1"])?;
+
     stage.demo().scale(1)?;
     stage.at_rest()?;
     let before = pods::look(&stage.namespace, "demo")?;
@@ -43,10 +46,8 @@ fn on_the_cluster_it_asks_first_gives_a_ready_ensemble_and_can_be_repeated() -> 
         "the second run has changed the ensemble"
     );
 
-    let said = terminal.shell(SWITCH_NAMESPACE)?;
-    shows(&said, &["namespace has changed meanwhile", "code 1"])?;
-
     // This manifest has another namespace than the context, and an image of its own.
+    terminal.replace("OWN_IMAGE", &stage.operator.cluster.image(Image::Node)?);
     shows(&terminal.shell(ELSEWHERE)?, &["single is ready"])?;
 
     terminal.shell(&format!("kubectl delete zke demo; {UNINSTALL}"))?;
@@ -86,9 +87,12 @@ const SWITCH_NAMESPACE: &str = r#"kubectl config view --flatten > switched.yaml
   export KUBECONFIG=$PWD/switched.yaml
   {
     until grep -qsE 'the cluster is|^code' switched.log; do sleep 0.1; done
-    kubectl config set-context --current --namespace $OWN_NAMESPACE-3 >&2
+    command kubectl config set-context --current --namespace $OWN_NAMESPACE-3 >&2
     echo y
-  } | { "$REPOSITORY/e2e/cluster/inside" "$REPOSITORY/deploy" --insecure-registry --registry REGISTRY || echo code $?; } &> switched.log
+  } | {
+    # `inside` sets a KUBECONFIG of its own.
+    "$REPOSITORY/e2e/cluster/inside" env KUBECONFIG="$KUBECONFIG" "$REPOSITORY/deploy" --insecure-registry --registry REGISTRY || echo code $?
+  } &> switched.log
 )
 cat switched.log"#;
 
@@ -100,7 +104,7 @@ metadata: {name: $OWN_NAMESPACE-2}
 apiVersion: zookeeper.ensemble.dev/v1alpha1
 kind: ZooKeeperEnsemble
 metadata: {name: single, namespace: $OWN_NAMESPACE-2}
-spec: {voters: {replicas: 1}, image: "localhost/zookeeper-node:e2e"}
+spec: {voters: {replicas: 1}, image: "OWN_IMAGE"}
 END
 "$REPOSITORY/e2e/cluster/inside" "$REPOSITORY/deploy" --insecure-registry --registry REGISTRY --yes -f single.yaml
 kubectl delete namespace $OWN_NAMESPACE-2"#;

@@ -74,10 +74,12 @@ impl Logins {
         );
         secrets.extend(cluster.sasl.as_ref().map(|it| it.secret_name.clone()));
         let is_thorough = self.looks.is_multiple_of(THOROUGH_EVERY);
+        // After an error nothing counts as known, so that the next look reads all and tries again.
+        let known = std::mem::take(&mut self.versions);
         let mut versions = BTreeMap::new();
         for name in secrets {
-            let version = match self.versions.get(&name) {
-                Some(known) if name == servers_secret && !is_thorough => known.clone(),
+            let version = match known.get(&name) {
+                Some(version) if name == servers_secret && !is_thorough => version.clone(),
                 _ => cx
                     .metadata::<Secret>(&name)
                     .await?
@@ -85,11 +87,10 @@ impl Logins {
             };
             versions.insert(name, version);
         }
-        if versions == self.versions {
-            return Ok(());
+        if versions != known {
+            let superuser = follow_superuser(cx, observed, passwords, session).await;
+            superuser.and(sasl::update(cx).await)?;
         }
-        let superuser = follow_superuser(cx, observed, passwords, session).await;
-        superuser.and(sasl::update(cx).await)?;
         // A Secret that was missing has been made, and may be missing again the next time.
         versions.retain(|_, version| version.is_some());
         self.versions = versions;

@@ -182,6 +182,30 @@ fn a_lost_session_secret_is_put_back_or_its_loss_is_announced() {
 }
 
 #[test]
+fn a_session_secret_that_was_refused_is_put_back_at_the_next_look() {
+    play(async || {
+        let mut sim = running(spec(3, 0)).await;
+        sim.steps(25).await?;
+        let before = sim.object("secrets", "demo-servers");
+        sim.world.lock().policies.required_label = Some("team");
+        delete(
+            &mut sim.world.lock(),
+            &Key::new("secrets", "ns", "demo-servers"),
+        );
+        sim.steps(250).await?;
+        sim.assert_event("the label team is required");
+
+        sim.world.lock().policies.required_label = None;
+        sim.steps(25).await?;
+        assert_eq!(
+            sim.object("secrets", "demo-servers")["data"],
+            before["data"]
+        );
+        Ok(())
+    });
+}
+
+#[test]
 fn common_labels_satisfy_a_policy_and_change_without_a_restart() {
     play(async || {
         let mut sim = applied(json!({"tls": {}, "storage": {"log": {}}}), |it| {

@@ -9,6 +9,7 @@ import (
 	"log"
 	"net"
 	"os"
+	"runtime"
 	"strconv"
 	"strings"
 	"time"
@@ -177,6 +178,9 @@ func (c *client) run() {
 }
 
 func main() {
+	// After a reconnect, the library reads its last zxid for setWatches while other goroutines already take answers. If they
+	// win, the watch misses a change, with Apache's server too. On one thread, they start only after that read.
+	runtime.GOMAXPROCS(1)
 	for number := 0; number < count; number++ {
 		go (&client{number: number}).run()
 		time.Sleep(pace / time.Duration(count))

@@ -4,16 +4,20 @@
 //! clocks of the cluster and of this machine must agree.
 
 mod events;
+mod output;
 pub mod table;
 
 use std::path::PathBuf;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use anyhow::{Context, Result, ensure};
+use jiff::Timestamp;
+use parking_lot::Mutex;
 use serde_json::{Value, json};
 
 use crate::client::{Client, Request};
 use crate::kube::bed::events::Log;
+use crate::kube::bed::output::Output;
 use crate::kube::bed::table::{Row, Table};
 use crate::kube::cluster::Image;
 use crate::kube::ensemble::{CLIENT_PORT, Ensemble};
@@ -49,6 +53,7 @@ pub struct Plan {
 pub struct Bed<'a> {
     ensemble: &'a Ensemble<'a>,
     programs: Vec<Program>,
+    output: Mutex<Output>,
     /// The time at which all clients were at work.
     pub started: SystemTime,
 }
@@ -85,6 +90,7 @@ impl<'a> Bed<'a> {
         let mut bed = Self {
             ensemble,
             programs,
+            output: Mutex::default(),
             started: SystemTime::now(),
         };
         let (selector, timeout) = (bed.selector(), format!("--timeout={}s", COMEBACK.as_secs()));
@@ -176,7 +182,9 @@ impl<'a> Bed<'a> {
     /// Reads and saves the logs. Fails if a program has ended.
     fn logs(&self) -> Result<Vec<Log>> {
         let (namespace, selector) = (self.ensemble.namespace, self.selector());
-        let text = namespace.kubectl(&["logs", &selector, "--prefix", "--tail=-1"])?;
+        let text = self.output.lock().read(Timestamp::now(), |options| {
+            namespace.kubectl(&[&["logs", &selector], options].concat())
+        })?;
         let file = self.file()?;
         std::fs::write(&file, &text)?;
         let running = ["get", "pods", &selector, RUNNING, "--output=name"];

@@ -1,8 +1,9 @@
 //! What the bed's pods have printed. A busy kubelet needs minutes to send all of it, so each read asks only for the end.
 
+use std::collections::HashSet;
 use std::time::Duration;
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 use jiff::Timestamp;
 
 /// The lines that have been read so far.
@@ -22,11 +23,22 @@ impl Output {
     ) -> Result<String> {
         let since = format!("--since-time={}", self.complete_before);
         let new = logs(&["--prefix", "--timestamps", "--tail=-1", &since])?;
-        self.lines.retain(|(time, _)| *time < self.complete_before);
-        for line in new.lines() {
-            let parsed = split_off_time(line).with_context(|| format!("no time in {line:?}"))?;
-            self.lines.push(parsed);
+        let parse = |line| split_off_time(line).with_context(|| format!("no time in {line:?}"));
+        let new: Vec<_> = new.lines().map(parse).collect::<Result<_>>()?;
+        // The kubelet sends only the newest file of a log. Without the overlap, lines after it may be missing, too.
+        let arrived: HashSet<_> = new.iter().collect();
+        for old in self
+            .lines
+            .iter()
+            .filter(|(time, _)| *time >= self.complete_before)
+        {
+            ensure!(
+                arrived.contains(old),
+                "a log was rotated or its pod is gone: {old:?} is missing"
+            );
         }
+        self.lines.retain(|(time, _)| *time < self.complete_before);
+        self.lines.extend(new);
         self.complete_before = Timestamp::from_second((now - UNDER_WAY).as_second())?;
         Ok(self.lines.iter().map(|(_, line)| line.as_str()).collect())
     }
@@ -46,7 +58,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn overlapping_reads_give_each_line_once() {
+    fn overlapping_reads_give_each_line_once_and_a_gap_is_refused() {
         let at = |ms| Timestamp::from_millisecond(ms).unwrap();
         let printed = |times: &[i64]| {
             Ok(times
@@ -56,6 +68,7 @@ mod tests {
         };
         let mut output = Output::default();
         output.read(at(15_500), |_| printed(&[4999, 5000])).unwrap();
+        assert!(output.read(at(20_000), |_| printed(&[15_400])).is_err());
         let all = output.read(at(30_000), |options| {
             assert!(options.contains(&"--since-time=1970-01-01T00:00:05Z"));
             printed(&[5000, 15_400])

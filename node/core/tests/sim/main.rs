@@ -104,12 +104,17 @@ const FOUND: &[u64] = &[
     561, 640, 1618, 9170, 28_581, 29_643, 43_969, 44_663, 48_789, 71_759, 77_539, 7_220_097,
 ];
 
+/// `SIM_SEEDS=random` has no last seed, so only this ends such a run.
+fn time_limit() -> Option<Duration> {
+    setting("SIM_SECONDS").map(|s| Duration::from_secs(s.parse().unwrap()))
+}
+
 /// Half of the seeds mix all kinds of faults; the others each have one kind.
 #[test]
 fn every_promise_is_kept_under_faults() {
     let traced = setting("SIM_TRACE").is_some();
     let name = setting("SIM_SCENARIO");
-    let time = setting("SIM_SECONDS").map(|s| Duration::from_secs(s.parse().unwrap()));
+    let time = time_limit();
     let default = if time.is_some() {
         0..u64::MAX
     } else {

@@ -99,7 +99,7 @@ fn a_server_that_could_not_lead_at_once_is_refused_with_the_reason() {
 #[test]
 fn every_promise_is_kept_whatever_is_asked() {
     let default = 0..depth::pick(depth::QUICK_CASES, 400);
-    run_all(seeds(default), None, |seed| {
+    run_all(seeds(default), crate::time_limit(), |seed| {
         let scenario = Scenario::of(seed, None);
         run_seed(seed, &scenario.setup, false, |world| {
             let ids = world.ids();

@@ -41,6 +41,7 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use node_core::mutant::{Mutant, put_back};
 use node_core::proto::client::Request;
 
+use network::Port;
 use runner::{Outcome, run_mixed, run_seed, run_with_policy};
 use stories::Story;
 use world::{Setup, World};
@@ -49,11 +50,7 @@ use world::{Setup, World};
 const SEEDS: u64 = 4000;
 
 /// Mutants that were not found within 500 seeds. They are tried only with `MUTANT_SEEDS` or `MUTANT`.
-const RARE: &[Mutant] = &[
-    Mutant::GoneFollowersAcks,
-    Mutant::MovedSessionWrites,
-    Mutant::ResentAcrossEpochs,
-];
+const RARE: &[Mutant] = &[Mutant::MovedSessionWrites, Mutant::ResentAcrossEpochs];
 
 /// Mutants that only a story finds quickly.
 const BY_STORY: &[(Mutant, Story)] = &[
@@ -65,7 +62,35 @@ const BY_STORY: &[(Mutant, Story)] = &[
     (Mutant::StandbyTakesAnySnapshot, standby::EMPTIED_SOURCE),
     (Mutant::StandbyGetsProposals, standby::FALSE_START),
     (Mutant::SyncAsksNoQuorum, DEPOSED),
+    (Mutant::GoneFollowersAcks, TAKEN_BACK),
 ];
+
+/// One of four followers acknowledges a proposal, restarts, and is told to truncate its log. It loses power, under some
+/// seeds before it has logged the proposal again. Then a second follower acknowledges it.
+const TAKEN_BACK: Story = Story {
+    setup: Setup {
+        voters: 5,
+        ..scenario::THREE
+    },
+    tell: |world| {
+        scenario::settle(world);
+        let leader = world.leader().unwrap();
+        let others: Vec<_> = world.ids().into_iter().filter(|id| *id != leader).collect();
+        world.propose(leader);
+        world.run_for(100);
+        for (late, ms) in others[1..].iter().zip([200, 300, 300]) {
+            world.net.stall(leader, *late, Port::Quorum, world.now + ms);
+        }
+        world.propose(leader);
+        world.run_for(40);
+        world.stop(others[0], false);
+        world.start(others[0]);
+        let ms = world.rng.range(0, 150);
+        world.run_for(ms);
+        world.crash(others[0]);
+        world.run_for(500);
+    },
+};
 
 /// A leader is cut off, and gets a `sync` after its successor has committed a write. It still leads by then, because it gives
 /// extra time to a follower that has kept it waiting before.

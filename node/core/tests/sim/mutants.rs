@@ -49,9 +49,6 @@ use world::{Setup, World};
 /// The most seeds to try for a mutant.
 const SEEDS: u64 = 4000;
 
-/// Mutants that were not found within 500 seeds. They are tried only with `MUTANT_SEEDS` or `MUTANT`.
-const RARE: &[Mutant] = &[Mutant::MovedSessionWrites, Mutant::ResentAcrossEpochs];
-
 /// Mutants that only a story finds quickly.
 const BY_STORY: &[(Mutant, Story)] = &[
     (Mutant::OldWords, stories::OLD_WORDS),
@@ -211,10 +208,9 @@ fn every_mutant_is_found() {
     std::panic::set_hook(Box::new(|_| {}));
     let only = setting("MUTANT");
     let seeds = setting("MUTANT_SEEDS").map(|seeds| seeds.parse().unwrap());
-    let is_asked_for = only.is_some() || seeds.is_some();
     let wanted = |mutant: &Mutant| match &only {
         Some(only) => only.split(',').any(|it| it == format!("{mutant:?}")),
-        None => is_asked_for || !RARE.contains(mutant),
+        None => true,
     };
     let bugs = Mutant::ALL.iter().copied();
     let bugs: Vec<Mutant> = bugs

@@ -298,6 +298,12 @@ impl Operator {
 
     /// Checks the log of an operator of [`Self::start_alone`], and removes the operator.
     pub fn remove_alone(self, pod: &str) -> Result<()> {
+        // An operator can finish its work before the kubelet reports its start, and until then the kubelet refuses the log.
+        let what = format!("the kubelet to report the start of operator {pod}");
+        self.cluster.wait(&what, MAX_WAIT, || {
+            let phase = self.kubectl(&["get", "pod", pod, "--output=jsonpath={.status.phase}"])?;
+            Ok((phase.trim() != "Pending").then_some(()))
+        })?;
         self.check_log(pod, &self.kubectl(&["logs", pod, "--tail=-1"])?)?;
         self.kubectl(&["delete", "pod", pod])?;
         self.kubectl(&["delete", "lease", pod]).map(drop)

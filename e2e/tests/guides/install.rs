@@ -6,6 +6,7 @@
 mod arm;
 mod deploy;
 mod production;
+mod registry;
 
 use std::collections::BTreeSet;
 use std::env::consts::ARCH;
@@ -26,10 +27,11 @@ use e2e::tools;
 use serde_json::Value;
 use tempfile::TempDir;
 
+use self::registry::{Access, PASSWORD, USER};
 use crate::page::{Page, REPOSITORY};
 use crate::readme::serving;
 use crate::stage::{Stage, is_long};
-use crate::terminal::{Terminal, shows};
+use crate::terminal::{Network, Terminal, shows};
 use crate::znodes;
 
 #[test]
@@ -38,7 +40,7 @@ fn the_programs_from_cargo_install_run_the_manifest() -> Result<()> {
     let mut terminal = Terminal::new(Command::new("bash"))?;
     let _outside = go_outside(&mut terminal)?;
     terminal.replace("CLONE", r#""$(realpath "$REPOSITORY")""#);
-    terminal.shell("export CARGO_INSTALL_ROOT=$PWD PATH=$PWD/bin:$PATH; unset CARGO_TARGET_DIR")?;
+    terminal.shell("export CARGO_HOME=$PWD PATH=$PWD/bin:$PATH; unset CARGO_TARGET_DIR")?;
     terminal.max_wait = Duration::from_secs(3600);
     say("cargo install --git: compiling the last commit, which takes some minutes");
     terminal.run("cargo install")?;
@@ -52,8 +54,7 @@ fn the_programs_from_cargo_build_run_the_manifest() -> Result<()> {
     needs::long()?;
     let mut terminal = Terminal::new(Command::new("bash"))?;
     let _outside = go_outside(&mut terminal)?;
-    // Rust lives in the real home folder, so only the page's paths lead elsewhere.
-    terminal.replace("~/.local", "$OLDPWD/.local");
+    terminal.shell("HOME=$PWD")?;
     terminal.shell(r#"git clone --quiet "$REPOSITORY" clone; cd clone; unset CARGO_TARGET_DIR"#)?;
     terminal.max_wait = Duration::from_secs(3600);
     say("cargo build --release: compiling the last commit, which takes some minutes");
@@ -116,16 +117,12 @@ fn the_signature_covers_the_checksums() -> Result<()> {
 
 #[test]
 fn a_registry_takes_the_images_under_the_names_that_the_chart_asks_for() -> Result<()> {
-    let mut packages = Command::new(Path::new(REPOSITORY).join(".ci/packages"));
-    let folder = run(packages.args(["docker-registry", "helm", "skopeo"]), "")?;
-    let mut bash = Command::new("bash");
-    bash.env("TOOLS", folder.trim());
-    let mut terminal = Terminal::new(bash)?;
+    let mut terminal = Terminal::new(Command::new("bash"))?;
     let _outside = unpack(&mut terminal)?;
     let registry = loopback(free_port()?);
     terminal.replace("REGISTRY", &registry.to_string());
-    terminal.shell(START_REGISTRY)?;
-    terminal.until("grep -q 'listening on' registry.log")?;
+    registry::start(&mut terminal, registry, Access::Open)?;
+    terminal.shell(TRUST_REGISTRY)?;
     terminal.run("skopeo copy")?;
     let objects = terminal.shell("helm template ./*.tgz --set image.registry=REGISTRY")?;
     for program in ["zookeeper-node", "zookeeper-operator", "zke"] {
@@ -156,12 +153,10 @@ fn on_the_cluster_the_packaged_chart_and_the_images_run_the_manifest() -> Result
     needs::helm()?;
     let (stage, mut terminal) = Stage::set("install")?;
     let _outside = unpack(&mut terminal)?;
-    let mut load = Command::new(Path::new(REPOSITORY).join("e2e/cluster/load"));
-    let images = terminal.shell("realpath ./*-VERSION.oci.tar")?;
-    show(load.args(images.lines()))?;
+    load_images(&mut terminal)?;
     terminal.replace("REGISTRY", "localhost");
     terminal.shell(UNINSTALL)?;
-    terminal.run("helm install")?;
+    terminal.run("image.registry")?;
 
     let seen = stage.at_rest()?;
     assert_eq!(
@@ -194,22 +189,125 @@ fn on_the_cluster_install_yaml_runs_the_manifest() -> Result<()> {
     needs::cluster(&[Capability::LoadImages])?;
     let (stage, mut terminal) = Stage::set("install-yaml")?;
     let _outside = unpack(&mut terminal)?;
-    terminal.shell(
-        r#""$REPOSITORY/e2e/cluster/load" "$PWD"/zookeeper-{node,operator,zke}-VERSION.oci.tar"#,
-    )?;
+    load_images(&mut terminal)?;
     terminal.replace("REGISTRY", "localhost");
     terminal.shell(UNINSTALL)?;
-    terminal.shell("unalias kubectl; kubectl delete crd --ignore-not-found zookeeper{ensembles,accesses}.zookeeper.ensemble.dev")?;
+    terminal.shell(DELETE_CRDS)?;
     terminal.shell(
         "echo 'resources: [install.yaml]' > kustomization.yaml; kubectl kustomize > /dev/null",
     )?;
-    terminal.run("install.yaml")?;
+    terminal.run("localhost/zookeeper-")?;
     terminal.until("kubectl -n $OWN_NAMESPACE apply -f demo.yaml")?;
     assert_eq!(stage.at_rest()?.members().len(), 5);
     stage.operator.check_rights()?;
     terminal.shell("kubectl delete -f install.yaml")?;
     stage.operator.install()?;
     stage.passed(terminal)
+}
+
+#[test]
+fn on_the_cluster_the_published_chart_and_install_yaml_need_no_value() -> Result<()> {
+    needs::long_on_cluster()?;
+    needs::cluster(&[Capability::ReachHost])?;
+    needs::helm()?;
+    let (stage, mut terminal) = Stage::set_in("published", Network::Cluster)?;
+    let _outside = copy(&mut terminal, &release()?)?;
+    // The nodes' runtime knows this address.
+    terminal.replace("REGISTRY", "127.0.0.1:5000/team");
+    terminal
+        .shell("mkdir release; mv ./*.* SHA256SUMS release; rm -f release/SHA256SUMS.asc KEYS")?;
+    registry::start(&mut terminal, ([0; 4], 5000).into(), Access::Open)?;
+    terminal.shell(r#""$REPOSITORY/.ci/publish" --insecure-registry REGISTRY release"#)?;
+    terminal.shell(&format!("cat > demo.yaml << END\n{}END", manifest()?))?;
+    let runs_the_manifest = |terminal: &mut Terminal| {
+        assert_eq!(stage.at_rest()?.members().len(), 5);
+        let image = terminal.shell("kubectl -n $OWN_NAMESPACE get pod demo-1 -o yaml")?;
+        shows(&image, &["image: 127.0.0.1:5000/team/zookeeper-node:"])?;
+        terminal.shell("zke -n $OWN_NAMESPACE -e demo create /written")?;
+        terminal.shell("kubectl -n $OWN_NAMESPACE delete zke,pvc --all")
+    };
+
+    terminal.shell(UNINSTALL)?;
+    terminal.replace("helm install", "helm install --plain-http");
+    terminal.run("oci://")?;
+    terminal.shell("kubectl apply -f demo.yaml")?;
+    runs_the_manifest(&mut terminal)?;
+
+    terminal.shell(&format!(
+        "{UNINSTALL}; {DELETE_CRDS}; cp release/install.yaml ."
+    ))?;
+    terminal.run("-f install.yaml")?;
+    terminal.until("kubectl -n $OWN_NAMESPACE apply -f demo.yaml")?;
+    runs_the_manifest(&mut terminal)?;
+    terminal.shell("kubectl delete -f install.yaml")?;
+    stage.operator.install()?;
+    stage.passed(terminal)
+}
+
+#[test]
+fn a_published_release_names_its_images_and_stays_whole() -> Result<()> {
+    let mut terminal = Terminal::new(Command::new("bash"))?;
+    let _outside = copy(&mut terminal, &made_release()?)?;
+    terminal.shell("mkdir release; mv ./*.* KEYS SHA256SUMS release")?;
+    let address = loopback(free_port()?);
+    terminal.replace("HOST", &address.to_string());
+    terminal.replace(
+        "PUBLISH",
+        r#""$REPOSITORY/.ci/publish" --insecure-registry"#,
+    );
+    registry::start(&mut terminal, address, Access::Login)?;
+    let refusal = |terminal: &mut Terminal, folder: &str, words: &str| {
+        let said = terminal.shell(&format!("PUBLISH HOST/team {folder} || echo code $?"))?;
+        shows(&said, &[words, "code 1"])
+    };
+    refusal(&mut terminal, "new", "nothing was built")?;
+    refusal(&mut terminal, "release", "to sign it again")?;
+    terminal.shell("rm release/SHA256SUMS.asc; cp -r release bad; echo >> bad/zke.yaml")?;
+    refusal(&mut terminal, "bad", "is damaged")?;
+    refusal(&mut terminal, "release", "skopeo login")?;
+
+    let login = format!("ZK_REGISTRY_USER={USER} ZK_REGISTRY_PASSWORD={PASSWORD}");
+    let said = terminal.shell(&format!("{login} PUBLISH HOST/team release"))?;
+    shows(
+        &said,
+        &[&format!("oci://{address}/team/charts/zookeeper-operator")],
+    )?;
+    terminal.shell("(cd release; sha256sum --check SHA256SUMS)")?;
+    terminal.shell(&format!(
+        "helm registry login --plain-http HOST -u {USER} -p {PASSWORD}"
+    ))?;
+    for objects in [
+        "cat release/install.yaml",
+        "helm template --plain-http oci://HOST/team/charts/zookeeper-operator",
+    ] {
+        let objects = terminal.shell(objects)?;
+        for name in ["node", "operator"] {
+            shows(
+                &objects,
+                &[&format!("{address}/team/zookeeper-{name}:{VERSION}")],
+            )?;
+        }
+    }
+    let inspect = format!("skopeo inspect --tls-verify=false --creds {USER}:{PASSWORD}");
+    terminal.shell(&format!(
+        "for name in node operator zke; do {inspect} docker://HOST/team/zookeeper-$name:VERSION; done"
+    ))?;
+    terminal.passed()
+}
+
+/// Fetches programs of `.ci/packages`, and puts them on the terminal's `PATH`.
+fn add_programs(terminal: &mut Terminal, names: &[&str]) -> Result<()> {
+    let mut packages = Command::new(Path::new(REPOSITORY).join(".ci/packages"));
+    let folder = run(packages.args(names), "")?;
+    terminal
+        .shell(&format!("PATH=$PATH:{}", folder.trim()))
+        .map(drop)
+}
+
+/// Imports the release's images into the nodes.
+fn load_images(terminal: &mut Terminal) -> Result<()> {
+    let images = terminal.shell("realpath ./*-VERSION.oci.tar")?;
+    show(Command::new(Path::new(REPOSITORY).join("e2e/cluster/load")).args(images.lines()))
 }
 
 /// Checks the installed programs: the ensemble, the allocator's settings and the completions.
@@ -247,6 +345,7 @@ fn check_programs(terminal: &mut Terminal) -> Result<()> {
 /// Opens the guide in an empty folder outside the checkout. A link lets `serving` find the ensemble there.
 fn go_outside(terminal: &mut Terminal) -> Result<TempDir> {
     let outside = tempfile::tempdir()?;
+    terminal.give(outside.path())?;
     let path = outside.path().display();
     terminal.shell(&format!("ln -s '{path}/demo.zke' .; cd '{path}'"))?;
     terminal.open("docs/guide/install.md")?;
@@ -304,6 +403,9 @@ const VERSION: &str = env!("CARGO_PKG_VERSION");
 const UNINSTALL: &str =
     "helm uninstall zookeeper-operator -n zookeeper-operator --ignore-not-found --wait";
 
+const DELETE_CRDS: &str = "unalias kubectl
+kubectl delete crd --ignore-not-found zookeeper{ensembles,accesses}.zookeeper.ensemble.dev";
+
 /// Asks for the same programs as `e2e/cluster/images`, so that one build serves both. The further images would take too long.
 const MAKE_RELEASE: &str = r#"programs=$(.ci/static images zookeeper-node zookeeper-operator zke load instructions)
 rm -rf "$FOLDER"
@@ -327,13 +429,10 @@ for program in zookeeper-node zookeeper-operator zke; do
   grep "compdef $program" ~/.local/share/zsh/site-functions/_$program
 done"#;
 
-/// A registry without TLS, and skopeo's permission to use it.
-const START_REGISTRY: &str = r#"PATH=$TOOLS:$PATH
-mkdir -p ~/.config/containers
+/// Skopeo's permission to use a registry without TLS.
+const TRUST_REGISTRY: &str = r#"mkdir -p ~/.config/containers
 echo '{"default": [{"type": "insecureAcceptAnything"}]}' > ~/.config/containers/policy.json
-echo 'registry = [{location = "REGISTRY", insecure = true}]' > ~/.config/containers/registries.conf
-echo "{version: 0.1, http: {addr: 'REGISTRY'}, storage: {filesystem: {rootdirectory: '$PWD/registry'}}}" > registry.yaml
-OTEL_TRACES_EXPORTER=none docker-registry serve registry.yaml &> registry.log &"#;
+echo 'registry = [{location = "REGISTRY", insecure = true}]' > ~/.config/containers/registries.conf"#;
 
 /// A function that prints what bash offers for the last of its arguments.
 const TAB: &str = r#"tab() {
@@ -343,8 +442,7 @@ const TAB: &str = r#"tab() {
 }"#;
 
 /// Runs the guide's own block, so that a change of the page is tested.
-fn deploy_without_a_question(terminal: &mut Terminal) -> Result<String> {
+fn deploy_as_on_the_page(terminal: &mut Terminal) -> Result<String> {
     terminal.open("docs/guide/install.md")?;
-    terminal.replace(" --registry ", " --yes --registry ");
     terminal.run("./deploy")
 }

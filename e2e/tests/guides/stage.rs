@@ -10,7 +10,7 @@ use e2e::kube::namespace::Namespace;
 use e2e::kube::operator::Operator;
 use e2e::report::say;
 
-use crate::terminal::Terminal;
+use crate::terminal::{Network, Terminal};
 
 /// The time limit of a change to an ensemble. Allows for a busy machine.
 pub(crate) const CHANGE: Duration = Duration::from_secs(300);
@@ -25,6 +25,11 @@ pub(crate) struct Stage {
 impl Stage {
     /// Waits for the previous test. The operator may not be installed yet.
     pub(crate) fn set(name: &str) -> Result<(Self, Terminal)> {
+        Self::set_in(name, Network::Machine)
+    }
+
+    /// The same with the terminal in this network.
+    pub(crate) fn set_in(name: &str, network: Network) -> Result<(Self, Terminal)> {
         static LOCK: Mutex<()> = Mutex::new(());
         let _alone = LOCK.lock().unwrap_or_else(PoisonError::into_inner);
         let cluster = Cluster::find()?;
@@ -32,7 +37,7 @@ impl Stage {
         let namespace = Namespace::create(cluster, &format!("guide-{name}"))?;
         let mut bash = cluster.command("bash", &[]);
         bash.env("OWN_NAMESPACE", &namespace.name);
-        let mut terminal = Terminal::with_programs_in(bash)?;
+        let mut terminal = Terminal::with_programs_in(bash, network)?;
         terminal.max_wait = CHANGE;
         terminal.shell("shopt -s expand_aliases; alias kubectl='kubectl -n $OWN_NAMESPACE'")?;
         terminal.shell(r#"ln -s "$REPOSITORY/charts" ."#)?;

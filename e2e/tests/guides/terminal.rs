@@ -1,8 +1,11 @@
 //! A shell in a temporary folder, into which a test pastes the blocks of a page.
+//!
+//! It belongs to a user without root, who has an empty home (`.ci/as-user`). What needs root is done by the test itself.
 
 use std::fs;
 use std::io::Write;
 use std::net::SocketAddr;
+use std::os::unix::fs::{MetadataExt, chown};
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
@@ -36,13 +39,26 @@ pub(crate) struct Terminal {
     ports: Vec<(u16, u16)>,
 }
 
+/// Where a terminal's connections begin.
+#[derive(Clone, Copy)]
+pub(crate) enum Network {
+    Machine,
+    /// That of the project's cluster, where the nodes reach the terminal's servers. It has no way out.
+    Cluster,
+}
+
 impl Terminal {
     /// Starts `bash`, which brings its environment, in an empty folder.
-    pub(crate) fn new(mut bash: Command) -> Result<Self> {
+    pub(crate) fn new(bash: Command) -> Result<Self> {
+        Self::new_in(bash, Network::Machine)
+    }
+
+    fn new_in(bash: Command, network: Network) -> Result<Self> {
         let mut dir = TempDir::with_prefix_in("guide-", tools::work_dir()?)?;
         dir.disable_cleanup(true);
         let cwd = dir.path().join("cwd");
         fs::create_dir(&cwd)?;
+        let mut bash = as_user(&bash, dir.path(), network);
         bash.current_dir(cwd)
             .env("REPOSITORY", REPOSITORY)
             .stdin(Stdio::piped())
@@ -58,22 +74,24 @@ impl Terminal {
             ports: Vec::new(),
         };
         terminal.send("set -euo pipefail; trap 'kill -KILL 0' EXIT")?;
+        // Once it answers, the folder is the user's, and `give` can tell who that is.
+        terminal.shell("true")?;
         Ok(terminal)
     }
 
     /// A terminal with our programs and kazoo's Python on `PATH`. The usual ports become free ones.
     pub(crate) fn with_programs() -> Result<Self> {
-        Self::with_programs_in(Command::new("bash"))
+        Self::with_programs_in(Command::new("bash"), Network::Machine)
     }
 
     /// The same for a `bash` that brings its environment.
-    pub(crate) fn with_programs_in(mut bash: Command) -> Result<Self> {
+    pub(crate) fn with_programs_in(mut bash: Command, network: Network) -> Result<Self> {
         need_tools()?;
         bash.env("NODE", tools::node()?)
             .env("OPERATOR", tools::operator()?)
             .env("ZKE", tools::zke()?)
             .env("PYTHON", tools::python()?);
-        let mut terminal = Self::new(bash)?;
+        let mut terminal = Self::new_in(bash, network)?;
         terminal.shell(INSTALL)?;
         for usual in USUAL_PORTS {
             terminal.ports.push((usual, ten_free_ports()?));
@@ -109,7 +127,14 @@ impl Terminal {
     /// Saves the block that contains `words` as a file.
     pub(crate) fn save(&mut self, words: &str, file: &str) -> Result<()> {
         let block = self.advance(words)?;
-        Ok(fs::write(self.path(file), self.fill_in(&block))?)
+        fs::write(self.path(file), self.fill_in(&block))?;
+        self.give(&self.path(file))
+    }
+
+    /// Gives a file or a folder that the test has made to the terminal's user.
+    pub(crate) fn give(&self, path: &Path) -> Result<()> {
+        let owner = self.dir.path().metadata()?;
+        Ok(chown(path, Some(owner.uid()), Some(owner.gid()))?)
     }
 
     /// Adds the fields of a block that begins with `spec:` to `demo.yaml`.
@@ -233,6 +258,24 @@ pub(crate) fn shows(output: &str, wanted: &[&str]) -> Result<()> {
     Ok(())
 }
 
+/// The same command for the ordinary user, who gets `folder`.
+fn as_user(command: &Command, folder: &Path, network: Network) -> Command {
+    let script = |path| Path::new(REPOSITORY).join(path);
+    let mut wrapped = Command::new(match network {
+        Network::Machine => "env".into(),
+        Network::Cluster => script("e2e/cluster/inside"),
+    });
+    wrapped.arg(script(".ci/as-user")).arg("--own").arg(folder);
+    wrapped.arg(command.get_program()).args(command.get_args());
+    for (name, value) in command.get_envs() {
+        match value {
+            Some(value) => wrapped.env(name, value),
+            None => wrapped.env_remove(name),
+        };
+    }
+    wrapped
+}
+
 /// Installs the common programs that the guides use. Debian allows one installation at a time.
 fn need_tools() -> Result<()> {
     static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
@@ -261,10 +304,22 @@ const USUAL_PORTS: [u16; 5] = [218, 288, 388, 700, 808];
 
 /// The operator looks for the server beside its own file, so symbolic links would not do.
 const INSTALL: &str = r#"mkdir ../bin
-ln -L "$NODE" ../bin/zookeeper-node || cp "$NODE" ../bin/zookeeper-node
-ln -L "$OPERATOR" ../bin/zookeeper-operator || cp "$OPERATOR" ../bin/zookeeper-operator
-ln -L "$ZKE" ../bin/zke || cp "$ZKE" ../bin/zke
+cp "$NODE" ../bin/zookeeper-node
+cp "$OPERATOR" ../bin/zookeeper-operator
+cp "$ZKE" ../bin/zke
 PATH=$PWD/../bin:$(dirname "$PYTHON"):$PATH"#;
+
+#[test]
+fn the_user_has_no_root_and_an_empty_home() -> Result<()> {
+    let mut terminal = Terminal::new(Command::new("bash"))?;
+    assert_ne!(terminal.shell("id -u")?, "0\n");
+    assert_eq!(terminal.shell("ls -A ~; touch ~/file")?, "");
+    shows(
+        &terminal.shell("chown 0 ~/file || true")?,
+        &["not permitted"],
+    )?;
+    terminal.passed()
+}
 
 #[test]
 fn variables_last_and_a_failure_in_the_middle_of_a_block_is_one() -> Result<()> {

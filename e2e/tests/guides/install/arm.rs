@@ -11,7 +11,7 @@ use e2e::report::say;
 use e2e::servers::{Ensemble, Kind, Spec};
 use e2e::{check, tools};
 
-use super::{check_programs, unpack_for};
+use super::{add_programs, check_programs, unpack_for};
 use crate::terminal::{Terminal, shows};
 
 #[test]
@@ -34,6 +34,7 @@ fn members_with_all_sizes_of_pages_form_one_ensemble_with_those_for_x86_and_serv
     provide()?;
     let mut terminal = Terminal::new(Command::new("bash"))?;
     let outside = unpack_for(&mut terminal, "aarch64")?;
+    add_programs(&mut terminal, &["skopeo"])?;
     shows(&terminal.shell(MEMBERS)?, &["4096", "16384", "65536"])?;
     let spec = Spec::new(Kind::Ours, 3, 2)
         .setting("minSessionTimeout=1000")
@@ -82,8 +83,7 @@ exec bash";
 /// Makes the members' programs, and prints the size of a page as a program sees it under each setting of qemu.
 const MEMBERS: &str = r#"tar -xOzf zookeeper-operator-VERSION-linux-x86_64.tar.gz --wildcards '*/bin/zookeeper-node' > x86
 mkdir image
-skopeo=$("$REPOSITORY/.ci/packages" skopeo)/skopeo
-$skopeo --insecure-policy --override-arch arm64 copy --quiet oci-archive:zookeeper-node-VERSION-official.oci.tar dir:image
+skopeo --insecure-policy --override-arch arm64 copy --quiet oci-archive:zookeeper-node-VERSION-official.oci.tar dir:image
 tar -xf "image/$(ls -S image | head -n 1)" -C image
 for size in 4096 16384 65536; do
   printf '#!/bin/sh\nexec qemu-aarch64-static -p %s %s "$@"\n' $size "$PWD/image/zookeeper-node" > arm-$size

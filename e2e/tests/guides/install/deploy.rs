@@ -1,6 +1,8 @@
 //! Runs `./deploy` with a real registry, from which the nodes pull.
 
-use std::path::Path;
+mod engine;
+mod trouble;
+
 use std::process::Command;
 
 use anyhow::{Result, ensure};
@@ -9,26 +11,31 @@ use e2e::kube::pods;
 use e2e::kube::program::run;
 use e2e::needs;
 
-use super::{UNINSTALL, deploy_without_a_question};
+use super::registry::{self, Access};
+use super::{UNINSTALL, deploy_as_on_the_page};
 use crate::page::REPOSITORY;
 use crate::stage::Stage;
-use crate::terminal::{Terminal, shows};
+use crate::terminal::{Network, Terminal, shows};
 
 #[test]
-fn on_the_cluster_it_asks_first_gives_a_ready_ensemble_and_can_be_repeated() -> Result<()> {
+fn on_the_cluster_it_tries_the_registry_and_gives_an_ensemble_that_takes_a_write() -> Result<()> {
+    let (stage, mut terminal) = prepare("deploy", Access::Open)?;
+    let closed = format!("--yes --registry {CONTROL}:5001");
+    stops_early(&mut terminal, &closed, "that this machine reaches it")?;
+
+    terminal.replace(" --registry ", " --yes --registry ");
+    shows(
+        &deploy_as_on_the_page(&mut terminal)?,
+        &[&stage.demo().connect()?],
+    )?;
+    takes_a_write(&stage, &mut terminal)?;
+    finish(stage, terminal)
+}
+
+#[test]
+fn on_the_cluster_it_asks_first_and_can_be_repeated() -> Result<()> {
     needs::long_on_cluster()?;
-    needs::cluster(&[Capability::ReachHost])?;
-    let mut packages = Command::new(Path::new(REPOSITORY).join(".ci/packages"));
-    let tools = run(packages.args(["docker-registry", "helm", "skopeo"]), "")?;
-    let (stage, mut terminal) = Stage::set("deploy")?;
-    // The nodes' runtime knows this address.
-    terminal.replace("REGISTRY", &format!("{CONTROL}:5000"));
-    terminal.replace("./deploy", r#""$REPOSITORY/e2e/cluster/inside" "$REPOSITORY/deploy" -n $OWN_NAMESPACE --insecure-registry"#);
-    terminal.shell(&format!(
-        "PATH={}:$PATH\n{PREPARE}\n{UNINSTALL}",
-        tools.trim()
-    ))?;
-    terminal.until("grep -q 'listening on' registry.log")?;
+    let (stage, mut terminal) = prepare("deploy-again", Access::Open)?;
     stops_before_it_builds(&mut terminal)?;
     let said = terminal.shell("echo y | ./deploy --registry REGISTRY")?;
     shows(&said, &["the cluster is", &stage.demo().connect()?])?;
@@ -40,7 +47,7 @@ fn on_the_cluster_it_asks_first_gives_a_ready_ensemble_and_can_be_repeated() -> 
     stage.demo().scale(1)?;
     stage.at_rest()?;
     let before = pods::look(&stage.namespace, "demo")?;
-    deploy_without_a_question(&mut terminal)?;
+    terminal.shell("./deploy --yes --registry REGISTRY")?;
     ensure!(
         pods::look(&stage.namespace, "demo")? == before,
         "the second run has changed the ensemble"
@@ -50,9 +57,52 @@ fn on_the_cluster_it_asks_first_gives_a_ready_ensemble_and_can_be_repeated() -> 
     terminal.replace("OWN_IMAGE", &stage.operator.cluster.image(Image::Node)?);
     shows(&terminal.shell(ELSEWHERE)?, &["single is ready"])?;
 
-    terminal.shell(&format!("kubectl delete zke demo; {UNINSTALL}"))?;
+    finish(stage, terminal)
+}
+
+/// A cluster without the operator, a registry, and a terminal in which `./deploy` takes the test's namespace.
+fn prepare(name: &str, access: Access) -> Result<(Stage, Terminal)> {
+    needs::cluster(&[Capability::ReachHost])?;
+    needs::helm()?;
+    let (stage, mut terminal) = Stage::set_in(name, Network::Cluster)?;
+    // The cluster's network has no way out, so the programs are built beforehand: those of `e2e/cluster/images`.
+    let mut build = Command::new(format!("{REPOSITORY}/.ci/static"));
+    build.args("images zookeeper-node zookeeper-operator zke load instructions".split(' '));
+    terminal.shell(&format!(
+        "export ZK_PROGRAMS={}",
+        run(&mut build, "")?.trim()
+    ))?;
+    // The nodes' runtime knows this address.
+    terminal.replace("REGISTRY", &format!("{CONTROL}:5000"));
+    registry::start(&mut terminal, (CONTROL, 5000).into(), access)?;
+    terminal.replace(
+        "./deploy",
+        r#""$REPOSITORY/deploy" -n $OWN_NAMESPACE --insecure-registry"#,
+    );
+    terminal.shell(UNINSTALL)?;
+    Ok((stage, terminal))
+}
+
+fn takes_a_write(stage: &Stage, terminal: &mut Terminal) -> Result<()> {
+    assert_eq!(stage.at_rest()?.members().len(), 5);
+    terminal.shell("zke -n $OWN_NAMESPACE -e demo create /greeting hello")?;
+    let read = terminal.shell("zke -n $OWN_NAMESPACE -e demo get /greeting")?;
+    shows(&read, &["hello"])
+}
+
+/// The other tests expect the operator with the tests' images.
+fn finish(stage: Stage, mut terminal: Terminal) -> Result<()> {
+    terminal.shell(&format!("kubectl delete zke --all; {UNINSTALL}"))?;
     stage.operator.install()?;
     stage.passed(terminal)
+}
+
+/// Checks that `./deploy` fails with these words, and has built nothing.
+fn stops_early(terminal: &mut Terminal, options: &str, words: &str) -> Result<()> {
+    let said = terminal.shell(&format!("./deploy {options} <<< n || echo code $?"))?;
+    shows(&said, &[words, "code 1"])?;
+    ensure!(!said.contains("1 of 4"), "{said}");
+    Ok(())
 }
 
 fn stops_before_it_builds(terminal: &mut Terminal) -> Result<()> {
@@ -70,9 +120,7 @@ fn stops_before_it_builds(terminal: &mut Terminal) -> Result<()> {
         ),
         ("--registry REGISTRY -f far.yaml", "leave out --namespace"),
     ] {
-        let said = terminal.shell(&format!("./deploy {options} <<< n || echo code $?"))?;
-        shows(&said, &[words, "code 1"])?;
-        ensure!(!said.contains("1 of 4"), "{said}");
+        stops_early(terminal, options, words)?;
     }
     Ok(())
 }
@@ -90,8 +138,7 @@ const SWITCH_NAMESPACE: &str = r#"kubectl config view --flatten > switched.yaml
     command kubectl config set-context --current --namespace $OWN_NAMESPACE-3 >&2
     echo y
   } | {
-    # `inside` sets a KUBECONFIG of its own.
-    "$REPOSITORY/e2e/cluster/inside" env KUBECONFIG="$KUBECONFIG" "$REPOSITORY/deploy" --insecure-registry --registry REGISTRY || echo code $?
+    "$REPOSITORY/deploy" --insecure-registry --registry REGISTRY || echo code $?
   } &> switched.log
 )
 cat switched.log"#;
@@ -106,10 +153,5 @@ kind: ZooKeeperEnsemble
 metadata: {name: single, namespace: $OWN_NAMESPACE-2}
 spec: {voters: {replicas: 1}, image: "OWN_IMAGE"}
 END
-"$REPOSITORY/e2e/cluster/inside" "$REPOSITORY/deploy" --insecure-registry --registry REGISTRY --yes -f single.yaml
+"$REPOSITORY/deploy" --insecure-registry --registry REGISTRY --yes -f single.yaml
 kubectl delete namespace $OWN_NAMESPACE-2"#;
-
-/// The cluster's network has no way out, so the programs are built beforehand.
-const PREPARE: &str = r#"export ZK_PROGRAMS=$("$REPOSITORY/.ci/static" images zookeeper-node zookeeper-operator zke load instructions)
-echo "{version: 0.1, http: {addr: 'REGISTRY'}, storage: {filesystem: {rootdirectory: '$PWD/registry'}}}" > registry.yaml
-OTEL_TRACES_EXPORTER=none "$REPOSITORY/e2e/cluster/inside" docker-registry serve registry.yaml &> registry.log &"#;

@@ -8,7 +8,7 @@ rust_processor() { case $processors in amd64) echo x86_64 ;; arm64) echo aarch64
 check_compilers() {
     local before=${#missing[@]} tool wanted found
     if [ "$(uname -s)" != Linux ]; then
-        missing+=("a running Docker or Podman")
+        missing+=("a running Docker with its plugin buildx, or Podman")
         return
     fi
     for tool in cc make strip; do has "$tool" || missing+=("the program $tool"); done
@@ -21,7 +21,7 @@ check_compilers() {
         # Ubuntu has /etc/debian_version, too, but not the compiler that .ci/cross installs.
         [[ $EUID = 0 && $(sed -n 's/^ID=//p' /etc/os-release) = debian ]] || missing+=("root on Debian, to install the compilers for $processors")
     fi
-    [ ${#missing[@]} = "$before" ] || missing+=("or, in place of the above, a running Docker or Podman")
+    [ ${#missing[@]} = "$before" ] || missing+=("or, in place of the above, a running Docker with its plugin buildx, or Podman")
 }
 
 build_with_cargo() {

@@ -72,7 +72,7 @@ check_storage() {
     default=$(sed -n 's/^true //p' <<< "$classes")
     [[ -n $file || -n $default ]] || missing+=("a default storage class, or a manifest that names one (--file)")
     # Members prefer separate nodes, and do not run as root.
-    if [[ $default == *k8s.io/minikube-hostpath* && $node_count -gt 1 ]] && ! grep -Eq 'storageClassName|ephemeral' "$manifest"; then
+    if [[ $default == *k8s.io/minikube-hostpath* && $node_count -gt 1 ]] && ! grep -Eq 'storageClass|ephemeral' "$manifest"; then
         missing+=("volumes that can be written on every node of minikube; run: minikube addons enable storage-provisioner-rancher --profile ${minikube_profile:-minikube}")
     fi
 }

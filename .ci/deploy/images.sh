@@ -20,15 +20,25 @@ choose_tools() {
     fi
 }
 
-# True if this engine is installed and runs. Some machines have Podman under the name docker.
-works() { has "$1" && [[ $1 = podman || $(docker --version 2>&1) != *podman* ]] && "$1" info &> /dev/null; }
+# True if this engine is installed, runs, and can build.
+works() { has "$1" && { [ "$1" = podman ] || docker_can_build; } && "$1" info &> /dev/null; }
+
+# The Containerfiles mount caches, which needs BuildKit. From version 23 on, Docker has that only with its plugin buildx.
+docker_can_build() {
+    case $(docker --version 2>&1) in
+        # Some machines have Podman under this name.
+        *podman*) false ;;
+        'Docker version '19.* | 'Docker version '20.*) true ;;
+        *) docker buildx version &> /dev/null ;;
+    esac
+}
 
 # Adds to `missing`.
 check_tools() {
     if [ "$builder" = cargo ]; then
         check_compilers
     elif ! works "$builder"; then
-        missing+=("a running $builder; '$builder info' says what is wrong")
+        missing+=("a running $builder; '$builder info' says what is wrong, and Docker also needs its plugin buildx")
     fi
     if [ -z "$carrier" ]; then
         missing+=("--registry, with a registry that you can push to and the cluster can pull from")
@@ -50,15 +60,17 @@ choose_tag() {   # choose_tag FOLDER-OF-THE-PROGRAMS
 }
 
 build_with_engine() {
-    local program container name built=()
+    local program container name built=() advice="If the compiler was killed, give $builder's virtual machine more memory"
     case $(uname -m):$processors in
-        x86_64:arm64 | arm64:amd64 | aarch64:amd64) say "  $builder emulates that processor, which takes several times as long" ;;
+        x86_64:arm64 | arm64:amd64 | aarch64:amd64)
+            say "  $builder has to emulate that processor, which takes several times as long"
+            advice+=". After 'exec format error', install qemu-user-static, or cross-compile with --builder cargo as root on Debian" ;;
     esac
     for program in "${PROGRAMS[@]}"; do
         # One call of Cargo for all three. Alone, each would want other features of the same dependencies, and compile them again.
         engine_build --file "$ROOT/${program#zookeeper-}/Containerfile" --platform "linux/$processors" --tag "localhost/$program:unfinished" \
             --build-arg "PROFILE=$profile" --build-arg "PROGRAMS=${PROGRAMS[*]}" "$ROOT" >&2 \
-            || fail "$builder cannot build the image of $program; see above. If the compiler was killed, give $builder's virtual machine more memory"
+            || fail "$builder cannot build the image of $program; see above. $advice"
         container=$("$builder" create --platform "linux/$processors" "localhost/$program:unfinished")
         "$builder" cp "$container:/$program" "$work/$program"
         "$builder" rm "$container" > /dev/null
@@ -81,7 +93,6 @@ engine_build() {
         # Some of its builders keep the image to themselves without --load. kind cannot import an image with attestations.
         BUILDX_NO_DEFAULT_ATTESTATIONS=1 docker buildx build --load "$@"
     else
-        # The Containerfiles mount caches, which needs BuildKit.
         DOCKER_BUILDKIT=1 docker build "$@"
     fi
 }

@@ -22,30 +22,27 @@ try_registry() {   # try_registry REPOSITORY...
         empty_image "$registry/$repository:push-check"
         said=$(push "$work/empty/image.tar" "$repository:push-check" 2>&1) && continue
         # A registry with immutable tags says this only to somebody who may push.
-        [[ $said != *immutable* ]] || continue
+        [[ $said != *[Ii]mmutable* ]] || continue
         echo "$said" >&2
         fail "nothing was built, because $carrier cannot push to $registry/$repository; $(registry_advice "$said" "$@")"
     done
 }
 
-# Always the same bytes, so that a repeated check adds nothing to the registry.
+# Always the same bytes, so that a repeated check adds nothing to the registry. Quay refuses an image without a history.
 empty_image() (   # empty_image NAME
     mkdir -p "$work/empty"
     cd "$work/empty" || exit
     head -c 1024 /dev/zero > layer.tar
-    printf '{"architecture":"amd64","os":"linux","config":{},"rootfs":{"type":"layers","diff_ids":["sha256:%s"]}}' \
+    printf '{"architecture":"amd64","os":"linux","config":{},"history":[{"created":"1970-01-01T00:00:00Z"}],"rootfs":{"type":"layers","diff_ids":["sha256:%s"]}}' \
         "$(checksum < layer.tar)" > config.json
     printf '[{"Config":"config.json","RepoTags":["%s"],"Layers":["layer.tar"]}]' "$1" > manifest.json
     COPYFILE_DISABLE=1 tar -cf image.tar manifest.json config.json layer.tar
 )
 
 registry_advice() {   # registry_advice ERROR REPOSITORY...
-    local host=${registry%%/*} path repository
+    local host=${registry%%/*}
     case $(tr '[:upper:]_' '[:lower:] ' <<< "$1") in
-        *'name unknown'* | *'does not exist in the registry'*)
-            path=${registry#"$host"}
-            printf 'the registry wants each repository to be created first. For ECR, run:'
-            for repository in "${@:2}"; do printf '\n  aws ecr create-repository --repository-name %s' "${path#/}${path:+/}$repository"; done ;;
+        *'name unknown'*) repositories_to_create "${@:2}" ;;
         *'http response to https'* | *x509* | *'tls: '*)
             if [ "$carrier" = docker ]; then
                 printf "if it has no TLS that you trust, add %s to insecure-registries in Docker's settings" "$host"
@@ -55,6 +52,20 @@ registry_advice() {   # registry_advice ERROR REPOSITORY...
         *unauthorized* | *denied* | *authentication* | *credentials* | *forbidden* | *'username/password'*)
             printf 'run: %s login %s, as a user who may push there' "$carrier" "$host" ;;
         *'invalid reference'* | *lowercase*) printf 'write the registry as HOST/PATH, with the path in lower case' ;;
-        *) printf 'check the name %s, and that this machine reaches it' "$host" ;;
+        *)
+            printf 'check the name %s, and that this machine reaches it' "$host"
+            # For a missing repository of ECR, Docker often says only EOF or 404.
+            if [[ $host == *.dkr.ecr.* ]]; then printf '. Also, %s' "$(repositories_to_create "${@:2}")"; fi ;;
     esac
+}
+
+repositories_to_create() {   # repositories_to_create REPOSITORY...
+    local host=${registry%%/*} path region repository
+    path=${registry#"$host"} region=${host#*.dkr.ecr.}
+    printf 'the registry wants these repositories to be created first:'
+    for repository in "$@"; do
+        printf '\n  '
+        [ "$region" = "$host" ] || printf 'aws ecr create-repository --region %s --repository-name ' "${region%%.*}"
+        printf '%s' "${path#/}${path:+/}$repository"
+    done
 }

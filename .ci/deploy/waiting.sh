@@ -106,7 +106,7 @@ pull_advice() {   # pull_advice IMAGE
 start_advice() {   # start_advice MESSAGE POD
     case $1 in
         *'Permission denied'* | *'Read-only file system'*)
-            echo "it cannot write to its volume; name a storage class that heeds fsGroup in spec.storage.storageClassName" ;;
+            echo "it cannot write to its volume; name a storage class that heeds fsGroup in spec.storage.storageClass" ;;
         *'exec format error'*) echo "its image is for another processor than its node's" ;;
         *) echo "see: kubectl -n $place logs $2" ;;
     esac

@@ -102,7 +102,10 @@ jobs:
         with:
           name: release
       - name: Attach install.yaml and the archives to the tag
-        run: gh release create "$GITHUB_REF_NAME" --verify-tag --notes "See docs/changelog.md." ./*
+        # The release exists already if the tag was made on GitHub's page, or this job is repeated.
+        run: |
+          gh release view "$GITHUB_REF_NAME" || gh release create "$GITHUB_REF_NAME" --verify-tag --notes "See docs/changelog.md."
+          gh release upload "$GITHUB_REF_NAME" --clobber ./*
         env:
           GH_TOKEN: ${{ github.token }}
           GH_REPO: ${{ github.repository }}

@@ -214,8 +214,7 @@ fn on_the_cluster_the_published_chart_and_install_yaml_need_no_value() -> Result
     let _outside = copy(&mut terminal, &release()?)?;
     // The nodes' runtime knows this address.
     terminal.replace("REGISTRY", "127.0.0.1:5000/team");
-    terminal
-        .shell("mkdir release; mv ./*.* SHA256SUMS release; rm -f release/SHA256SUMS.asc KEYS")?;
+    terminal.shell("mkdir release; mv $(cut -d ' ' -f 3 SHA256SUMS) SHA256SUMS release")?;
     registry::start(&mut terminal, ([0; 4], 5000).into(), Access::Open)?;
     terminal.shell(r#""$REPOSITORY/.ci/publish" --insecure-registry REGISTRY release"#)?;
     terminal.shell(&format!("cat > demo.yaml << END\n{}END", manifest()?))?;

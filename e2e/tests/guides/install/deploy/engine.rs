@@ -44,14 +44,12 @@ fn on_the_cluster_podman_builds_the_images_and_the_same_programs_restart_nothing
 
 /// The test's registry gets a base image that has finished programs in place of Rust, and Podman takes that one.
 const STAND_IN: &str = r#"mkdir -p base ~/.config/containers
-cat > ~/.config/containers/registries.conf << END
-registry = [{location = "REGISTRY", insecure = true}]
-aliases = {rust = "REGISTRY/rust"}
-END
+base=$(awk '$1 == "FROM" { print $2; exit }' "$REPOSITORY/node/Containerfile")
+echo "registry = [{prefix = '${base%:*}', location = 'REGISTRY/rust', insecure = true}]" > ~/.config/containers/registries.conf
 cp "$ZK_PROGRAMS"/{zookeeper-node,zookeeper-operator,zke} base
 podman import --quiet BASE localhost/debian
-printf '%s\n' 'FROM localhost/debian' 'COPY . /programs/' 'ENV ZK_PROGRAMS=/programs' | podman build --quiet --tag REGISTRY/rust:1-bookworm --file - base
-podman push --quiet REGISTRY/rust:1-bookworm
+printf '%s\n' 'FROM localhost/debian' 'COPY . /programs/' 'ENV ZK_PROGRAMS=/programs' | podman build --quiet --tag stand-in --file - base
+podman push --quiet --tls-verify=false stand-in "REGISTRY/rust:${base#*:}"
 unset ZK_PROGRAMS"#;
 
 /// Programs that fail hide all that the other way needs.

@@ -1,5 +1,6 @@
 //! `./deploy` says what holds it up, and its advice works.
 
+use std::process::Command;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
@@ -66,11 +67,7 @@ fn on_the_cluster_it_names_what_keeps_an_ensemble_from_starting() -> Result<()> 
     terminal.shell(INTERRUPT)?;
 
     terminal.shell(ROOTS_VOLUME)?;
-    deploy(
-        &mut terminal,
-        "no-volume",
-        "storage: {storageClassName: of-root}",
-    )?;
+    deploy(&mut terminal, "no-volume", "storage: {storageClass: of-root}")?;
     says_soon(
         &mut terminal,
         "it cannot write to its volume; name a storage class",
@@ -123,6 +120,20 @@ fn on_the_cluster_a_local_one_gets_the_images_and_a_failed_import_is_named() -> 
         "kubectl delete storageclass a-minikube; kubectl label nodes --all minikube.k8s.io/name-",
     )?;
     finish(stage, terminal)
+}
+
+#[test]
+fn the_repositories_that_ecr_wants_are_named_whatever_the_client_says() -> Result<()> {
+    let mut terminal = Terminal::new(Command::new("bash"))?;
+    // Only words are made here. Nothing calls this host.
+    terminal.shell(r#". "$REPOSITORY/.ci/deploy/registry.sh"; carrier=docker registry=1.dkr.ecr.north-1.example/team"#)?;
+    for error in ["name unknown: no such repository", "EOF", "404 Not Found"] {
+        shows(
+            &terminal.shell(&format!("registry_advice '{error}' first second"))?,
+            &["aws ecr create-repository --region north-1 --repository-name team/second"],
+        )?;
+    }
+    terminal.passed()
 }
 
 /// Starts `./deploy` in the background, and waits until it has reached this step.

@@ -2,7 +2,6 @@
 
 use std::fs;
 use std::path::Path;
-use std::time::Duration;
 
 use expect_test::{Expect, expect};
 use node::config::{Config, FourLetterWords, Quorum, Role, dynamic};
@@ -97,8 +96,9 @@ fn the_smallest_configuration_is_a_standalone_server() {
     assert_eq!(config.storage.log.roll_at_bytes, None);
     assert_eq!(
         (config.storage.snap_count, config.storage.purge_interval),
-        (100_000, Some(Duration::from_secs(24 * 3600)))
+        (100_000, None)
     );
+    assert!(config.storage.purges_for_room);
     assert_eq!(config.sessions.frame_max_bytes, 0xf_ffff);
     assert_eq!(
         config.access.four_letter_words,

@@ -121,7 +121,7 @@ impl Limit {
                 "connection closed: too many from this address or in total. Raise maxClientCnxns, or maxCnxns, the limit of open files and the memory limit"
             }
             Self::Answer => {
-                "a list of children or reads of a multiRead refused: the reply would take more than half of the clients' memory. Raise clientMemoryLimitInMb"
+                "a list of children or reads of a multiRead refused: the reply would take more than half of the clients' memory. Raise clientMemoryLimitInMb, or multiRead.maxResponseBytes if that is set"
             }
             Self::Request => {
                 "connection closed: a request is longer than jute.maxbuffer, or the client speaks another protocol"
@@ -151,7 +151,7 @@ impl Limit {
             }
             Self::Writes => "a write waits: clients send more than the ensemble can commit",
             Self::Multi => {
-                "multi refused: too many operations. Split it, or raise jute.maxbuffer on all servers"
+                "multi refused: too many operations. Split it, or raise jute.maxbuffer on all servers, or multiRead.maxOps if that is set"
             }
             Self::Events => {
                 "connections closed: watch events take too much work. Raise watchEventLimit if one transaction causes them, or use fewer watches or shorter ACLs"

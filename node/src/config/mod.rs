@@ -248,12 +248,23 @@ pub struct Sessions {
     pub ephemeral_bytes: usize,
     /// Watch events that one transaction may cause.
     pub events_max: usize,
+    /// The limits on a `multiRead` that the administrator has set.
+    pub multi_read: MultiRead,
     /// Threads for the clients' tasks; `None` leaves that to the number of processors.
     pub client_threads: Option<usize>,
     /// Length of the largest request in bytes (`jute.maxbuffer`).
     pub frame_max_bytes: usize,
     /// The clients that a member of an ensemble takes, and the sessions that they get.
     pub policy: ClientPolicy,
+}
+
+/// `multiRead.maxOps` and `multiRead.maxResponseBytes`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct MultiRead {
+    /// The most reads in one request.
+    pub operations_max: usize,
+    /// The most bytes of its reply.
+    pub bytes_max: usize,
 }
 
 /// Settings for log and snapshots.
@@ -287,6 +298,8 @@ pub struct Storage {
     pub snap_retain_count: u32,
     /// Interval at which older files are removed; `None` for never.
     pub purge_interval: Option<Duration>,
+    /// True if they are also removed when the disk fills up.
+    pub purges_for_room: bool,
 }
 
 impl Storage {

@@ -16,8 +16,8 @@ use super::standby;
 use super::tls::{self, Accepts, Needs};
 use super::values::{Values, read_file};
 use super::{
-    Admin, Audit, Config, ConfigError, Containers, CounterNames, Features, HostPort, Quorum, Role,
-    Sessions, Storage,
+    Admin, Audit, Config, ConfigError, Containers, CounterNames, Features, HostPort, MultiRead,
+    Quorum, Role, Sessions, Storage,
 };
 use crate::storage::snapshot::Compression;
 use crate::storage::txn_log::LogOptions;
@@ -190,8 +190,20 @@ fn sessions(values: &mut Values) -> Sessions {
             0 => usize::MAX,
             events => events as usize,
         },
+        multi_read: multi_read(values),
         frame_max_bytes: values.count("jute.maxbuffer") as usize,
         policy: client_policy(values),
+    }
+}
+
+fn multi_read(values: &Values) -> MultiRead {
+    let limit = |key| {
+        let number = values.number(key).filter(|it| *it > 0);
+        number.map_or(usize::MAX, |it| usize::try_from(it).unwrap_or(usize::MAX))
+    };
+    MultiRead {
+        operations_max: limit("multiRead.maxOps"),
+        bytes_max: limit("multiRead.maxResponseBytes"),
     }
 }
 
@@ -252,6 +264,9 @@ fn storage(values: &mut Values) -> Storage {
         compression: Compression::named(values.word("snapshot.compression.method")),
         snap_retain_count: values.count("autopurge.snapRetainCount"),
         purge_interval: values.interval("autopurge.purgeInterval"),
+        // Apache keeps all files by default, until the disk is full. Only a written 0 asks for that.
+        purges_for_room: !values.is_chosen("autopurge.purgeInterval")
+            || values.interval("autopurge.purgeInterval").is_some(),
     }
 }
 

@@ -4,6 +4,7 @@
 //! Metrics that Apache has, too, keep Apache's names and units. The names of all others begin with `zookeeper_node_`.
 
 pub mod leadership;
+mod operations;
 pub(crate) mod reading;
 pub mod table;
 pub(crate) mod tally;

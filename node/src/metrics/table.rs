@@ -33,7 +33,7 @@ pub struct Metric {
 pub enum Kind {
     /// A number that only grows.
     Counter,
-    /// A counter that never has `_total` in its name, because Apache calls it a gauge. `srst` resets it, as a restart does.
+    /// A counter that never gets `_total` added to its name, because Apache calls it a gauge, or has that ending already. `srst` may reset it, as a restart does.
     BareCounter,
     /// A number that goes up and down.
     Gauge,
@@ -141,6 +141,32 @@ table! {
         restores_refused: Count, Counter, "restore_rate_limited_count", "Requests for a restore that came too soon after the last.";
         audit_lost: Count, Counter, "zookeeper_node_audit_lost", "Writes and other events that the audit log has missed.";
         slow_writes: Count, Counter, "zookeeper_node_slow_writes", "Writes that took longer than `slowWriteThresholdMs`.";
+        ttl_created: Count, Counter, "ttl_node_created_count", "TTL nodes that were created since the start.";
+        ttl_deleted: Count, Counter, "ttl_node_deleted_count", "TTL nodes that expired or were deleted.";
+        op_total: Count, BareCounter, "op_count_total", "Requests of this server's clients that it has answered, also with an error.";
+        op_add_watch: Count, Counter, "op_count_add_watch", "Of those: `addWatch`.";
+        op_check: Count, Counter, "op_count_check", "Of those: `check` outside a `multi`, which this server refuses.";
+        op_check_watches: Count, Counter, "op_count_check_watches", "Of those: `checkWatches`.";
+        op_close_session: Count, Counter, "op_count_close_session", "Of those: `closeSession`.";
+        op_create: Count, Counter, "op_count_create", "Of those: `create` of any kind.";
+        op_create_session: Count, Counter, "op_count_create_session", "Of those: new sessions.";
+        op_delete: Count, Counter, "op_count_delete", "Of those: `delete`.";
+        op_exists: Count, Counter, "op_count_exists", "Of those: `exists`.";
+        op_get_acl: Count, Counter, "op_count_get_acl", "Of those: `getACL`.";
+        op_count_descendants: Count, Counter, "op_count_get_all_children_number", "Of those: `getAllChildrenNumber`.";
+        op_get_children: Count, Counter, "op_count_get_children", "Of those: `getChildren` and `getChildren2`.";
+        op_get_data: Count, Counter, "op_count_get_data", "Of those: `getData`.";
+        op_get_ephemerals: Count, Counter, "op_count_get_ephemerals", "Of those: `getEphemerals`.";
+        op_multi: Count, Counter, "op_count_multi", "Of those: `multi`.";
+        op_multi_read: Count, Counter, "op_count_multi_read", "Of those: `multiRead`.";
+        op_ping: Count, Counter, "op_count_ping", "Of those: pings.";
+        op_reconfig: Count, Counter, "op_count_reconfig", "Of those: `reconfig`.";
+        op_remove_watches: Count, Counter, "op_count_remove_watches", "Of those: `removeWatches`.";
+        op_set_acl: Count, Counter, "op_count_set_acl", "Of those: `setACL`.";
+        op_set_data: Count, Counter, "op_count_set_data", "Of those: `setData`.";
+        op_set_watches: Count, Counter, "op_count_set_watches", "Of those: `setWatches` and `setWatches2`.";
+        op_sync: Count, Counter, "op_count_sync", "Of those: `sync`.";
+        op_who_am_i: Count, Counter, "op_count_who_am_i", "Of those: `whoAmI`.";
         read_latency: Distribution, Quantiles, "readlatency", "Milliseconds for a read and the others of its batch, or the write before it.";
         write_latency: Distribution, Quantiles, "updatelatency", "Milliseconds from the arrival of a write to its answer.";
         quorum_latency: Distribution, Quantiles, "quorum_ack_latency", "On the leader: milliseconds from a proposal to its commit. One sample for a batch.";

@@ -226,6 +226,7 @@ const BY_FIRST_BYTE: Support =
     Meaningless("the first byte tells TLS from plain, whenever it comes");
 const NO_REVOCATION: Support =
     Never("revocation is not checked here; use certificates with a short life");
+const NO_CALLS: Support = Meaningless("a server does not call its clients");
 const NO_CLASSES: Support = Never("this server cannot load Java classes");
 const NO_REVERSE_DNS: Support = Never("whoever controls an address also controls its reverse name");
 const STORE: Allowed = OneOf(&["", "PEM", "PKCS12", "JKS"]);
@@ -361,6 +362,14 @@ keys! {
     "ssl.trustStore.password", "", "", Text, Used, "The password of the trust store.";
     "ssl.trustStore.passwordPath", "", "", Text, Used, "A file with that password. It overrides the key above.";
     "ssl.trustStore.type", "", "", STORE, Used, "The format of the trust store. It is not needed either.";
+    "ssl.server.trustStore.location", "", "", Text, Used, "If set, clients' certificates are checked against this store instead.";
+    "ssl.server.trustStore.password", "", "", Text, Used, "The password of that store.";
+    "ssl.server.trustStore.passwordPath", "", "", Text, Used, "A file with that password. It overrides the key above.";
+    "ssl.server.trustStore.type", "", "", STORE, Used, "The format of that store. It is not needed.";
+    "ssl.client.keyStore.location", "", "", Text, NO_CALLS, "The key with which a client calls.";
+    "ssl.client.keyStore.password", "", "", Text, NO_CALLS, "The password of that store.";
+    "ssl.client.keyStore.passwordPath", "", "", Text, NO_CALLS, "A file with that password. It overrides the key above.";
+    "ssl.client.keyStore.type", "", "", STORE, NO_CALLS, "The format of that store. It is not needed.";
     "ssl.protocol", "TLS", "", PROTOCOL, Used, "The allowed version of TLS. TLS means both.";
     "ssl.enabledProtocols", "", "", Text, Used, "The allowed versions, separated by commas. It overrides the key above.";
     "ssl.ciphersuites", "", "", Text, Used, "The allowed cipher suites by Java's names, separated by commas.";
@@ -383,6 +392,14 @@ keys! {
     "ssl.quorum.trustStore.password", "", "", Text, Used, "The same as ssl.trustStore.password, between servers.";
     "ssl.quorum.trustStore.passwordPath", "", "", Text, Used, "The same as ssl.trustStore.passwordPath, between servers.";
     "ssl.quorum.trustStore.type", "", "", STORE, Used, "The same as ssl.trustStore.type, between servers.";
+    "ssl.quorum.server.trustStore.location", "", "", Text, Used, "If set, the certificates of servers that call are checked against this store. Those of servers that this one calls are still checked against the usual one.";
+    "ssl.quorum.server.trustStore.password", "", "", Text, Used, "The password of that store.";
+    "ssl.quorum.server.trustStore.passwordPath", "", "", Text, Used, "A file with that password. It overrides the key above.";
+    "ssl.quorum.server.trustStore.type", "", "", STORE, Used, "The format of that store. It is not needed.";
+    "ssl.quorum.client.keyStore.location", "", "", Text, Used, "If set, this server calls the others with this key and certificate. So each certificate needs only one purpose, client or server authentication. The metrics tell only of the other one.";
+    "ssl.quorum.client.keyStore.password", "", "", Text, Used, "The password of that store.";
+    "ssl.quorum.client.keyStore.passwordPath", "", "", Text, Used, "A file with that password. It overrides the key above.";
+    "ssl.quorum.client.keyStore.type", "", "", STORE, Used, "The format of that store. It is not needed.";
     "ssl.quorum.protocol", "TLS", "", PROTOCOL, Used, "The same as ssl.protocol, between servers.";
     "ssl.quorum.enabledProtocols", "", "", Text, Used, "The same as ssl.enabledProtocols, between servers.";
     "ssl.quorum.ciphersuites", "", "", Text, Used, "The same as ssl.ciphersuites, between servers.";
@@ -412,7 +429,7 @@ keys! {
     "client.certReload", "false", "", TrueFalse, BY_FILES, "If true, changed certificates of the client port are reloaded.";
     "fips-mode", "true", "", TrueFalse, Meaningless("it chooses between Java's own implementations"), "Java's FIPS mode.";
     "autopurge.snapRetainCount", "3", "snapshots", Number(3, INT), Used, "How many snapshots to keep, with the log that they need.";
-    "autopurge.purgeInterval", "24", "", Interval, Used, "How often older snapshots and log files are deleted; 0 means never. On a disk that is three quarters full, that happens after each snapshot.";
+    "autopurge.purgeInterval", "", "", Interval, Used, "How often older snapshots and log files are deleted; 0 means never. On a disk that is three quarters full, that happens after each snapshot. If the key is absent, it happens only then.";
     "preAllocSize", "65536", "KiB", Number(0, INT), Used, "How much disk space is reserved for the log at a time.";
     "snapCount", "100000", "transactions", Number(2, INT), Used, "The most transactions between two snapshots. The actual number is random, and at least half of it. If it is not set, a large tree gets fewer snapshots.";
     "snapSizeLimitInKb", "4194304", "KiB", Number(-1, LONG / 1024), Used, "The most log between two snapshots; 0 or less means no limit.";
@@ -436,6 +453,8 @@ keys! {
     "globalOutstandingLimit", "1000", "requests", Number(1, INT), BUDGETS, "The most requests that may wait in the server.";
     "jute.maxbuffer", "1048575", "bytes", Number(1024, INT), Used, "The size of the largest request and the largest znode. Raising it also allows more operations in a `multi`, longer lists of children and of watches, longer ACLs, more identities, and more unread events.";
     "jute.maxbuffer.extrasize", "", "bytes", Number(0, INT), Meaningless("servers always take transactions that are up to 64 MiB larger than jute.maxbuffer"), "How much larger than jute.maxbuffer a stored record may be; the same again if absent.";
+    "multiRead.maxOps", "0", "reads", Number(-INT, INT), Used, "A `multiRead` with more reads is refused with `BadArguments`. With 0 or less, only [the usual limits](limits.md#sizes) apply.";
+    "multiRead.maxResponseBytes", "0", "bytes", Number(-INT, LONG), Used, "The same for a `multiRead` with a larger reply.";
     "enforceQuota", "false", "", TrueFalse, Used, "If true, writes that exceed a hard quota are refused, and those that exceed a soft one are logged. The leader decides, so set it on all servers.";
     "confinement", "auto", "", OneOf(&["auto", "off", "granted", "all"]), Used, "Unless it is `off`, each child of `/zookeeper/grants` reserves a subtree for some identities, and keeps them inside it. Other clients keep the rest of the tree with `granted`, and reach nothing with `all`. `auto` acts as `granted` while the tree has a grant. Set it on all servers. Apache's server does not know this key.";
     "clickHouseExtensions", "false", "", TrueFalse, Used, "If true, the server has the operations of ClickHouse Keeper, and announces them to ClickHouse. Apache's server does not know this key.";
@@ -449,7 +468,7 @@ keys! {
     "readonlymode.enabled", "false", "", TrueFalse, Used, "If true, a server without a quorum answers reads for the clients that accept old data.";
     "znode.container.checkIntervalMs", "60000", "milliseconds", Number(1, INT), Used, "How often the leader looks for empty containers and expired TTL nodes.";
     "znode.container.maxPerMinute", "10000", "nodes", Number(1, INT), Used, "The most containers and TTL nodes deleted per minute.";
-    "znode.container.maxNeverUsedIntervalMs", "300000", "milliseconds", Number(0, LONG), Used, "The time after which a container that never had a child is deleted; 0 means never.";
+    "znode.container.maxNeverUsedIntervalMs", "0", "milliseconds", Number(0, LONG), Used, "The time after which a container that never had a child is deleted; 0 means never.";
     "4lw.commands.whitelist", "srvr", "", Text, Used, "The four-letter words that are answered, separated by commas; * means all.";
     "DigestAuthenticationProvider.enabled", "true", "", TrueFalse, Used, "If true, clients can authenticate with name and password.";
     "DigestAuthenticationProvider.superDigest", "", "", Text, Used, "The name and digest (super:base64) of the user who may do everything. A change takes effect while the server runs.";

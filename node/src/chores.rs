@@ -17,8 +17,8 @@ use crate::shared::Shared;
 /// Starts the tasks. They end with the runtime.
 pub(crate) fn start(shared: &Arc<Shared>, report: &Report) {
     watch_the_clock(shared);
-    if let Some(interval) = shared.config.storage.purge_interval {
-        tokio::spawn(purge(shared.clone(), report.clone(), interval));
+    if shared.config.storage.purges_for_room {
+        tokio::spawn(purge(shared.clone(), report.clone()));
     }
     tokio::spawn(follow_keys(shared.given_file.clone(), report.clone()));
     repeat(shared, MEASURE_FILES_EVERY, facts::measure_files);
@@ -98,11 +98,18 @@ async fn follow_keys(zoo_cfg: PathBuf, report: Report) {
     }
 }
 
-/// Has old files removed by the clock, and earlier if room is short.
-async fn purge(shared: Arc<Shared>, report: Report, interval: Duration) {
-    let (mut every, mut shortage) = (tokio::time::interval(interval), Shortage::default());
+/// Has old files removed if room is short, and by the clock if there is an interval.
+async fn purge(shared: Arc<Shared>, report: Report) {
+    let interval = shared.config.storage.purge_interval;
+    let (mut every, mut shortage) = (interval.map(tokio::time::interval), Shortage::default());
     loop {
-        let is_time = tokio::time::timeout(LOOK_FOR_ROOM_EVERY, every.tick()).await;
+        let tick = async {
+            match &mut every {
+                Some(every) => every.tick().await,
+                None => std::future::pending().await,
+            }
+        };
+        let is_time = tokio::time::timeout(LOOK_FOR_ROOM_EVERY, tick).await;
         let files = *shared.metrics.files.lock();
         if shortage.calls_for_purge(&files) || is_time.is_ok() {
             report.send(Message::Purge);

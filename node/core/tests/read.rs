@@ -2,6 +2,8 @@
 
 mod click_house;
 mod confinement;
+mod deep;
+mod restored;
 
 use bytes::{BufMut, Bytes, BytesMut};
 use node_core::jute::Jute;
@@ -347,7 +349,7 @@ fn watches_that_come_back_hear_what_they_missed() {
     let caller = Caller {
         connection: ConnectionId(1),
         session: SESSION,
-        ids: &[],
+        ids: &[bob()],
         answer_bytes: usize::MAX,
     };
     let mut missed = Vec::new();

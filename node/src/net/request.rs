@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-use bytes::{Buf, Bytes};
+use bytes::{Buf, Bytes, BytesMut};
 use node_core::jute::{DecodeError, Reader};
 use node_core::limits::{self, Limit};
 use node_core::member::prep::{WriteRequest, ids_len};
@@ -110,8 +110,8 @@ impl OneRequest<'_> {
     ) -> Result<bool, ()> {
         let mut input = Reader::new(frame).limit_operations(self.operations_max(op));
         let RequestHeader { mut xid, .. } = input.read().map_err(drop)?;
-        let zxid = replica.last_zxid();
         let request = Request::read(op, &mut input).inspect_err(|error| self.report(error));
+        let multi_read = self.shared.config.sessions.multi_read;
         let answer = match &request {
             _ if op == OpCode::Ping => {
                 xid = PING_XID;
@@ -119,6 +119,10 @@ impl OneRequest<'_> {
             }
             Err(_) => Err(ErrorCode::MARSHALLING_ERROR),
             Ok(request) if !self.is_known(request) => Err(ErrorCode::MARSHALLING_ERROR),
+            Ok(Request::MultiRead(ops)) if ops.len() > multi_read.operations_max => {
+                report_refusal(self.shared, self.connection, Limit::Multi, "");
+                Err(ErrorCode::BAD_ARGUMENTS)
+            }
             Ok(request) => {
                 let answer = self.look_up(request, replica);
                 if read::is_too_long(request, &answer) {
@@ -137,12 +141,14 @@ impl OneRequest<'_> {
         };
         let err = answer.as_ref().err().map_or(0, |code| code.0);
         let body = answer.ok().flatten();
-        let start = self.outbox.bytes.len();
-        write_reply(
-            ReplyHeader { xid, zxid, err },
-            body.as_ref(),
-            &mut self.outbox.bytes,
-        );
+        let zxid = self.zxid_for(request.as_ref().ok(), replica);
+        let (header, start) = (ReplyHeader { xid, zxid, err }, self.outbox.bytes.len());
+        write_reply(header, body.as_ref(), &mut self.outbox.bytes);
+        if op == OpCode::MultiRead && self.outbox.bytes.len() - start > multi_read.bytes_max {
+            // Truncating would keep megabytes that no limit counts.
+            self.outbox.bytes = self.outbox.bytes[..start].into();
+            refuse_large_reply(self.shared, self.connection, header, &mut self.outbox.bytes);
+        }
         let path = request.as_ref().map_or("", path_of).as_bytes();
         reads.add(
             &self.shared.metrics,
@@ -151,6 +157,27 @@ impl OneRequest<'_> {
             &self.outbox.bytes[start..],
         );
         Ok(true)
+    }
+
+    /// The zxid in the reply to a read.
+    fn zxid_for(&self, request: Option<&Request>, replica: &Replica) -> Zxid {
+        match request {
+            // These are never queued behind a write, so the caller does not hold the lock.
+            Some(Request::SetWatches(set) | Request::SetWatches2 { watches: set, .. }) => {
+                let caller = caller(self.connection, self.ids);
+                read::zxid_of_restored(replica, &self.shared.watches.lock(), &caller, set)
+            }
+            _ => replica.last_zxid(),
+        }
+    }
+
+    /// Sends the events of some silenced watches, if the client may hear them by now.
+    pub(super) fn check_due_watches(&mut self, replica: &Replica) {
+        let caller = caller(self.connection, self.ids);
+        let missed = read::check_due(replica, &mut self.shared.watches.lock(), &caller);
+        for (event, path) in missed {
+            write_event(Zxid(-1), event, &path, &mut self.outbox.bytes);
+        }
     }
 
     /// Gives a response the form that this client understands.
@@ -312,6 +339,18 @@ pub(super) fn add_identities(shared: &Shared, connection: &Connection, mut new: 
 pub(super) fn report_refusal(shared: &Shared, connection: &Connection, limit: Limit, path: &str) {
     let who = format!("{} {path}", connection.peer);
     shared.metrics.reached(limit, &who.trim_end());
+}
+
+/// Writes the error in place of a reply above `multiRead.maxResponseBytes`.
+pub(super) fn refuse_large_reply(
+    shared: &Shared,
+    connection: &Connection,
+    header: ReplyHeader,
+    out: &mut BytesMut,
+) {
+    report_refusal(shared, connection, Limit::Answer, "");
+    let err = ErrorCode::BAD_ARGUMENTS.0;
+    write_reply(ReplyHeader { err, ..header }, None, out);
 }
 
 /// The path of the node whose data or children a read is about, or nothing.

@@ -83,7 +83,7 @@ impl LongRead {
         let mut watch = None;
         if let Some(path) = request.path().filter(|_| needs_watches(request))
             && !matches!(parts.front(), Some(Part::Error(_)))
-            && !watches.has(caller.connection, path, WatcherType::Children)
+            && !watches.has_child_watch(caller.connection, path)
         {
             watches.add(caller.connection, path, WatchKind::Child);
             watch = Some((caller.connection, path.to_owned()));

@@ -17,9 +17,9 @@ use crate::proto::code::ErrorCode;
 use crate::proto::data::{Id, Stat, perms};
 use crate::replica::Replica;
 use crate::replica::tree::Node;
-use crate::replica::watch::{ConnectionId, WatchKind, WatchTable, WatcherType};
+use crate::replica::watch::{Access, ConnectionId, WatchKind, WatchTable, WatcherType};
 use crate::replica::{acl, click_house};
-use crate::zxid::SessionId;
+use crate::zxid::{SessionId, Zxid};
 pub(super) use reply::Reply;
 
 /// The error for a list of too many children. Every client knows this one.
@@ -221,16 +221,62 @@ fn set_watches(
     recursive: &[String],
 ) -> Vec<(EventType, String)> {
     let (tree, reach) = (replica.tree(), replica.reach(caller.ids));
+    let mut checks = Reply::new(replica, caller, 0);
+    let access = |node: Node<'_>| checks.access(node);
     if reach.is_everything() {
-        return watches.set_watches(tree, caller.connection, set, persistent, recursive);
+        return watches.set_watches(
+            tree,
+            caller.connection,
+            set,
+            [persistent, recursive],
+            access,
+        );
     }
     let (set, persistent, recursive) =
         select(set, persistent, recursive, |path| reach.may_read(path));
-    watches.set_watches(tree, caller.connection, &set, &persistent, &recursive)
+    watches.set_watches(
+        tree,
+        caller.connection,
+        &set,
+        [&persistent, &recursive],
+        access,
+    )
 }
 
-/// The part of a `setWatches` with this body that [`read`] leaves out, if there is one. Java's client sends its watches before it logs
-/// in with SASL, so read that part again when the client has a new identity.
+/// The zxid for the reply to a `setWatches` that has been carried out.
+///
+/// A client restores its watches from the last zxid that it has seen. So while events may wait for its login, the reply to `setWatches`
+/// keeps that zxid where it was. Otherwise a connection that breaks before the login would lose those events.
+#[must_use]
+pub fn zxid_of_restored(
+    replica: &Replica,
+    watches: &WatchTable,
+    caller: &Caller<'_>,
+    set: &SetWatches,
+) -> Zxid {
+    let is_confined = !replica.reach(caller.ids).is_everything();
+    match is_confined || watches.has_closed(caller.connection) {
+        true => replica.last_zxid().min(set.relative_zxid),
+        false => replica.last_zxid(),
+    }
+}
+
+/// Checks some of the client's [due watches](WatchTable::has_due), and returns the events that it may hear now.
+pub fn check_due(
+    replica: &Replica,
+    watches: &mut WatchTable,
+    caller: &Caller<'_>,
+) -> Vec<(EventType, String)> {
+    let (reach, mut checks) = (replica.reach(caller.ids), Reply::new(replica, caller, 0));
+    watches.check_due(replica.tree(), caller.connection, |path, node| match node {
+        _ if !reach.may_read(path) => Access::Closed,
+        Some(node) => checks.access(node),
+        None => Access::Open,
+    })
+}
+
+/// The part of a `setWatches` with this body that [`read`] leaves out, if there is one. A client may send its watches before it logs
+/// in, so read that part again when the client has a new identity.
 #[must_use]
 pub fn out_of_reach(replica: &Replica, ids: &[Id], op: OpCode, body: Bytes) -> Option<Request> {
     let reach = replica.reach(ids);

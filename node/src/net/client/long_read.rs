@@ -18,7 +18,7 @@ use super::{LISTEN_PAUSE, Task, sleep};
 use crate::clients::memory::Part;
 use crate::clients::outbox::Unsent;
 use crate::metrics::tally::Reads;
-use crate::net::request::{path_of, report_refusal};
+use crate::net::request::{path_of, refuse_large_reply, report_refusal};
 use crate::threads;
 
 /// How often a reply waits in vain for other clients to read theirs. Then it goes on, and the limit closes those that hold the most.
@@ -46,11 +46,17 @@ impl Task {
         drop(first);
         let made = self.make_pieces(&mut read, bytes_of(&earlier)).await;
         let reply = read.end(&mut shared.replica.write(), &mut shared.watches.lock());
-        let Some(reply) = made.and(reply) else {
+        let Some(mut reply) = made.and(reply) else {
             // Later events must not arrive without the earlier ones.
             self.connection.discard();
             return None;
         };
+        let bytes_max = shared.config.sessions.multi_read.bytes_max;
+        if request.op() == OpCode::MultiRead && bytes_of(&reply.pieces) > bytes_max {
+            let mut refusal = BytesMut::new();
+            refuse_large_reply(&shared, &self.connection, reply.header, &mut refusal);
+            (reply.pieces, reply.reached) = (vec![refusal], None);
+        }
         self.skip_frame();
         self.count_reply(&request, &reply, asked);
         self.count_buffers(&Unsent::default());

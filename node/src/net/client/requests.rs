@@ -128,7 +128,10 @@ impl Task {
                 self.unbind(&mut request);
                 let counted = &self.shared.metrics.counted;
                 counted.handshakes.add(1);
-                counted.reconnects.add((request.session.0 != 0).into());
+                match request.session.0 {
+                    0 => counted.add_operations(OpCode::CreateSession, 1),
+                    _ => counted.reconnects.add(1),
+                }
                 self.connection.received.fetch_add(1, Ordering::Relaxed);
                 self.shared
                     .connections
@@ -383,8 +386,8 @@ impl Task {
             if is_costly || self.is_long_read || is_list && began.elapsed() >= TIME_SLICE {
                 return Ok(Batch::Paused(Pause::Sending));
             }
-            // The next request has other identities.
-            if op == Some(OpCode::Auth) {
+            // The next request has other identities, or must wait for missed events.
+            if let Some(OpCode::Auth | OpCode::SetWatches | OpCode::SetWatches2) = op {
                 break;
             }
         }

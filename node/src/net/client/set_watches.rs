@@ -1,6 +1,7 @@
 //! Splits a large `setWatches`, so that others are served in between. Java's client does the same before it sends one.
 //!
 //! Watches that are out of a client's reach are held back until it logs in. Then they are set, and it gets the events that it has missed.
+//! Those that only an ACL silences wait in the table of watches, and are checked again at the same moment.
 
 use std::collections::VecDeque;
 use std::pin::pin;
@@ -22,14 +23,21 @@ pub(super) struct HeldBack {
     frames: VecDeque<(usize, Bytes)>,
     /// The memory that they take.
     pub(super) bytes: usize,
+    /// The number of identities when the table was last told of a login. `None` until the client restores watches.
+    known_ids: Option<usize>,
+    /// True if the table may have silenced watches that are due for a check.
+    may_be_due: bool,
 }
 
 impl HeldBack {
     /// Keeps what a frame of `setWatches` has out of the client's reach. Ignores other operations.
     pub(super) fn note(&mut self, replica: &Replica, ids: &[Id], op: OpCode, frame: &Bytes) {
-        if matches!(op, OpCode::SetWatches | OpCode::SetWatches2)
-            && let Some(rest) = read::out_of_reach(replica, ids, op, frame.slice(8..))
-        {
+        if !matches!(op, OpCode::SetWatches | OpCode::SetWatches2) {
+            return;
+        }
+        self.known_ids.get_or_insert(ids.len());
+        self.may_be_due = true;
+        if let Some(rest) = read::out_of_reach(replica, ids, op, frame.slice(8..)) {
             let mut kept = BytesMut::from(&frame[..8]);
             rest.encode(&mut kept);
             self.bytes += ENTRY_BYTES + kept.len();
@@ -40,21 +48,28 @@ impl HeldBack {
 }
 
 impl Task {
-    /// True if the client has logged in since some of its watches were held back.
-    pub(super) fn has_watches_to_resume(&self) -> bool {
-        let is_due = |(ids, _): &(usize, Bytes)| *ids < self.connection.ids.lock().len();
-        self.held_back.frames.front().is_some_and(is_due) && self.shared.is_serving()
+    /// True if the client has logged in since some of its watches were held back or silenced.
+    pub(super) fn has_watches_to_resume(&mut self) -> bool {
+        let held = &mut self.held_back;
+        let Some(known_ids) = held.known_ids else {
+            return false;
+        };
+        let (id, ids) = (self.connection.id, self.connection.ids.lock().len());
+        if known_ids < ids {
+            self.shared.watches.lock().check_again(id);
+            (held.known_ids, held.may_be_due) = (Some(ids), true);
+        }
+        held.may_be_due = held.may_be_due && self.shared.watches.lock().has_due(id);
+        let has_frame = held.frames.front().is_some_and(|(then, _)| *then < ids);
+        (held.may_be_due || has_frame) && self.shared.is_serving()
     }
 
-    /// Tries the oldest of them again. `None` if the connection is to close.
+    /// Tries some of them again. `None` if the connection is to close.
     pub(super) async fn resume_watches(&mut self) -> Option<()> {
         let _first = self.in_line(pin!(threads::join_slow_line())).await?;
         let began = self.in_line(pin!(threads::join_round())).await?;
-        let (_, frame) = self.held_back.frames.pop_front()?;
-        self.held_back.bytes -= ENTRY_BYTES + frame.len();
         let (ids, op) = (self.connection.ids.lock().clone(), OpCode::SetWatches2);
         let replica = self.shared.replica.read();
-        self.held_back.note(&replica, &ids, op, &frame);
         let mut request = OneRequest {
             connection: &self.connection,
             shared: &self.shared,
@@ -62,9 +77,16 @@ impl Task {
             ids: &ids,
             watches: None,
         };
-        let outcome = request.read_part(op, frame, &replica);
+        if self.held_back.may_be_due {
+            request.check_due_watches(&replica);
+        } else {
+            let (_, frame) = self.held_back.frames.pop_front()?;
+            self.held_back.bytes -= ENTRY_BYTES + frame.len();
+            self.held_back.note(&replica, &ids, op, &frame);
+            request.read_part(op, frame, &replica).ok()?;
+        }
         threads::count_costly(began.elapsed());
-        outcome.ok()
+        Some(())
     }
 }
 

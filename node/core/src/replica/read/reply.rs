@@ -1,4 +1,4 @@
-//! Reads that look at many nodes for one reply: those of a `multiRead`, and ClickHouse's lists.
+//! Reads that look at many nodes for one reply: those of a `multiRead`, ClickHouse's lists, and restored watches.
 
 use super::{Caller, TOO_LONG, names};
 use crate::jute::Jute;
@@ -10,6 +10,7 @@ use crate::proto::data::{Id, Stat, perms};
 use crate::replica::Replica;
 use crate::replica::acl::CheckedAcls;
 use crate::replica::tree::Node;
+use crate::replica::watch::Access;
 
 /// The client that a reply is made for, and the work that it may still cause.
 pub(crate) struct Reply<'a> {
@@ -113,6 +114,15 @@ impl<'a> Reply<'a> {
             }
         }
         Ok(listing)
+    }
+
+    /// Whether a node's ACL lets the client read it.
+    pub(super) fn access(&mut self, node: Node<'_>) -> Access {
+        match self.checked.is_at_limit() {
+            true => Access::Unchecked,
+            false if self.permits(node) => Access::Open,
+            false => Access::Closed,
+        }
     }
 
     fn permits(&mut self, node: Node<'_>) -> bool {

@@ -3,9 +3,11 @@
 //! Each watched path is stored once, with a small sorted vector of watchers. A watcher is a connection's slot and its
 //! modes in the two tables, *data* and *child*. Each connection knows its paths, so closing it needs no search.
 
+mod restored;
 mod table;
 mod trigger;
 
+pub(crate) use restored::Access;
 pub use table::WatchTable;
 
 use crate::proto::client::EventType;
@@ -58,9 +60,9 @@ impl WatcherType {
 
     fn modes(self) -> u8 {
         match self {
-            Self::Children => CHILD,
-            Self::Data => DATA,
-            Self::Any => DATA_TABLE | CHILD_TABLE,
+            Self::Children => CHILD | SILENCED_CHILD,
+            Self::Data => DATA | SILENCED_DATA | SILENCED_CREATION,
+            Self::Any => DATA_TABLE | CHILD_TABLE | SILENCED,
             Self::Persistent => DATA_PERSISTENT | CHILD_PERSISTENT,
             Self::Recursive => RECURSIVE,
         }
@@ -96,6 +98,11 @@ const DATA_PERSISTENT: u8 = 2;
 const RECURSIVE: u8 = 4;
 const CHILD: u8 = 8;
 const CHILD_PERSISTENT: u8 = 16;
+/// One-time watches whose event waits for a login, by the list of `setWatches` that they belong in. They are in neither table.
+const SILENCED_DATA: u8 = 32;
+const SILENCED_CREATION: u8 = 64;
+const SILENCED_CHILD: u8 = 128;
+const SILENCED: u8 = SILENCED_DATA | SILENCED_CREATION | SILENCED_CHILD;
 const DATA_TABLE: u8 = DATA | DATA_PERSISTENT | RECURSIVE;
 const CHILD_TABLE: u8 = CHILD | CHILD_PERSISTENT;
 

@@ -2,9 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::restored::Restored;
 use super::{
-    CHILD_TABLE, ConnectionId, DATA_PERSISTENT, DATA_TABLE, RECURSIVE, WatchCounts, WatchKind,
-    WatcherType,
+    CHILD, CHILD_TABLE, ConnectionId, DATA_PERSISTENT, DATA_TABLE, RECURSIVE, SILENCED,
+    WatchCounts, WatchKind, WatcherType,
 };
 use crate::hash::Seed;
 use crate::limits;
@@ -35,6 +36,8 @@ pub(super) struct Watching {
     pub(super) paths: BTreeSet<u32>,
     /// True if its watches only wait to be removed.
     pub(super) has_ended: bool,
+    /// `None` unless it has restored watches.
+    pub(super) restored: Option<Box<Restored>>,
     /// Estimated memory of its watches.
     bytes: usize,
     /// The number of its paths in the data table.
@@ -84,8 +87,19 @@ impl WatchTable {
 
     /// Registers a watch. Kinds at the same path coexist.
     pub fn add(&mut self, connection: ConnectionId, path: &str, kind: WatchKind) {
-        let at = self.watch_path(path);
+        self.add_modes(connection, path, kind.modes());
+    }
+
+    pub(super) fn add_modes(&mut self, connection: ConnectionId, path: &str, modes: u8) {
         let slot = self.connection_slot(connection);
+        if self.give_modes(slot, path, modes) {
+            self.make_room(2 * (limits::WATCH_BYTES + path.len()));
+        }
+    }
+
+    /// Returns true if the connection had no watch at this path.
+    pub(super) fn give_modes(&mut self, slot: u32, path: &str, modes: u8) -> bool {
+        let at = self.watch_path(path);
         let watchers = &mut self.watched[at].watchers;
         let found = watchers.binary_search_by_key(&slot, |watcher| watcher.connection);
         let place = found.unwrap_or_else(|place| {
@@ -94,12 +108,10 @@ impl WatchTable {
             place
         });
         let before = watchers[place].modes;
-        let after = before | kind.modes();
+        let after = before | modes;
         watchers[place].modes = after;
         self.note_change(at, slot, before, after);
-        if before == 0 {
-            self.make_room(2 * (limits::WATCH_BYTES + path.len()));
-        }
+        before == 0
     }
 
     /// Removes watches of ended connections. Those count towards no limit, so they must go faster than others come.
@@ -162,6 +174,7 @@ impl WatchTable {
             id,
             paths: BTreeSet::new(),
             has_ended: false,
+            restored: None,
             bytes: 0,
             data: 0,
         };
@@ -197,6 +210,13 @@ impl WatchTable {
         self.data_paths -= usize::from(watched.data > 0);
         step(&mut watched.data, DATA_TABLE);
         self.data_paths += usize::from(watched.data > 0);
+        if (before | after) & SILENCED != 0 {
+            let silenced = &mut watching.restored.get_or_insert_default().silenced;
+            match after & SILENCED {
+                0 => silenced.remove(&at),
+                _ => silenced.insert(at),
+            };
+        }
         let bytes = limits::WATCH_BYTES + watched.path.len();
         if before == 0 {
             watching.paths.insert(at);
@@ -329,6 +349,15 @@ impl WatchTable {
             WatcherType::Persistent => DATA_PERSISTENT,
             other => other.modes(),
         };
+        self.has_modes(connection, path, modes)
+    }
+
+    /// True if the next change of a node's children triggers a one-time watch of this connection.
+    pub(crate) fn has_child_watch(&self, connection: ConnectionId, path: &str) -> bool {
+        self.has_modes(connection, path, CHILD)
+    }
+
+    pub(super) fn has_modes(&self, connection: ConnectionId, path: &str, modes: u8) -> bool {
         let (Some(at), Some(slot)) = (self.find(path), self.by_id.get(&connection)) else {
             return false;
         };
@@ -339,8 +368,12 @@ impl WatchTable {
 
     /// Removes a connection's watches of a type. Returns false if there was none (`removeWatches`).
     pub fn remove(&mut self, connection: ConnectionId, path: &str, kind: WatcherType) -> bool {
+        self.remove_modes(connection, path, kind.modes())
+    }
+
+    pub(super) fn remove_modes(&mut self, connection: ConnectionId, path: &str, modes: u8) -> bool {
         match (self.find(path), self.by_id.get(&connection).copied()) {
-            (Some(at), Some(slot)) => self.take_modes(at, slot, kind.modes()),
+            (Some(at), Some(slot)) => self.take_modes(at, slot, modes),
             _ => false,
         }
     }

@@ -1,20 +1,21 @@
-//! Triggers watches: by the changes of a transaction, or by those that a reconnecting client has missed.
+//! Triggers watches by the changes of a transaction.
 
 use std::collections::BTreeSet;
 
 use super::{
-    CHILD, CHILD_TABLE, ConnectionId, DATA, DATA_TABLE, Fired, RECURSIVE, WatchKind, WatchTable,
+    CHILD, CHILD_TABLE, ConnectionId, DATA, DATA_TABLE, Fired, RECURSIVE, SILENCED_CHILD,
+    SILENCED_CREATION, SILENCED_DATA, WatchTable,
 };
 use crate::limits;
-use crate::proto::client::{EventType, SetWatches};
+use crate::proto::client::EventType;
 use crate::proto::data::AclList;
 use crate::replica::path;
-use crate::replica::tree::{Change, ChangeKind, DataTree};
+use crate::replica::tree::{Change, ChangeKind};
 
 impl WatchTable {
     /// Appends the events that a transaction's changes trigger to `fired`, in order. `may_read` tells whether a
-    /// connection may read a node with this ACL and path. If it may not, it gets no event, but its one-time watch is used up all
-    /// the same.
+    /// connection may read a node with this ACL and path. If it may not, it gets no event, and its one-time watch is used up, as
+    /// with Apache. Only if it has restored watches, and so may be about to log in, is the watch [silenced](super::restored) instead.
     pub fn trigger(
         &mut self,
         changes: &[Change],
@@ -26,27 +27,42 @@ impl WatchTable {
         }
         for change in changes {
             let (path, acl) = (&*change.path, &change.acl);
-            let event = match change.kind {
-                ChangeKind::Created => EventType::NodeCreated,
-                ChangeKind::DataChanged => EventType::NodeDataChanged,
-                ChangeKind::Deleted => EventType::NodeDeleted,
+            let (event, mode) = match change.kind {
+                ChangeKind::Created => (EventType::NodeCreated, SILENCED_CREATION),
+                ChangeKind::DataChanged => (EventType::NodeDataChanged, SILENCED_DATA),
+                ChangeKind::Deleted => (EventType::NodeDeleted, SILENCED_DATA),
             };
-            let at = self.find(path);
-            let heard = self.take(at, path, DATA_TABLE);
-            self.fire(event, path, &heard, acl, &mut may_read, fired);
+            let (at, mut spent) = (self.find(path), [Vec::new(), Vec::new()]);
+            let heard = self.take(at, path, DATA_TABLE, &mut spent[0]);
+            let mut denied = self.fire(event, path, &heard, acl, &mut may_read, fired);
             if change.kind == ChangeKind::Deleted {
-                let mut child = self.take(at, path, CHILD_TABLE);
+                let mut child = self.take(at, path, CHILD_TABLE, &mut spent[1]);
                 child.retain(|slot| heard.binary_search(slot).is_err());
-                self.fire(event, path, &child, acl, &mut may_read, fired);
+                denied.extend(self.fire(event, path, &child, acl, &mut may_read, fired));
+                denied.sort_unstable();
             }
+            self.silence(path, mode, &spent[0], &denied);
+            self.silence(path, SILENCED_CHILD, &spent[1], &denied);
             if change.kind != ChangeKind::DataChanged && self.child > 0 {
                 let (parent, acl) = (path::parent(path), &change.parent_acl);
-                let heard = self.take(self.find(parent), parent, CHILD_TABLE);
+                let mut spent = Vec::new();
+                let heard = self.take(self.find(parent), parent, CHILD_TABLE, &mut spent);
                 let event = EventType::NodeChildrenChanged;
-                self.fire(event, parent, &heard, acl, &mut may_read, fired);
+                let denied = self.fire(event, parent, &heard, acl, &mut may_read, fired);
+                self.silence(parent, SILENCED_CHILD, &spent, &denied);
             }
         }
         self.release_idle();
+    }
+
+    /// Gives back the `spent` watches of the connections that were `denied` their event. Both lists are sorted.
+    #[inline]
+    fn silence(&mut self, path: &str, mode: u8, spent: &[u32], denied: &[u32]) {
+        for slot in denied {
+            if spent.binary_search(slot).is_ok() {
+                self.give_modes(*slot, path, mode);
+            }
+        }
     }
 
     /// The connections that these changes would send an event to. If finding them takes too long, all that have a watch.
@@ -86,6 +102,7 @@ impl WatchTable {
         hit.map(|(watching, _)| watching.id).collect()
     }
 
+    /// Returns those of `heard` that may not read.
     fn fire(
         &self,
         event: EventType,
@@ -94,10 +111,15 @@ impl WatchTable {
         acl: &AclList,
         may_read: &mut impl FnMut(ConnectionId, &AclList, &str) -> bool,
         fired: &mut Vec<Fired>,
-    ) {
-        let heard = heard.iter().map(|slot| &self.connections[*slot as usize]);
-        let ids = heard.filter(|it| !it.has_ended).map(|it| it.id);
-        let connections: Vec<_> = ids.filter(|id| may_read(*id, acl, path)).collect();
+    ) -> Vec<u32> {
+        let (mut connections, mut denied) = (Vec::new(), Vec::new());
+        for slot in heard {
+            match &self.connections[*slot as usize] {
+                it if it.has_ended => {}
+                it if may_read(it.id, acl, path) => connections.push(it.id),
+                _ => denied.push(*slot),
+            }
+        }
         if !connections.is_empty() {
             fired.push(Fired {
                 event,
@@ -105,18 +127,23 @@ impl WatchTable {
                 connections,
             });
         }
+        denied
     }
 
     /// Returns the connections that an event in a table reaches, sorted, and removes their one-time watches there.
     /// Connections without any watch left keep their slot until [`release_idle`](Self::release_idle).
     /// `at` is where the path was found. The event before may have left it vacant.
-    fn take(&mut self, at: Option<u32>, path: &str, table: u8) -> Vec<u32> {
+    /// Those with restored watches that lose a one-time watch are also added to `spent`.
+    fn take(&mut self, at: Option<u32>, path: &str, table: u8, spent: &mut Vec<u32>) -> Vec<u32> {
         let mut heard = Vec::new();
         if let Some(at) = at.filter(|at| !self.watched[*at].watchers.is_empty()) {
             self.examined += self.watched[at].watchers.len() as u64;
-            self.take_from_all(at, |watcher, _| {
+            self.take_from_all(at, |watcher, watching| {
                 if watcher.modes & table != 0 {
                     heard.push(watcher.connection);
+                }
+                if watching.restored.is_some() && watcher.modes & table & (DATA | CHILD) != 0 {
+                    spent.push(watcher.connection);
                 }
                 table & (DATA | CHILD)
             });
@@ -139,53 +166,12 @@ impl WatchTable {
     /// Frees the slots of connections that have no watch left.
     pub(super) fn release_idle(&mut self) {
         for slot in std::mem::take(&mut self.idle) {
-            self.by_id.remove(&self.connections[slot as usize].id);
-            self.free_connections.push(slot);
-        }
-    }
-
-    /// Registers the watches of a reconnecting client (`setWatches2`). Where it has missed a change, returns the event
-    /// instead.
-    pub fn set_watches(
-        &mut self,
-        tree: &DataTree,
-        connection: ConnectionId,
-        watches: &SetWatches,
-        persistent: &[String],
-        recursive: &[String],
-    ) -> Vec<(EventType, String)> {
-        let since = watches.relative_zxid;
-        let (mut missed, mut tree) = (Vec::new(), tree.finder());
-        for path in &watches.data {
-            match tree.get(path).map(|node| node.persisted().mzxid) {
-                None => missed.push((EventType::NodeDeleted, path.clone())),
-                Some(mzxid) if mzxid > since => {
-                    missed.push((EventType::NodeDataChanged, path.clone()))
-                }
-                Some(_) => self.add(connection, path, WatchKind::Data),
+            let watching = &self.connections[slot as usize];
+            // Its last watch may have come back silenced.
+            if watching.paths.is_empty() {
+                self.by_id.remove(&watching.id);
+                self.free_connections.push(slot);
             }
         }
-        for path in &watches.exist {
-            match tree.get(path) {
-                Some(_) => missed.push((EventType::NodeCreated, path.clone())),
-                None => self.add(connection, path, WatchKind::Data),
-            }
-        }
-        for path in &watches.child {
-            match tree.get(path).map(|node| node.persisted().pzxid) {
-                None => missed.push((EventType::NodeDeleted, path.clone())),
-                Some(pzxid) if pzxid > since => {
-                    missed.push((EventType::NodeChildrenChanged, path.clone()));
-                }
-                Some(_) => self.add(connection, path, WatchKind::Child),
-            }
-        }
-        for path in persistent {
-            self.add(connection, path, WatchKind::Persistent);
-        }
-        for path in recursive {
-            self.add(connection, path, WatchKind::Recursive);
-        }
-        missed
     }
 }

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use node_core::proto::client::OpCode;
 use node_core::proto::txn::Txn;
 
 use super::Metrics;
@@ -81,6 +82,8 @@ pub(crate) struct Reads {
     pub(crate) count: u64,
     /// The xid and the operation of the last one.
     pub(crate) last: (i32, i32),
+    /// The value of `count` when the operation last changed. Neighbours mostly have the same.
+    counted: u64,
 }
 
 impl Reads {
@@ -110,8 +113,18 @@ impl Reads {
         metrics.warnings.check_size(path, bytes);
         let by_name = &metrics.counted.read_per_namespace;
         self.sizes.add(by_name, path, bytes.saturating_sub(4));
+        if request.1 != self.last.1 {
+            self.hand_in_operations(metrics);
+        }
         self.count += 1;
         self.last = request;
+    }
+
+    fn hand_in_operations(&mut self, metrics: &Metrics) {
+        let count = self.count - std::mem::replace(&mut self.counted, self.count);
+        if let Some(op) = OpCode::from_number(self.last.1).filter(|_| count > 0) {
+            metrics.counted.add_operations(op, count);
+        }
     }
 
     /// Adds the request in a frame that `read_plainly` has answered.
@@ -124,6 +137,7 @@ impl Reads {
 
     /// Counts them all. They took this long.
     pub(crate) fn hand_in(&mut self, metrics: &Metrics, took: Duration) {
+        self.hand_in_operations(metrics);
         let counted = &metrics.counted;
         counted.read_latency.times(took, self.count);
         counted.sent.add(self.count);

@@ -13,10 +13,19 @@ use crate::turns::create;
 
 /// The lines with these `words` that a server logs. A process has only one log, so the test must be [`alone`].
 fn logged(words: &str, play: impl FnOnce(&Ensemble)) -> Vec<String> {
+    logged_with("", words, play)
+}
+
+/// The same with more lines in `zoo.cfg`.
+pub(crate) fn logged_with(
+    settings: &str,
+    words: &str,
+    play: impl FnOnce(&Ensemble),
+) -> Vec<String> {
     let file = tempfile::NamedTempFile::new().unwrap();
     let log = tracing_subscriber::fmt().with_ansi(false);
     log.with_writer(file.reopen().unwrap()).init();
-    play(&Ensemble::start(1));
+    play(&Ensemble::start_with(1, settings));
     let text = std::fs::read_to_string(file.path()).unwrap();
     let lines = text.lines().filter(|line| line.contains(words));
     lines.map(String::from).collect()

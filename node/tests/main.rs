@@ -9,6 +9,7 @@ mod config_rule;
 mod configuration;
 mod crash_prefixes;
 mod damage;
+mod defaults;
 mod first_life;
 mod full_disk;
 mod home;

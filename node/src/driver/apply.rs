@@ -6,6 +6,7 @@ use node_core::limits;
 use node_core::member::work::{self, Work};
 
 use super::Driver;
+use super::deletions::Deletions;
 use super::gauges::{self, Applied};
 use crate::net::pipelined::Overdraft;
 
@@ -13,6 +14,7 @@ impl Driver {
     pub(super) fn perform(&mut self, work: impl IntoIterator<Item = Work>) {
         let (metrics, mut applied) = (&self.shared.metrics, Applied::default());
         let mut slow = Vec::new();
+        let mut deletions = Deletions::default();
         let last = {
             let mut replica = self.shared.replica.write();
             let mut watches = self.shared.watches.lock();
@@ -22,6 +24,7 @@ impl Driver {
                     (Work::SetConfig { .. }, _) if self.shared.config.quorum.is_none() => continue,
                     (Work::Apply { entry, waiting, .. }, audit) => {
                         applied.add(metrics, entry);
+                        deletions.note(metrics, replica.tree(), entry);
                         metrics.warnings.check_write(replica.tree(), &entry.txn);
                         audit
                             .iter_mut()
@@ -50,6 +53,7 @@ impl Driver {
         };
         self.clients.wake();
         self.count_applied(applied);
+        deletions.log();
         if !slow.is_empty() {
             self.report_slow_writes(slow);
         }

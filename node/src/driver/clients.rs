@@ -174,6 +174,7 @@ impl Clients for LocalClients {
         });
         if let Some((write, took)) = write {
             metrics.counted.write_latency.time(took);
+            metrics.counted.add_operations(write.op, 1);
             if took >= self.shared.config.storage.slow_write {
                 self.late = Some(Late {
                     op: write.op,

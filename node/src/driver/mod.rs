@@ -7,6 +7,7 @@ mod apply;
 mod audit;
 mod catch_up;
 mod clients;
+mod deletions;
 mod effects;
 mod ending;
 mod fair_queue;

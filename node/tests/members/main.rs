@@ -4,6 +4,7 @@
 
 mod addresses;
 mod admin;
+mod advisories;
 mod apache_names;
 mod audit;
 mod behind_writes;
@@ -12,6 +13,7 @@ mod busy;
 mod catch_up;
 mod client_port;
 mod client_threads;
+mod deletions;
 mod ensemble;
 mod fairness;
 mod full_sockets;

@@ -90,6 +90,11 @@ pub(crate) fn answer(shared: &Shared, name: &str, trace_mask: Option<&str>) -> V
     framed(command.names[0], (command.run)(&call))
 }
 
+/// True if the answer gets the status 500. Apache's `monitor` fails without a quorum, and that is how Zabbix's template notices an outage.
+pub(crate) fn is_failure(shared: &Shared, name: &str) -> bool {
+    matches!(name, "monitor" | "mntr") && !shared.is_serving()
+}
+
 /// True if a command looks at all connections, watches or ephemeral nodes.
 pub(crate) fn is_long(name: &str) -> bool {
     let long = ["crst", "cons", "dump", "stat", "wchs", "wchc", "wchp"];

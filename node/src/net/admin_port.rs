@@ -188,6 +188,10 @@ impl Port {
 
     async fn command(&self, name: String, uri: Uri) -> Result<Response, Refusal> {
         let (is_long, is_probe) = (commands::is_long(&name), name == "ruok");
+        let status = match commands::is_failure(&self.shared, &name) {
+            true => StatusCode::INTERNAL_SERVER_ERROR,
+            false => StatusCode::OK,
+        };
         let run = move |shared: &Shared| {
             let fields = commands::answer(shared, &name, parameter(&uri, "traceMask"));
             format!("{fields:#}\n")
@@ -206,7 +210,7 @@ impl Port {
                 "Too many large answers are unread; try again later",
             );
         };
-        Ok((JSON, Bytes::from_owner(Unread { text, _room })).into_response())
+        Ok((status, JSON, Bytes::from_owner(Unread { text, _room })).into_response())
     }
 
     /// Returns the caller's identities, if the ACL of the root gives them all permissions.

@@ -286,3 +286,36 @@ fn collectd_and_zk_shell_find_their_lines() {
         "{dump}"
     );
 }
+
+#[test]
+fn monitor_fails_without_a_quorum() {
+    let (mut ensemble, ports) = start(2, "");
+    let status = |name| http(ports[0], &format!("GET /commands/{name}"), "").0[9..12].to_owned();
+    assert_eq!(status("monitor"), "200");
+    ensemble.stop(2);
+    wait("the quorum is lost", || status("monitor") == "500");
+    assert_eq!([status("mntr"), status("ruok")], ["500", "200"]);
+    assert!(command(ports[0], "monitor")["uptime"].is_number());
+}
+
+#[test]
+fn requests_are_counted_by_their_operation() {
+    let ensemble = Ensemble::start(1);
+    let mut client = ensemble.client(1);
+    assert_eq!(client.create("/a").unwrap(), 0);
+    let [exists, get] = [OpCode::Exists, OpCode::GetData].map(|op| (op, b"\0\0\0\x02/a\0"));
+    client.send_all(&[get, get, exists, get]).unwrap();
+    client.send(&Request::CloseSession).unwrap();
+    (0..5).for_each(|_| assert_eq!(client.answer().unwrap(), 0));
+    let names = [
+        "create_session",
+        "create",
+        "get_data",
+        "exists",
+        "close_session",
+        "delete",
+        "total",
+    ];
+    let counts = || names.map(|name| ensemble.count(1, &format!("op_count_{name}")));
+    wait("all are counted", || counts() == [1, 1, 3, 1, 1, 0, 7]);
+}

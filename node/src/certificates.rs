@@ -9,7 +9,7 @@ use node_core::limits;
 use parking_lot::Mutex;
 use rustix::fs::OFlags;
 use sasl::Password;
-use tls::{Endpoint, Store};
+use tls::{Endpoint, Rules, Store};
 
 use crate::config::tls::{StoreFile, Stores, Tls};
 use crate::config::{ConfigError, Problem};
@@ -40,6 +40,8 @@ struct Contents {
     key_store: Content,
     key: Option<Content>,
     trust_store: Option<Content>,
+    callers: Option<Content>,
+    dialing: Option<Content>,
 }
 
 #[derive(PartialEq)]
@@ -148,23 +150,39 @@ impl Contents {
             key_store: Content::read(&stores.key_store)?,
             key: optional(&stores.key)?,
             trust_store: optional(&stores.trust_store)?,
+            callers: optional(&stores.callers)?,
+            dialing: optional(&stores.dialing)?,
         })
     }
 
     fn endpoint(&self, stores: &Stores) -> Result<Endpoint, Problem> {
-        let mut keys = self.key_store.parse()?;
-        if let Some(key) = &self.key {
-            keys = keys.with_keys_of(key.parse()?);
+        let (own, trusted) = (
+            (&self.key_store, self.key.as_ref()),
+            self.trust_store.as_ref(),
+        );
+        let mut accepting = endpoint(own, self.callers.as_ref().or(trusted), &stores.rules)?;
+        if trusted.is_some() && (self.callers.is_some() || self.dialing.is_some()) {
+            let keys = self.dialing.as_ref().map_or(own, |it| (it, None));
+            accepting.client = endpoint(keys, trusted, &stores.rules)?.client;
         }
-        let trusted = self.trust_store.as_ref().map(Content::parse).transpose()?;
-        Endpoint::new(keys, trusted, &stores.rules).map_err(|error| {
-            let trust_store = stores
-                .trust_store
-                .as_ref()
-                .filter(|_| matches!(error, tls::Error::Trust(_)));
-            problem(&trust_store.unwrap_or(&stores.key_store).path, &error)
-        })
+        Ok(accepting)
     }
+}
+
+fn endpoint(
+    (key_store, key): (&Content, Option<&Content>),
+    trust_store: Option<&Content>,
+    rules: &Rules,
+) -> Result<Endpoint, Problem> {
+    let mut keys = key_store.parse()?;
+    if let Some(key) = key {
+        keys = keys.with_keys_of(key.parse()?);
+    }
+    let trusted = trust_store.map(Content::parse).transpose()?;
+    Endpoint::new(keys, trusted, rules).map_err(|error| {
+        let trust_store = trust_store.filter(|_| matches!(error, tls::Error::Trust(_)));
+        problem(&trust_store.unwrap_or(key_store).file.path, &error)
+    })
 }
 
 impl Content {

@@ -66,6 +66,10 @@ pub struct Stores {
     pub key: Option<StoreFile>,
     /// The certificates that it trusts.
     pub trust_store: Option<StoreFile>,
+    /// The certificates that it trusts in callers, if those are others.
+    pub callers: Option<StoreFile>,
+    /// The key and certificate with which it calls, if those are others.
+    pub dialing: Option<StoreFile>,
     /// Versions, suites and the demand on callers.
     pub rules: Rules,
 }
@@ -79,6 +83,14 @@ pub struct StoreFile {
     pub password: Password,
     /// A file whose first line is its password.
     pub password_path: Option<PathBuf>,
+}
+
+/// The user of a family of keys. It decides which of the separate stores of Apache 3.10 count.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Port {
+    Clients,
+    Servers,
+    Http,
 }
 
 /// The ports that are open, as far as the keys for TLS do not tell.
@@ -103,20 +115,31 @@ pub(super) fn read(values: &mut Values, needs: &Needs) -> Tls {
         values.flag("metricsProvider.ssl.need.client.auth"),
         values.flag("metricsProvider.ssl.want.client.auth"),
     );
-    let mut stores = |is_used: bool, family, client_auth| {
+    let mut stores = |is_used: bool, family, port, client_auth| {
         is_used
-            .then(|| stores(values, family, client_auth))
+            .then(|| stores(values, family, port, client_auth))
             .flatten()
     };
     let tls = Tls {
         clients: stores(
             needs.secure_client_port || client_port == Accepts::Both,
             CLIENT_TLS,
+            Port::Clients,
             of_clients,
         ),
-        servers: stores(server_ports != Accepts::Plain, QUORUM_TLS, ClientAuth::Need),
-        admin: stores(needs.admin, QUORUM_TLS, of_admin),
-        metrics: stores(needs.metrics, "metricsProvider.ssl.", of_metrics),
+        servers: stores(
+            server_ports != Accepts::Plain,
+            QUORUM_TLS,
+            Port::Servers,
+            ClientAuth::Need,
+        ),
+        admin: stores(needs.admin, QUORUM_TLS, Port::Http, of_admin),
+        metrics: stores(
+            needs.metrics,
+            "metricsProvider.ssl.",
+            Port::Http,
+            of_metrics,
+        ),
         client_port,
         server_ports,
         dials,
@@ -174,7 +197,12 @@ fn plain_from(values: &mut Values, client_port: Accepts) -> Vec<Network> {
     origins.networks
 }
 
-fn stores(values: &mut Values, family: &'static str, client_auth: ClientAuth) -> Option<Stores> {
+fn stores(
+    values: &mut Values,
+    family: &'static str,
+    port: Port,
+    client_auth: ClientAuth,
+) -> Option<Stores> {
     let file = |store: &str, location: &str| {
         let text = |end: &str| values.text(&format!("{family}{store}.{end}"));
         Some(StoreFile {
@@ -188,10 +216,14 @@ fn stores(values: &mut Values, family: &'static str, client_auth: ClientAuth) ->
         file("keyStore", "keyLocation"),
         file("trustStore", "location"),
     );
+    let separate = |is_used: bool, store| is_used.then(|| file(store, "location")).flatten();
+    let callers = separate(port != Port::Http, "server.trustStore");
+    let dialing = separate(port == Port::Servers, "client.keyStore");
     if key_store.is_none() {
         values.problem(None, format!("{family}keyStore.location is missing: TLS needs a file with this server's key and certificate"));
     }
-    if trust_store.is_none() && client_auth != ClientAuth::None {
+    let needs_trust = port == Port::Servers || callers.is_none() && client_auth != ClientAuth::None;
+    if trust_store.is_none() && needs_trust {
         values.problem(None, format!("{family}trustStore.location is missing: it names the CAs whose certificates callers must have"));
     }
     let rules = Rules {
@@ -204,6 +236,8 @@ fn stores(values: &mut Values, family: &'static str, client_auth: ClientAuth) ->
         key_store: key_store?,
         key,
         trust_store,
+        callers,
+        dialing,
         rules,
     })
 }

@@ -14,9 +14,10 @@ use zoo::server_list::HostPort;
 
 use crate::storage::log_writer::{DiskState, LogStats};
 
-/// Text after "Zookeeper version:". Clients parse the first three numbers.
+/// Text after "Zookeeper version:". Clients parse the first three numbers, and scanners look up advisories by them.
+/// They name the newest 3.9 whose advisories all have a row in docs/reference/advisories.md.
 pub const VERSION: &str = concat!(
-    "3.9.5-zookeeper-node-",
+    "3.9.7-zookeeper-node-",
     env!("CARGO_PKG_VERSION"),
     ", built on 2026-12-25 00:00 UTC"
 );

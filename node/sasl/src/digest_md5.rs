@@ -352,6 +352,24 @@ mod tests {
     }
 
     #[test]
+    fn a_user_who_asks_to_act_as_another_stays_the_same() {
+        let (service, user) = (Service::Clients, "b\"ob");
+        let (realm, uri) = (service.realm(), service.uri());
+        let proofs = Proofs {
+            credentials: [user, realm, "sécret"],
+            nonces: ["n", "c"],
+            authzid: Some("super"),
+            uri: &uri,
+        };
+        let response = format!(
+            r#"username={user:?},realm="{realm}",nonce="n",cnonce="c",nc={FIRST_USE},digest-uri="{uri}",authzid="super",response={}"#,
+            proofs.of_client()
+        );
+        let verdict = judge(service, "n", response.as_bytes());
+        assert!(matches!(verdict, Ok(Step::Done { peer, .. }) if peer == user));
+    }
+
+    #[test]
     fn a_response_counts_for_one_user_one_challenge_and_one_service() {
         let why = |service, nonce, (_, response): (Client, Vec<u8>)| {
             judge(service, nonce, &response).unwrap_err().0

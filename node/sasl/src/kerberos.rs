@@ -115,4 +115,15 @@ mod tests {
             [Some("b"), None, None]
         );
     }
+
+    #[test]
+    fn a_principal_without_a_host_is_no_server() {
+        let own = Keytab {
+            path: "k".into(),
+            principal: "zookeeper/a@HOME".into(),
+        };
+        for principal in ["eve@HOME", "zookeeper@HOME", "zookeeper"] {
+            assert_eq!(own.host_of(principal), None);
+        }
+    }
 }

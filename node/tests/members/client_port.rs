@@ -20,7 +20,7 @@ fn envi_tells_clients_the_version_whether_the_server_serves_or_not() {
     let answer = ensemble.ask(1, "envi");
     assert!(!ensemble.serves(1), "it is alone");
     assert!(
-        answer.starts_with("Environment:\nzookeeper.version=3.9.5-"),
+        answer.starts_with("Environment:\nzookeeper.version=3.9.7-"),
         "{answer}"
     );
     assert!(answer.contains("\nos.name=Linux\n"), "{answer}");

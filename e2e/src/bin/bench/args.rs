@@ -17,7 +17,7 @@ pub(crate) struct Args {
     #[arg(long)]
     only: Vec<String>,
     /// Systems to measure, in the order of each round
-    #[arg(long, value_enum, value_delimiter = ',', default_values_t = [System::Apache, System::ApacheTuned, System::Ours])]
+    #[arg(long, value_enum, value_delimiter = ',', default_values_t = [System::Apache, System::ApacheTuned, System::Newest, System::NewestTuned, System::Ours])]
     pub(crate) systems: Vec<System>,
     /// Another build of our server, for `--systems before,ours`
     #[arg(
@@ -152,9 +152,14 @@ pub(crate) enum Part {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ValueEnum)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum System {
+    /// Apache ZooKeeper 3.9
     Apache,
-    /// Apache ZooKeeper with its best settings for few cores
+    /// The same with its best settings for few cores
     ApacheTuned,
+    /// Apache ZooKeeper 3.10. The ratios are to the faster of the two releases
+    Newest,
+    /// The same with those settings
+    NewestTuned,
     /// The build of our server that `--before` names
     Before,
     Ours,
@@ -177,6 +182,8 @@ impl System {
         match self {
             Self::Apache => "Apache",
             Self::ApacheTuned => "Apache, tuned",
+            Self::Newest => "Apache 3.10",
+            Self::NewestTuned => "Apache 3.10, tuned",
             Self::Before => "before",
             Self::Ours => "ours",
             Self::ApacheTls => "Apache, TLS",
@@ -189,7 +196,18 @@ impl System {
     }
 
     pub(crate) fn is_java(self) -> bool {
-        matches!(self, Self::Apache | Self::ApacheTuned | Self::ApacheTls)
+        self == Self::ApacheTls || self.other_release().is_some()
+    }
+
+    /// Apache's other release with the same settings.
+    pub(crate) fn other_release(self) -> Option<Self> {
+        match self {
+            Self::Apache => Some(Self::Newest),
+            Self::Newest => Some(Self::Apache),
+            Self::ApacheTuned => Some(Self::NewestTuned),
+            Self::NewestTuned => Some(Self::ApacheTuned),
+            _ => None,
+        }
     }
 }
 

@@ -61,6 +61,7 @@ fn provide(args: &Args) -> Result<()> {
     tools::fault_tools()?;
     Kind::Ours.provide()?;
     tools::curator_class_path()?;
+    tools::apache_release(tools::APACHE_NEWEST)?;
     if args.parts.contains(&Part::Backup) {
         tools::need("time", "time")?;
         tools::packaged("weed")?;

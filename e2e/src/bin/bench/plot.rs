@@ -45,7 +45,7 @@ fn draw(bars: &[&Figure]) -> String {
         let y = (index + 2) * LINE;
         // A missed deadline has a label but no bar.
         let width = if bar.median.is_finite() {
-            bar.median.max(0.0) / longest * 260.0
+            bar.median.max(0.0) / longest * 235.0
         } else {
             0.0
         };
@@ -55,11 +55,11 @@ fn draw(bars: &[&Figure]) -> String {
             "#afb8c1"
         };
         text += &format!(
-            "<text y='{y}'>{}</text><rect x='100' y='{}' width='{width:.1}' height='13' fill='{color}'/>\
+            "<text y='{y}'>{}</text><rect x='125' y='{}' width='{width:.1}' height='13' fill='{color}'/>\
              <text x='{:.1}' y='{y}'>{}</text>\n",
             bar.system.name(),
             y - 11,
-            width + 105.0,
+            width + 130.0,
             number(bar.median)
         );
     }

@@ -77,7 +77,8 @@ impl Results {
             for &system in &systems {
                 row(system.name(), &|metric| value(system, metric).map(number));
             }
-            for &other in systems.iter().filter(|system| **system != System::Ours) {
+            let is_compared = |it: &&System| **it != System::Ours && !self.is_beaten(case, **it);
+            for &other in systems.iter().filter(is_compared) {
                 row(&format!("**ours / {}**", other.name()), &|metric| {
                     let ratio = value(System::Ours, metric)? / value(other, metric)?;
                     (ratio.is_finite() && ratio > 0.0).then(|| number(ratio) + "×")
@@ -85,6 +86,19 @@ impl Results {
             }
         }
         text
+    }
+
+    /// True if Apache's other release is faster, by the case's first metric. That is a rate, or else a cost such as a time.
+    fn is_beaten(&self, case: &str, system: System) -> bool {
+        let first = |system| {
+            let mut all = self.figures.iter();
+            all.find(|it| it.case == case && it.system == system)
+        };
+        match (first(system), system.other_release().and_then(first)) {
+            (Some(own), Some(other)) if own.metric.ends_with("/s") => other.median > own.median,
+            (Some(own), Some(other)) => other.median < own.median,
+            _ => false,
+        }
     }
 
     fn position(&self, case: &str, system: System, metric: &str) -> Option<usize> {
@@ -144,5 +158,27 @@ mod tests {
         let table = results.markdown(Part::Storm);
         assert!(table.contains("| x | ours | 2 | 2 |\n| x | Apache | 8 | never |"));
         assert!(table.ends_with("| x | **ours / Apache** | 0.250× |  |\n"));
+    }
+
+    #[test]
+    fn the_ratio_is_to_the_faster_release_of_apache() {
+        for (metric, ratio) in [
+            ("ops/s", "Apache 3.10** | 2× "),
+            ("restart s", "Apache** | 4× "),
+        ] {
+            let mut results = Results::default();
+            for (system, value) in [
+                (System::Apache, 2.0),
+                (System::Newest, 4.0),
+                (System::Ours, 8.0),
+            ] {
+                results.add(Part::Loads, "x", system, vec![(metric, value)]);
+            }
+            let table = results.markdown(Part::Loads);
+            assert!(
+                table.contains(ratio) && table.matches("ours /").count() == 1,
+                "{table}"
+            );
+        }
     }
 }

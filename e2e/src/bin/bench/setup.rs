@@ -12,6 +12,7 @@ use e2e::client::{Client, Request};
 use e2e::mix;
 use e2e::secure::Protection;
 use e2e::servers::{Ensemble, Kind, MAX_WAIT, Spec};
+use e2e::tools::APACHE_NEWEST;
 
 use crate::args::{Args, System};
 
@@ -32,6 +33,7 @@ pub(crate) fn spec_of(args: &Args, system: System, voters: usize, observers: usi
         .setting(format!("maxSessionTimeout={}", SESSION_TIMEOUT.as_millis()));
     match (system, &args.before) {
         (System::ApacheTls | System::OursTls, _) => spec.protected(Protection::Tls),
+        (System::Newest | System::NewestTuned, _) => spec.apache(APACHE_NEWEST),
         (System::Before, Some(binary)) => spec.binary(binary.clone()),
         _ => spec,
     }
@@ -39,7 +41,9 @@ pub(crate) fn spec_of(args: &Args, system: System, voters: usize, observers: usi
 
 pub(crate) fn java(system: System) -> Vec<&'static str> {
     match system {
-        System::ApacheTuned | System::ApacheTls => [&JAVA[..], &TUNED].concat(),
+        System::ApacheTuned | System::NewestTuned | System::ApacheTls => {
+            [&JAVA[..], &TUNED].concat()
+        }
         _ => JAVA.to_vec(),
     }
 }

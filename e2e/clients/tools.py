@@ -8,7 +8,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-APACHE_VERSION = "3.9.5"
+APACHE_VERSION = os.environ.get("ZK_E2E_APACHE", "3.9.5")
 PROGRAMS = Path(__file__).resolve().parent / "programs"
 # The JVMs live for seconds, so the optimizing compiler would only cost time.
 JAVA = ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx512m", "-Dfile.encoding=UTF-8"]
@@ -86,9 +86,11 @@ def jars(name, *artifacts):
 
 def apache():
     """The class path of Apache's server and client."""
+    # From 3.10 on, Netty is optional. TLS needs it.
+    netty = [f"io.netty:netty-{name}:4.1.138.Final" for name in ("handler", "transport-native-epoll") if APACHE_VERSION.startswith("3.10.")]
     return jars(f"apache-zookeeper-{APACHE_VERSION}", f"org.apache.zookeeper:zookeeper:{APACHE_VERSION}",
                 "org.slf4j:slf4j-simple:2.0.13", "io.dropwizard.metrics:metrics-core:4.1.12.1",
-                "org.xerial.snappy:snappy-java:1.1.10.5", "commons-cli:commons-cli:1.5.0")
+                "org.xerial.snappy:snappy-java:1.1.10.5", "commons-cli:commons-cli:1.5.0", *netty)
 
 
 def compiled(source, class_path):

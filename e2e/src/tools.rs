@@ -16,6 +16,8 @@ use crate::report::say;
 
 /// The Apache release that our server is compared with.
 pub const APACHE_VERSION: &str = "3.9.5";
+/// The second judge.
+pub const APACHE_NEWEST: &str = "3.10.0";
 const PROFILE_DIRS: [&str; 5] = ["debug", "release", "images", "dist", "quick"];
 const CURATOR_VERSION: &str = "5.9.0";
 const KAZOO: &str = "kazoo==2.11.*";
@@ -33,28 +35,48 @@ const APACHE_JARS: [[&str; 3]; 5] = [
     ["commons-cli", "commons-cli", "1.5.0"],
 ];
 
+/// From 3.10 on, Netty is optional. TLS for clients needs it.
+const NETTY_JARS: [[&str; 3]; 2] = [
+    ["io.netty", "netty-handler", "4.1.138.Final"],
+    ["io.netty", "netty-transport-native-epoll", "4.1.138.Final"],
+];
+
+/// The release for tests that name none: the one in `ZK_E2E_APACHE`, or else [`APACHE_VERSION`].
+pub fn apache_version() -> &'static str {
+    static CHOSEN: OnceLock<String> = OnceLock::new();
+    CHOSEN.get_or_init(|| std::env::var("ZK_E2E_APACHE").unwrap_or_else(|_| APACHE_VERSION.into()))
+}
+
 /// The Java class path of Apache ZooKeeper. The first call downloads it with Maven.
 pub fn apache_class_path() -> Result<&'static str> {
     static PATH: OnceLock<String> = OnceLock::new();
-    once(&PATH, || apache_release(APACHE_VERSION)).map(String::as_str)
+    once(&PATH, || apache_release(apache_version())).map(String::as_str)
 }
 
 /// The same for any release.
-pub(crate) fn apache_release(version: &str) -> Result<String> {
-    let mut jars = APACHE_JARS;
+pub fn apache_release(version: &str) -> Result<String> {
+    let mut jars = APACHE_JARS.to_vec();
     jars[0][2] = version;
+    if version.starts_with("3.10.") {
+        jars.extend(NETTY_JARS);
+    }
     class_path(&format!("apache-zookeeper-{version}"), &jars)
 }
 
 /// The Java class path of Curator's recipes, with Apache's client. Installs a compiler if it is missing.
 pub fn curator_class_path() -> Result<String> {
+    curator_with(apache_version())
+}
+
+/// The same with the client of any release.
+pub fn curator_with(version: &str) -> Result<String> {
     need("javac", "default-jdk-headless")?;
     let jar = ["org.apache.curator", "curator-recipes", CURATOR_VERSION];
     let own = class_path(
         &format!("curator-{}", CURATOR_VERSION.replace('.', "-")),
         &[jar],
     )?;
-    Ok(format!("{}:{own}", apache_class_path()?))
+    Ok(format!("{}:{own}", apache_release(version)?))
 }
 
 /// The Java class path of these jars and their dependencies. `name` is their folder in the cache.

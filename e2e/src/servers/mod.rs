@@ -360,7 +360,7 @@ impl Ensemble {
                 // Of two sizes for the heap, the later one counts.
                 java: [spec.java.clone(), spec.conditions.java_heap()].concat(),
                 binary: spec.binary.clone(),
-                apache_version: tools::APACHE_VERSION,
+                apache_version: spec.apache_version,
                 child: None,
             });
         }

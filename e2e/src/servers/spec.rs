@@ -45,6 +45,7 @@ pub struct Spec {
     pub(super) settings: Vec<String>,
     pub(super) java: Vec<String>,
     pub(super) binary: Option<PathBuf>,
+    pub(super) apache_version: &'static str,
     pub(super) protection: Protection,
     pub(super) conditions: Conditions,
 }
@@ -71,6 +72,7 @@ impl Spec {
             settings: Vec::from_iter(threads),
             java,
             binary: None,
+            apache_version: tools::apache_version(),
             protection: Protection::chosen(),
             conditions: Conditions::LOOPBACK,
         }
@@ -106,6 +108,13 @@ impl Spec {
     #[must_use]
     pub fn binary(mut self, path: PathBuf) -> Self {
         self.binary = Some(path);
+        self
+    }
+
+    /// Uses this release for Apache's servers.
+    #[must_use]
+    pub fn apache(mut self, version: &'static str) -> Self {
+        self.apache_version = version;
         self
     }
 

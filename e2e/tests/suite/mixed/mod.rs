@@ -5,6 +5,7 @@ mod digests;
 mod empty_disk;
 mod hand_over;
 mod moving;
+mod newest;
 mod observer_masters;
 
 use std::fs;

@@ -10,7 +10,7 @@ use e2e::config::{Role, server_line};
 use e2e::needs;
 use e2e::report::say;
 use e2e::servers::{Ensemble, Kind, MAX_WAIT, Server, Spec, wait_for};
-use e2e::tools::APACHE_VERSION;
+use e2e::tools::{APACHE_NEWEST, APACHE_VERSION};
 use e2e::writers::{Writers, stop_and_check};
 use node_client::{Endpoint, probe};
 
@@ -19,13 +19,19 @@ use super::{MANY, SESSIONS, lose_data, start_under_server_3};
 #[test]
 fn an_ensemble_moves_in_and_out_and_in_again_under_load() -> Result<()> {
     needs::long()?;
-    for version in ["3.5.10", "3.7.2", APACHE_VERSION] {
+    move_in_and_out(&["3.5.10", "3.7.2", APACHE_VERSION])
+}
+
+#[test]
+fn so_does_one_of_the_newest_release() -> Result<()> {
+    needs::long()?;
+    move_in_and_out(&[APACHE_NEWEST])
+}
+
+fn move_in_and_out(versions: &[&'static str]) -> Result<()> {
+    for &version in versions {
         let _alone = crate::alone(&format!("Apache {version}, ours, Apache, ours"));
-        let mut ensemble = Ensemble::prepare(&Spec::new(Kind::Apache, 3, 0))?;
-        ensemble
-            .servers
-            .iter_mut()
-            .for_each(|it| it.apache_version = version);
+        let mut ensemble = Ensemble::prepare(&Spec::new(Kind::Apache, 3, 0).apache(version))?;
         ensemble.start_all()?;
         let writers = Writers::start(&ensemble.addresses(), SESSIONS)?;
         let file = |it: &Server| it.dir().join("zoo.cfg");
@@ -273,7 +279,7 @@ fn wait_until_votes(ensemble: &mut Ensemble, id: u32) -> Result<()> {
 }
 
 /// Lets the third voter fall behind, and stops the leader. Then only `next` can win.
-fn pass_the_lead_to(ensemble: &mut Ensemble, next: u32) -> Result<()> {
+pub(super) fn pass_the_lead_to(ensemble: &mut Ensemble, next: u32) -> Result<()> {
     (1..=3).try_for_each(|id| wait_until_votes(ensemble, id))?;
     let leader = ensemble.wait_leader()?;
     if leader != next {

@@ -3,6 +3,8 @@
 mod change;
 mod clients;
 mod refusals;
+mod separate_stores;
+mod watchers;
 
 use std::net::Ipv4Addr;
 

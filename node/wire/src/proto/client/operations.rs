@@ -1,7 +1,7 @@
 //! The table of all operations: everything that is known of each, in one place (docs/reference/protocol.md §1.5).
 //!
-//! To add one, add a row. The compiler then asks for the code that performs it: a read in `replica::read`, a write in
-//! `member::prep`.
+//! The table is closed. `node-client` re-exports its enums, so another row would break each program with a complete `match`, and
+//! `node/client/public-items` refuses it. A new operation needs a second table, whose enums are `non_exhaustive`.
 
 use bytes::{Bytes, BytesMut};
 

@@ -18,7 +18,7 @@ fn callers_and_listeners_can_have_different_cas() -> Result<()> {
         Ensemble::prepare(&Spec::new(Kind::Ours, 2, 0).apache(e2e::tools::APACHE_NEWEST))?;
     ensemble.server(2).kind = second;
     for server in &ensemble.servers {
-        let (dir, hosts) = (server.dir(), ["127.0.0.1"]);
+        let (dir, hosts) = (server.dir(), ["localhost", "127.0.0.1"]);
         let own = listeners.issue("server", &hosts)?;
         let mut lines = pki::write_stores(dir, &own, &listeners.pem(), &["ssl.", "ssl.quorum."])?;
         let keys = pki::write_store(dir, "dialing", &callers.issue("server", &hosts)?)?;

@@ -243,6 +243,9 @@ pub const SAMPLING_WINDOW_MS: u64 = 60_000;
 /// The clients with the most watches that a server names, and those with the most ephemeral nodes.
 pub const LISTED_HOLDERS: usize = 100;
 
+/// The most bytes of the server's log that may wait for standard error. Older lines are dropped and counted.
+pub const LOG_OUTPUT_BYTES: usize = 1024 * 1024;
+
 /// The most bytes of the audit log that may wait to be written. Further lines are dropped and counted.
 pub const AUDIT_BYTES: usize = 16 * 1024 * 1024;
 

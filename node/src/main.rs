@@ -122,6 +122,7 @@ fn main() -> ExitCode {
 }
 
 fn serve(call: Call) -> ExitCode {
+    let _flush = FlushAtEnd;
     match threads::run(threads::processors(), |workers| async {
         logging::start(&call.zoo_cfg)?;
         container::close_root(&call.zoo_cfg)?;
@@ -129,6 +130,15 @@ fn serve(call: Call) -> ExitCode {
     }) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => fail(&start_again(error)),
+    }
+}
+
+/// Flushes the log when it is dropped, so also after a panic.
+struct FlushAtEnd;
+
+impl Drop for FlushAtEnd {
+    fn drop(&mut self) {
+        logging::flush();
     }
 }
 
@@ -160,7 +170,7 @@ fn image(script: Script) -> ExitCode {
 
 fn fail(error: &anyhow::Error) -> ExitCode {
     for line in in_words(error).lines() {
-        eprintln!("zookeeper-node: {line}");
+        logging::say(&format!("zookeeper-node: {line}"));
     }
     ExitCode::from(code(error))
 }
@@ -170,6 +180,7 @@ fn start_again(error: anyhow::Error) -> anyhow::Error {
     let Some(ConfigError::Environment(needed)) = error.downcast_ref() else {
         return error;
     };
+    logging::flush();
     let failure = match std::env::current_exe() {
         Ok(program) => std::process::Command::new(program)
             .args(std::env::args_os().skip(1))

@@ -10,7 +10,7 @@ use std::time::Duration;
 use anyhow::Context;
 
 use crate::config::standby::Stage;
-use crate::restart;
+use crate::{logging, restart};
 
 /// Knows if a promotion was ordered.
 pub(crate) struct Promotion(Arc<AtomicBool>);
@@ -21,6 +21,7 @@ impl Promotion {
         if !self.0.load(Ordering::Relaxed) {
             return Ok(());
         }
+        logging::flush();
         Err(restart::start_again(0))
             .context("cannot start again for the promotion; start this server yourself")
     }

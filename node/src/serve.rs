@@ -38,6 +38,7 @@ use crate::config::{Config, ConfigError, Passwords, Role, dynamic, image};
 use crate::disk::{self, Disk, Files};
 use crate::driver::{Driver, END_TIMEOUT};
 use crate::inbox::{Message, Report};
+use crate::logging;
 use crate::measure;
 use crate::memory_limit;
 use crate::metrics::Metrics;
@@ -92,6 +93,7 @@ pub async fn serve(call: Call, workers: Workers) -> anyhow::Result<()> {
     };
     match error.downcast_ref::<Diverged>() {
         Some(diverged) if *orders.borrow() == Order::Serve => {
+            logging::flush();
             let failure = restart::start_again(diverged.mismatches);
             Err(error.context(format!(
                 "cannot start again ({failure}); start this server yourself"

@@ -21,18 +21,38 @@ pub(crate) struct Program {
 impl Program {
     /// Starts it as in a pod, with `--home`, and waits until it is ready.
     pub(crate) fn start(settings: &str, rust_log: &str) -> Self {
+        Self::start_with(settings, |command| {
+            command.env("RUST_LOG", rust_log);
+        })
+    }
+
+    /// The same with a command that `adapt` has changed.
+    pub(crate) fn start_with(settings: &str, adapt: impl FnOnce(&mut Command)) -> Self {
         let (dir, port) = (tempfile::tempdir().unwrap(), free_port());
         mount(dir.path(), port, settings);
-        let process = Command::new(PROGRAM)
+        let mut command = Command::new(PROGRAM);
+        command
             .args(["serve", "zoo.cfg", "--home", "."])
             .current_dir(&dir)
-            .env("RUST_LOG", rust_log)
-            .stderr(File::create(dir.path().join("log")).unwrap())
-            .spawn();
-        let process = process.unwrap();
+            .stderr(File::create(dir.path().join("log")).unwrap());
+        adapt(&mut command);
+        let process = command.spawn().unwrap();
         let program = Self { port, process, dir };
         wait("it is ready", || program.probe("ready").status.success());
         program
+    }
+
+    pub(crate) fn dir(&self) -> &Path {
+        self.dir.path()
+    }
+
+    pub(crate) fn create(&self, path: &str) {
+        let created = Command::new(PROGRAM)
+            .args(["image", "cli", "--", "-server"])
+            .args([&format!("127.0.0.1:{}", self.port), "create", path])
+            .output()
+            .unwrap();
+        assert!(created.status.success(), "{created:?}");
     }
 
     pub(crate) fn configure(&self, settings: &str) {

@@ -264,6 +264,7 @@ table! {
         Gauge, "uptime", "Milliseconds since the start.", |s| s.ms_since(s.metrics.started.0);
         Gauge, "open_file_descriptor_count", "Open files and sockets.", |s| s.files.open;
         Gauge, "max_file_descriptor_count", "The most that the system allows.", |s| s.files_max;
+        Counter, "zookeeper_node_log_lines_lost", "Lines of the server's log that standard error has not taken.", |_| crate::logging::lost_lines();
         Gauge, "process_open_fds", "As `open_file_descriptor_count`.", |s| s.files.open;
         Gauge, "process_max_fds", "As `max_file_descriptor_count`.", |s| s.files_max;
         Counter, "process_cpu_seconds", "Processor time.", |s| s.process.map(|it| it.cpu_s);

@@ -46,7 +46,7 @@ use crate::ports::{Ensemble, open_client_ports, open_quorum_ports};
 use crate::promotion;
 use crate::restart::{self, Diverged};
 use crate::shared::{Freshness, Shared};
-use crate::signals::Signals;
+use crate::signals::{self, Signals};
 use crate::status::{MemoryUse, Status};
 use crate::stopping::{self, Order};
 use crate::storage::StorageError;
@@ -74,6 +74,7 @@ pub struct Call {
 pub async fn serve(call: Call, workers: Workers) -> anyhow::Result<()> {
     // A container's first process receives only those signals that it handles.
     let mut signals = Signals::listen()?;
+    signals::survive_hangups()?;
     raise_open_files();
     let (ordered, promotion) = promotion::watch(call.zoo_cfg.clone());
     let (order, orders) = watch::channel(Order::Serve);

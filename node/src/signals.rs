@@ -1,4 +1,4 @@
-//! The end of the process, as its surroundings ask for it.
+//! The signals by which its surroundings ask the process to end, and one that must not end it.
 
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
@@ -24,4 +24,15 @@ impl Signals {
             _ = self.interrupt.recv() => {}
         }
     }
+}
+
+/// Keeps SIGHUP from ending the process. The scripts of logrotate send it, but the audit log finds its new file by itself.
+pub(crate) fn survive_hangups() -> std::io::Result<()> {
+    let mut hangups = signal(SignalKind::hangup())?;
+    tokio::spawn(async move {
+        while hangups.recv().await.is_some() {
+            tracing::info!("got SIGHUP, which changes nothing: this server goes on");
+        }
+    });
+    Ok(())
 }

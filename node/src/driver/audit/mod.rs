@@ -5,14 +5,12 @@
 //! nor a slow reader holds up anything.
 
 mod lines;
+mod output;
+mod writer;
 
 use std::collections::{BTreeMap, VecDeque};
-use std::fs::File;
-use std::io::{self, Write};
-use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, mpsc};
+use std::sync::Arc;
 
-use anyhow::Context;
 use node_core::limits;
 use node_core::member::prep::{WriteRequest, ids_len};
 use node_core::member::session_moves;
@@ -26,69 +24,37 @@ use node_core::zxid::SessionId;
 use crate::config;
 use crate::shared::Shared;
 use lines::Record;
+use writer::Writer;
 
 /// The audit log; see the module.
 pub(super) struct Audit {
     /// The writes of this server's clients that are not applied yet, in order.
     waiting: BTreeMap<SessionId, VecDeque<(ConnectionId, WriteRequest)>>,
-    /// Each record goes with the bytes that it counts for.
-    records: mpsc::Sender<(Record, usize)>,
-    queued_bytes: Arc<AtomicUsize>,
-    shared: Arc<Shared>,
+    writer: Writer,
 }
 
 impl Audit {
     pub(super) fn open(settings: &config::Audit, shared: &Arc<Shared>) -> anyhow::Result<Self> {
-        let mut out: Box<dyn Write + Send> = match &settings.file {
-            None => Box::new(io::stdout()),
-            Some(path) => {
-                let file = File::options().append(true).create(true).open(path);
-                Box::new(file.with_context(|| {
-                    format!("cannot open {}; correct audit.file", path.display())
-                })?)
-            }
-        };
-        let (records, received) = mpsc::channel::<(Record, usize)>();
-        let queued_bytes = Arc::new(AtomicUsize::new(0));
-        let (queued, counter, is_json) = (queued_bytes.clone(), shared.clone(), settings.is_json);
-        let user = std::env::var("USER")
-            .unwrap_or_else(|_| rustix::process::getuid().as_raw().to_string());
-        let write_all = move || {
-            for (record, bytes) in received {
-                let written = out.write_all(record.text(&user, is_json).as_bytes());
-                counter
-                    .metrics
-                    .counted
-                    .audit_lost
-                    .add(written.is_err().into());
-                queued.fetch_sub(bytes, Ordering::Relaxed);
-            }
-        };
-        std::thread::Builder::new()
-            .name("audit".into())
-            .spawn(write_all)?;
         Ok(Self {
             waiting: BTreeMap::new(),
-            records,
-            queued_bytes,
-            shared: shared.clone(),
+            writer: Writer::start(settings, shared)?,
         })
     }
 
     /// True if lines wait to be written.
     pub(super) fn is_writing(&self) -> bool {
-        self.queued_bytes.load(Ordering::Relaxed) > 0
+        self.writer.is_writing()
     }
 
     pub(super) fn started(&self) {
-        self.log(Record::Server("serverStart", "success"), 0);
+        self.writer.log(Record::Server("serverStart", "success"), 0);
     }
 
     pub(super) fn stopped(&mut self) {
         for (_, write) in std::mem::take(&mut self.waiting).into_values().flatten() {
             self.log_write(write, None);
         }
-        self.log(Record::Server("serverStop", "invoked"), 0);
+        self.writer.log(Record::Server("serverStop", "invoked"), 0);
     }
 
     /// Notes a write that the server is about to get. A `sync` has no line, but its answer must not pass for that of a write.
@@ -139,7 +105,9 @@ impl Audit {
             Txn::CreateSession { .. } => {}
             Txn::CloseSession { .. } => match tree.ephemeral_bytes(session) {
                 0 => {}
-                bytes => self.log(Record::Ended(session, tree.ephemerals(session)), bytes),
+                bytes => self
+                    .writer
+                    .log(Record::Ended(session, tree.ephemerals(session)), bytes),
             },
             txn => {
                 if let Some(write) = self.take(session, is_it) {
@@ -167,17 +135,7 @@ impl Audit {
     fn log_write(&self, write: WriteRequest, txn: Option<Txn>) {
         let bytes =
             2 * write.body.len() + ids_len(&write.ids) + txn.as_ref().map_or(0, added_bytes);
-        self.log(Record::Write(write, txn), bytes);
-    }
-
-    fn log(&self, record: Record, bytes: usize) {
-        if self.queued_bytes.load(Ordering::Relaxed) > limits::AUDIT_BYTES {
-            return self.shared.metrics.counted.audit_lost.add(1);
-        }
-        let bytes = bytes + size_of::<Record>();
-        self.queued_bytes.fetch_add(bytes, Ordering::Relaxed);
-        // The thread ends only after this sender.
-        let _ = self.records.send((record, bytes));
+        self.writer.log(Record::Write(write, txn), bytes);
     }
 }
 

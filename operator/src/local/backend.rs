@@ -100,7 +100,8 @@ impl LocalBackend {
         base_port: Option<u16>,
         node: PathBuf,
     ) -> Result<Self, BackendError> {
-        let dir = Dir::open(dir)?;
+        let mut dir = Dir::open(dir)?;
+        let notes = Vec::from_iter(dir.warning.take());
         let record: Option<EnsembleRecord> = read_yaml(&dir.ensemble_file())?;
         if let Some(other) = record
             .as_ref()
@@ -128,7 +129,7 @@ impl LocalBackend {
             members: members.collect(),
             ensemble: None,
             status: object.and_then(|object| object.status).unwrap_or_default(),
-            notes: Vec::new(),
+            notes,
         };
         backend.note_other_ports();
         // The end of the last run stopped all members, so the next change of leader counts as planned.

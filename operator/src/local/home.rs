@@ -57,6 +57,8 @@ pub(super) struct Dir {
     path: PathBuf,
     /// Held for as long as this operator runs, since two of them would fight over the members.
     _lock: File,
+    /// What the user should know about this folder.
+    pub(super) warning: Option<String>,
 }
 
 impl Dir {
@@ -76,14 +78,25 @@ impl Dir {
         let lock = path.join("lock");
         let file = File::create(&lock)
             .map_err(BackendError::io(format!("creating {}", lock.display())))?;
-        if file.try_lock().is_err() {
-            let message = format!(
-                "another zookeeper-operator is running the ensemble in {}",
-                path.display()
-            );
-            return Err(BackendError::Refused(message));
-        }
-        Ok(Self { path, _lock: file })
+        let warning = match file.try_lock() {
+            Ok(()) => None,
+            Err(fs::TryLockError::WouldBlock) => {
+                let message = format!(
+                    "another zookeeper-operator is running the ensemble in {}",
+                    path.display()
+                );
+                return Err(BackendError::Refused(message));
+            }
+            Err(fs::TryLockError::Error(error)) => Some(format!(
+                "cannot lock {} ({error}); see to it that no second zookeeper-operator uses this folder",
+                lock.display()
+            )),
+        };
+        Ok(Self {
+            path,
+            _lock: file,
+            warning,
+        })
     }
 
     pub(super) fn path(&self) -> &Path {

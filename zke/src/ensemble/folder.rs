@@ -45,14 +45,15 @@ impl Folder {
         done.with_context(|| format!("cannot change {}", path.display()))
     }
 
-    /// Fails unless an operator holds the folder's lock.
+    /// Fails if the folder's lock shows that no operator runs.
     pub(super) fn check_operator(&self) -> Result<()> {
         let path = self.0.join("lock");
         let failed = || format!("cannot check {}", path.display());
         let locked = File::open(&path).with_context(failed)?.try_lock_shared();
         match locked {
             Err(TryLockError::WouldBlock) => Ok(()),
-            Err(TryLockError::Error(error)) => Err(error).with_context(failed),
+            // The operator runs on a file system without locks, too. Nothing tells there if it does.
+            Err(TryLockError::Error(_)) => Ok(()),
             Ok(()) => bail!(
                 "nothing runs in {}; start `zookeeper-operator local`",
                 self.0.display()

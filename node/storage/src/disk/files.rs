@@ -4,6 +4,7 @@
 //! sees from what survives a crash. Storage makes these calls once for each group of records that is flushed
 //! together, never for each record.
 
+use std::collections::BTreeSet;
 use std::fmt::Debug;
 use std::fs::{self, File, OpenOptions, TryLockError};
 use std::io::{self, Read, Seek, SeekFrom, Write};
@@ -11,7 +12,11 @@ use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use rustix::fs::{FallocateFlags, fallocate};
+use parking_lot::Mutex;
+use rustix::fs::{
+    AtFlags, CWD, FallocateFlags, Timespec, Timestamps, UTIME_NOW, fallocate, utimensat,
+};
+use rustix::io::Errno;
 
 use crate::StorageError;
 use crate::disk::pulse;
@@ -333,7 +338,7 @@ impl DiskFile for File {
             return Self::set_len(self, to);
         }
         match fallocate(self, FallocateFlags::empty(), from, to - from) {
-            Err(rustix::io::Errno::OPNOTSUPP | rustix::io::Errno::NOSYS) => Self::set_len(self, to),
+            Err(Errno::OPNOTSUPP | Errno::NOSYS) => Self::set_len(self, to),
             other => other.map_err(Into::into),
         }
     }
@@ -387,7 +392,16 @@ impl FileSystem for RealFiles {
     }
 
     fn sync_dir(&self, dir: &Path) -> io::Result<()> {
-        File::open(dir).and_then(|dir| DiskFile::sync_all(&dir))
+        match DiskFile::sync_all(&File::open(dir)?) {
+            Err(error) if is_unsupported(&error) => {
+                static WARNED: Mutex<BTreeSet<PathBuf>> = Mutex::new(BTreeSet::new());
+                if WARNED.lock().insert(dir.to_owned()) {
+                    tracing::warn!(dir = %dir.display(), %error, "this file system cannot flush a directory: going on without that. A power failure may lose new files, with acknowledged writes; use a local disk for data that matters");
+                }
+                Ok(())
+            }
+            flushed => flushed,
+        }
     }
 
     fn is_dir(&self, path: &Path) -> bool {
@@ -413,6 +427,13 @@ impl FileSystem for RealFiles {
             let file = file.map_err(StorageError::io("lock", path))?;
             match file.try_lock() {
                 Ok(()) => Ok(file),
+                Err(TryLockError::Error(error)) if is_unsupported(&error) => {
+                    // Some file systems lock files, but no directories.
+                    if !file.metadata().is_ok_and(|it| it.is_dir()) {
+                        tracing::warn!(dir = %dir.display(), %error, "this file system has no locks: going on without one. See to it that no second server uses this directory, because that would damage the data");
+                    }
+                    Ok(file)
+                }
                 Err(TryLockError::WouldBlock) => Err(StorageError::Locked {
                     dir: dir.to_owned(),
                     lock: path.to_owned(),
@@ -453,6 +474,19 @@ impl FileSystem for RealFiles {
     }
 }
 
+/// True if the file system lacks the call, as opposed to a call that has failed. The shared folders of virtual machines answer a
+/// directory's flush with EINVAL, and NFS without its lock service answers a lock with ENOLCK.
+fn is_unsupported(error: &io::Error) -> bool {
+    let lacks = [
+        Errno::INVAL,
+        Errno::NOLCK,
+        Errno::NOSYS,
+        Errno::NOTSUP,
+        Errno::OPNOTSUPP,
+    ];
+    Errno::from_io_error(error).is_some_and(|errno| lacks.contains(&errno))
+}
+
 fn is_denied(error: &io::Error) -> bool {
     matches!(
         error.kind(),
@@ -480,4 +514,25 @@ fn take_ownership(path: &Path) -> io::Result<()> {
     fs::rename(&tmp, path)?;
     tracing::warn!(file = %path.display(), "this user may not write to the file: replaced it by a copy");
     RealFiles.sync_dir(parent(path))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[cfg(target_os = "linux")]
+    #[test]
+    fn a_directory_that_cannot_be_flushed_is_no_error() {
+        let refusal = File::open("/proc").unwrap().sync_all().unwrap_err();
+        assert!(is_unsupported(&refusal), "{refusal}");
+        RealFiles.sync_dir(Path::new("/proc")).unwrap();
+    }
+
+    #[test]
+    fn a_call_that_has_failed_does_not_pass_for_one_that_is_lacking() {
+        for errno in [Errno::IO, Errno::NOSPC, Errno::ROFS, Errno::STALE] {
+            assert!(!is_unsupported(&errno.into()), "{errno}");
+        }
+        assert!(is_unsupported(&Errno::NOLCK.into()));
+    }
 }

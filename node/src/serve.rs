@@ -59,6 +59,12 @@ use node_core::limits;
 /// The id of a standalone server.
 const STANDALONE_ID: ServerId = ServerId(1);
 
+/// `local` kills a member that takes longer.
+const _: () = {
+    let steps = stopping::LEAVE_TIME.as_millis() + END_TIMEOUT.as_millis();
+    assert!(steps + logging::FLUSH_TIME.as_millis() < zoo::answers::STOP_TIME.as_millis());
+};
+
 /// Arguments of a server's start.
 #[derive(Clone, Debug)]
 pub struct Call {

@@ -96,3 +96,6 @@ fn announce(shared: &Shared) -> Duration {
 
 /// The longest wait for the last snapshot. With the other steps, it fits into the 30 s that Kubernetes gives a pod.
 const SNAPSHOT_TIME: Duration = Duration::from_secs(15);
+
+/// The longest that [`leave`] takes, in addition to `shutdownDelayMs`. Letting the clients go takes three seconds.
+pub(crate) const LEAVE_TIME: Duration = SNAPSHOT_TIME.saturating_add(Duration::from_secs(3));

@@ -264,6 +264,8 @@ pub const SERVER_ID: &str = "serverId";
 pub const PROPOSED_VERSION: &str = "proposedVersion";
 /// In `conf`: the key of the delay before a server stops, if `zoo.cfg` sets it. Apache's servers do not have it.
 pub const SHUTDOWN_DELAY: &str = "shutdownDelayMs";
+/// The most that a server's stop takes, in addition to that delay.
+pub const STOP_TIME: std::time::Duration = std::time::Duration::from_secs(30);
 /// In `conf`: the heading of the list of servers.
 pub const MEMBERSHIP: &str = "membership:";
 /// The start of the keys for TLS with clients.

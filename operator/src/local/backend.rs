@@ -35,7 +35,7 @@ use super::home::{
     write_status, write_yaml,
 };
 use super::ports::{Ports, chosen_port};
-use super::process::{Process, STOP_TIMEOUT};
+use super::process::Process;
 use super::tasks::Tasks;
 
 /// The members' processes and what is known about them.
@@ -187,15 +187,9 @@ impl LocalBackend {
         for member in self.members.values_mut() {
             member.process.stop();
         }
-        let deadline = tokio::time::Instant::now() + STOP_TIMEOUT;
         let mut killed = Vec::new();
         for (id, member) in &mut self.members {
-            if tokio::time::timeout_at(deadline, member.process.ended())
-                .await
-                .is_err()
-            {
-                member.process.kill();
-                member.process.ended().await;
+            if member.process.end().await {
                 killed.push(*id);
             }
         }

@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::process::{Child, Command};
+use zoo::answers::{SHUTDOWN_DELAY, STOP_TIME};
 
 use crate::backend::BackendError;
 use crate::observed::Instance;
@@ -18,6 +19,9 @@ use super::home::Home;
 pub(super) struct Process {
     child: Option<Child>,
     started: Option<Instant>,
+    /// How long it may take to stop before it is killed.
+    stop_timeout: Duration,
+    /// When it is killed, if it was told to stop.
     stopping: Option<Instant>,
     /// How many times in a row it has died unexpectedly.
     failures: u32,
@@ -30,7 +34,8 @@ impl Process {
     pub(super) fn start(&mut self, node: &Path, home: &Home) -> Result<(), BackendError> {
         let mut command = launcher("launch", node)?;
         command.arg(home.zoo_cfg()).current_dir(home.path());
-        self.spawn(node, command, &home.log_file())
+        let stop_timeout = stop_timeout(&home.read_zoo_cfg().unwrap_or_default());
+        self.spawn(node, command, &home.log_file(), stop_timeout)
     }
 
     /// Starts another program.
@@ -43,7 +48,7 @@ impl Process {
     ) -> Result<(), BackendError> {
         let mut command = launcher("launch-task", program)?;
         command.arg("--").args(args).envs(variable);
-        self.spawn(program, command, log)
+        self.spawn(program, command, log, TASK_STOP_TIMEOUT)
     }
 
     fn spawn(
@@ -51,6 +56,7 @@ impl Process {
         program: &Path,
         mut command: Command,
         log: &Path,
+        stop_timeout: Duration,
     ) -> Result<(), BackendError> {
         let failed = || BackendError::io(format!("starting {}", program.display()));
         let log = OpenOptions::new()
@@ -70,6 +76,7 @@ impl Process {
         *self = Self {
             child: Some(child),
             started: Some(Instant::now()),
+            stop_timeout,
             failures,
             ..Self::default()
         };
@@ -80,12 +87,25 @@ impl Process {
     pub(super) fn stop(&mut self) {
         if self.stopping.is_none() && self.child.is_some() {
             self.signal(Signal::TERM);
-            self.stopping = Some(Instant::now());
+            self.stopping = Some(Instant::now() + self.stop_timeout);
         }
     }
 
-    /// Kills it.
-    pub(super) fn kill(&mut self) {
+    /// Stops it, and waits until it has ended. Returns true if it had to be killed.
+    pub(super) async fn end(&mut self) -> bool {
+        self.stop();
+        let Some(deadline) = self.stopping else {
+            return false;
+        };
+        let ended = tokio::time::timeout_at(deadline.into(), self.ended()).await;
+        if ended.is_err() {
+            self.kill();
+            self.ended().await;
+        }
+        ended.is_err()
+    }
+
+    fn kill(&mut self) {
         self.signal(Signal::KILL);
     }
 
@@ -96,7 +116,7 @@ impl Process {
         let Some(exit) = ended else {
             if self
                 .stopping
-                .is_some_and(|since| since.elapsed() > STOP_TIMEOUT)
+                .is_some_and(|deadline| Instant::now() > deadline)
             {
                 self.kill();
             }
@@ -132,8 +152,7 @@ impl Process {
         }
     }
 
-    /// Waits until it has ended.
-    pub(super) async fn ended(&mut self) {
+    async fn ended(&mut self) {
         if let Some(child) = &mut self.child {
             // An error means that there is nothing left to wait for.
             let _ = child.wait().await;
@@ -165,8 +184,29 @@ fn launcher(verb: &str, program: &Path) -> Result<Command, BackendError> {
     Ok(command)
 }
 
-/// How long a member may take to stop before it is killed.
-pub(super) const STOP_TIMEOUT: Duration = Duration::from_secs(10);
+/// The time that a member with this `zoo.cfg` may need to stop.
+fn stop_timeout(zoo_cfg: &str) -> Duration {
+    let delay = zoo_cfg.lines().rev().find_map(|line| {
+        let (key, value) = line.split_once('=')?;
+        let is_it = key.trim().trim_start_matches("zookeeper.") == SHUTDOWN_DELAY;
+        value.trim().parse::<u32>().ok().filter(|_| is_it)
+    });
+    STOP_TIME + Duration::from_millis(delay.unwrap_or(0).into())
+}
+
+const TASK_STOP_TIMEOUT: Duration = Duration::from_secs(10);
 const STEADY_AFTER: Duration = Duration::from_secs(10);
 const RETRY_FIRST: Duration = Duration::from_millis(100);
 const RETRY_MAX: Duration = Duration::from_secs(10);
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_member_gets_its_delay_and_the_time_for_its_last_snapshot() {
+        assert_eq!(stop_timeout("tickTime=2000\n").as_secs(), 30);
+        let delayed = "shutdownDelayMs=45000\ntickTime=2000\n";
+        assert_eq!(stop_timeout(delayed).as_secs(), 75);
+    }
+}

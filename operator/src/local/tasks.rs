@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use super::home::{Dir, last_words};
 use super::ports::Ports;
-use super::process::{Process, STOP_TIMEOUT};
+use super::process::Process;
 use super::server;
 use crate::backend::BackendError;
 use crate::membership::ServerId;
@@ -92,13 +92,7 @@ impl Tasks {
     /// Ends both. Call it while the members run, so that the shipper gets its last piece.
     pub(super) async fn stop_all(&mut self) {
         for Run { process, .. } in [&mut self.shipper, &mut self.seed] {
-            process.stop();
-            if tokio::time::timeout(STOP_TIMEOUT, process.ended())
-                .await
-                .is_err()
-            {
-                process.kill();
-            }
+            process.end().await;
         }
     }
 }

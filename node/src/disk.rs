@@ -1,6 +1,7 @@
 //! The driver's disk: the log with its thread, the snapshots with theirs, and the epochs. The order of requests is
 //! decided in [`node_core::server`].
 
+mod notes;
 mod snapshots;
 
 use std::sync::Arc;
@@ -24,6 +25,7 @@ use crate::storage::store::{self, StoreOptions};
 use crate::storage::txn_log::TxnLog;
 use crate::storage::{StorageError, retention};
 use node_core::limits;
+use notes::Notes;
 use snapshots::Purpose;
 
 /// True if the error comes from a full disk.
@@ -99,6 +101,8 @@ pub struct Disk {
     dirs: Arc<DataDirs>,
     epochs: EpochFiles,
     log: LogWriter,
+    marks: Marks,
+    notes: Notes,
     /// Transactions that the log has not been given yet.
     appends: Vec<Proposal>,
     options: StoreOptions,
@@ -133,7 +137,7 @@ impl Disk {
         } = files;
         let options = store_options(&shared.config, shared.tree_options);
         let storage = &shared.config.storage;
-        let log = TxnLog::open(dirs.log_dir(), storage.log_options())?.with_marks(marks)?;
+        let log = TxnLog::open(dirs.log_dir(), storage.log_options())?.with_marks(marks.clone())?;
         let to_driver = report.clone();
         let log = LogWriter::start_with_patience(
             log,
@@ -143,6 +147,8 @@ impl Disk {
             move |event| to_driver.send(message(event)),
         )?;
         Ok(Self {
+            notes: Notes::start(&dirs, marks.clone(), log.restorer())?,
+            marks,
             shared,
             report,
             dirs: Arc::new(dirs),
@@ -266,7 +272,9 @@ impl Disk {
     /// Records that the history can be trusted, also after a restart.
     pub fn trust(&self) -> Result<(), StorageError> {
         tracing::info!("this server has the ensemble's history and votes from now on");
-        store::trust(&self.dirs, self.options.tree)
+        store::trust(&self.dirs, self.options.tree)?;
+        self.marks.set_history_whole();
+        Ok(())
     }
 
     /// Removes snapshots and log files that no recovery needs any more.
@@ -289,6 +297,7 @@ impl Disk {
         flush_epochs(&self.dirs);
         self.submit();
         self.log.stop();
+        self.notes.stop();
     }
 }
 

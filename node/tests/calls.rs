@@ -171,7 +171,7 @@ fn damaged_storage_has_an_exit_code_of_its_own() {
         &serve,
         3,
         expect![[r#"
-            zookeeper-node: none of the 1 snapshots in ./version-2 can be loaded; the newest: the snapshot ./version-2/snapshot.5 is not usable: it is not complete: its writer was interrupted; no other server votes, so none has a good copy: restore the data from a backup, or empty the data directories to start without it
+            zookeeper-node: none of the 1 snapshots in ./version-2 can be loaded; the newest: the snapshot ./version-2/snapshot.5 is not usable: it is not complete: its writer was interrupted; no other server votes, so none has a good copy: empty the data directories, and restore a backup into them or start without data
         "#]],
     );
     let epoch = damaged("currentEpoch", b"");
@@ -180,7 +180,7 @@ fn damaged_storage_has_an_exit_code_of_its_own() {
         &serve,
         3,
         expect![[r#"
-            zookeeper-node: the files in ./version-2 show that this server has run before, but it has neither a snapshot nor a log; no other server votes, so none has a good copy: restore the data from a backup, or empty the data directories to start without it
+            zookeeper-node: the files in ./version-2 show that this server has run before, but it has neither a snapshot nor a log; no other server votes, so none has a good copy: empty the data directories, and restore a backup into them or start without data
         "#]],
     );
     // The log has a whole header, then garbage, and much more data after that.
@@ -192,7 +192,7 @@ fn damaged_storage_has_an_exit_code_of_its_own() {
         &serve,
         3,
         expect![[r#"
-            zookeeper-node: the transaction log is damaged: ./version-2/log.1 at byte 16: a record of 117901063 bytes does not fit into the 41943012 bytes left, and more data follows than a crash can leave behind (the last whole record before it is 0x0); without the rest, acknowledged writes could be lost; no other server votes, so none has a good copy: restore the data from a backup, or empty the data directories to start without it
+            zookeeper-node: the transaction log is damaged: ./version-2/log.1 at byte 16: a record of 117901063 bytes does not fit into the 41943012 bytes left, and more data follows than a crash can leave behind (the last whole record before it is 0x0); without the rest, acknowledged writes could be lost; no other server votes, so none has a good copy: empty the data directories, and restore a backup into them or start without data
         "#]],
     );
 }

@@ -97,7 +97,7 @@ fn damage_stops_a_standalone_server_and_costs_a_member_its_vote() {
         A start would go like this:
           - there is data: read the snapshot and the log
           - the only copy of the data is damaged: refuse to start
-        zookeeper-node: the transaction log in DIR/data/version-2 ends with 0x0, but it was flushed up to 0x1: its end is lost; no other server votes, so none has a good copy: restore the data from a backup, or empty the data directories to start without it
+        zookeeper-node: the transaction log in DIR/data/version-2 ends with 0x0, but it was flushed up to 0x1: its end is lost; no other server votes, so none has a good copy: empty the data directories, and restore a backup into them or start without data
     "#]].assert_eq(&check(&dir, "zoo.cfg", 3));
     fs::write(dir.path().join("data/myid"), "1").unwrap();
     expect![[r#"

@@ -32,6 +32,7 @@ enum Command {
     Truncate { to: Zxid },
     Install { at: Zxid },
     Barrier(u64),
+    RestoreNotes,
     Stop,
 }
 
@@ -249,6 +250,13 @@ impl LogWriter {
         self.send(Command::Barrier(id));
     }
 
+    /// A function by which any thread can have the log [restore its notes](TxnLog::restore_notes).
+    pub(crate) fn restorer(&self) -> impl Fn() + Send + use<> {
+        let commands = self.commands.clone();
+        // If the thread has ended, it has restored them, or reported Fatal.
+        move || drop(commands.send(Command::RestoreNotes))
+    }
+
     /// Statistics of the log's disk.
     #[must_use]
     pub fn stats(&self) -> &Arc<LogStats> {
@@ -346,6 +354,7 @@ impl<R: FnMut(LogEvent)> Thread<R> {
                 self.flush()?;
                 (self.report)(LogEvent::Barrier(id));
             }
+            Command::RestoreNotes => self.on_disk(|log, _| log.restore_notes())?,
             Command::Stop => {
                 self.flush()?;
                 self.on_disk(|log, _| log.close())?;

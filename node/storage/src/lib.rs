@@ -29,7 +29,7 @@ pub mod store;
 pub use disk::atomic::{lock_dir, replace_file, replace_file_like, sync_dir};
 pub use disk::{dirs, files, pulse, simulated};
 pub use log::{log_file, log_reader, txn_log};
-pub use notes::{epoch, initialize, log_ends, log_place, marks, not_voting, standalone};
+pub use notes::{epoch, initialize, keeper, log_ends, log_place, marks, not_voting, standalone};
 pub use snapshot::{body::read_upload, retention};
 pub use start::recovery;
 
@@ -95,7 +95,7 @@ pub enum StorageError {
     },
     /// A record of what is on stable storage exists, but cannot be read.
     #[error(
-        "{} is damaged, and nothing else tells whether the log is complete; if you know that it is, remove that file", path.display()
+        "{} is damaged, and nothing else tells whether the log is complete", path.display()
     )]
     MarksDamaged {
         /// The file.
@@ -285,11 +285,19 @@ pub enum StorageError {
     },
     /// The data is damaged, and no other server could have a copy.
     #[error(
-        "{damage}; no other server votes, so none has a good copy: restore the data from a backup, or empty the data directories to start without it"
+        "{damage}; no other server votes, so none has a good copy: empty the data directories, and restore a backup into them or start without data"
     )]
     NoOtherCopy {
         /// The damage.
         damage: Box<Self>,
+    },
+    /// A note of the only voter is lost or damaged. Its data may well be complete.
+    #[error(
+        "{doubt}; if you know that it is, remove all files zookeeper-node.* from version-2 in dataDir and dataLogDir. Otherwise empty those, and restore a backup"
+    )]
+    InDoubt {
+        /// The problem with the note.
+        doubt: Box<Self>,
     },
     /// The disk is full. No flush has failed, so the operation may be retried once there is room.
     #[error("cannot {act} {}: the disk is full", path.display())]
@@ -323,6 +331,7 @@ impl StorageError {
             Self::LogDamaged { .. }
             | Self::LogShort { .. }
             | Self::NoteLost { .. }
+            | Self::InDoubt { .. }
             | Self::LogLost { .. }
             | Self::LogWasElsewhere { .. }
             | Self::HistoryLost { .. }
@@ -362,6 +371,11 @@ impl StorageError {
             | Self::Full { .. }
             | Self::LogFailed => false,
         }
+    }
+
+    /// True if only a note is lost or damaged, and no data is known to be.
+    pub(crate) fn is_doubt(&self) -> bool {
+        matches!(self, Self::NoteLost { .. } | Self::MarksDamaged { .. })
     }
 
     /// True if the disk is full.

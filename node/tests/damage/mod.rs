@@ -8,6 +8,7 @@ mod apache;
 mod backups;
 mod cases;
 mod checks;
+mod cleaning;
 mod ends;
 mod ensemble;
 mod halves;

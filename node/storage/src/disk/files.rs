@@ -74,6 +74,10 @@ pub trait FileSystem: Debug + Send + Sync {
     fn canonical(&self, path: &Path) -> io::Result<PathBuf>;
     /// Locks a directory against other processes, by a file in it.
     fn lock(&self, path: &Path) -> Result<Lock, StorageError>;
+    /// Sets the times of a file to the present, if this file system has times.
+    fn touch(&self, _path: &Path) -> io::Result<()> {
+        Ok(())
+    }
 }
 
 /// A held lock. It ends when this value is dropped, or when the process ends in any way.
@@ -170,6 +174,21 @@ impl Dir {
     /// True if the directory has a file of this name.
     pub(crate) fn has(&self, name: &str) -> Result<bool, StorageError> {
         Ok(self.names()?.iter().any(|found| found == name))
+    }
+
+    /// True if this file is certainly not there. Unlike [`has`](Self::has), it takes no longer in a large directory.
+    pub(crate) fn lacks(&self, name: &str) -> bool {
+        let opened = self.files.open_read(&self.join(name));
+        opened.is_err_and(|error| error.kind() == io::ErrorKind::NotFound)
+    }
+
+    /// Sets the times of a file to the present, if it is there.
+    pub(crate) fn touch(&self, name: &str) -> Result<(), StorageError> {
+        let path = &self.join(name);
+        match self.files.touch(path) {
+            Err(e) if e.kind() == io::ErrorKind::NotFound => Ok(()),
+            touched => touched.map_err(StorageError::io("set the time of", path)),
+        }
     }
 
     /// Flushes the directory, so that created, renamed and removed names survive a crash.
@@ -419,6 +438,18 @@ impl FileSystem for RealFiles {
 
     fn canonical(&self, path: &Path) -> io::Result<PathBuf> {
         path.canonicalize()
+    }
+
+    fn touch(&self, path: &Path) -> io::Result<()> {
+        let now = Timespec {
+            tv_sec: 0,
+            tv_nsec: UTIME_NOW,
+        };
+        let times = Timestamps {
+            last_access: now,
+            last_modification: now,
+        };
+        Ok(utimensat(CWD, path, &times, AtFlags::empty())?)
     }
 
     fn lock(&self, path: &Path) -> Result<Lock, StorageError> {

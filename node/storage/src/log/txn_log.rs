@@ -19,7 +19,7 @@ use crate::disk::files::{Dir, Open};
 use crate::log::log_file::{BEGIN_MARK_AT, LogFileReader, Next, begin_mark, put_record};
 use crate::notes::log_ends::{self, End};
 use crate::notes::marks::{self, Marks};
-use crate::notes::{not_voting, standalone};
+use crate::notes::{keeper, not_voting, standalone};
 use crate::{StorageError, snapshot};
 use open_file::OpenFile;
 
@@ -75,6 +75,8 @@ pub struct TxnLog {
     /// Closed files that are not in the list of ends yet. They are added when the next file begins, because the list
     /// needs room on the disk, too.
     ended: Vec<End>,
+    /// The list of ends as this log has left it, in case somebody removes the file.
+    listed: Option<Vec<u8>>,
 }
 
 /// Point at which a log is cut off.
@@ -102,6 +104,7 @@ impl TxnLog {
             failed: false,
             marks: None,
             ended: Vec::new(),
+            listed: None,
         };
         log.last = log.cut_end()?;
         log.flushed = log.last;
@@ -117,6 +120,7 @@ impl TxnLog {
             return Err(StorageError::LogShort { dir, last, flushed });
         }
         self.marks = Some(marks.clone());
+        self.copy_list();
         if self.options.force_sync {
             self.ended
                 .extend(log_ends::unlisted(&self.dir, marks.known().base)?);
@@ -140,9 +144,15 @@ impl TxnLog {
             .map_or(Ok(()), |marks| may_lag(marks.write()))
     }
 
+    /// Writes the marks and the list of ends again if somebody has removed them. On a full disk, that waits for the next call.
+    pub fn restore_notes(&self) -> Result<(), StorageError> {
+        may_lag(self.need_notes())
+    }
+
     /// Closes the log, and flushes the record of how far it was flushed. Nothing may wait for a flush.
     pub fn close(&mut self) -> Result<(), StorageError> {
         self.close_file();
+        self.restore_notes()?;
         self.marks
             .as_ref()
             .map_or(Ok(()), |marks| may_lag(marks.flush()))
@@ -197,7 +207,11 @@ impl TxnLog {
     /// bring them back. `to` must be a transaction of the log or the zxid of a snapshot, and not before the marks' base.
     pub fn truncate(&mut self, to: Zxid, snap_dir: &Dir) -> Result<(), StorageError> {
         self.roll()?;
-        let result = self.truncate_files(to, snap_dir);
+        let result = self.need_notes().and_then(|()| {
+            let result = self.truncate_files(to, snap_dir);
+            self.copy_list();
+            result
+        });
         let refused = |e: &StorageError| matches!(e, StorageError::TruncateTarget { .. });
         self.failed = result.as_ref().is_err_and(|e| !refused(e) && !e.is_full());
         self.last = result?;
@@ -212,7 +226,11 @@ impl TxnLog {
     /// the whole old history or the whole new one.
     pub fn install(&mut self, at: Zxid, snap_dir: &Dir) -> Result<(), StorageError> {
         self.roll()?;
-        let installed = self.switch(at, snap_dir);
+        let installed = self.need_notes().and_then(|()| {
+            let installed = self.switch(at, snap_dir);
+            self.copy_list();
+            installed
+        });
         self.failed = installed.as_ref().is_err_and(|error| !error.is_full());
         installed?;
         self.ended.clear();
@@ -374,11 +392,13 @@ impl TxnLog {
 
     /// Adds the closed files to the list of ends. The marks record that there is such a list, so that its loss is noticed.
     fn list_ends(&mut self) -> Result<(), StorageError> {
+        self.need_notes()?;
         if let Some(marks) = &self.marks {
             // A new list would hide the loss of the old one from the next start.
             log_ends::check_list(&self.dir, marks.known())?;
         }
         log_ends::add(&self.dir, &self.ended)?;
+        self.copy_list();
         if let Some(marks) = &self.marks
             && !self.ended.is_empty()
         {
@@ -386,6 +406,27 @@ impl TxnLog {
         }
         self.ended.clear();
         Ok(())
+    }
+
+    /// Restores removed notes, before work that builds on them.
+    fn need_notes(&self) -> Result<(), StorageError> {
+        let dir = &self.dir;
+        let Some(marks) = self.marks.as_ref().filter(|it| it.is_history_whole()) else {
+            return Ok(());
+        };
+        if dir.lacks(marks::FILE) {
+            keeper::restore(dir, marks::FILE, || marks.restore(dir))?;
+        }
+        if let Some(list) = self.listed.as_ref().filter(|_| dir.lacks(log_ends::FILE)) {
+            let write = || dir.replace(&dir.join(log_ends::FILE), list);
+            keeper::restore(dir, log_ends::FILE, write)?;
+        }
+        Ok(())
+    }
+
+    /// Follows each change to the list. If it cannot be read, there is no copy: an outdated one could hide lost data.
+    fn copy_list(&mut self) {
+        self.listed = self.dir.content(log_ends::FILE).ok().flatten();
     }
 
     /// Closes the current file and releases its reserved space. It does not matter if a crash undoes that, because

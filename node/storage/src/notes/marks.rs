@@ -92,6 +92,7 @@ struct Inner {
     written: Known,
     /// The next write count. It starts at a random number, so it also tells the marks of different logs apart.
     count: u64,
+    is_history_whole: bool,
 }
 
 /// Reads the file in `dir`. `None` if it does not exist, an error if neither place is whole.
@@ -212,11 +213,31 @@ impl Marks {
             known,
             written: known,
             count,
+            is_history_whole: false,
         };
         if is_whole {
             inner.flush()?;
         }
         Ok(Self(Arc::new(Mutex::new(inner))))
+    }
+
+    /// Tells those who [restore removed notes](super::keeper) that there is no not-voting note. It is not saved.
+    pub fn set_history_whole(&self) {
+        self.0.lock().is_history_whole = true;
+    }
+
+    pub(crate) fn is_history_whole(&self) -> bool {
+        self.0.lock().is_history_whole
+    }
+
+    /// Writes the file in `dir` again, because somebody has removed it. The write count goes on.
+    pub(crate) fn restore(&self, dir: &Dir) -> Result<(), StorageError> {
+        let mut inner = self.0.lock();
+        dir.replace(&inner.path, &both_places(inner.count, inner.known))?;
+        inner.file = dir.write(&inner.path, Open::Existing)?;
+        inner.count += 2;
+        inner.written = inner.known;
+        Ok(())
     }
 
     /// The present content.

@@ -2,6 +2,7 @@
 
 pub mod epoch;
 pub mod initialize;
+pub mod keeper;
 pub mod log_ends;
 pub mod log_place;
 pub mod marks;

@@ -141,6 +141,9 @@ fn run(
                 (notes, Recovered::empty(options.tree), standing)
             }
         };
+        if standing == Standing::Whole {
+            marks.set_history_whole();
+        }
         return Ok(Opened {
             dirs,
             epochs,

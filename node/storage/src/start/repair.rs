@@ -54,12 +54,7 @@ pub(super) fn take(survey: &Survey<'_>, step: Step, why: &str) -> Result<(), Sto
             not_voting::clear(dirs)
         }
         Step::GiveUp(error) => {
-            tracing::error!(%error, "this server's data is damaged: it keeps the files under names that begin with {ASIDE}, and asks the leader for everything; until it has that, it does not vote");
-            if let StorageError::SnapshotMissing { .. } | StorageError::SnapshotsUnfinished { .. } =
-                error
-            {
-                tracing::error!("use snapshot.trust.empty only if no leader comes. {UNDO}");
-            }
+            explain(&error);
             not_voting::set_aside(dirs, note, &error.to_string())
         }
         Step::SetAside => {
@@ -74,6 +69,25 @@ pub(super) fn take(survey: &Survey<'_>, step: Step, why: &str) -> Result<(), Sto
         }
         Step::Clear => not_voting::clear(dirs),
         Step::TakeDeclaration => take_declaration(dirs, note),
+    }
+}
+
+/// Says why the files are set aside, and what to do if the other voters cannot help.
+fn explain(error: &StorageError) {
+    let state = match error.is_doubt() {
+        true => "may be incomplete",
+        false => "is damaged",
+    };
+    tracing::error!(%error, "this server's data {state}: it keeps the files under names that begin with {ASIDE}, and asks the leader for everything; until it has that, it does not vote");
+    match error {
+        StorageError::SnapshotMissing { .. } | StorageError::SnapshotsUnfinished { .. } => {
+            tracing::error!("use snapshot.trust.empty only if no leader comes. {UNDO}");
+        }
+        StorageError::HistoryLost { .. } => tracing::error!(
+            "if you have removed the data of all servers to begin anew, stop them all, and empty version-2 in dataDir and dataLogDir"
+        ),
+        _ if error.is_doubt() => tracing::error!("act only if no leader comes. {UNDO}"),
+        _ => {}
     }
 }
 
@@ -223,4 +237,4 @@ fn take_declaration(dirs: &DataDirs, note: Option<NotVoting>) -> Result<(), Stor
     Ok(())
 }
 
-const UNDO: &str = "To use these files all the same, stop the server, remove everything else from version-2, and give them their old names.";
+const UNDO: &str = "To use these files all the same, stop the server. In version-2 of dataDir and dataLogDir, keep only the logs, snapshots and epochs among them, and give those their old names.";

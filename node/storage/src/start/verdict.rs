@@ -121,11 +121,15 @@ fn on_failure(found: &Survey<'_>, error: StorageError, options: &StoreOptions) -
     match error {
         error if !error.is_repairable() =>
             ("a file cannot be read: refuse to start", Refuse(error)),
+        error if error.is_doubt() && !options.others =>
+            ("a note is lost, so the only copy of the data may be incomplete: refuse to start", Refuse(StorageError::InDoubt { doubt: error.into() })),
         error if !options.others =>
             ("the only copy of the data is damaged: refuse to start", Refuse(StorageError::NoOtherCopy { damage: error.into() })),
         // To set files aside once more would bury the log that waits to be taken back.
         _ if found.snap.names.is_empty() && found.log.aside.is_some() && found.is_log_unused() =>
             ("the disk of dataDir is still missing, or was emptied: note that data is lost", Repair(Step::StopVoting(Lost))),
+        error if error.is_doubt() =>
+            ("a note is lost, so the data may be incomplete, and other voters may have a copy: set it aside", Repair(Step::GiveUp(error))),
         error =>
             ("the data is damaged, and other voters may have a copy: set it aside", Repair(Step::GiveUp(error))),
     }

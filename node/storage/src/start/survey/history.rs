@@ -78,7 +78,9 @@ impl History {
         let mut known = survey.known().unwrap_or_default();
         // The only voter begins a new list of ends.
         known.has_ends &= survey.log.has(log_ends::FILE) || survey.is_relied_on(options);
-        log_ends::check_list(survey.log.dir, known)?;
+        if let Err(lost) = log_ends::check_list(survey.log.dir, known) {
+            return Self::read_without_ends(survey, known, options, lost);
+        }
         if survey.is_apaches() {
             let mut left = known;
             return match apache::allow_removals(survey.log.dir, &mut left)? {
@@ -95,6 +97,27 @@ impl History {
             return Ok(Self::Installing(known, zxid));
         }
         compare(survey, known, load(survey, known, options)?, options)
+    }
+
+    /// The list of ends is `lost`. Within one epoch, a missing transaction leaves a gap in the zxids. So if snapshot and log end
+    /// in the same epoch, the list has nothing to add, and the history begins with that snapshot from now on.
+    fn read_without_ends(
+        survey: &Survey<'_>,
+        mut known: Known,
+        options: &StoreOptions,
+        lost: StorageError,
+    ) -> Result<Self, StorageError> {
+        let is_plain = !survey.is_apaches() && known.installing.is_none();
+        if !is_plain || !matches!(lost, StorageError::NoteLost { .. }) {
+            return Err(lost);
+        }
+        survey.check_notes(options)?;
+        let recovered = load(survey, known, options)?;
+        if recovered.from.epoch() != recovered.replica.last_zxid().epoch() {
+            return Err(lost);
+        }
+        (known.has_ends, known.base) = (false, recovered.from);
+        compare(survey, known, recovered, options)
     }
 }
 
@@ -123,16 +146,16 @@ fn load(
     let (_load, fresh) = (huge_pages::Load::begin(), || Loader::new(options.tree));
     let start = recovery::load(survey.dirs, options.trust_empty_snapshot, fresh)?;
     let from = start.zxid();
+    // A running server has no snapshot while it waits for its first history.
+    if matches!(start, Start::Empty) && flushed.max(known.base) > Zxid::ZERO {
+        return Err(StorageError::HistoryLost { dir: snap_dir });
+    }
     if known.base > from {
         let (dir, found, lost) = (snap_dir, from, known.base);
         return Err(StorageError::SnapshotLost { dir, found, lost });
     }
     let is_log_only = matches!(start, Start::LogOnly);
     let mut replica = match start {
-        // A running server has no snapshot while it waits for its first history.
-        Start::Empty if flushed > Zxid::ZERO => {
-            return Err(StorageError::SnapshotMissing { snap_dir, log_dir });
-        }
         Start::Empty | Start::LogOnly => Replica::new(options.tree),
         Start::Snapshot(loaded) => restore(loaded)?,
     };

@@ -9,7 +9,7 @@ use std::path::PathBuf;
 
 use node_core::zxid::{Epoch, Zxid};
 
-use super::StoreOptions;
+use super::{StoreOptions, recovery};
 use crate::disk::dirs::{self, DataDirs, DataFile, SNAPSHOT};
 use crate::disk::files::Dir;
 use crate::notes::log_place::{self, INCOMPLETE, Link};
@@ -163,7 +163,7 @@ impl<'a> Survey<'a> {
     /// True if other voters may rely on this history, now or when a standalone server returns to them.
     pub(super) fn is_relied_on(&self, options: &StoreOptions) -> bool {
         let may_return = match self.alone {
-            Note::Missing => true,
+            Note::Missing => !self.is_of_no_ensemble(),
             // A person must decide before it does.
             Note::Damaged => false,
             // The note may be older than the server's membership.
@@ -172,6 +172,30 @@ impl<'a> Survey<'a> {
             }
         };
         options.others || options.is_reconfiguring || (options.is_alone && may_return)
+    }
+
+    /// True if there is a log, and neither it nor any other file has an epoch of an ensemble.
+    fn is_of_no_ensemble(&self) -> bool {
+        let mut files = self.log.files.iter().chain(&self.snap.files);
+        let epochs = self
+            .epochs
+            .resolve(Zxid::ZERO, self.known().map(Known::epochs));
+        !self.log.files.is_empty()
+            && files.all(|file| file.zxid.epoch() == Epoch(0))
+            && epochs.is_ok_and(|epochs| epochs.accepted == Epoch(0))
+    }
+
+    /// True if nothing suggests that these snapshots were ever used with another log: this one has their last transaction, and no
+    /// start has set files aside beside them, as it does when the log's disk is missing. Later epochs are noticed anyway.
+    fn does_log_cover_snapshots(&self) -> Result<bool, StorageError> {
+        let (Some(known), Some(newest)) = (self.known(), self.snap.files.last()) else {
+            return Ok(false);
+        };
+        if self.snap.names.iter().any(|name| name.starts_with(ASIDE)) {
+            return Ok(false);
+        }
+        // After a power failure, the marks may be behind the log.
+        Ok(newest.zxid <= known.flushed || recovery::logged(self.log.dir, newest.zxid)?.is_some())
     }
 
     /// Fails if one note shows that another one, or the whole log, is lost. For a server without a not-voting note.
@@ -208,9 +232,10 @@ impl<'a> Survey<'a> {
         if (lacks_marks || self.epochs.was_saved_by_apache()) && self.was_log_elsewhere() {
             return Err(StorageError::LogWasElsewhere { dir });
         }
-        // Nothing else tells which log belongs to snapshots in a directory of their own.
+        // This note tells which log belongs to snapshots in a directory of their own.
         let were_apart = log.link().is_some_and(|link| link.write_count > 0);
-        if were_apart && snap.place.is_none() && !snap.files.is_empty() {
+        let lacks_place = were_apart && snap.place.is_none() && !snap.files.is_empty();
+        if lacks_place && !self.does_log_cover_snapshots()? {
             return lost(note);
         }
         Ok(())

@@ -17,6 +17,7 @@ mod fairness;
 mod full_sockets;
 mod full_tree;
 mod gate;
+mod host;
 mod identities;
 mod idle_memory;
 mod input_buffers;

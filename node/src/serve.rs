@@ -38,6 +38,7 @@ use crate::config::{Config, ConfigError, Passwords, Role, dynamic, image};
 use crate::disk::{self, Disk, Files};
 use crate::driver::{Driver, END_TIMEOUT};
 use crate::inbox::{Message, Report};
+use crate::logging;
 use crate::measure;
 use crate::memory_limit;
 use crate::metrics::Metrics;
@@ -45,7 +46,7 @@ use crate::ports::{Ensemble, open_client_ports, open_quorum_ports};
 use crate::promotion;
 use crate::restart::{self, Diverged};
 use crate::shared::{Freshness, Shared};
-use crate::signals::Signals;
+use crate::signals::{self, Signals};
 use crate::status::{MemoryUse, Status};
 use crate::stopping::{self, Order};
 use crate::storage::StorageError;
@@ -57,6 +58,12 @@ use node_core::limits;
 
 /// The id of a standalone server.
 const STANDALONE_ID: ServerId = ServerId(1);
+
+/// `local` kills a member that takes longer.
+const _: () = {
+    let steps = stopping::LEAVE_TIME.as_millis() + END_TIMEOUT.as_millis();
+    assert!(steps + logging::FLUSH_TIME.as_millis() < zoo::answers::STOP_TIME.as_millis());
+};
 
 /// Arguments of a server's start.
 #[derive(Clone, Debug)]
@@ -73,6 +80,7 @@ pub struct Call {
 pub async fn serve(call: Call, workers: Workers) -> anyhow::Result<()> {
     // A container's first process receives only those signals that it handles.
     let mut signals = Signals::listen()?;
+    signals::survive_hangups()?;
     raise_open_files();
     let (ordered, promotion) = promotion::watch(call.zoo_cfg.clone());
     let (order, orders) = watch::channel(Order::Serve);
@@ -92,6 +100,7 @@ pub async fn serve(call: Call, workers: Workers) -> anyhow::Result<()> {
     };
     match error.downcast_ref::<Diverged>() {
         Some(diverged) if *orders.borrow() == Order::Serve => {
+            logging::flush();
             let failure = restart::start_again(diverged.mismatches);
             Err(error.context(format!(
                 "cannot start again ({failure}); start this server yourself"

@@ -35,7 +35,7 @@ use super::home::{
     write_status, write_yaml,
 };
 use super::ports::{Ports, chosen_port};
-use super::process::{Process, STOP_TIMEOUT};
+use super::process::Process;
 use super::tasks::Tasks;
 
 /// The members' processes and what is known about them.
@@ -100,7 +100,8 @@ impl LocalBackend {
         base_port: Option<u16>,
         node: PathBuf,
     ) -> Result<Self, BackendError> {
-        let dir = Dir::open(dir)?;
+        let mut dir = Dir::open(dir)?;
+        let notes = Vec::from_iter(dir.warning.take());
         let record: Option<EnsembleRecord> = read_yaml(&dir.ensemble_file())?;
         if let Some(other) = record
             .as_ref()
@@ -128,7 +129,7 @@ impl LocalBackend {
             members: members.collect(),
             ensemble: None,
             status: object.and_then(|object| object.status).unwrap_or_default(),
-            notes: Vec::new(),
+            notes,
         };
         backend.note_other_ports();
         // The end of the last run stopped all members, so the next change of leader counts as planned.
@@ -186,15 +187,9 @@ impl LocalBackend {
         for member in self.members.values_mut() {
             member.process.stop();
         }
-        let deadline = tokio::time::Instant::now() + STOP_TIMEOUT;
         let mut killed = Vec::new();
         for (id, member) in &mut self.members {
-            if tokio::time::timeout_at(deadline, member.process.ended())
-                .await
-                .is_err()
-            {
-                member.process.kill();
-                member.process.ended().await;
+            if member.process.end().await {
                 killed.push(*id);
             }
         }

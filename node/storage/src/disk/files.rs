@@ -4,6 +4,7 @@
 //! sees from what survives a crash. Storage makes these calls once for each group of records that is flushed
 //! together, never for each record.
 
+use std::collections::BTreeSet;
 use std::fmt::Debug;
 use std::fs::{self, File, OpenOptions, TryLockError};
 use std::io::{self, Read, Seek, SeekFrom, Write};
@@ -11,7 +12,11 @@ use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use rustix::fs::{FallocateFlags, fallocate};
+use parking_lot::Mutex;
+use rustix::fs::{
+    AtFlags, CWD, FallocateFlags, Timespec, Timestamps, UTIME_NOW, fallocate, utimensat,
+};
+use rustix::io::Errno;
 
 use crate::StorageError;
 use crate::disk::pulse;
@@ -69,6 +74,10 @@ pub trait FileSystem: Debug + Send + Sync {
     fn canonical(&self, path: &Path) -> io::Result<PathBuf>;
     /// Locks a directory against other processes, by a file in it.
     fn lock(&self, path: &Path) -> Result<Lock, StorageError>;
+    /// Sets the times of a file to the present, if this file system has times.
+    fn touch(&self, _path: &Path) -> io::Result<()> {
+        Ok(())
+    }
 }
 
 /// A held lock. It ends when this value is dropped, or when the process ends in any way.
@@ -165,6 +174,21 @@ impl Dir {
     /// True if the directory has a file of this name.
     pub(crate) fn has(&self, name: &str) -> Result<bool, StorageError> {
         Ok(self.names()?.iter().any(|found| found == name))
+    }
+
+    /// True if this file is certainly not there. Unlike [`has`](Self::has), it takes no longer in a large directory.
+    pub(crate) fn lacks(&self, name: &str) -> bool {
+        let opened = self.files.open_read(&self.join(name));
+        opened.is_err_and(|error| error.kind() == io::ErrorKind::NotFound)
+    }
+
+    /// Sets the times of a file to the present, if it is there.
+    pub(crate) fn touch(&self, name: &str) -> Result<(), StorageError> {
+        let path = &self.join(name);
+        match self.files.touch(path) {
+            Err(e) if e.kind() == io::ErrorKind::NotFound => Ok(()),
+            touched => touched.map_err(StorageError::io("set the time of", path)),
+        }
     }
 
     /// Flushes the directory, so that created, renamed and removed names survive a crash.
@@ -333,7 +357,7 @@ impl DiskFile for File {
             return Self::set_len(self, to);
         }
         match fallocate(self, FallocateFlags::empty(), from, to - from) {
-            Err(rustix::io::Errno::OPNOTSUPP | rustix::io::Errno::NOSYS) => Self::set_len(self, to),
+            Err(Errno::OPNOTSUPP | Errno::NOSYS) => Self::set_len(self, to),
             other => other.map_err(Into::into),
         }
     }
@@ -387,7 +411,16 @@ impl FileSystem for RealFiles {
     }
 
     fn sync_dir(&self, dir: &Path) -> io::Result<()> {
-        File::open(dir).and_then(|dir| DiskFile::sync_all(&dir))
+        match DiskFile::sync_all(&File::open(dir)?) {
+            Err(error) if is_unsupported(&error) => {
+                static WARNED: Mutex<BTreeSet<PathBuf>> = Mutex::new(BTreeSet::new());
+                if WARNED.lock().insert(dir.to_owned()) {
+                    tracing::warn!(dir = %dir.display(), %error, "this file system cannot flush a directory: going on without that. A power failure may lose new files, with acknowledged writes; use a local disk for data that matters");
+                }
+                Ok(())
+            }
+            flushed => flushed,
+        }
     }
 
     fn is_dir(&self, path: &Path) -> bool {
@@ -407,12 +440,31 @@ impl FileSystem for RealFiles {
         path.canonicalize()
     }
 
+    fn touch(&self, path: &Path) -> io::Result<()> {
+        let now = Timespec {
+            tv_sec: 0,
+            tv_nsec: UTIME_NOW,
+        };
+        let times = Timestamps {
+            last_access: now,
+            last_modification: now,
+        };
+        Ok(utimensat(CWD, path, &times, AtFlags::empty())?)
+    }
+
     fn lock(&self, path: &Path) -> Result<Lock, StorageError> {
         let dir = parent(path);
         let hold = |file: io::Result<File>| {
             let file = file.map_err(StorageError::io("lock", path))?;
             match file.try_lock() {
                 Ok(()) => Ok(file),
+                Err(TryLockError::Error(error)) if is_unsupported(&error) => {
+                    // Some file systems lock files, but no directories.
+                    if !file.metadata().is_ok_and(|it| it.is_dir()) {
+                        tracing::warn!(dir = %dir.display(), %error, "this file system has no locks: going on without one. See to it that no second server uses this directory, because that would damage the data");
+                    }
+                    Ok(file)
+                }
                 Err(TryLockError::WouldBlock) => Err(StorageError::Locked {
                     dir: dir.to_owned(),
                     lock: path.to_owned(),
@@ -453,6 +505,19 @@ impl FileSystem for RealFiles {
     }
 }
 
+/// True if the file system lacks the call, as opposed to a call that has failed. The shared folders of virtual machines answer a
+/// directory's flush with EINVAL, and NFS without its lock service answers a lock with ENOLCK.
+fn is_unsupported(error: &io::Error) -> bool {
+    let lacks = [
+        Errno::INVAL,
+        Errno::NOLCK,
+        Errno::NOSYS,
+        Errno::NOTSUP,
+        Errno::OPNOTSUPP,
+    ];
+    Errno::from_io_error(error).is_some_and(|errno| lacks.contains(&errno))
+}
+
 fn is_denied(error: &io::Error) -> bool {
     matches!(
         error.kind(),
@@ -480,4 +545,25 @@ fn take_ownership(path: &Path) -> io::Result<()> {
     fs::rename(&tmp, path)?;
     tracing::warn!(file = %path.display(), "this user may not write to the file: replaced it by a copy");
     RealFiles.sync_dir(parent(path))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[cfg(target_os = "linux")]
+    #[test]
+    fn a_directory_that_cannot_be_flushed_is_no_error() {
+        let refusal = File::open("/proc").unwrap().sync_all().unwrap_err();
+        assert!(is_unsupported(&refusal), "{refusal}");
+        RealFiles.sync_dir(Path::new("/proc")).unwrap();
+    }
+
+    #[test]
+    fn a_call_that_has_failed_does_not_pass_for_one_that_is_lacking() {
+        for errno in [Errno::IO, Errno::NOSPC, Errno::ROFS, Errno::STALE] {
+            assert!(!is_unsupported(&errno.into()), "{errno}");
+        }
+        assert!(is_unsupported(&Errno::NOLCK.into()));
+    }
 }

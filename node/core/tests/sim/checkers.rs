@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use bytes::Bytes;
 use node_core::peer::effect::RoleInfo;
 use node_core::proto::client::{OpCode, Request, Restore};
 use node_core::proto::code::ErrorCode;
@@ -12,6 +13,7 @@ use node_core::quorum::configs::is_quorum;
 use node_core::replica::Replica;
 use node_core::zxid::{Epoch, ServerId, SessionId, Zxid};
 
+use crate::damage;
 use crate::disk::Tree;
 use crate::model::{Answer, Model};
 
@@ -62,7 +64,11 @@ pub(crate) struct Checkers {
     pub(crate) unfair: BTreeSet<Zxid>,
     /// The servers whose trees were damaged on purpose.
     pub(crate) rotten: BTreeSet<ServerId>,
-    /// Those that have started over since, in order.
+    /// The planted nodes that were damaged somewhere.
+    pub(crate) damaged: BTreeSet<String>,
+    /// The last committed transaction with a digest.
+    pub(crate) last_digest: Zxid,
+    /// The servers that have started over, in order.
     pub(crate) repaired: Vec<ServerId>,
     /// The servers that have found another digest than their leader.
     pub(crate) mismatched: BTreeSet<ServerId>,
@@ -102,6 +108,8 @@ impl Checkers {
             agreed: BTreeSet::new(),
             unfair: BTreeSet::new(),
             rotten: BTreeSet::new(),
+            damaged: BTreeSet::new(),
+            last_digest: Zxid::ZERO,
             repaired: Vec::new(),
             mismatched: BTreeSet::new(),
             replica: Tree::new().replica,
@@ -168,11 +176,20 @@ impl Checkers {
             let before = *self.before.entry(zxid).or_insert(last);
             assert_eq!(before, last, "{id} logs {zxid} behind another one");
         }
-        let first = self
-            .logged
-            .entry(proposal.zxid)
-            .or_insert_with(|| proposal.clone());
-        assert!(first == proposal, "{id} logs another {}", proposal.zxid);
+        self.logged.entry(zxid).or_insert_with(|| proposal.clone());
+        assert!(self.is_logged(zxid, &proposal.data), "{id} logs another {zxid}");
+    }
+
+    /// True if this is the transaction with this zxid, except for damage that was done on purpose.
+    fn is_logged(&self, zxid: Zxid, data: &Bytes) -> bool {
+        let first = &self.logged[&zxid].data;
+        first == data || *first == damage::undamaged(data)
+    }
+
+    /// True if a planted node is wrong in this tree.
+    pub(crate) fn is_damaged(&self, replica: &Replica) -> bool {
+        let mut paths = self.damaged.iter();
+        paths.any(|path| damage::is_wrong(replica, path))
     }
 
     /// Leadership: an epoch has one established leader. Completeness: that leader has everything committed in earlier
@@ -226,8 +243,7 @@ impl Checkers {
             ),
             None => panic!("{id} applied {zxid} before it was committed"),
         }
-        let data = &self.logged[&zxid].data;
-        assert_eq!(*data, entry.encode(), "{id} applied another {zxid}");
+        assert!(self.is_logged(zxid, &entry.encode()), "{id} applied another {zxid}");
     }
 
     /// Records a proposal, which needs a quorum of both configurations.
@@ -392,8 +408,9 @@ impl Checkers {
         let last = tree.replica.last_zxid();
         assert_eq!(last, self.zxids[place], "{id}'s last zxid");
         let (expected, found) = (self.committed[place].print, print(&tree.replica));
-        if !self.rotten.contains(&id) {
-            assert_eq!(expected, found, "{id}'s tree or sessions at {last}");
+        assert_eq!(expected.1, found.1, "{id}'s sessions at {last}");
+        if !self.rotten.contains(&id) && !self.is_damaged(&tree.replica) {
+            assert_eq!(expected.0, found.0, "{id}'s tree at {last}");
         }
         self.owners_live(id, &tree.replica);
     }
@@ -402,7 +419,7 @@ impl Checkers {
     pub(crate) fn compared_digests(&mut self, id: ServerId, mismatch: Option<Zxid>) {
         if let Some(zxid) = mismatch {
             assert!(
-                self.rotten.len() + self.repaired.len() > 0,
+                self.rotten.len() + self.damaged.len() + self.repaired.len() > 0,
                 "{id} finds a wrong digest in {zxid}"
             );
             self.mismatched.insert(id);
@@ -448,6 +465,9 @@ impl Checkers {
             );
         }
         self.zxids.push(proposal.zxid);
+        if entry.digest.is_some() {
+            self.last_digest = proposal.zxid;
+        }
         self.committed.push(Committed {
             header: entry.header,
             answer,

@@ -48,6 +48,13 @@ pub(crate) struct Counts {
     pub(crate) unwritten: (u64, u64),
     /// Runs that ended with too few intact disks for a quorum.
     pub(crate) lost_quorums: u64,
+    /// Nodes that were damaged, and servers that have started over.
+    pub(crate) damaged: u64,
+    pub(crate) repairs: u64,
+    /// Runs that ended with different trees and an alert.
+    pub(crate) ties: u64,
+    /// Runs in which all got a wrong tree, because its server led while the others were behind.
+    pub(crate) overwritten: u64,
 }
 
 impl Counts {
@@ -82,6 +89,10 @@ impl Counts {
         self.recovery = self.recovery.max(run.recovery);
         self.unwritten = self.unwritten.max(run.unwritten);
         self.lost_quorums += run.lost_quorums;
+        self.damaged += run.damaged;
+        self.repairs += run.repairs;
+        self.ties += run.ties;
+        self.overwritten += run.overwritten;
     }
 }
 
@@ -121,6 +132,11 @@ impl fmt::Display for Counts {
             self.compared_restores,
             self.broken_restores,
             self.promotions
+        )?;
+        writeln!(
+            f,
+            "  {} nodes damaged, {} repairs; {} runs ended in a tie, and {} with a wrong tree that all had copied",
+            self.damaged, self.repairs, self.ties, self.overwritten
         )?;
         let (ms, seed) = self.unwritten;
         writeln!(

@@ -10,7 +10,6 @@ use node_core::zxid::{ServerId, Zxid};
 use node_storage::StorageError;
 
 use crate::disk::{Image, LogOp, Tree};
-use crate::network::Port;
 use crate::world::events::Event;
 use crate::world::{End, World};
 
@@ -163,7 +162,7 @@ impl World {
 
     fn snapshot_is_out(&mut self, end: End, image: Image, behind: Vec<Packet>) {
         if let Some((node, life, link)) = self.route(end) {
-            let at = self.arrival(end.0, node, Port::Quorum);
+            let at = self.arrival_at(end.0, (node, life, link));
             let event = Event::Snapshot {
                 node,
                 life,

@@ -7,10 +7,12 @@
 #![expect(clippy::unwrap_used, reason = "tests may panic")]
 
 mod availability;
+mod bandwidth;
 mod checkers;
 mod client;
 mod clock;
 mod counts;
+mod damage;
 mod digests;
 mod disk;
 mod extensions;
@@ -28,6 +30,7 @@ mod order;
 mod policies;
 mod reconfig;
 mod recorder;
+mod recovery;
 mod relays;
 mod restore;
 mod rng;
@@ -127,6 +130,15 @@ fn every_promise_is_kept_under_faults() {
         }
     }
     run_all(seeds(default), time, run);
+}
+
+#[test]
+fn an_ensemble_recovers_from_damage_and_slow_leaders() {
+    let traced = setting("SIM_TRACE").is_some();
+    let default = 0..depth::pick(depth::QUICK_CASES, 400);
+    run_all(seeds(default), time_limit(), |seed| {
+        recovery::run(seed, traced)
+    });
 }
 
 #[test]

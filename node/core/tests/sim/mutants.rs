@@ -10,10 +10,12 @@
 )]
 
 mod availability;
+mod bandwidth;
 mod checkers;
 mod client;
 mod clock;
 mod counts;
+mod damage;
 mod disk;
 mod faults;
 mod grants;
@@ -24,6 +26,7 @@ mod node;
 mod order;
 mod reconfig;
 mod recorder;
+mod recovery;
 mod restore;
 mod rng;
 mod runner;

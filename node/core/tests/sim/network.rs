@@ -194,7 +194,7 @@ impl World {
         if let Some(other) = self.ends.remove(&end) {
             self.ends.remove(&other);
             if !self.net.blocked.contains(&(end.0, other.0, Port::Quorum)) {
-                let at = self.arrival(end.0, other.0, Port::Quorum);
+                let at = self.arrival_at(end.0, other);
                 self.schedule(
                     at,
                     Event::Input {

@@ -73,6 +73,10 @@ pub(crate) struct Node {
     pub(crate) standby: Standby,
     /// The last one that it has logged.
     pub(crate) warning: String,
+    /// True if it has logged since its start that trees differ, and that it repairs none.
+    pub(crate) has_named_a_tie: bool,
+    /// True if it was told to stop.
+    pub(crate) is_stopping: bool,
 }
 
 impl Node {
@@ -110,6 +114,8 @@ impl Node {
             shipper: Shipper::default(),
             standby: Standby::No,
             warning: String::new(),
+            has_named_a_tie: false,
+            is_stopping: false,
         }
     }
 
@@ -132,6 +138,8 @@ impl Node {
         self.is_paused = false;
         self.deferred.clear();
         self.leads = false;
+        self.has_named_a_tie = false;
+        self.is_stopping = false;
         self.shipper = Shipper::default();
     }
 }
@@ -286,7 +294,7 @@ impl World {
 
     fn log_command(&mut self, id: ServerId, command: LogCommand) {
         match command {
-            LogCommand::Append(proposal) => {
+            LogCommand::Append(mut proposal) => {
                 self.checkers.logged(id, &proposal);
                 let node = &self.nodes[&id];
                 if node.leads {
@@ -296,6 +304,7 @@ impl World {
                     self.checkers.proposed(proposal.zxid, config, next);
                     self.ends_session(&proposal);
                 }
+                self.damage_record(id, &mut proposal);
                 self.hand_to_disk(id, LogOp::Append(proposal));
             }
             LogCommand::Truncate(to) => {
@@ -452,14 +461,18 @@ impl World {
         if let Some((node, life, link)) = self.route(end) {
             let recounting = &self.checkers.recounting;
             self.owed.sent(end, (node, life, link), &packet, recounting);
-            let mut at = self.arrival(end.0, node, Port::Quorum);
+            self.watch_repairs(end.0, node, &packet);
+            self.damage_packet(node, &mut packet);
+            let (mut at, reports) = self.transmit(end.0, (node, life, link), &packet);
             if packet.is_of_client() && !self.steady {
                 let input = Input::SignOfLife(link);
                 self.schedule(at, Event::Input { node, life, input });
                 at = self.turn_of(end, &packet, at);
             }
             let input = Input::Packet { link, packet };
-            self.schedule(at, Event::Input { node, life, input });
+            for (at, input) in [(at, input)].into_iter().chain(reports) {
+                self.schedule(at, Event::Input { node, life, input });
+            }
         }
     }
 
@@ -488,7 +501,10 @@ impl World {
                 let saved = node.disk.trust();
                 self.must_be_saved(id, saved);
             }
-            Effect::Warn(line) => node.warning = line,
+            Effect::Warn(line) => {
+                node.has_named_a_tie |= line.contains("nothing is discarded");
+                node.warning = line;
+            }
             Effect::NotVoting(_) | Effect::LeaderLost(_) => {}
             Effect::SaveConfig(config) => {
                 self.checkers.is_configured(&config);
@@ -498,7 +514,7 @@ impl World {
             Effect::ForgetNextConfig => node.disk.next_config = None,
             Effect::SaveNextConfig(config) => node.disk.next_config = Some((*config).clone()),
             Effect::RoleChanged(role) => self.role_changed(id, &role),
-            Effect::StartOver(_) => self.start_over(id),
+            Effect::StartOver(zxid) => self.start_over(id, zxid),
             Effect::Halt(why) => panic!("server {id} halted: {why}"),
             Effect::Notify { .. }
             | Effect::Dial { .. }
@@ -510,11 +526,13 @@ impl World {
     }
 
     /// Repairs a server. That must never happen to one whose tree is right.
-    fn start_over(&mut self, id: ServerId) {
-        assert!(
-            self.checkers.rotten.remove(&id),
-            "{id} starts over for nothing"
-        );
+    fn start_over(&mut self, id: ServerId, zxid: Zxid) {
+        if self.nodes[&id].leads {
+            self.leaves_a_quorum(id, id, zxid);
+        }
+        if !self.checkers.rotten.remove(&id) {
+            self.loses_nothing(id, zxid);
+        }
         self.checkers.repaired.push(id);
         self.checkers.has_forgotten(id);
         let saved = self.nodes.get_mut(&id).unwrap().disk.distrust();

@@ -23,7 +23,7 @@ pub(crate) const THREE: Setup = Setup {
 };
 
 /// The ensemble must recover within this time after the last fault.
-const RECOVERY_MS: u64 = 20_000;
+pub(crate) const RECOVERY_MS: u64 = 20_000;
 
 /// A run, as determined by its seed.
 #[derive(Clone, Debug)]
@@ -212,7 +212,7 @@ pub(crate) fn heal(world: &mut World) {
 
 /// True if some voter's configuration has too few intact disks for a quorum. This happens if a server loses its disk,
 /// and the leader, before it knows, removes another voter. Only an administrator could then decide which data counts.
-fn has_lost_its_quorum(world: &World) -> bool {
+pub(crate) fn has_lost_its_quorum(world: &World) -> bool {
     let votes = |id: ServerId| world.nodes.get(&id).is_some_and(|node| node.disk.votes());
     let voters = world.nodes.values().filter(|node| node.disk.votes());
     let mut members = voters.filter_map(|node| node.member());

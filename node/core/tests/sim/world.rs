@@ -19,9 +19,11 @@ use node_core::replica::watch::ConnectionId;
 use node_core::server::{Server, SnapshotSettings};
 use node_core::zxid::{ServerId, SessionId, Time, Zxid};
 
+use crate::bandwidth::Bandwidth;
 use crate::checkers::Checkers;
 use crate::client::{Client, Mood};
 use crate::counts::Counts;
+use crate::damage::Damage;
 use crate::network::Network;
 use crate::node::Node;
 use crate::order::Owed;
@@ -71,6 +73,8 @@ pub(crate) struct World {
     /// The other end of each open quorum connection.
     pub(crate) ends: BTreeMap<End, End>,
     pub(crate) net: Network,
+    pub(crate) bandwidth: Bandwidth,
+    pub(crate) damage: Damage,
     /// A server that clients prefer until the given time.
     pub(crate) lure: Option<(ServerId, u64)>,
     /// Records what clients did and saw.
@@ -150,6 +154,8 @@ impl World {
             spare: Vec::new(),
             ends: BTreeMap::new(),
             net: Network::default(),
+            bandwidth: Bandwidth::default(),
+            damage: Damage::default(),
             lure: None,
             recorder: Recorder::default(),
             trace: None,

@@ -306,7 +306,8 @@ impl World {
         let zxid = image.zxid;
         let packet = Packet::Snap(zxid);
         self.step(id, Input::Packet { link, packet });
-        let tree = image.restore(&mut self.rng);
+        let mut tree = image.restore(&mut self.rng);
+        self.damage_snapshot(id, &mut tree.replica);
         let config = config_in(tree.replica.tree());
         let node = self.nodes.get_mut(&id).unwrap();
         let input = match node.standby {

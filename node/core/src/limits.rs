@@ -547,6 +547,17 @@ pub const LEADER_DIAL_MS: u64 = 500;
 /// The same with the TLS and SASL that follow, which take several round trips, and maybe a call to the KDC.
 pub const SECURE_LEADER_DIAL_MS: u64 = 2_000;
 
+/// The runs of matching digests that a tree remembers. A new one begins whenever it agrees again, as after its leader's repair.
+pub const AGREEMENTS: usize = 8;
+
+/// The size of one probe, by which a follower of a slow leader tests its link to another voter. It is small, because on links that
+/// are slow for all, one probe delays the leader's packets.
+pub const PROBE_BYTES: usize = 32 * 1024;
+
+/// How long a voter waits before it calls one with a greater id again, in ms. A call makes that one drop its connection, so this
+/// leaves it the usual `cnxTimeout` to call back.
+pub const ELECTION_CALL_BACK_MS: u64 = 5_000;
+
 /// How often a server says that it is alive while its pings or answers are held up. It is longer than the interval of pings, so that
 /// a server that is not held up says nothing, and fits four times into the shortest silence.
 pub const ALIVE_EVERY: Duration = Duration::from_millis(250);

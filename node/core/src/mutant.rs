@@ -141,6 +141,28 @@ mutants! {
     RestoreOutlivesLeader,
     /// A leader answers a `sync` without asking a quorum if it still leads, as Apache's does.
     SyncAsksNoQuorum,
+    /// Any quorum with equal digests makes another server start over.
+    AnyMajorityRepairs,
+    /// A server counts against another, though it has copied transactions since their trees were equal.
+    CopiesOutvote,
+    /// After a restart, a server takes its whole log for first-hand.
+    RestartForgetsCopies,
+    /// The only voter makes its observer start over.
+    OneWitnessRepairs,
+    /// A tree that has differed once is never a witness again.
+    NoAgreementAfterMismatch,
+    /// A restart ends the alert about a mismatch.
+    MismatchForgotten,
+    /// A server that was told to stop answers the question for its digest.
+    StoppingVoterVouches,
+    /// Its earlier answer still counts.
+    StoppingVoterStaysWitness,
+    /// The time in which a leader says that it is alive counts as a gap between its pings.
+    AliveIsAGap,
+    /// A leader stays for as long as any bytes arrive.
+    TrickleIsLife,
+    /// A follower leaves a slow leader though the other links are no faster.
+    ProbesIgnorePace,
     /// Not a bug but normal for Apache's followers, so a leader must accept it: they acknowledge a proposal before
     /// NEWLEADER.
     EarlyAck,

@@ -29,7 +29,7 @@ pub mod store;
 pub use disk::atomic::{lock_dir, replace_file, replace_file_like, sync_dir};
 pub use disk::{dirs, files, pulse, simulated};
 pub use log::{log_file, log_reader, txn_log};
-pub use notes::{epoch, initialize, log_ends, log_place, marks, not_voting, standalone};
+pub use notes::{epoch, initialize, log_ends, log_place, marks, mismatch, not_voting, standalone};
 pub use snapshot::{body::read_upload, retention};
 pub use start::recovery;
 

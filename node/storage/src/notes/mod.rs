@@ -5,6 +5,7 @@ pub mod initialize;
 pub mod log_ends;
 pub mod log_place;
 pub mod marks;
+pub mod mismatch;
 pub mod not_voting;
 pub mod standalone;
 

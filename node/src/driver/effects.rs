@@ -73,6 +73,7 @@ impl Driver {
             Effect::LeaderLost(reason) => self.leader_lost(reason),
             Effect::RoleChanged(role) => self.role_changed(&role),
             Effect::NotVoting(why) | Effect::Warn(why) => tracing::warn!("{why}"),
+            Effect::NoteMismatch(differs) => self.mismatch.set(self.disk.as_ref(), differs),
             Effect::StartOver(zxid) => return self.start_over(zxid).await,
             Effect::Halt(line) => return Err(anyhow!("a rule of the protocol is broken: {line}")),
         }

@@ -13,6 +13,7 @@ mod fair_queue;
 mod gauges;
 mod links;
 mod memory;
+mod mismatch;
 mod move_leader;
 mod pacing;
 mod persist;
@@ -52,6 +53,7 @@ use ending::{Ending, LastSnapshot};
 use gauges::Gauges;
 use links::Links;
 use memory::Memory;
+use mismatch::MismatchNote;
 use pacing::Pacing;
 use requests::Requests;
 use trace::Trace;
@@ -74,6 +76,7 @@ pub struct Driver {
     requests: Requests,
     pacing: Pacing,
     memory: Memory,
+    mismatch: MismatchNote,
     gauges: Gauges,
     trace: Trace,
     /// `None` if there is no audit log.
@@ -107,6 +110,7 @@ impl Driver {
         let budget = shared.status.lock().memory.budget;
         Ok(Self {
             audit: audit.map(|audit| Audit::open(audit, &shared)).transpose()?,
+            mismatch: MismatchNote::recall(disk.as_ref(), &shared.metrics)?,
             server,
             disk,
             election,
@@ -273,7 +277,8 @@ impl Driver {
             Message::Snapshot => self.server.request_snapshot(),
             Message::Purge => self.disk.iter().for_each(Disk::purge),
             Message::ShortenLog(waiter) => {
-                self.last_snapshot = self.disk.as_ref().map(|_| LastSnapshot::Wanted(waiter))
+                self.last_snapshot = self.disk.as_ref().map(|_| LastSnapshot::Wanted(waiter));
+                self.input(Input::Stopping).await?;
             }
             Message::Stop => self.begin_ending().await?,
         }

@@ -10,6 +10,7 @@
 use bytes::Bytes;
 
 use crate::limits;
+use crate::peer::effect::{self, Input, Provenance};
 use crate::proto::txn::{Txn, TxnDigest, TxnEntry};
 use crate::replica::Replica;
 use crate::replica::tree::DIGEST_VERSION;
@@ -71,6 +72,20 @@ impl Digests {
             ..Self::default()
         };
     }
+}
+
+/// What the work on the replica has found, for the peer. A tree that has seen no digest has nothing to tell.
+pub(super) fn findings(replica: &Replica) -> Option<Input> {
+    let found = &replica.comparisons;
+    let digests = || effect::Digests {
+        has_mismatch: found.has_mismatch,
+        noted: found.noted,
+        provenance: Provenance {
+            copied_to: found.loaded_at,
+            agreed: found.agreed.iter().cloned().collect(),
+        },
+    };
+    (found.has_mismatch.is_some() || found.noted.is_some()).then(|| Input::Digests(digests()))
 }
 
 /// Errors have no digest. Behind the end of a session, Apache's servers could take it for the list of nodes.

@@ -31,7 +31,6 @@ use crate::jute::DecodeError;
 use crate::member::prep::WriteRequest;
 use crate::member::session::{Owner, SessionIds};
 use crate::peer::Peer;
-use crate::peer::effect::Digests;
 use crate::peer::effect::{self, Effect, Effects, Input, LogCommand, Notice};
 use crate::proto::client::{ConnectRequest, OpCode, Response};
 use crate::proto::code::ErrorCode;
@@ -162,14 +161,7 @@ impl Context<'_> {
 
     /// Tells the peer what the work on the replica has found. Once for each ping is soon enough.
     fn tell_digests(&mut self) {
-        let (has_mismatch, noted) = (self.replica.has_mismatch, self.replica.noted_digest);
-        if has_mismatch || noted.is_some() {
-            self.inputs.push_back(Input::Digests(Digests {
-                has_mismatch,
-                noted,
-                provenance: self.replica.provenance,
-            }));
-        }
+        self.inputs.extend(digests::findings(self.replica));
     }
 
     fn maybe(&mut self, work: Option<Work>) {

@@ -15,7 +15,7 @@ use crate::proto::txn::{Txn, TxnEntry, TxnHeader};
 use crate::replica::Replica;
 use crate::replica::acl::{self, CheckedAcls};
 use crate::replica::path;
-use crate::replica::tree::{Change, ChangeKind, DIGEST_VERSION};
+use crate::replica::tree::{Change, ChangeKind};
 use crate::replica::watch::{ConnectionId, WatchTable};
 use crate::zxid::{SessionId, Zxid};
 
@@ -213,7 +213,7 @@ pub fn perform(
             here,
         } => clients.refused_as_ahead(connection, seen, here),
         Work::NoteDigest(zxid) => {
-            replica.noted_digest = replica.tree().digest().map(|it| (zxid, it))
+            replica.comparisons.noted = replica.tree().digest().map(|it| (zxid, it))
         }
         Work::Hold => clients.hold(),
         Work::CloseAll => clients.close_all(),
@@ -269,17 +269,8 @@ fn apply(
     clients: &mut impl Clients,
 ) {
     let applied = replica.apply(&entry.header, &entry.txn);
-    if let Some(expected) = entry.digest.filter(|it| it.version == DIGEST_VERSION)
-        && let Some(found) = replica.tree().digest()
-    {
-        replica.has_mismatch = expected.tree != found;
-        if replica.has_mismatch {
-            replica
-                .provenance
-                .first_mismatch
-                .get_or_insert(entry.header.zxid);
-        }
-        clients.digests(entry.header.zxid, expected.tree, found);
+    if let Some((expected, found)) = replica.compare_digest(entry) {
+        clients.digests(entry.header.zxid, expected, found);
     }
     if !mutant!(WatchAfterReply) {
         notify(&entry.header, &applied.changes, replica, watches, clients);

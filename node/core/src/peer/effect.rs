@@ -8,13 +8,14 @@
 //!   the same order.
 //! - [`Notice`]: news for the [`Member`](crate::member::Member), which serves the clients.
 
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use super::backlog::Backlog;
 use super::logged_diff::LoggedDiff;
 use crate::proto::data::SessionTimeout;
 use crate::proto::election::{Notification, PeerState};
-use crate::proto::quorum::{ForwardedRequest, Packet, Proposal, Provenance};
+use crate::proto::quorum::{ForwardedRequest, Packet, Proposal};
 use crate::quorum::config::QuorumConfig;
 use crate::zxid::{Epoch, ServerId, SessionId, Zxid};
 
@@ -144,6 +145,8 @@ pub enum Input {
     RequestRound,
     /// What the tree's digests have shown.
     Digests(Digests),
+    /// This server was told to stop. It may serve on for a while, but no repair may rely on it.
+    Stopping,
     /// This server is about to stop. If it leads, it hands over.
     Resign,
     /// The superuser wants this voter to lead. Nothing happens unless `Peer::may_hand_over_to` agrees.
@@ -156,14 +159,23 @@ pub enum Input {
 }
 
 /// The findings about this server's tree.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub struct Digests {
-    /// True if the last digest in a transaction was not the tree's.
-    pub has_mismatch: bool,
+    /// True if the last digest in a transaction was not the tree's; `None` if it has seen none.
+    pub has_mismatch: Option<bool>,
     /// The answer to the last [`Notice::NoteDigest`].
     pub noted: Option<(Zxid, i64)>,
     /// Where the tree comes from.
     pub provenance: Provenance,
+}
+
+/// The facts by which a leader judges if one tree can outvote another.
+#[derive(Clone, Debug, Default)]
+pub struct Provenance {
+    /// Up to this transaction, the tree may be a copy of another one.
+    pub copied_to: Zxid,
+    /// Runs of transactions in which every digest was the tree's. Each begins and ends with a digest.
+    pub agreed: Vec<RangeInclusive<Zxid>>,
 }
 
 /// A message that a learner sends to the leader on behalf of a client.
@@ -273,6 +285,8 @@ pub enum Effect {
     LeaderLost(Reason),
     /// The role or its phase changed.
     RoleChanged(RoleInfo),
+    /// Record for the next start if the tree differs from the leader's. Nothing waits for that.
+    NoteMismatch(bool),
     /// After this transaction, the tree differed from that of a quorum. Record that the files cannot be trusted, and start again.
     /// Nothing more may be carried out.
     StartOver(Zxid),

@@ -15,6 +15,7 @@ mod alive;
 pub mod backlog;
 mod batches;
 mod blocked_disk;
+mod digests;
 mod early;
 pub mod effect;
 pub mod election;
@@ -27,7 +28,6 @@ mod timing;
 mod zab;
 
 use crate::peer::early::EarlyLearners;
-use crate::peer::effect::Digests;
 use crate::peer::effect::{Answer, Effect, Effects, Forward, Input, Leave, LinkId, Output};
 use crate::peer::election::{Elected, Election};
 pub use crate::peer::local::standby::Standby;
@@ -289,6 +289,10 @@ impl Roles {
                 Ok(())
             }
             Input::Digests(digests) => self.digests(cx, digests),
+            Input::Stopping => {
+                self.stopping(cx);
+                Ok(())
+            }
             Input::Resign => self.resign(cx),
             Input::HandOverTo(id) => self.hand_over_to(cx, id),
             Input::DiskBlocked(blocked) => self.disk_blocked(cx, blocked),
@@ -366,17 +370,6 @@ impl Roles {
         if let Role::Leading(leader) = &mut self.current {
             leader.request_round(cx);
         }
-    }
-
-    fn digests(&mut self, cx: &mut Context<'_>, digests: Digests) -> Result<(), Leave> {
-        match &mut self.current {
-            Role::Leading(leader) => return leader.own_digests(cx, digests),
-            Role::Following(learner) | Role::Observing(learner) => {
-                learner.report_digests(cx, digests)
-            }
-            Role::Looking(_) | Role::Settling | Role::Halted => {}
-        }
-        Ok(())
     }
 
     fn resign(&mut self, cx: &mut Context<'_>) -> Result<(), Leave> {

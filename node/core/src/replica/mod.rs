@@ -5,6 +5,7 @@
 pub mod acl;
 pub mod ahead;
 pub mod click_house;
+mod comparisons;
 pub mod confinement;
 pub mod cost;
 pub(crate) mod grant;
@@ -20,11 +21,11 @@ use std::collections::BTreeMap;
 
 use crate::budget::SESSION_BYTES;
 use crate::proto::data::{Id, SessionTimeout};
-use crate::proto::quorum::Provenance;
 use crate::proto::txn::{Txn, TxnEntry, TxnHeader};
+use crate::replica::comparisons::Comparisons;
 use crate::replica::confinement::{Confinement, Grants, Reach};
 use crate::replica::grant::is_grant;
-use crate::replica::tree::{Applied, DataTree, Restored, SnapshotId, TreeOptions};
+use crate::replica::tree::{Applied, DIGEST_VERSION, DataTree, Restored, SnapshotId, TreeOptions};
 use crate::zxid::{SessionId, Zxid};
 
 /// Tree and sessions at one zxid.
@@ -39,12 +40,7 @@ pub struct Replica {
     pub announces_extensions: bool,
     /// The zone that ClickHouse can read with them. It is a setting, too.
     pub zone: Option<bytes::Bytes>,
-    /// True if the last digest in a transaction was not this tree's.
-    pub(crate) has_mismatch: bool,
-    /// The facts by which a leader judges if this tree can outvote another.
-    pub provenance: Provenance,
-    /// The digest after the transaction that the leader has last asked about.
-    pub(crate) noted_digest: Option<(Zxid, i64)>,
+    pub(crate) comparisons: Comparisons,
     /// The grants in the tree, if this server confines its clients.
     grants: Option<Box<Grants>>,
 }
@@ -72,12 +68,7 @@ impl Replica {
             acl_scale: 1,
             announces_extensions: false,
             zone: None,
-            has_mismatch: false,
-            provenance: Provenance {
-                loaded_at: zxid,
-                first_mismatch: None,
-            },
-            noted_digest: None,
+            comparisons: Comparisons::new(zxid),
             grants: None,
         }
     }
@@ -157,13 +148,22 @@ impl Replica {
         applied
     }
 
+    /// Compares the digest in the transaction that was just applied. Returns the one that was expected, and the tree's.
+    #[inline]
+    pub(crate) fn compare_digest(&mut self, entry: &TxnEntry) -> Option<(i64, i64)> {
+        let expected = entry.digest.filter(|it| it.version == DIGEST_VERSION)?.tree;
+        let found = self.tree.digest()?;
+        self.comparisons.add(entry.header.zxid, expected == found);
+        Some((expected, found))
+    }
+
     /// Applies transactions for which no client and no watch waits.
     pub fn replay(&mut self, entries: &[TxnEntry]) {
         /// Their nodes fit into the processor's first cache.
         const PREFETCHED: usize = 64;
         for entries in entries.chunks(PREFETCHED) {
             self.tree.prefetch_txns(entries.iter().map(|it| &it.txn));
-            for TxnEntry { header, txn, .. } in entries {
+            for entry @ TxnEntry { header, txn, .. } in entries {
                 match txn {
                     Txn::SetData {
                         path,
@@ -176,6 +176,7 @@ impl Replica {
                     }
                     txn => drop(self.apply(header, txn)),
                 }
+                self.compare_digest(entry);
             }
         }
     }

@@ -89,7 +89,9 @@ impl World {
             return;
         }
         let rate = self.bandwidth.rates.get(&from);
-        let ms = rate.map_or(0, |rate| node_core::limits::PROBE_BYTES as u64 * 1000 / rate);
+        let ms = rate.map_or(0, |rate| {
+            node_core::limits::PROBE_BYTES as u64 * 1000 / rate
+        });
         let there = self.arrival(from, to, Port::Election) - self.now;
         let at = self.arrival(to, from, Port::Election) + there + ms;
         let (node, life, input) = (from, self.nodes[&from].life, Input::ProbeAnswered(to));

@@ -177,7 +177,10 @@ impl Checkers {
             assert_eq!(before, last, "{id} logs {zxid} behind another one");
         }
         self.logged.entry(zxid).or_insert_with(|| proposal.clone());
-        assert!(self.is_logged(zxid, &proposal.data), "{id} logs another {zxid}");
+        assert!(
+            self.is_logged(zxid, &proposal.data),
+            "{id} logs another {zxid}"
+        );
     }
 
     /// True if this is the transaction with this zxid, except for damage that was done on purpose.
@@ -243,7 +246,10 @@ impl Checkers {
             ),
             None => panic!("{id} applied {zxid} before it was committed"),
         }
-        assert!(self.is_logged(zxid, &entry.encode()), "{id} applied another {zxid}");
+        assert!(
+            self.is_logged(zxid, &entry.encode()),
+            "{id} applied another {zxid}"
+        );
     }
 
     /// Records a proposal, which needs a quorum of both configurations.

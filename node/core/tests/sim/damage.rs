@@ -12,6 +12,7 @@ use node_core::replica::Replica;
 use node_core::zxid::{ServerId, SessionId, Zxid};
 
 use crate::client::requests::create;
+use crate::node::Node;
 use crate::world::World;
 
 const RIGHT: &[u8] = b"as it was written";
@@ -107,6 +108,10 @@ impl World {
             Packet::Health(Health::Digest(zxid, _)) if !self.nodes[&from].is_stopping => {
                 self.damage.vouched.insert(from, zxid);
             }
+            Packet::Ping { .. } => {
+                let node = self.nodes.get_mut(&from).unwrap();
+                node.knows_of_mismatch |= node.differs && node.serving && !node.leads;
+            }
             Packet::Health(Health::Diverged(zxid)) => self.leaves_a_quorum(from, to, zxid),
             _ => {}
         }
@@ -142,6 +147,17 @@ impl World {
                 "{odd} starts over with the last right copy of {path}"
             );
         }
+    }
+}
+
+impl Node {
+    /// Checks that a start finds the note of a mismatch that the server has known of.
+    pub(crate) fn remembers_mismatch(&mut self, id: ServerId) {
+        let knew = std::mem::take(&mut self.knows_of_mismatch) && self.disk.is_whole();
+        assert!(
+            !knew || self.disk.has_mismatch_note(),
+            "{id} has forgotten its mismatch"
+        );
     }
 }
 

@@ -24,7 +24,7 @@ use node_storage::simulated::{Keep, SECTOR, SimDisk};
 use node_storage::snapshot::{SnapshotTrailer, SnapshotWriter};
 use node_storage::store::{self, StoreOptions};
 use node_storage::txn_log::{LogOptions, TxnLog};
-use node_storage::{recovery, retention};
+use node_storage::{mismatch, recovery, retention};
 
 use crate::rng::Rng;
 
@@ -290,6 +290,16 @@ impl Disk {
         self.open
             .iter()
             .try_for_each(|open| store::distrust(&open.dirs, "diverged"))
+    }
+
+    pub(crate) fn note_mismatch(&self, differs: bool) -> Result<(), StorageError> {
+        let mut open = self.open.iter();
+        open.try_for_each(|open| mismatch::note(open.dirs.snap_dir(), differs))
+    }
+
+    pub(crate) fn has_mismatch_note(&self) -> bool {
+        let open = self.open.as_ref();
+        open.is_some_and(|open| mismatch::is_noted(open.dirs.snap_dir()).unwrap())
     }
 
     /// Marks the history as complete again.

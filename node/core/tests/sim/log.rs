@@ -57,6 +57,7 @@ impl World {
     pub(crate) fn replace_tree(&mut self, id: ServerId, tree: Tree) {
         let node = self.nodes.get_mut(&id).unwrap();
         node.tree = tree;
+        node.differs = false;
         node.tree.replica.confine(self.checkers.model.confinement);
         let ended = std::mem::take(&mut node.snapshots);
         // The writers notice this at their next chunk.

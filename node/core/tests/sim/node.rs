@@ -75,6 +75,10 @@ pub(crate) struct Node {
     pub(crate) warning: String,
     /// True if it has logged since its start that trees differ, and that it repairs none.
     pub(crate) has_named_a_tie: bool,
+    /// True if the last digest was not its tree's.
+    pub(crate) differs: bool,
+    /// True if it has answered a ping since, and so has had the time to note that.
+    pub(crate) knows_of_mismatch: bool,
     /// True if it was told to stop.
     pub(crate) is_stopping: bool,
 }
@@ -115,6 +119,8 @@ impl Node {
             standby: Standby::No,
             warning: String::new(),
             has_named_a_tie: false,
+            differs: false,
+            knows_of_mismatch: false,
             is_stopping: false,
         }
     }
@@ -139,6 +145,7 @@ impl Node {
         self.deferred.clear();
         self.leads = false;
         self.has_named_a_tie = false;
+        self.differs = false;
         self.is_stopping = false;
         self.shipper = Shipper::default();
     }
@@ -357,6 +364,8 @@ impl World {
             }
         }
         checkers.compared_digests(id, outbox.mismatch);
+        node.differs = outbox.differs.unwrap_or(node.differs);
+        node.knows_of_mismatch &= node.differs;
         let served = node.serving;
         let sent = outbox.finish(&mut node.serving);
         let serves_again = node.serving && !served;
@@ -514,6 +523,12 @@ impl World {
             Effect::ForgetNextConfig => node.disk.next_config = None,
             Effect::SaveNextConfig(config) => node.disk.next_config = Some((*config).clone()),
             Effect::RoleChanged(role) => self.role_changed(id, &role),
+            // BEGIN NEW
+            Effect::NoteMismatch(differs) => {
+                let noted = node.disk.note_mismatch(differs);
+                self.must_be_saved(id, noted);
+            }
+            // END NEW
             Effect::StartOver(zxid) => self.start_over(id, zxid),
             Effect::Halt(why) => panic!("server {id} halted: {why}"),
             Effect::Notify { .. }

@@ -198,7 +198,12 @@ pub(crate) fn compare(world: &mut World) {
 }
 
 fn are_equal(world: &World) -> bool {
-    let digests = Vec::from_iter(world.nodes.values().map(|it| it.tree.replica.tree().digest()));
+    let digests = Vec::from_iter(
+        world
+            .nodes
+            .values()
+            .map(|it| it.tree.replica.tree().digest()),
+    );
     world.is_healthy() && digests.windows(2).all(|both| both[0] == both[1])
 }
 
@@ -216,11 +221,15 @@ fn trees_become_equal(world: &mut World) -> bool {
     );
     // The leader may have named an earlier tie, and be able to decide this one.
     write_until(world, 3 * SYNC_MS, are_equal);
-    assert!(is_settled_within(world, RECOVERY_MS), "a repair does not end");
+    assert!(
+        is_settled_within(world, RECOVERY_MS),
+        "a repair does not end"
+    );
     let is_equal = are_equal(world);
     let mut trees = world.nodes.values().map(|it| &it.tree.replica);
     world.counts.ties += u64::from(!is_equal);
-    world.counts.overwritten += u64::from(is_equal && trees.any(|it| world.checkers.is_damaged(it)));
+    world.counts.overwritten +=
+        u64::from(is_equal && trees.any(|it| world.checkers.is_damaged(it)));
     is_equal
 }
 
@@ -268,7 +277,10 @@ pub(crate) fn a_leader_trickles(world: &mut World, leader: ServerId) {
     come_to(world, 0, leader);
     let rate = 1000 * (world.nodes.len() as u64 - 1);
     world.bandwidth.rates.insert(leader, rate);
-    let (by, bytes) = (world.now + 3 * SYNC_MS, world.rng.pick(&[800, 50_000]).unwrap());
+    let (by, bytes) = (
+        world.now + 3 * SYNC_MS,
+        world.rng.pick(&[800, 50_000]).unwrap(),
+    );
     while world.leader().is_none_or(|id| id == leader) {
         assert!(world.now < by, "a leader that trickles is not replaced");
         write_bytes(world, bytes);
@@ -299,7 +311,10 @@ pub(crate) fn all_links_are_slow(world: &mut World, leader: ServerId) {
     if world.peer(leader).config().voters().count() < world.nodes.len() {
         return;
     }
-    let kinds = [(20_000, 20_000), (HUGE_BYTES, HUGE_BYTES as u64 * HUGE_WEIGHT)];
+    let kinds = [
+        (20_000, 20_000),
+        (HUGE_BYTES, HUGE_BYTES as u64 * HUGE_WEIGHT),
+    ];
     let (bytes, weight) = world.rng.pick(&kinds).unwrap();
     let (ids, epochs) = (world.ids(), world.checkers.epochs());
     let through = world.rng.pick(&ids).unwrap();

@@ -100,6 +100,8 @@ pub(crate) struct Outbox<'a> {
     serving: Option<bool>,
     /// The first transaction after which the tree had another digest than the leader's.
     pub(crate) mismatch: Option<Zxid>,
+    /// True if the last digest was not the tree's.
+    pub(crate) differs: Option<bool>,
 }
 
 impl<'a> Outbox<'a> {
@@ -115,6 +117,7 @@ impl<'a> Outbox<'a> {
             sent: Vec::new(),
             serving: None,
             mismatch: None,
+            differs: None,
         }
     }
 
@@ -145,6 +148,7 @@ impl Clients for Outbox<'_> {
 
     fn digests(&mut self, zxid: Zxid, expected: i64, found: i64) {
         self.mismatch = self.mismatch.or((expected != found).then_some(zxid));
+        self.differs = Some(expected != found);
     }
 
     fn event(&mut self, to: &[ConnectionId], zxid: Zxid, event: EventType, path: &str) {

@@ -236,6 +236,7 @@ impl World {
             Err(error) => panic!("{id} does not start: {error}"),
         };
         node.tree = tree;
+        node.remembers_mismatch(id);
         node.tree.replica.confine(self.checkers.model.confinement);
         if !keeps_disk {
             self.checkers.has_forgotten(id);

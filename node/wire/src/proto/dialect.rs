@@ -38,6 +38,8 @@ pub enum Extension {
     Alive,
     /// Servers tell the limits of their memory, and compare their trees. A learner applies a long DIFF while it arrives.
     Health,
+    /// A learner tells with its digest when its tree has agreed with others, and what it has copied. No repair begins without that.
+    Witnesses,
 }
 
 impl Dialect {
@@ -46,7 +48,7 @@ impl Dialect {
     /// The oldest set of extensions.
     pub const FIRST: Self = Self(1);
     /// All extensions that this release knows.
-    pub const LATEST: Self = Self(4);
+    pub const LATEST: Self = Self(5);
 
     /// True if both sides of a connection with this dialect know the extension.
     #[must_use]
@@ -63,6 +65,7 @@ impl Dialect {
             Extension::ClickHouseWrites => 2,
             Extension::Successor => 3,
             Extension::Alive | Extension::Health => 4,
+            Extension::Witnesses => 5,
         };
         self.0 >= since
     }

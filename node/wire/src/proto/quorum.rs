@@ -17,7 +17,7 @@ use crate::jute::{self, DecodeError, Jute, Reader};
 use crate::record;
 use crate::zxid::{Epoch, ServerId, SessionId, Zxid};
 pub use decoder::{PacketDecoder, decode_packet};
-pub use health::{Health, Provenance};
+pub use health::Health;
 
 /// Apache's protocol version ("Zab 1.0", since 3.4).
 pub const PROTOCOL_VERSION: i32 = 0x10000;

@@ -156,6 +156,13 @@ pub(crate) struct Local {
     /// The largest tree that each server can hold, in bytes, as far as this one knows. That of a server that is down still counts,
     /// because it must be able to return.
     pub(crate) tree_limits: BTreeMap<ServerId, usize>,
+    /// The last transaction that this server may have got from another than the leader that proposed it. If it was damaged on that
+    /// server, it is damaged here.
+    pub(crate) copied_to: Zxid,
+    /// The last [`Effect::NoteMismatch`].
+    pub(crate) noted_mismatch: Option<bool>,
+    /// True once this server was told to stop.
+    pub(crate) is_stopping: bool,
     /// The lists that the others have sent with their votes.
     lists: BTreeMap<ServerId, List>,
     /// The last warning about each other server.
@@ -187,6 +194,12 @@ impl Local {
             true => now,
             // The other server's clock may run at half the speed of this one's.
             false => now.after(2 * config.timing.init_ms()),
+        };
+        // Only the last leader's own transactions are certain to have come from it, unless an observer master has passed them on.
+        let copied_to = match options.has_relays {
+            _ if mutant!(RestartForgetsCopies) => Zxid::ZERO,
+            true => last_zxid,
+            false => last_zxid.min(accepted_epoch.start()),
         };
         Self {
             my_id: config.my_id,
@@ -227,6 +240,9 @@ impl Local {
             has_served: false,
             options,
             tree_limits: BTreeMap::new(),
+            copied_to,
+            noted_mismatch: None,
+            is_stopping: false,
             lists: BTreeMap::new(),
             warned: BTreeMap::new(),
         }

@@ -18,17 +18,14 @@ pub enum Health {
     Digest(Zxid, i64),
     /// leader → learner: after this transaction, a quorum agreed on another digest than yours.
     Diverged(Zxid),
-    /// learner → leader, before each answer: what my digest is worth.
-    Provenance(Provenance),
-}
-
-/// Where a tree comes from, and since when it is in dispute.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Provenance {
-    /// The zxid of the snapshot that it was loaded from.
-    pub loaded_at: Zxid,
-    /// The first transaction since then whose digest was not the tree's.
-    pub first_mismatch: Option<Zxid>,
+    /// learner → leader, first in each answer: up to this transaction, my tree may be a copy of another one.
+    Copied(Zxid),
+    /// learner → leader, in an answer: my tree has begun as your snapshot of this zxid, on this connection.
+    Snapshot(Zxid),
+    /// learner → leader, in an answer: from the first transaction to the second, every digest was that of my tree.
+    Agreed(Zxid, Zxid),
+    /// learner → leader: I was told to stop, so my answer counts no more.
+    Stopping,
 }
 
 impl Jute for Health {
@@ -42,10 +39,11 @@ impl Jute for Health {
             3 => Self::AskDigest(zxid),
             4 => Self::Digest(zxid, value),
             5 => Self::Diverged(zxid),
-            6 => Self::Provenance(Provenance {
-                loaded_at: zxid,
-                first_mismatch: (value != 0).then_some(Zxid(value)),
-            }),
+            // 6 was part of an answer in dialect 4, whose learners are not asked any more.
+            7 => Self::Copied(zxid),
+            8 => Self::Snapshot(zxid),
+            9 => Self::Agreed(zxid, Zxid(value)),
+            10 => Self::Stopping,
             _ => {
                 return Err(DecodeError::Value {
                     what: "the topic of a HEALTH packet",
@@ -62,7 +60,10 @@ impl Jute for Health {
             Self::AskDigest(zxid) => (3, zxid, 0),
             Self::Digest(zxid, digest) => (4, zxid, digest),
             Self::Diverged(zxid) => (5, zxid, 0),
-            Self::Provenance(it) => (6, it.loaded_at, it.first_mismatch.map_or(0, |zxid| zxid.0)),
+            Self::Copied(zxid) => (7, zxid, 0),
+            Self::Snapshot(zxid) => (8, zxid, 0),
+            Self::Agreed(from, to) => (9, from, to.0),
+            Self::Stopping => (10, Zxid::ZERO, 0),
         };
         topic.write(out);
         zxid.write(out);

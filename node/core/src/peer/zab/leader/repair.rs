@@ -1,20 +1,26 @@
 //! Finds the server whose tree has diverged, and lets it start over (docs/internals/guarantees.md#diverged-trees).
 //!
 //! ```text
-//! a mismatch ──► all are asked for their digests at one zxid ──► a quorum agrees ──► one that differs starts over
+//! a mismatch ──► all are asked for their digests at one zxid ──► a quorum of witnesses agrees ──► one that differs starts over
+//!                                                            └─► otherwise the log names the tie
 //! ```
 //!
-//! A mismatch alone does not tell who is wrong. The server that starts over is like one that has lost its disk, so all rules for
-//! those keep the acknowledged writes safe. The quorum that agrees goes on without it.
+//! A majority alone proves nothing, because a wrong tree spreads. Suppose server 2 has a flipped bit, leads for a while, and brings
+//! server 3 up to date. Then both differ from server 1, which is right. So a server is a witness against another only if the two
+//! once had the same digest, and the witness has copied nothing since. Two witnesses with equal trees did not get them from each
+//! other, and two faults do not give the same digest. Whatever a server forgets only makes it less of a witness.
+//!
+//! The server that starts over is like one that has lost its disk, so all rules for those keep the acknowledged writes safe.
 
 use std::collections::BTreeMap;
 
 use super::Leader;
-use crate::peer::effect::{Digests, Effect, Leave, LinkId, Notice};
+use crate::limits;
+use crate::peer::effect::{Digests, Effect, Leave, LinkId, Notice, Provenance};
 use crate::peer::local::{Context, Local};
 use crate::peer::zab::learner_link::{LearnerLink, LearnerState};
 use crate::proto::dialect::Extension;
-use crate::proto::quorum::{Health, Packet, Provenance};
+use crate::proto::quorum::{Health, Packet};
 use crate::zxid::{ServerId, Time, Zxid};
 
 /// The comparisons and repairs under one leader.
@@ -31,24 +37,41 @@ struct Survey {
     zxid: Zxid,
     /// Later answers say too little about who is still there.
     until: Time,
-    own: Option<i64>,
+    own: Answer,
     /// By connection, because a server that has connected again may have another tree.
-    answers: BTreeMap<LinkId, i64>,
-    provenances: BTreeMap<ServerId, Provenance>,
+    answers: BTreeMap<LinkId, Answer>,
 }
 
-impl Survey {
-    /// True if a tree counts against those that have differed from their leader's since `disputed_since`.
-    ///
-    /// A tree that was loaded after that may be a mere copy of the wrong one. And a server that has differed from an earlier
-    /// leader may have been elected since, and have passed its damaged log on.
-    fn is_witness(&self, id: ServerId, disputed_since: Option<Zxid>) -> bool {
-        self.provenances.get(&id).is_some_and(|it| {
-            disputed_since.is_none_or(|since| it.loaded_at < since)
-                && it
-                    .first_mismatch
-                    .is_none_or(|at| at.epoch() == self.zxid.epoch())
-        })
+/// An answer, as far as it has arrived. The digest comes last.
+#[derive(Debug, Default)]
+struct Answer {
+    provenance: Provenance,
+    /// The zxid of this leader's snapshot, if the tree has begun as that.
+    snapshot: Option<Zxid>,
+    digest: Option<i64>,
+}
+
+/// The tree of a server that has answered.
+struct Tree<'a> {
+    id: ServerId,
+    answer: &'a Answer,
+    /// True if the server acknowledges proposals, and is heard.
+    carries_quorum: bool,
+}
+
+impl Answer {
+    /// True if this tree was equal to the `odd` one, and has copied nothing since.
+    fn is_witness_against(&self, odd: &Self) -> bool {
+        let has_no_copy_after = |zxid| self.provenance.copied_to <= zxid || mutant!(CopiesOutvote);
+        let mut shared = self.provenance.agreed.iter().flat_map(|ours| {
+            odd.provenance.agreed.iter().filter_map(|theirs| {
+                let last = *ours.end().min(theirs.end());
+                (ours.contains(&last) && theirs.contains(&last)).then_some(last)
+            })
+        });
+        shared.any(has_no_copy_after)
+            || odd.snapshot.is_some_and(has_no_copy_after)
+            || mutant!(AnyMajorityRepairs)
     }
 }
 
@@ -65,18 +88,16 @@ impl Leader {
                 .tree_limits
                 .extend(self.learner_of(link).map(|id| (id, bytes))),
             Health::Mismatch => self.ask_for_digests(cx),
-            Health::Digest(zxid, digest) => {
-                if let Some(survey) = self.repairs.survey.as_mut().filter(|it| it.zxid == zxid) {
-                    survey.answers.insert(link, digest);
-                }
-            }
-            Health::Provenance(provenance) => {
-                if let (Some(id), Some(survey)) = (self.learner_of(link), &mut self.repairs.survey)
-                {
-                    survey.provenances.insert(id, provenance);
-                }
-            }
             Health::AskDigest(_) | Health::Diverged(_) => return self.drop_link(cx, link),
+            Health::Copied(_)
+            | Health::Snapshot(_)
+            | Health::Agreed(..)
+            | Health::Digest(..)
+            | Health::Stopping => {
+                if let Some(survey) = &mut self.repairs.survey {
+                    survey.hear(link, health);
+                }
+            }
         }
         Ok(())
     }
@@ -87,21 +108,17 @@ impl Leader {
         cx: &mut Context<'_>,
         digests: Digests,
     ) -> Result<(), Leave> {
-        if digests.has_mismatch {
+        if digests.has_mismatch == Some(true) {
             self.ask_for_digests(cx);
         }
         let Some(survey) = self.repairs.survey.as_mut().filter(|it| cx.now < it.until) else {
             return Ok(());
         };
-        survey
-            .provenances
-            .insert(cx.local.my_id, digests.provenance);
         let zxid = survey.zxid;
         let has_disk = cx.local.history.is_durable_to(zxid) && !cx.local.disk_blocked;
-        survey.own = digests
-            .noted
-            .filter(|(at, _)| *at == zxid && has_disk)
-            .map(|(_, digest)| digest);
+        let noted = digests.noted.filter(|(at, _)| *at == zxid && has_disk);
+        survey.own.digest = noted.map(|(_, digest)| digest);
+        survey.own.provenance = digests.provenance;
         let Some(odd) = self
             .odd_one(cx.now, cx.local)
             .filter(|_| self.may_repair(cx.now, cx.local))
@@ -134,16 +151,13 @@ impl Leader {
         if is_open || !self.may_repair(cx.now, cx.local) {
             return;
         }
-        let (zxid, until) = (
-            cx.local.history.applied(),
-            cx.now.after(cx.local.timing.sync_ms()),
-        );
+        self.name_tie(cx);
+        let zxid = cx.local.history.applied();
         self.repairs.survey = Some(Survey {
             zxid,
-            until,
-            own: None,
+            until: cx.now.after(cx.local.timing.sync_ms()),
+            own: Answer::default(),
             answers: BTreeMap::new(),
-            provenances: BTreeMap::new(),
         });
         cx.effects.push(Notice::NoteDigest(zxid));
         for (link, _) in self
@@ -156,6 +170,28 @@ impl Leader {
         }
     }
 
+    /// Logs who agrees with whom, if the last survey has found a difference and has ended without a repair.
+    fn name_tie(&self, cx: &mut Context<'_>) {
+        let mut trees = self.trees(cx.now, cx.local);
+        trees.sort_by_key(|it| it.id);
+        let mut groups: BTreeMap<_, Vec<String>> = BTreeMap::new();
+        for tree in trees {
+            let group = groups.entry(tree.answer.digest).or_default();
+            group.push(tree.id.to_string());
+        }
+        let mut groups = Vec::from_iter(groups.values().map(|ids| ids.join(" = ")));
+        if groups.len() < 2 {
+            return;
+        }
+        // The digests change with each write, and the line must not.
+        groups.sort();
+        let line = format!(
+            "the servers have different trees: {}. No repair is certain to be safe, so nothing is discarded. See the runbook ZooKeeperDigestMismatch",
+            groups.join(" against ")
+        );
+        cx.local.warn(cx.local.my_id, line, cx.effects);
+    }
+
     /// True if all learners can take part, and nothing else is going on: no change of the leader or the membership, and no other repair.
     fn may_repair(&self, now: Time, local: &Local) -> bool {
         let is_in_place = |l: &LearnerLink| {
@@ -166,52 +202,58 @@ impl Leader {
                 Some(learner) => is_in_place(learner),
                 None => at.after(local.timing.init_ms()) <= now,
             };
-        // Until the first write, a survey's zxid would not tell the epoch.
+        // Until the first write, the same tree can also go by the start of the epoch.
         self.next_zxid()
             .is_some_and(|next| next.epoch() == local.history.applied().epoch())
+            && !local.is_stopping
             && local.configs.proposed().is_none()
             && self.repairs.ordered.iter().all(is_over)
             && self.learners.values().all(|l| {
-                l.dialect.has(Extension::Health)
+                l.dialect.has(Extension::Witnesses)
                     && (is_in_place(l) || !local.configs.is_voter(l.id))
             })
     }
 
-    /// A server that differs from a quorum that agrees and is heard. This one comes first, because the others would get its tree.
-    fn odd_one(&self, now: Time, local: &Local) -> Option<ServerId> {
-        let survey = self.repairs.survey.as_ref()?;
-        let answers = survey
-            .answers
-            .iter()
-            .filter_map(|(link, digest)| Some((self.learners.get(link)?, *digest)));
-        let own = survey.own?;
-        let has_quorum = |digest: i64| {
-            let all = answers
-                .clone()
-                .map(|(l, it)| (l.id, it))
-                .chain([(local.my_id, own)]);
-            let disputed_since = all
-                .filter(|(_, it)| *it != digest)
-                .filter_map(|(id, _)| survey.provenances.get(&id)?.first_mismatch)
-                .min();
-            let vouches = |l: &LearnerLink| {
-                !l.observer && !l.is_demoted && now < l.silence.fresh_until(&local.timing)
-            };
-            let agrees = |id| {
-                id == local.my_id && own == digest
-                    || answers
-                        .clone()
-                        .any(|(l, it)| l.id == id && it == digest && vouches(l))
-            };
-            local
-                .configs
-                .is_quorum(|id| agrees(id) && survey.is_witness(id, disputed_since))
+    /// The trees in the last survey whose servers are still there. This server's is the first.
+    fn trees(&self, now: Time, local: &Local) -> Vec<Tree<'_>> {
+        let Some(survey) = &self.repairs.survey else {
+            return Vec::new();
         };
-        if !has_quorum(own) {
-            return answers
-                .clone()
-                .any(|(_, digest)| has_quorum(digest))
-                .then_some(local.my_id);
+        let own = Tree {
+            id: local.my_id,
+            answer: &survey.own,
+            carries_quorum: true,
+        };
+        let others = survey.answers.iter().filter_map(|(link, answer)| {
+            let learner = self.learners.get(link)?;
+            let is_heard = now < learner.silence.fresh_until(&local.timing);
+            Some(Tree {
+                id: learner.id,
+                answer,
+                carries_quorum: !learner.observer && !learner.is_demoted && is_heard,
+            })
+        });
+        let all = [own].into_iter().chain(others);
+        all.filter(|it| it.answer.digest.is_some()).collect()
+    }
+
+    /// A server that differs from a quorum of witnesses. Any other than this one is repaired only if this one has their tree,
+    /// because that is what it would get.
+    fn odd_one(&self, now: Time, local: &Local) -> Option<ServerId> {
+        let trees = self.trees(now, local);
+        let (own, others) = trees.split_first().filter(|it| it.0.id == local.my_id)?;
+        let is_outvoted = |odd: &Tree<'_>, by: &Tree<'_>| {
+            let witnesses = Vec::from_iter(trees.iter().filter(|it| {
+                it.answer.digest == by.answer.digest && it.answer.is_witness_against(odd.answer)
+            }));
+            let carries = |id| witnesses.iter().any(|it| it.id == id && it.carries_quorum);
+            // The only voter is a quorum, but its word is no better than its observer's.
+            odd.answer.digest != by.answer.digest
+                && (witnesses.len() > 1 || mutant!(OneWitnessRepairs))
+                && local.configs.is_quorum(carries)
+        };
+        if others.iter().any(|other| is_outvoted(own, other)) {
+            return Some(own.id);
         }
         // If a repair has not helped, another would only replace the evidence.
         let is_untried = |id: &ServerId| {
@@ -220,10 +262,34 @@ impl Leader {
                 .get(id)
                 .is_none_or(|at| at.after(AGAIN_AFTER_MS) <= now)
         };
-        answers
-            .filter(|(_, digest)| *digest != own)
-            .map(|(l, _)| l.id)
-            .find(is_untried)
+        let outvoted = others.iter().filter(|other| is_outvoted(other, own));
+        outvoted.map(|it| it.id).find(is_untried)
+    }
+}
+
+impl Survey {
+    /// Takes a part of an answer. Each begins with [`Health::Copied`], so the rest of one to an earlier question counts for nothing.
+    fn hear(&mut self, link: LinkId, part: Health) {
+        match (part, self.answers.get_mut(&link)) {
+            (Health::Copied(zxid), _) => {
+                let mut answer = Answer::default();
+                answer.provenance.copied_to = zxid;
+                self.answers.insert(link, answer);
+            }
+            (Health::Snapshot(zxid), Some(answer)) => answer.snapshot = Some(zxid),
+            (Health::Agreed(from, to), Some(Answer { provenance, .. }))
+                if provenance.agreed.len() < limits::AGREEMENTS =>
+            {
+                provenance.agreed.push(from..=to);
+            }
+            (Health::Digest(zxid, digest), Some(answer)) if zxid == self.zxid => {
+                answer.digest = Some(digest);
+            }
+            (Health::Stopping, Some(_)) if !mutant!(StoppingVoterStaysWitness) => {
+                self.answers.remove(&link);
+            }
+            _ => {}
+        }
     }
 }
 

@@ -14,6 +14,8 @@ pub(super) struct Reports {
     tree_limit: Option<usize>,
     /// The transaction whose digest the leader waits for.
     asked: Option<Zxid>,
+    /// The zxid of the leader's snapshot, if the tree has begun as that.
+    pub(super) snapshot: Option<Zxid>,
 }
 
 impl Learner {
@@ -25,9 +27,11 @@ impl Learner {
         }
     }
 
-    /// Answers only from a disk that works. The leader relies on those who agree to keep the quorum while another server is repaired.
-    pub(crate) fn report_digests(&mut self, cx: &mut Context<'_>, digests: Digests) {
-        if !self.is_broadcasting() || cx.local.is_standby() || cx.local.disk_blocked {
+    /// Answers only from a disk that works, and not before a stop. The leader relies on those who agree to keep the quorum while
+    /// another server is repaired. A leader of 0.4.0 gets no answer, because it would let a copy outvote the right tree.
+    pub(crate) fn report_digests(&mut self, cx: &mut Context<'_>, digests: &Digests) {
+        let is_unfit = cx.local.is_standby() || cx.local.disk_blocked || cx.local.is_stopping;
+        if is_unfit || !self.has_judge() {
             return;
         }
         match digests.noted {
@@ -35,12 +39,29 @@ impl Learner {
                 if self.reports.asked == Some(zxid) && cx.local.history.is_durable_to(zxid) =>
             {
                 self.reports.asked = None;
-                self.report(cx, Health::Provenance(digests.provenance));
+                self.report(cx, Health::Copied(digests.provenance.copied_to));
+                if let Some(snapshot) = self.reports.snapshot {
+                    self.report(cx, Health::Snapshot(snapshot));
+                }
+                for run in &digests.provenance.agreed {
+                    self.report(cx, Health::Agreed(*run.start(), *run.end()));
+                }
                 self.report(cx, Health::Digest(zxid, digest));
             }
-            _ if digests.has_mismatch => self.report(cx, Health::Mismatch),
+            _ if digests.has_mismatch == Some(true) => self.report(cx, Health::Mismatch),
             _ => {}
         }
+    }
+
+    /// Takes back an answer that the leader may still hold.
+    pub(crate) fn report_stop(&self, cx: &mut Context<'_>) {
+        if self.has_judge() {
+            self.report(cx, Health::Stopping);
+        }
+    }
+
+    fn has_judge(&self) -> bool {
+        self.is_broadcasting() && self.dialect.has(Extension::Witnesses)
     }
 
     pub(super) fn health(&mut self, cx: &mut Context<'_>, health: Health) -> Result<(), Leave> {
@@ -58,7 +79,10 @@ impl Learner {
             | Health::TreeLimit(_)
             | Health::Mismatch
             | Health::Digest(..)
-            | Health::Provenance(_) => {
+            | Health::Copied(_)
+            | Health::Snapshot(_)
+            | Health::Agreed(..)
+            | Health::Stopping => {
                 return Err(self.unexpected(&Packet::Health(health)));
             }
         }

@@ -436,6 +436,9 @@ impl Learner {
             cx.local.see_config(config, cx.effects);
             self.check_promise(cx.local)?;
         }
+        if proposal.zxid.epoch() < self.epoch || self.relay.is_some() {
+            cx.local.copied_to = cx.local.copied_to.max(proposal.zxid);
+        }
         let synced = matches!(self.state, State::AwaitingOwnDisk | State::AwaitingUpToDate);
         let to_disk = cx.local.keeps_disk && !(synced && mutant!(Zk4785));
         if to_disk {

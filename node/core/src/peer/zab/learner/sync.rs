@@ -75,6 +75,8 @@ impl Learner {
             cx.effects.push(LogCommand::Replace(end));
         }
         cx.local.history.replace(end, cx.local.keeps_disk);
+        cx.local.copied_to = end;
+        self.reports.snapshot = Some(zxid);
         cx.local.replace_config((zxid, config), cx.effects);
         for config in configs {
             cx.local.see_config(config, cx.effects);

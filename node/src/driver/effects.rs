@@ -29,6 +29,7 @@ impl Driver {
             Effect::Notify { to, notification } => {
                 self.elect(ElectionCommand::Send(to, notification));
             }
+            Effect::Probe(to) => self.elect(ElectionCommand::Probe(to)),
             Effect::Dial { leader, link } => self.dial(leader, link),
             Effect::CloseLink(link) => self.links.close(link),
             Effect::Send { link, packet } => self.send(link, &packet),

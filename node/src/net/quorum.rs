@@ -217,6 +217,8 @@ async fn receive(
     } = arrived;
     // The last ping, or the last sign of life in its place.
     let mut heard_at = Instant::now();
+    // The bytes since the last `Input::Arrived`, and its time.
+    let (mut unreported, mut reported_at) = (0, heard_at);
     let mut decoder = PacketDecoder::default();
     let mut window = 0;
     let packet_max = packet_max(shared.config.sessions.frame_max_bytes);
@@ -250,15 +252,23 @@ async fn receive(
         if !packets.is_empty() {
             report.send(Message::Packets(id, std::mem::take(&mut packets)));
         }
-        if heard_at.elapsed() >= limits::ALIVE_EVERY {
-            heard_at = Instant::now();
+        let now = Instant::now();
+        if now >= heard_at + limits::ALIVE_EVERY {
+            heard_at = now;
             report.send(Message::Peer(Input::SignOfLife(id)));
+        }
+        if id.is_dialled() && now >= reported_at + limits::ALIVE_EVERY {
+            reported_at = now;
+            let bytes = std::mem::take(&mut unreported);
+            report.send(Message::Peer(Input::Arrived { link: id, bytes }));
         }
         if window >= limits::LINK_WINDOW_BYTES && id.is_dialled() {
             wait_for_room(id, report).await;
             window = 0;
         }
-        window += fill(&mut stream, &mut input).await?;
+        let bytes = fill(&mut stream, &mut input).await?;
+        window += bytes;
+        unreported += bytes;
     }
 }
 

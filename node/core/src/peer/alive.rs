@@ -3,13 +3,15 @@
 //! Pings share their connection with everything else. Suppose leader 3 sends a proposal that takes four seconds on the wire. Server 1
 //! sees its bytes arrive, but gets no ping to answer, so the leader would hear nothing. And a server that flushes an epoch neither
 //! pings nor answers. In both cases it sends ALIVE. That only puts off the moment at which it is given up: it answers no round,
-//! and renews no lease. A frozen process sends none.
+//! and renews no lease. A frozen process sends none. `zab/learner/trickle` bounds how long a leader may be slow.
 
 use super::{Peer, Role, Roles};
-use crate::peer::effect::LinkId;
+use crate::peer::effect::{Leave, LinkId};
 use crate::peer::local::Context;
 use crate::proto::dialect::Extension;
+use crate::proto::election::Notification;
 use crate::proto::quorum::Packet;
+use crate::zxid::ServerId;
 
 impl Peer {
     /// The connections on which [`Packet::Alive`] is understood. A caller that waits for its disk cannot step the peer, and sends it itself.
@@ -26,6 +28,39 @@ impl Roles {
             for link in self.links_for_alive() {
                 cx.effects.send(link, Packet::Alive);
             }
+        }
+    }
+
+    pub(super) fn arrived(&mut self, cx: &mut Context<'_>, link: LinkId, bytes: usize) {
+        if let Role::Following(learner) = &mut self.current {
+            learner.arrived(cx, link, bytes);
+        }
+    }
+
+    pub(super) fn probe_answered(
+        &mut self,
+        cx: &mut Context<'_>,
+        from: ServerId,
+    ) -> Result<(), Leave> {
+        match &mut self.current {
+            Role::Following(learner) => learner.probe_answered(cx, from),
+            _ => Ok(()),
+        }
+    }
+
+    /// A vote can show that a leader which is still heard is of no use.
+    pub(super) fn doubt_leader(
+        &self,
+        cx: &Context<'_>,
+        from: ServerId,
+        n: &Notification,
+    ) -> Result<(), Leave> {
+        match &self.current {
+            Role::Following(learner) => {
+                learner.leave_if_deposed(cx, from, n)?;
+                learner.leave_if_stalled(cx.local, from, n)
+            }
+            _ => Ok(()),
         }
     }
 

@@ -114,6 +114,15 @@ pub enum Input {
     /// The other side of this connection is not silent, though no packet follows yet. Bytes arrive while a ping is overdue,
     /// another part of a snapshot was sent or received, or requests of clients have arrived and wait for their turn.
     SignOfLife(LinkId),
+    /// Bytes have arrived on a connection that this server has dialled. It is told a few times a second.
+    Arrived {
+        /// The connection.
+        link: LinkId,
+        /// Their number since the last time.
+        bytes: usize,
+    },
+    /// This server has answered an [`Effect::Probe`].
+    ProbeAnswered(ServerId),
     /// The snapshot of [`LogCommand::Replace`] is on stable storage.
     SnapshotSaved(Zxid),
     /// Every appended proposal up to this one is on stable storage.
@@ -187,6 +196,16 @@ pub enum Forward {
     Revalidate(SessionTimeout),
 }
 
+impl Forward {
+    /// Its size, without the few bytes that all have.
+    pub(crate) fn bytes(&self) -> usize {
+        match self {
+            Self::Request(request) => request.body.len(),
+            Self::Revalidate(_) => 0,
+        }
+    }
+}
+
 impl From<Forward> for Packet {
     fn from(forward: Forward) -> Self {
         match forward {
@@ -220,6 +239,8 @@ pub enum Effect {
         /// The vote.
         notification: Notification,
     },
+    /// Send [`PROBE_BYTES`](crate::limits::PROBE_BYTES) over the election connection to this server, if there is one.
+    Probe(ServerId),
     /// Connect to the leader's quorum port, or to an observer master if the link [is relayed](LinkId::is_relayed).
     Dial {
         /// The id of that server.

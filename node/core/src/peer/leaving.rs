@@ -85,7 +85,8 @@ impl Roles {
         // An observer master that hangs still has its connections.
         let hanging = self.observer_master().filter(|_| reason == Reason::Silence);
         if let Some(leader) = hanging.or(leader) {
-            cx.local.avoided.insert(leader, cx.now.after(avoid_ms));
+            let until = cx.local.avoided.entry(leader).or_default();
+            *until = cx.now.after(avoid_ms).max(*until);
         }
         #[cfg(feature = "mutants")]
         {

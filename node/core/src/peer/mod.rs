@@ -227,53 +227,38 @@ impl Roles {
 
     fn route(&mut self, cx: &mut Context<'_>, input: Input) -> Result<(), Leave> {
         match input {
-            Input::Tick => self.tick(cx),
+            Input::Tick => self.tick(cx)?,
             Input::Notification { from, notification } => {
                 self.notification(cx, from, &notification);
-                match &self.current {
-                    Role::Following(it) => it.leave_if_stalled(cx.local, from, &notification),
-                    _ => Ok(()),
-                }
+                self.doubt_leader(cx, from, &notification)?;
             }
-            Input::ElectionLink { peer, up } => {
-                self.election_link(cx, peer, up);
-                Ok(())
-            }
-            Input::LinkUp(link) => {
-                self.link_up(cx, link);
-                Ok(())
-            }
-            Input::LinkDown(link) => self.link_down(cx, link),
-            Input::Packet { link, packet } => self.packet(cx, link, packet),
-            Input::Batch { link, packets } => self.batch(cx, link, packets),
+            Input::ElectionLink { peer, up } => self.election_link(cx, peer, up),
+            Input::LinkUp(link) => self.link_up(cx, link),
+            Input::LinkDown(link) => self.link_down(cx, link)?,
+            Input::Packet { link, packet } => self.packet(cx, link, packet)?,
+            Input::Batch { link, packets } => self.batch(cx, link, packets)?,
             Input::SignOfLife(link) => {
                 self.sign_of_life(cx, link);
                 self.pass_on_life(cx, link);
-                Ok(())
             }
+            Input::Arrived { link, bytes } => self.arrived(cx, link, bytes),
+            Input::ProbeAnswered(from) => self.probe_answered(cx, from)?,
             Input::SnapshotReceived { link, zxid, config } => {
                 self.snapshot_received(cx, link, (zxid, config));
-                Ok(())
             }
-            Input::SnapshotLacks { link, path } => self.snapshot_lacks(cx, link, &path),
+            Input::SnapshotLacks { link, path } => self.snapshot_lacks(cx, link, &path)?,
             Input::SnapshotSaved(zxid) => {
                 cx.local.history.snapshot_saved(zxid);
-                self.flushed(cx)
+                self.flushed(cx)?;
             }
             Input::Flushed(zxid) => {
                 cx.local.history.set_flushed(zxid);
-                self.flushed(cx)
+                self.flushed(cx)?;
             }
-            Input::Truncated(zxid) => self.truncated(cx, zxid),
-            Input::Propose(proposal) => self.propose(cx, proposal),
-            Input::Forward(forward) => {
-                self.forward(cx, forward);
-                Ok(())
-            }
-            Input::Answer { link, answer } => {
-                self.answer(cx, link, answer);
-                Ok(())
-            }
+            Input::Truncated(zxid) => self.truncated(cx, zxid)?,
+            Input::Propose(proposal) => self.propose(cx, proposal)?,
+            Input::Forward(forward) => self.forward(cx, forward),
+            Input::Answer { link, answer } => self.answer(cx, link, answer),
             Input::Touched {
                 link,
                 zxid,
@@ -282,22 +267,16 @@ impl Roles {
                 if let Role::Following(learner) | Role::Observing(learner) = &self.current {
                     learner.touched(link, zxid, sessions, cx.effects);
                 }
-                Ok(())
             }
-            Input::RequestRound => {
-                self.request_round(cx);
-                Ok(())
-            }
-            Input::Digests(digests) => self.digests(cx, digests),
-            Input::Stopping => {
-                self.stopping(cx);
-                Ok(())
-            }
-            Input::Resign => self.resign(cx),
-            Input::HandOverTo(id) => self.hand_over_to(cx, id),
-            Input::DiskBlocked(blocked) => self.disk_blocked(cx, blocked),
-            Input::DiskOverrun => self.disk_overrun(cx),
+            Input::RequestRound => self.request_round(cx),
+            Input::Digests(digests) => self.digests(cx, digests)?,
+            Input::Stopping => self.stopping(cx),
+            Input::Resign => self.resign(cx)?,
+            Input::HandOverTo(id) => self.hand_over_to(cx, id)?,
+            Input::DiskBlocked(blocked) => self.disk_blocked(cx, blocked)?,
+            Input::DiskOverrun => self.disk_overrun(cx)?,
         }
+        Ok(())
     }
 
     fn election_link(&mut self, cx: &mut Context<'_>, peer: ServerId, up: bool) {
@@ -354,8 +333,8 @@ impl Roles {
         }
     }
 
-    fn forward(&self, cx: &mut Context<'_>, forward: Forward) {
-        if let Role::Following(learner) | Role::Observing(learner) = &self.current {
+    fn forward(&mut self, cx: &mut Context<'_>, forward: Forward) {
+        if let Role::Following(learner) | Role::Observing(learner) = &mut self.current {
             learner.forward(forward, cx.effects);
         }
     }

@@ -14,6 +14,7 @@ impl Roles {
         input: Input,
     ) -> Result<(), Leave> {
         let is_observers = |link: LinkId| link.is_relayed() && !link.is_dialled();
+        self.count_relayed_request(&input);
         match (&mut self.relay, input) {
             (None, Input::LinkUp(link)) if is_observers(link) => {
                 cx.effects.push(Effect::CloseLink(link))
@@ -51,6 +52,21 @@ impl Roles {
             }
         }
         Ok(())
+    }
+
+    /// The relay sends the requests of this server's clients, and those of its observers.
+    fn count_relayed_request(&mut self, input: &Input) {
+        let bytes = match input {
+            Input::Forward(forward) => forward.bytes(),
+            Input::Packet {
+                packet: Packet::Request(request),
+                ..
+            } => request.body.len(),
+            _ => return,
+        };
+        if let Role::Following(learner) = &mut self.current {
+            learner.count_request(bytes);
+        }
     }
 
     /// The observers also get a packet that ends the role, such as a farewell.

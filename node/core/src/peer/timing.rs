@@ -178,6 +178,11 @@ impl Silence {
         }
     }
 
+    /// It has said that it leaves out a beat. So the time since the last one is no gap.
+    pub(crate) fn skip_beat(&mut self, now: Time) {
+        self.beat_at = self.beat_at.map(|_| now);
+    }
+
     /// A beat came. An extra one, requested between two regular beats, does not count for the gaps.
     pub(crate) fn beat(&mut self, now: Time, timing: &Timing) {
         self.heard(now);

@@ -378,6 +378,9 @@ impl World {
     fn execute(&mut self, id: ServerId, life: u64, effect: Effect) {
         match effect {
             Effect::Notify { to, notification } => self.vote(id, to, notification),
+            // BEGIN NEW
+            Effect::Probe(to) => self.probe(id, to),
+            // END NEW
             Effect::Dial { leader, link } => {
                 let at = self.arrival(id, leader, Port::Quorum);
                 let times = if self.net.duplicates && self.rng.one_in(2) {
@@ -532,6 +535,7 @@ impl World {
             Effect::StartOver(zxid) => self.start_over(id, zxid),
             Effect::Halt(why) => panic!("server {id} halted: {why}"),
             Effect::Notify { .. }
+            | Effect::Probe(_)
             | Effect::Dial { .. }
             | Effect::CloseLink(_)
             | Effect::Send { .. }

@@ -17,7 +17,8 @@ use std::time::Duration;
 
 use bytes::{BufMut, Bytes, BytesMut};
 use node_core::jute::DecodeError;
-use node_core::proto::election::{Introduction, Notification, decode_frame};
+use node_core::peer::effect::Input;
+use node_core::proto::election::{Introduction, Notification, Probe, decode_frame};
 use node_core::quorum::config::QuorumConfig;
 use node_core::zxid::ServerId;
 use parking_lot::Mutex;
@@ -34,7 +35,7 @@ use super::login;
 use super::sightings::{self, Sighting};
 use super::wire::{Reading, Wire, Writing};
 use crate::addresses;
-use crate::inbox::Report;
+use crate::inbox::{Message, Report};
 use crate::link;
 use crate::shared::Shared;
 use node_core::limits;
@@ -46,6 +47,8 @@ type Addresses = Vec<(String, u16)>;
 pub enum ElectionCommand {
     /// Sends a notification, in place of one that still waits. Without a connection, only opens one.
     Send(ServerId, Notification),
+    /// Sends a probe, if there is a connection.
+    Probe(ServerId),
     /// The members have changed.
     Members(QuorumConfig),
 }
@@ -56,6 +59,7 @@ enum Event {
     Dialled(ServerId, Dialled),
     Lost(ServerId, u64),
     Told(Vec<Sighting>),
+    Probed(ServerId),
 }
 
 /// Calls a server at one of its addresses with an introduction. Returns the connection, and what has arrived on it.
@@ -63,10 +67,19 @@ type Dial = Box<dyn Fn(Addresses, Bytes) -> Pin<Box<dyn Future<Output = Dialled>
 
 type Dialled = std::io::Result<(Wire, BytesMut)>;
 
+/// The messages that wait for a connection's writer: at most one of each kind.
 #[derive(Default)]
 struct Slot {
-    message: Mutex<Option<Bytes>>,
+    messages: Mutex<BTreeMap<Kind, Bytes>>,
     changed: Notify,
+}
+
+/// The kinds of messages, the most urgent first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Kind {
+    Vote,
+    Answer,
+    Question,
 }
 
 struct Connection {
@@ -157,6 +170,7 @@ pub async fn run(
         tokio::select! {
             command = commands.recv() => match command {
                 Some(ElectionCommand::Send(to, notification)) => election.send(to, &notification),
+                Some(ElectionCommand::Probe(to)) => election.probe(to, Probe::Question),
                 Some(ElectionCommand::Members(config)) => election.set_members(&config),
                 None => break,
             },
@@ -166,6 +180,7 @@ pub async fn run(
                 Event::Dialled(to, result) => election.dialled(to, result),
                 Event::Lost(from, number) => election.lost(from, number),
                 Event::Told(sightings) => election.told(sightings),
+                Event::Probed(from) => election.probe(from, Probe::Answer),
             },
         }
     }
@@ -219,10 +234,17 @@ impl ElectionPort {
             let seen = others.filter_map(|(id, it)| Some((*id, *it.connection.as_ref()?.address)));
             body.put_slice(sightings::encode(seen).as_bytes());
         }
-        let mut frame = BytesMut::with_capacity(4 + body.len());
-        frame.put_u32(u32::try_from(body.len()).expect("a notification is shorter than its limit"));
-        frame.put_slice(&body);
-        connection.slot.put(frame.freeze());
+        connection.slot.put(Kind::Vote, &body);
+    }
+
+    fn probe(&self, to: ServerId, probe: Probe) {
+        let (kind, len) = match probe {
+            Probe::Question => (Kind::Question, limits::PROBE_BYTES),
+            Probe::Answer => (Kind::Answer, 0),
+        };
+        if let Some(connection) = self.peers.get(&to).and_then(|it| it.connection.as_ref()) {
+            connection.slot.put(kind, &probe.encode(len));
+        }
     }
 
     fn dial_if_needed(&mut self, to: ServerId) {
@@ -401,8 +423,11 @@ impl Peer {
 }
 
 impl Slot {
-    fn put(&self, message: Bytes) {
-        *self.message.lock() = Some(message);
+    fn put(&self, kind: Kind, message: &[u8]) {
+        let mut frame = BytesMut::with_capacity(4 + message.len());
+        frame.put_u32(u32::try_from(message.len()).expect("a message is shorter than its limit"));
+        frame.put_slice(message);
+        self.messages.lock().insert(kind, frame.freeze());
         self.changed.notify_one();
     }
 }
@@ -446,6 +471,14 @@ async fn receive(
 ) {
     loop {
         match decode_frame(&mut input) {
+            Ok(Some(message)) if let Some(probe) = Probe::decode(&message) => {
+                match probe {
+                    // The owner lives until the server stops.
+                    Probe::Question => drop(events.send(Event::Probed(from))),
+                    Probe::Answer => report.send(Message::Peer(Input::ProbeAnswered(from))),
+                }
+                continue;
+            }
             Ok(Some(message)) => {
                 let told = sightings::decode(&message);
                 if !told.is_empty() {
@@ -483,8 +516,8 @@ async fn transmit(
     events: mpsc::UnboundedSender<Event>,
 ) {
     loop {
-        let message = slot.message.lock().take();
-        let Some(message) = message else {
+        let message = slot.messages.lock().pop_first();
+        let Some((_, message)) = message else {
             slot.changed.notified().await;
             continue;
         };

@@ -1,7 +1,7 @@
 //! The messages on the election port (docs/reference/protocol.md §3.1–§3.2).
 //!
 //! There is one connection per pair of servers. The caller sends an [`Introduction`]. Then both sides send
-//! [`Notification`]s, each after its length.
+//! [`Notification`]s, each after its length. Our servers also send [`Probe`]s.
 
 use bytes::{BufMut, Bytes, BytesMut};
 use zoo::server_list::bracketed;
@@ -114,6 +114,36 @@ impl Notification {
         out.put_i32(Self::VERSION);
         crate::jute::Jute::write(&self.config, &mut out);
         out.freeze()
+    }
+}
+
+/// A message that tests the speed of a link (docs/reference/protocol.md §4.13). It has the form of a notification with an unknown
+/// state, which other servers ignore.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Probe {
+    /// Asks for an answer.
+    Question = 1000,
+    /// The whole question has arrived.
+    Answer = 1001,
+}
+
+impl Probe {
+    /// The message, without its length. It has at least `len` bytes.
+    #[must_use]
+    pub fn encode(self, len: usize) -> Bytes {
+        let mut out = BytesMut::new();
+        out.put_i32(self as i32);
+        // Apache's servers read the fields of a notification before they look at its state.
+        out.resize(len.max(44), 0);
+        out.freeze()
+    }
+
+    /// `None` if the message is no probe.
+    #[must_use]
+    pub fn decode(message: &[u8]) -> Option<Self> {
+        let state = i32::from_be_bytes(*message.first_chunk()?);
+        let mut all = [Self::Question, Self::Answer].into_iter();
+        all.find(|it| *it as i32 == state)
     }
 }
 

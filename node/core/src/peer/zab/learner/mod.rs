@@ -13,10 +13,12 @@ mod question;
 mod relays;
 mod stall;
 mod sync;
+mod trickle;
 
 use question::Question;
 use relays::Search;
 use stall::Stall;
+use trickle::Trickle;
 
 use super::history::History;
 use super::lease::Answers;
@@ -90,6 +92,7 @@ pub(crate) struct Learner {
     acked: Zxid,
     /// Set while an acknowledged proposal waits for its commit.
     stall: Option<Stall>,
+    trickle: Trickle,
     /// The history must be durable up to here before this server counts: its end at NEWLEADER, or at the answer to the
     /// question. Later transactions do not matter. While clients keep writing, the disk never has all of them.
     needed: Zxid,
@@ -123,6 +126,7 @@ impl Learner {
             is_established: false,
             acked: Zxid::ZERO,
             stall: None,
+            trickle: Trickle::default(),
             needed: Zxid::ZERO,
             config: None,
             ask_all: false,
@@ -202,13 +206,15 @@ impl Learner {
         self.calls_until = self.calls_until.after(ms);
         self.answers_by = self.answers_by.after(ms);
         self.silence.excuse(now, ms, &local.timing);
+        self.trickle.excuse(ms);
         if let Some(stall) = &mut self.stall {
             stall.since = stall.since.after(ms);
         }
     }
 
-    pub(crate) fn forward(&self, forward: Forward, effects: &mut Effects) {
+    pub(crate) fn forward(&mut self, forward: Forward, effects: &mut Effects) {
         if self.is_broadcasting() {
+            self.count_request(forward.bytes());
             self.send(forward.into(), effects);
         }
     }
@@ -243,7 +249,7 @@ impl Learner {
         self.silence.heard(cx.now);
         match packet {
             Packet::Alive => {
-                self.extend_call(cx);
+                self.leader_is_alive(cx);
                 return Ok(());
             }
             Packet::Ping { .. } => self.note_ping(cx),
@@ -298,12 +304,6 @@ impl Learner {
             packet if self.has_history() => self.broadcast(cx, packet),
             packet => Err(self.unexpected(&packet)),
         }
-    }
-
-    /// Waits longer for the answer to the call. A leader that is alive may be writing to a slow disk.
-    fn extend_call(&mut self, cx: &Context<'_>) {
-        let until = cx.now.after(cx.local.timing.silence_min_ms);
-        self.answers_by = self.answers_by.max(until);
     }
 
     fn note_ping(&mut self, cx: &mut Context<'_>) {

@@ -1,0 +1,185 @@
+//! Gives up a leader whose bytes only trickle in, if the other voters are much faster.
+//!
+//! Bytes that arrive count as life. So suppose the network card of leader 3 drops to 100 kbit/s: it would lead for ever, and commit
+//! next to nothing. But a large write on links that are slow for all looks the same from here, and an election would only lose it.
+//! So a follower whose lease is older than `syncLimit` finds out, by probes over its election connections.
+//!
+//! ```text
+//!   the lease is fresh ──► it is late ──syncLimit──► probes ──a quorum is much faster than the leader──► leave
+//!                              ▲──────────otherwise─────┘
+//! ```
+//!
+//! Apache's servers and releases up to 0.4.0 answer no probe. If the quorum needs one of them, the leader stays.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use super::Learner;
+use crate::limits::PROBE_BYTES;
+use crate::peer::effect::{Effect, Leave, LinkId};
+use crate::peer::local::{Context, Local};
+use crate::proto::dialect::Extension;
+use crate::proto::election::{Notification, PeerState};
+use crate::zxid::{ServerId, Time};
+
+/// The probes that a voter must answer, one after the other. Together they are more than a traffic shaper lets through at once.
+const PROBES: u64 = 16;
+
+/// How much faster than the leader's link the others must be, for each learner that shares that link.
+const FASTER: u64 = 4;
+
+/// The state of one connection; see the module.
+#[derive(Debug, Default)]
+pub(super) struct Trickle {
+    /// The bytes of the requests that were forwarded since the last entry of `traffic`.
+    forwarded: usize,
+    /// The bytes in both directions since a little before the lease began. Requests count as soon as they are queued, so the leader
+    /// never looks slower than it is.
+    traffic: VecDeque<(Time, usize)>,
+    /// Set while the lease is older than half of `syncLimit`: the earliest time for the next probes.
+    probes_at: Option<Time>,
+    probes: Option<Probes>,
+}
+
+#[derive(Debug)]
+struct Probes {
+    since: Time,
+    /// The time for all of them.
+    allowed_ms: u64,
+    /// The answers of each voter that has kept up.
+    answers: BTreeMap<ServerId, u64>,
+}
+
+impl Trickle {
+    /// This process was suspended for `ms`. That has made its lease old, and is not the leader's fault.
+    pub(super) fn excuse(&mut self, ms: u64) {
+        for (at, _) in &mut self.traffic {
+            *at = at.after(ms);
+        }
+    }
+}
+
+impl Learner {
+    /// A client's request of this size is on its way to the leader.
+    #[inline]
+    pub(crate) fn count_request(&mut self, bytes: usize) {
+        self.trickle.forwarded = self.trickle.forwarded.saturating_add(bytes);
+    }
+
+    /// Counts bytes from the leader, and begins the probes if they are due.
+    pub(crate) fn arrived(&mut self, cx: &mut Context<'_>, link: LinkId, bytes: usize) {
+        let has_lease = self.is_broadcasting() && self.dialect.has(Extension::Leases);
+        if link != self.link || self.observer || !has_lease || mutant!(TrickleIsLife) {
+            return;
+        }
+        let (timing, lease, trickle) = (
+            &cx.local.timing,
+            cx.local.leader_heard_at,
+            &mut self.trickle,
+        );
+        let bytes = bytes.saturating_add(std::mem::take(&mut trickle.forwarded));
+        trickle.traffic.push_back((cx.now, bytes));
+        // Leases are dated ahead by up to two ping intervals.
+        let is_old = |(at, _): &mut (Time, _)| at.after(3 * timing.beat_ms()) < lease;
+        while trickle.traffic.pop_front_if(is_old).is_some() {}
+        // The lease may be older than this connection.
+        let since = trickle.traffic.front().map_or(lease, |it| lease.max(it.0));
+        let late_ms = cx.now.0.saturating_sub(since.0);
+        if late_ms < timing.sync_ms() / 2 {
+            trickle.probes_at = None;
+            trickle.probes = None;
+            return;
+        }
+        let is_due = *trickle.probes_at.get_or_insert(cx.now) <= cx.now;
+        // If this server's own disk is behind, it reads slowly whatever the leader sends.
+        if is_due && late_ms >= timing.sync_ms() && cx.local.history.is_durable() {
+            trickle.probes_at = Some(cx.now.after(timing.sync_ms()));
+            self.begin_probes(cx, late_ms);
+        }
+    }
+
+    fn begin_probes(&mut self, cx: &mut Context<'_>, late_ms: u64) {
+        let local = &*cx.local;
+        let may_help = |id| id != self.leader && local.reaches(id) && !local.has_lost_its_vote(id);
+        if !local.configs.is_quorum(may_help) {
+            return;
+        }
+        let bytes: u64 = self.trickle.traffic.iter().map(|it| it.1 as u64).sum();
+        let learners = local.configs.committed().members().count().max(2) as u64 - 1;
+        let wanted = bytes.saturating_mul(FASTER * learners).max(1);
+        let allowed_ms = match mutant!(ProbesIgnorePace) {
+            true => u64::MAX,
+            false => PROBES * PROBE_BYTES as u64 * late_ms / wanted,
+        };
+        let mut voters = local.configs.voters();
+        voters.retain(|id| *id != local.my_id && may_help(*id));
+        cx.effects
+            .extend(voters.iter().map(|id| Effect::Probe(*id)));
+        self.trickle.probes = Some(Probes {
+            since: cx.now,
+            allowed_ms: allowed_ms.min(local.timing.sync_ms() / 2),
+            answers: voters.into_iter().map(|id| (id, 0)).collect(),
+        });
+    }
+
+    /// Sends the next probe if the voter keeps up, and leaves once a quorum has answered all.
+    pub(crate) fn probe_answered(
+        &mut self,
+        cx: &mut Context<'_>,
+        from: ServerId,
+    ) -> Result<(), Leave> {
+        let Some(probes) = &mut self.trickle.probes else {
+            return Ok(());
+        };
+        let Some(count) = probes.answers.remove(&from).map(|count| count + 1) else {
+            return Ok(());
+        };
+        let took_ms = cx.now.0 - probes.since.0;
+        // One answer may be late, as long as the whole is not.
+        let due_ms = probes.allowed_ms * count / PROBES + cx.local.timing.beat_ms();
+        if took_ms > due_ms.min(probes.allowed_ms) {
+            return Ok(());
+        }
+        probes.answers.insert(from, count);
+        if count < PROBES {
+            cx.effects.push(Effect::Probe(from));
+        }
+        let is_fast = |id| id == cx.local.my_id || probes.answers.get(&id) >= Some(&PROBES);
+        match cx.local.configs.is_quorum(is_fast) {
+            true => Err(self.give_up(cx.now, cx.local)),
+            false => Ok(()),
+        }
+    }
+
+    /// Leaves a slow leader that has stepped down. The end of its connection waits behind all that it has sent.
+    pub(crate) fn leave_if_deposed(
+        &self,
+        cx: &Context<'_>,
+        from: ServerId,
+        n: &Notification,
+    ) -> Result<(), Leave> {
+        let has_left =
+            from == self.leader && n.state == PeerState::Looking && n.round > cx.local.round;
+        let ping_due = self
+            .silence
+            .last_beat()
+            .after(cx.local.timing.silence_min_ms);
+        let is_late = self.trickle.probes_at.is_some() || ping_due <= cx.now;
+        let pings = self.is_answered() && self.dialect.has(Extension::EarlyPings);
+        match has_left && pings && is_late {
+            true => Err(Leave::Look(format!(
+                "leader {from} has stepped down, and its last packets are late"
+            ))),
+            false => Ok(()),
+        }
+    }
+
+    /// The other followers come to the same result a moment later. Until then, this server must not give the leader its quorum back.
+    fn give_up(&self, now: Time, local: &mut Local) -> Leave {
+        let (leader, until) = (self.leader, now.after(local.timing.sync_ms()));
+        local.refused = Some((leader, until));
+        local.avoided.insert(leader, until);
+        Leave::Look(format!(
+            "leader {leader} is more than syncLimit behind, and the other voters are much faster"
+        ))
+    }
+}

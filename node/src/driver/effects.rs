@@ -4,6 +4,8 @@ use std::time::Instant;
 
 use anyhow::anyhow;
 use node_core::member::work::Clients;
+use node_core::peer::Peer;
+use node_core::peer::cause::DropCause;
 use node_core::peer::effect::{Effect, LinkId, RoleInfo};
 
 use node_core::limits;
@@ -16,6 +18,7 @@ use super::{Driver, no_disk};
 use crate::backlog::BacklogReader;
 use crate::config::dynamic;
 use crate::disk::Disk;
+use crate::metrics::Metrics;
 use crate::restart::Diverged;
 
 use crate::net::election::ElectionCommand;
@@ -71,6 +74,8 @@ impl Driver {
                 let forget = move || Ok(dynamic::remove_next(&path)?);
                 self.save(forget).await?;
             }
+            Effect::Dropped { learner, cause } => dropped(&self.shared.metrics, learner, cause),
+            Effect::Left(cause) => self.gauges.left = Some(cause),
             Effect::LeaderLost(reason) => self.leader_lost(reason),
             Effect::RoleChanged(role) => self.role_changed(&role),
             Effect::NotVoting(why) | Effect::Warn(why) => tracing::warn!("{why}"),
@@ -102,7 +107,9 @@ impl Driver {
         if matches!(packet, Packet::Diff(_) | Packet::Trunc { .. }) {
             self.shared.metrics.counted.diffs.add(1);
         }
-        self.links.send(link, packet);
+        if !self.links.send(link, packet) {
+            overflowed(&self.shared.metrics, self.server.member().peer(), link);
+        }
     }
 
     pub(super) async fn save_on_disk(
@@ -165,8 +172,11 @@ impl Driver {
                 .stuck_at(patience)
                 .is_some_and(|at| Instant::now() < at)
             {
-                for link in self.server.member().peer().links_for_alive() {
-                    self.links.send(link, &Packet::Alive);
+                let peer = self.server.member().peer();
+                for link in peer.links_for_alive() {
+                    if !self.links.send(link, &Packet::Alive) {
+                        overflowed(&self.shared.metrics, peer, link);
+                    }
                 }
                 self.links.wake();
             }
@@ -242,11 +252,30 @@ impl Driver {
         Ok(())
     }
 
-    fn role_changed(&self, role: &RoleInfo) {
+    fn role_changed(&mut self, role: &RoleInfo) {
         let leader = role
             .leader
             .map_or("none".to_owned(), |leader| leader.to_string());
-        tracing::info!(state = ?role.state, epoch = %role.epoch, leader, why = role.why, "role");
+        let cause = self.gauges.left.take();
+        cause.inspect(|cause| self.shared.metrics.counted.leaves.add(*cause));
+        let cause = cause.map(|cause| tracing::field::display(cause.name()));
+        tracing::info!(state = ?role.state, epoch = %role.epoch, leader, why = role.why, cause, "role");
         self.count_role(role);
+    }
+}
+
+/// Reports a link that was closed because its queue was full.
+#[cold]
+fn overflowed(metrics: &Metrics, peer: &Peer, link: LinkId) {
+    match link.is_dialled() {
+        true => tracing::warn!("too many requests wait for the leader: disconnected"),
+        false => dropped(metrics, peer.learner_of(link), DropCause::QueueFull),
+    }
+}
+
+fn dropped(metrics: &Metrics, learner: Option<ServerId>, cause: DropCause) {
+    if metrics.counted.drops.add(learner, cause, Instant::now()) {
+        let server = learner.map_or("unknown".to_owned(), |id| id.to_string());
+        tracing::warn!(%server, cause = %cause.name(), "dropped a learner: {}", cause.meaning());
     }
 }

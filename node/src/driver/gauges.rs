@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use node_core::peer::cause::LeaveCause;
 use node_core::peer::effect::{LinkId, Reason, RoleInfo};
 use node_core::peer::standing::Standing;
 use node_core::proto::election::PeerState;
@@ -28,6 +29,8 @@ const DIGESTS: (usize, i64) = (1024, 128);
 pub(super) struct Gauges {
     /// The sizes of the transactions that were logged in this batch.
     pub(super) logged: Totals,
+    /// The cause for the next change of the role.
+    pub(super) left: Option<LeaveCause>,
     /// On the leader: the last zxid of each recent batch of proposals, and when that was sent.
     batches: VecDeque<(Zxid, Instant)>,
     committed: Zxid,

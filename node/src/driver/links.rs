@@ -64,20 +64,19 @@ impl Links {
         self.open.values().any(|link| link.is_closing())
     }
 
-    pub(super) fn send(&mut self, id: LinkId, packet: &Packet) {
+    /// Returns false if the queue is full. That ends the connection, so that a learner synchronizes again.
+    pub(super) fn send(&mut self, id: LinkId, packet: &Packet) -> bool {
         let Some(link) = self.open.get(&id) else {
-            return;
+            return true;
         };
         if link.push(packet, self.allowed) {
-            return self.wake_later(id);
+            self.wake_later(id);
+            return true;
         }
-        tracing::warn!(
-            link = ?id,
-            "a learner is too far behind: disconnected, so that it synchronizes again"
-        );
         link.close();
         self.open.remove(&id);
         self.report.send(Message::Peer(Input::LinkDown(id)));
+        false
     }
 
     pub(super) fn send_catch_up(&mut self, id: LinkId, catch_up: CatchUp) {

@@ -3,6 +3,7 @@
 //!
 //! Metrics that Apache has, too, keep Apache's names and units. The names of all others begin with `zookeeper_node_`.
 
+pub(crate) mod causes;
 pub mod leadership;
 pub(crate) mod reading;
 pub mod table;

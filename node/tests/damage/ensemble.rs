@@ -557,6 +557,9 @@ impl Ensemble {
                 println!("{:>6} {id} {role:?}", self.now);
             }
             Effect::RoleChanged(_)
+            | Effect::Dropped { .. }
+            | Effect::Left(_)
+            | Effect::NoteMismatch(_)
             | Effect::LeaderLost(_)
             | Effect::SaveConfig(_)
             | Effect::SaveNextConfig(_)

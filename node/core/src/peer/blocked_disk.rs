@@ -1,6 +1,7 @@
 //! The conduct of a peer while its disk accepts no writes.
 
 use super::{Role, Roles};
+use crate::peer::cause::LeaveCause;
 use crate::peer::effect::Leave;
 use crate::peer::local::Context;
 
@@ -15,11 +16,13 @@ impl Roles {
             Role::Leading(leader) if leader.is_established() => {
                 leader.hand_over_if_blocked(cx.now, cx.local)
             }
-            Role::Leading(_) if cx.local.waits_for_log() => Err(Leave::look("the disk is blocked")),
+            Role::Leading(_) if cx.local.waits_for_log() => {
+                Err(Leave::look(LeaveCause::Disk, "the disk is blocked"))
+            }
             Role::Following(learner) | Role::Observing(learner)
                 if !learner.is_broadcasting() && cx.local.waits_for_log() =>
             {
-                Err(Leave::look("the disk is blocked"))
+                Err(Leave::look(LeaveCause::Disk, "the disk is blocked"))
             }
             Role::Looking(_) if cx.local.waits_for_log() => {
                 self.look(cx, "the disk is blocked".into());
@@ -40,7 +43,10 @@ impl Roles {
             Role::Looking(_) | Role::Settling | Role::Halted
         );
         match cx.local.disk_blocked && !waits {
-            true => Err(Leave::look("too much data is queued for the disk")),
+            true => Err(Leave::look(
+                LeaveCause::Disk,
+                "too much data is queued for the disk",
+            )),
             false => Ok(()),
         }
     }

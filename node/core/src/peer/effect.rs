@@ -12,6 +12,7 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use super::backlog::Backlog;
+use super::cause::{DropCause, LeaveCause};
 use super::logged_diff::LoggedDiff;
 use crate::proto::data::SessionTimeout;
 use crate::proto::election::{Notification, PeerState};
@@ -302,6 +303,15 @@ pub enum Effect {
     NotVoting(String),
     /// Log a problem that may need the administrator.
     Warn(String),
+    /// Log and count that a learner is dropped or refused.
+    Dropped {
+        /// `None` if it has not introduced itself.
+        learner: Option<ServerId>,
+        /// The reason.
+        cause: DropCause,
+    },
+    /// A role has ended for this cause. The next [`Effect::RoleChanged`] has the details.
+    Left(LeaveCause),
     /// This server has stopped serving, because it has lost its leader or no longer leads.
     LeaderLost(Reason),
     /// The role or its phase changed.
@@ -489,7 +499,7 @@ pub enum Reason {
 #[derive(Debug)]
 pub(crate) enum Leave {
     /// Look for a leader.
-    Look(String),
+    Look(LeaveCause, String),
     /// Look for a leader, but let others be elected first.
     Resign(String),
     /// Stop for good: an invariant is broken.
@@ -497,7 +507,11 @@ pub(crate) enum Leave {
 }
 
 impl Leave {
-    pub(crate) fn look(why: impl Into<String>) -> Self {
-        Self::Look(why.into())
+    pub(crate) fn look(cause: LeaveCause, why: impl Into<String>) -> Self {
+        Self::Look(cause, why.into())
+    }
+
+    pub(crate) fn protocol(why: String) -> Self {
+        Self::Look(LeaveCause::Protocol, why)
     }
 }

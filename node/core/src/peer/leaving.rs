@@ -1,6 +1,7 @@
 //! The end of a role, and the start of the election that follows.
 
 use super::{Role, Roles};
+use crate::peer::cause::LeaveCause;
 use crate::peer::effect::{Effect, Input, Leave, Notice, Reason, RoleInfo};
 use crate::peer::election::Election;
 use crate::peer::local::Context;
@@ -34,16 +35,18 @@ impl Roles {
             relay.close(cx.effects);
         }
         match leave {
-            Leave::Look(why) => {
+            Leave::Look(cause, why) => {
+                cx.effects.push(Effect::Left(cause));
                 self.leave(cx, reason);
                 self.look(cx, why);
             }
             Leave::Resign(why) => {
                 let was_blocked = matches!(&self.current, Role::Leading(it) if it.resigns_for_disk);
-                let (reason, why) = match was_blocked || cx.local.disk_blocked {
-                    true => (Reason::Disk, format!("bad disk: {why}")),
-                    false => (Reason::HandOver, why),
+                let (reason, cause, why) = match was_blocked || cx.local.disk_blocked {
+                    true => (Reason::Disk, LeaveCause::Disk, format!("bad disk: {why}")),
+                    false => (Reason::HandOver, LeaveCause::HandOver, why),
                 };
+                cx.effects.push(Effect::Left(cause));
                 self.leave(cx, reason);
                 let until = cx.now.after(cx.local.timing.resign_ms);
                 self.start_election(cx, why, Some(until));

@@ -15,6 +15,7 @@ mod alive;
 pub mod backlog;
 mod batches;
 mod blocked_disk;
+pub mod cause;
 mod digests;
 mod early;
 pub mod effect;
@@ -27,6 +28,7 @@ mod seen;
 mod timing;
 mod zab;
 
+use crate::peer::cause::LeaveCause;
 use crate::peer::early::EarlyLearners;
 use crate::peer::effect::{Answer, Effect, Effects, Forward, Input, Leave, LinkId, Output};
 use crate::peer::election::{Elected, Election};
@@ -317,7 +319,10 @@ impl Roles {
             Role::Observing(learner) if learner.link() == link => {
                 cx.local
                     .refuse_source(cx.now, learner.leader(), path, cx.effects);
-                Err(Leave::look("the source lacks data of this standby"))
+                Err(Leave::look(
+                    LeaveCause::SourceBehind,
+                    "the source lacks data of this standby",
+                ))
             }
             _ => Ok(()),
         }
@@ -449,7 +454,7 @@ impl Roles {
             self.announce(cx, PeerState::Leading, Some(vote.leader), "elected".into());
             match Leader::start(cx) {
                 Ok(leader) => self.current = Role::Leading(leader),
-                Err(Leave::Look(why) | Leave::Resign(why) | Leave::Halt(why)) => {
+                Err(Leave::Look(_, why) | Leave::Resign(why) | Leave::Halt(why)) => {
                     return self.look(cx, why);
                 }
             }

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use node_core::member::work::{self, Work};
 use node_core::member::{Event as MemberEvent, Member};
 use node_core::peer::Standby;
+use node_core::peer::cause::{DropCause, LeaveCause};
 use node_core::peer::effect::{Effect, Input, LinkId, LogCommand, RoleInfo};
 use node_core::proto::election::PeerState;
 use node_core::proto::quorum::Packet;
@@ -79,6 +80,9 @@ pub(crate) struct Node {
     pub(crate) differs: bool,
     /// True if it has answered a ping since, and so has had the time to note that.
     pub(crate) knows_of_mismatch: bool,
+    /// The causes that it has told, in all its lives.
+    pub(crate) dropped: Vec<(Option<ServerId>, DropCause)>,
+    pub(crate) left: Vec<LeaveCause>,
     /// True if it was told to stop.
     pub(crate) is_stopping: bool,
 }
@@ -121,6 +125,8 @@ impl Node {
             has_named_a_tie: false,
             differs: false,
             knows_of_mismatch: false,
+            dropped: Vec::new(),
+            left: Vec::new(),
             is_stopping: false,
         }
     }
@@ -517,6 +523,8 @@ impl World {
                 node.has_named_a_tie |= line.contains("nothing is discarded");
                 node.warning = line;
             }
+            Effect::Dropped { learner, cause } => node.dropped.push((learner, cause)),
+            Effect::Left(cause) => node.left.push(cause),
             Effect::NotVoting(_) | Effect::LeaderLost(_) => {}
             Effect::SaveConfig(config) => {
                 self.checkers.is_configured(&config);

@@ -6,6 +6,7 @@ use super::lease;
 use zoo::server_list::Role;
 
 use crate::earlier;
+use crate::peer::cause::DropCause;
 use crate::peer::effect::Answer;
 use crate::peer::local::Local;
 use crate::peer::timing::{Silence, Timing};
@@ -253,6 +254,14 @@ impl LearnerLink {
             .timing
             .doubled(local.timing.silence_min_ms, local.slow_attempts);
         answers && self.state != LearnerState::Active && self.silence.ends_after(ms) <= now
+    }
+
+    /// A learner that hangs also misses its acks, and that deadline may come first.
+    pub(crate) fn cause_of_missing_ack(&self, now: Time, timing: &Timing) -> DropCause {
+        match self.silence.ends_at(timing) <= now {
+            true => DropCause::Silent,
+            false => DropCause::NoAck,
+        }
     }
 
     /// A learner that has not acked a committed proposal blocks its own clients, so it is dropped. Lagging on an

@@ -3,6 +3,7 @@
 
 use super::{Leader, Phase};
 use crate::limits;
+use crate::peer::cause::LeaveCause;
 use crate::peer::effect::{Effect, Leave, LinkId, Notice, RoleInfo};
 use crate::peer::local::{Context, Local};
 use crate::peer::zab::learner_link::{LearnerLink, LearnerState};
@@ -32,7 +33,10 @@ impl Leader {
                     // A server that has lost its disk promises again after this time. So look at the clock here, too: this
                     // process may have been suspended since the last tick.
                     if self.establish_by <= cx.now {
-                        return Err(Leave::look("no quorum followed in time"));
+                        return Err(Leave::look(
+                            LeaveCause::NoQuorum,
+                            "no quorum followed in time",
+                        ));
                     }
                     self.phase = Phase::AwaitingOwnDisk;
                 }
@@ -250,6 +254,7 @@ impl Leader {
         });
         if !cx.local.may_stand() {
             return Err(Leave::look(
+                LeaveCause::NewRole,
                 "the new configuration does not let this server lead",
             ));
         }

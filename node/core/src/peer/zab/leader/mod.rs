@@ -13,17 +13,19 @@ use super::learner_link::{LearnerLink, LearnerState};
 use super::proposals::Proposals;
 use super::sync::shared_end;
 use crate::earlier;
+use crate::peer::cause::{DropCause, LeaveCause};
 use crate::peer::effect::{Answer, Effect, Effects, Leave, LinkId, Notice, Reason};
 use crate::peer::local::standing::NO_HISTORY;
 use crate::peer::local::{Context, Local};
 use crate::proto::dialect::{Dialect, Extension};
 
-use crate::proto::quorum::{LearnerInfo, PROTOCOL_VERSION, Packet};
+use crate::proto::quorum::{LearnerInfo, Packet};
 use crate::proto::txn::TxnHeader;
 use crate::zxid::{Epoch, ServerId, Time, Zxid};
 
 mod admission;
 mod broadcast;
+mod dropping;
 mod establish;
 mod repair;
 mod rounds;
@@ -250,17 +252,12 @@ impl Leader {
             ));
         }
         if !self.is_established() && (self.establish_by <= cx.now || self.is_deserted(cx)) {
-            return Err(Leave::look("no quorum followed in time"));
+            return Err(Leave::look(
+                LeaveCause::NoQuorum,
+                "no quorum followed in time",
+            ));
         }
-        let applied = cx.local.history.applied();
-        let is_gone =
-            |l: &LearnerLink| l.gives_up_at(applied) <= cx.now || l.is_mute(cx.now, cx.local);
-        let late = self.unidentified.iter().filter(|(_, at)| **at <= cx.now);
-        let gone = self.learners.iter().filter(|(_, l)| is_gone(l));
-        let silent = Vec::from_iter(late.map(|it| *it.0).chain(gone.map(|it| *it.0)));
-        for link in silent {
-            self.drop_link(cx, link)?;
-        }
+        self.drop_overdue(cx)?;
         self.check_hearing(cx.now, cx.local)?;
         if matches!(self.phase, Phase::Synchronization) {
             self.synchronize_waiting(cx);
@@ -298,7 +295,7 @@ impl Leader {
                     accepted_epoch,
                     info,
                 } => self.introduce(cx, link, true, accepted_epoch, &info),
-                _ => self.drop_link(cx, link),
+                _ => self.drop_link(cx, link, DropCause::Protocol),
             };
         }
         let Some(learner) = self.learners.get_mut(&link) else {
@@ -341,7 +338,7 @@ impl Leader {
                 cx.effects.push(Notice::LearnerRevalidate { link, session });
                 Ok(())
             }
-            _ => self.drop_link(cx, link),
+            _ => self.drop_link(cx, link, DropCause::Protocol),
         }
     }
 
@@ -378,20 +375,8 @@ impl Leader {
         accepted: Epoch,
         info: &LearnerInfo,
     ) -> Result<(), Leave> {
-        let committed = cx.local.configs.committed().version;
-        // With the history, this learner would get a configuration that may not be committed, without knowing the
-        // committed one before it. Drop it for now: the next election tells it.
-        let is_behind = !self.is_established()
-            && cx.local.configs.proposed().is_some()
-            && info.config_version < committed;
-        if info.protocol < PROTOCOL_VERSION
-            || cx.local.is_behind_list_of(info, cx.effects)
-            || is_behind
-            || self.must_wait(cx, info.id, observer)
-            || info.id == cx.local.my_id
-            || cx.local.is_far_behind(accepted)
-        {
-            return self.drop_link(cx, link);
+        if let Some(cause) = self.refusal(cx, observer, accepted, info) {
+            return self.turn_away(cx, link, Some(info.id), cause);
         }
         self.unidentified.remove(&link);
         let old = self
@@ -400,7 +385,7 @@ impl Leader {
             .find(|(_, l)| l.id == info.id)
             .map(|(link, _)| *link);
         if let Some(old) = old {
-            self.drop_link(cx, old)?;
+            self.drop_link(cx, old, DropCause::Replaced)?;
         }
         let state = if matches!(self.phase, Phase::Discovery) {
             LearnerState::AwaitingEpoch { accepted }
@@ -416,10 +401,10 @@ impl Leader {
             // It has promised a later epoch to a leader that was never established, so it can never follow this one.
             // Start a newer epoch.
             cx.local.late_promise = cx.local.late_promise.max(accepted);
-            return Err(Leave::Look(format!(
-                "voter {} has promised epoch {accepted}",
-                info.id
-            )));
+            return Err(Leave::Look(
+                LeaveCause::LaterEpoch,
+                format!("voter {} has promised epoch {accepted}", info.id),
+            ));
         }
         let silent_at = cx.now.after(cx.local.timing.init_ms());
         self.learners.insert(
@@ -446,8 +431,11 @@ impl Leader {
         let Some(learner) = self.learners.get_mut(&link) else {
             return Ok(());
         };
-        if refused || learner.state != LearnerState::AwaitingAckEpoch {
-            return self.drop_link(cx, link);
+        if learner.state != LearnerState::AwaitingAckEpoch {
+            return self.drop_link(cx, link, DropCause::Protocol);
+        }
+        if refused {
+            return self.drop_link(cx, link, DropCause::HistoryAhead);
         }
         let promised = counting && current_epoch.is_some() && last_zxid != NO_HISTORY;
         let last_zxid = shared_end(last_zxid, current_epoch, last_txn, &cx.local.history);
@@ -472,11 +460,11 @@ impl Leader {
         if learner.state == LearnerState::AwaitingNewLeaderAck {
             if mutant!(Zk4685) && zxid != cx.local.current_epoch.start() {
                 let why = format!("learner {} sent the ack of {zxid} first", learner.id);
-                return Err(Leave::Look(why));
+                return Err(Leave::protocol(why));
             }
             if zxid != cx.local.current_epoch.start() {
                 if zxid > cx.local.history.last() {
-                    return self.drop_link(cx, link);
+                    return self.drop_link(cx, link, DropCause::Protocol);
                 }
                 // Apache's followers may ack a proposal before NEWLEADER. Remember that ack and count it once NEWLEADER
                 // is acked.
@@ -501,7 +489,7 @@ impl Leader {
         }
         let id = learner.id;
         if zxid > cx.local.history.last() {
-            return self.drop_link(cx, link);
+            return self.drop_link(cx, link, DropCause::Protocol);
         }
         let Phase::Broadcast(proposals) = &mut self.phase else {
             return Ok(());
@@ -538,11 +526,6 @@ impl Leader {
         }
     }
 
-    fn drop_link(&mut self, cx: &mut Context<'_>, link: LinkId) -> Result<(), Leave> {
-        cx.effects.push(Effect::CloseLink(link));
-        self.link_down(cx.local, link)
-    }
-
     /// Steps down if this leader no longer hears a quorum. It cannot commit then, even if the others still hear it, and
     /// need not wait for the connections to break.
     fn check_hearing(&self, now: Time, local: &Local) -> Result<(), Leave> {
@@ -555,7 +538,7 @@ impl Leader {
                 .configs
                 .is_quorum(|id| id == local.my_id || is_heard(id))
         {
-            return Err(Leave::look("hears no quorum"));
+            return Err(Leave::look(LeaveCause::LostQuorum, "hears no quorum"));
         }
         Ok(())
     }
@@ -567,7 +550,7 @@ impl Leader {
                 .configs
                 .is_quorum(self.voters(local, |state| state == LearnerState::Active))
         {
-            return Err(Leave::look("lost the quorum"));
+            return Err(Leave::look(LeaveCause::LostQuorum, "lost the quorum"));
         }
         Ok(())
     }

@@ -16,6 +16,7 @@ use std::collections::BTreeMap;
 
 use super::Leader;
 use crate::limits;
+use crate::peer::cause::DropCause;
 use crate::peer::effect::{Digests, Effect, Leave, LinkId, Notice, Provenance};
 use crate::peer::local::{Context, Local};
 use crate::peer::zab::learner_link::{LearnerLink, LearnerState};
@@ -88,7 +89,9 @@ impl Leader {
                 .tree_limits
                 .extend(self.learner_of(link).map(|id| (id, bytes))),
             Health::Mismatch => self.ask_for_digests(cx),
-            Health::AskDigest(_) | Health::Diverged(_) => return self.drop_link(cx, link),
+            Health::AskDigest(_) | Health::Diverged(_) => {
+                return self.drop_link(cx, link, DropCause::Protocol);
+            }
             Health::Copied(_)
             | Health::Snapshot(_)
             | Health::Agreed(..)
@@ -132,13 +135,10 @@ impl Leader {
             cx.effects.push(Effect::StartOver(zxid));
             return Ok(());
         };
-        cx.effects.push(Effect::Warn(format!(
-            "the tree of server {odd} differs from that of a quorum after {zxid}: it starts over"
-        )));
         cx.effects
             .send(link, Packet::Health(Health::Diverged(zxid)));
         // From now on, no commit and no reconfiguration relies on it.
-        self.drop_link(cx, link)
+        self.drop_link(cx, link, DropCause::Diverged)
     }
 
     /// The question follows the last commit on each connection, so all trees are at the same transaction when they get to it.

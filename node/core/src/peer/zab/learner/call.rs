@@ -1,6 +1,7 @@
 //! A learner's connection: whom it calls, how often, and when it gives up.
 
 use super::{Learner, State};
+use crate::peer::cause::LeaveCause;
 use crate::peer::effect::{Effect, Effects, Leave, LinkId};
 use crate::peer::local::{Context, Local};
 use crate::proto::quorum::{LearnerInfo, Packet};
@@ -15,7 +16,10 @@ impl Learner {
     /// `new_link` is the id for a new connection, if one is needed.
     pub(crate) fn tick(&mut self, cx: &mut Context<'_>, new_link: LinkId) -> Result<(), Leave> {
         if self.silent_at(cx.local) <= cx.now {
-            return Err(Leave::Look(format!("{} is silent", self.upstream())));
+            return Err(Leave::Look(
+                LeaveCause::Silent,
+                format!("{} is silent", self.upstream()),
+            ));
         }
         if let State::AwaitingRetry { at } = self.state
             && at <= cx.now
@@ -128,14 +132,19 @@ impl Learner {
             State::AwaitingLink => {}
             // A proxy in front of a leader that does not listen yet accepts the connection and closes it at once.
             State::AwaitingLeaderInfo { since } if now < since.after(pause_ms) => {}
-            _ => return Err(Leave::Look(format!("lost {}", self.upstream()))),
+            _ => {
+                return Err(Leave::Look(
+                    LeaveCause::Disconnected,
+                    format!("lost {}", self.upstream()),
+                ));
+            }
         }
         let again = now.after(pause_ms);
         if self.calls_until <= again || !local.reaches(self.leader) {
-            return Err(Leave::Look(format!(
-                "can't connect to leader {}",
-                self.leader
-            )));
+            return Err(Leave::Look(
+                LeaveCause::Unreachable,
+                format!("can't connect to leader {}", self.leader),
+            ));
         }
         self.answers_by = self.calls_until;
         self.state = State::AwaitingRetry { at: again };

@@ -22,6 +22,7 @@ use trickle::Trickle;
 
 use super::history::History;
 use super::lease::Answers;
+use crate::peer::cause::LeaveCause;
 use crate::peer::effect::{Effect, Effects, Forward, Leave, LinkId, LogCommand, Notice};
 use crate::peer::local::{Context, Local};
 use crate::peer::timing::Silence;
@@ -294,7 +295,10 @@ impl Learner {
             Packet::Revalidated { session, valid } => self.revalidated(cx, session, valid),
             Packet::Farewell(successor) => {
                 cx.local.make_way_for(cx.now, successor);
-                Err(Leave::Look(format!("leader {} hands over", self.leader)))
+                Err(Leave::Look(
+                    LeaveCause::HandOver,
+                    format!("leader {} hands over", self.leader),
+                ))
             }
             Packet::Sync => {
                 cx.effects.push(Notice::SyncReply);
@@ -399,7 +403,10 @@ impl Learner {
         if matches!(self.state, State::AwaitingUpToDate | State::Broadcasting) || early {
             if cx.local.owes_epoch {
                 // The epoch may be saved only after its whole history, and that is how each connection begins.
-                return Err(Leave::look("this server keeps its history on disk now"));
+                return Err(Leave::look(
+                    LeaveCause::NewRole,
+                    "this server keeps its history on disk now",
+                ));
             }
             self.ack(&cx.local.history, cx.effects);
         }
@@ -427,12 +434,12 @@ impl Learner {
     fn log(&mut self, cx: &mut Context<'_>, proposal: Proposal) -> Result<(), Leave> {
         let last = cx.local.history.last();
         if !proposal.zxid.follows(last) {
-            return Err(Leave::Look(format!(
-                "leader {} sent {} after {last}",
-                self.leader, proposal.zxid
-            )));
+            return Err(Leave::Look(
+                LeaveCause::Protocol,
+                format!("leader {} sent {} after {last}", self.leader, proposal.zxid),
+            ));
         }
-        if let Some(config) = super::reconfig(&proposal).map_err(Leave::Look)? {
+        if let Some(config) = super::reconfig(&proposal).map_err(Leave::protocol)? {
             cx.local.see_config(config, cx.effects);
             self.check_promise(cx.local)?;
         }
@@ -465,10 +472,13 @@ impl Learner {
                 return Ok(());
             }
             if zxid > cx.local.history.last() {
-                return Err(Leave::Look(format!(
-                    "leader {} committed {zxid} before it was proposed",
-                    self.leader
-                )));
+                return Err(Leave::Look(
+                    LeaveCause::Protocol,
+                    format!(
+                        "leader {} committed {zxid} before it was proposed",
+                        self.leader
+                    ),
+                ));
             }
             self.committed = self.committed.max(zxid);
             self.note_committed(zxid);
@@ -520,7 +530,7 @@ impl Learner {
             .filter(|it| it.zxid == zxid)
             .map_or(Ok(None), super::reconfig);
         self.commit(cx, zxid)?;
-        let config = config.map_err(Leave::Look)?;
+        let config = config.map_err(Leave::protocol)?;
         if !cx.local.reconfig_enabled {
             return Ok(());
         }
@@ -529,9 +539,10 @@ impl Learner {
         }
         self.check_role(cx.local)?;
         if leader != self.leader {
-            return Err(Leave::Look(format!(
-                "the new configuration makes {leader} the leader"
-            )));
+            return Err(Leave::Look(
+                LeaveCause::NewRole,
+                format!("the new configuration makes {leader} the leader"),
+            ));
         }
         Ok(())
     }
@@ -542,6 +553,7 @@ impl Learner {
             || self.relay.is_some() && !relays::may_use_relay(local)
         {
             return Err(Leave::look(
+                LeaveCause::NewRole,
                 "the new configuration changes this server's role",
             ));
         }
@@ -554,16 +566,20 @@ impl Learner {
     fn check_promise(&self, local: &Local) -> Result<(), Leave> {
         let accepted = local.accepted_epoch;
         if accepted > self.epoch && local.configs.is_voter(local.my_id) {
-            return Err(Leave::Look(format!(
-                "this server now votes, and has promised epoch {accepted}"
-            )));
+            return Err(Leave::Look(
+                LeaveCause::LaterEpoch,
+                format!("this server now votes, and has promised epoch {accepted}"),
+            ));
         }
         Ok(())
     }
 
     fn unexpected(&self, packet: &Packet) -> Leave {
         let (leader, state) = (self.leader, &self.state);
-        Leave::Look(format!("leader {leader} sent {packet:?} in {state:?}"))
+        Leave::Look(
+            LeaveCause::Protocol,
+            format!("leader {leader} sent {packet:?} in {state:?}"),
+        )
     }
 
     fn send(&self, packet: Packet, effects: &mut Effects) {

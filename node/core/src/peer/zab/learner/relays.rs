@@ -5,6 +5,7 @@
 //! its clients, so it first asks on a second connection if it would be taken.
 
 use super::Learner;
+use crate::peer::cause::LeaveCause;
 use crate::peer::effect::{Effect, Effects, Leave, LinkId};
 use crate::peer::local::{Context, Local};
 use crate::proto::quorum::Packet;
@@ -109,7 +110,10 @@ impl Learner {
             (Some(follower), Packet::LeaderInfo { epoch, .. }) if *epoch >= self.epoch => {
                 // An observer opens its election connections only in an election, so what it knows of this one is outdated.
                 cx.local.links.retain(|id, is_up| *id != follower || *is_up);
-                Err(Leave::Look(format!("moves to observer master {follower}")))
+                Err(Leave::Look(
+                    LeaveCause::NewRole,
+                    format!("moves to observer master {follower}"),
+                ))
             }
             _ => Ok(()),
         }

@@ -5,6 +5,7 @@
 //! for its vote. So server 2 leaves, and the two elect a leader.
 
 use super::Learner;
+use crate::peer::cause::LeaveCause;
 use crate::peer::effect::Leave;
 use crate::peer::local::Local;
 use crate::proto::election::{Notification, PeerState};
@@ -45,10 +46,13 @@ impl Learner {
             n.state == PeerState::Looking && n.zxid >= Zxid::ZERO && local.configs.is_voter(from);
         let may_help = |id| id != self.leader && local.reaches(id);
         if self.stall.is_some_and(is_long) && would_vote && local.configs.is_quorum(may_help) {
-            return Err(Leave::Look(format!(
-                "leader {} commits nothing, and server {from} is looking for another",
-                self.leader
-            )));
+            return Err(Leave::Look(
+                LeaveCause::Stalled,
+                format!(
+                    "leader {} commits nothing, and server {from} is looking for another",
+                    self.leader
+                ),
+            ));
         }
         Ok(())
     }

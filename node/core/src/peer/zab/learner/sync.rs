@@ -2,6 +2,7 @@
 //! synchronization.
 
 use super::{Learner, State};
+use crate::peer::cause::LeaveCause;
 use crate::peer::effect::{Effect, Leave, LinkId, LogCommand, Notice, RoleInfo};
 use crate::peer::local::Context;
 use crate::peer::local::standing::NO_HISTORY;
@@ -59,7 +60,7 @@ impl Learner {
         for packet in kept {
             match packet {
                 Packet::Proposal(next) if next.zxid <= committed && next.zxid.follows(end) => {
-                    configs.extend(reconfig(&next).map_err(Leave::Look)?);
+                    configs.extend(reconfig(&next).map_err(Leave::protocol)?);
                     end = next.zxid;
                     rest.push(next);
                 }
@@ -122,10 +123,13 @@ impl Learner {
         if epoch < cx.local.accepted_epoch && cx.local.configs.is_voter(cx.local.my_id) {
             let accepted = cx.local.accepted_epoch;
             cx.local.refused = Some((self.leader, cx.now.after(cx.local.timing.dial_pause_ms)));
-            return Err(Leave::Look(format!(
-                "leader {} has epoch {epoch}, but this server has promised {accepted}",
-                self.leader
-            )));
+            return Err(Leave::Look(
+                LeaveCause::LaterEpoch,
+                format!(
+                    "leader {} has epoch {epoch}, but this server has promised {accepted}",
+                    self.leader
+                ),
+            ));
         }
         (self.epoch, self.is_established) = (epoch, false);
         let promised = epoch > cx.local.accepted_epoch;
@@ -167,11 +171,14 @@ impl Learner {
         txn: Option<TxnHeader>,
     ) -> Result<(), Leave> {
         if to > cx.local.history.last() {
-            return Err(Leave::Look(format!(
-                "leader {} wants to truncate {} to {to}",
-                self.leader,
-                cx.local.history.last()
-            )));
+            return Err(Leave::Look(
+                LeaveCause::Protocol,
+                format!(
+                    "leader {} wants to truncate {} to {to}",
+                    self.leader,
+                    cx.local.history.last()
+                ),
+            ));
         }
         if self.relay.is_some() && cx.local.history.last().epoch() == self.epoch {
             self.leave_lagging_relay(cx);
@@ -231,14 +238,16 @@ impl Learner {
     ) -> Result<(), Leave> {
         if epoch != self.epoch {
             let agreed = self.epoch;
-            return Err(Leave::Look(format!(
-                "NEWLEADER has epoch {epoch} instead of {agreed}"
-            )));
+            return Err(Leave::Look(
+                LeaveCause::Protocol,
+                format!("NEWLEADER has epoch {epoch} instead of {agreed}"),
+            ));
         }
         if let Some(text) = config.filter(|text| text.len() > 1) {
             let text = String::from_utf8_lossy(text);
-            let config = QuorumConfig::parse(&text)
-                .map_err(|e| Leave::Look(format!("NEWLEADER's config: {e}")))?;
+            let config = QuorumConfig::parse(&text).map_err(|e| {
+                Leave::Look(LeaveCause::Protocol, format!("NEWLEADER's config: {e}"))
+            })?;
             // Apache's leaders send the last configuration that they have proposed. If it is not committed yet, it
             // counts only from its commit on. Then it is a transaction of this epoch.
             let version = config.version;

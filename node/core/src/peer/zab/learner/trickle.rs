@@ -15,6 +15,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use super::Learner;
 use crate::limits::PROBE_BYTES;
+use crate::peer::cause::LeaveCause;
 use crate::peer::effect::{Effect, Leave, LinkId};
 use crate::peer::local::{Context, Local};
 use crate::proto::dialect::Extension;
@@ -166,9 +167,10 @@ impl Learner {
         let is_late = self.trickle.probes_at.is_some() || ping_due <= cx.now;
         let pings = self.is_answered() && self.dialect.has(Extension::EarlyPings);
         match has_left && pings && is_late {
-            true => Err(Leave::Look(format!(
-                "leader {from} has stepped down, and its last packets are late"
-            ))),
+            true => Err(Leave::Look(
+                LeaveCause::Slow,
+                format!("leader {from} has stepped down, and its last packets are late"),
+            )),
             false => Ok(()),
         }
     }
@@ -178,8 +180,11 @@ impl Learner {
         let (leader, until) = (self.leader, now.after(local.timing.sync_ms()));
         local.refused = Some((leader, until));
         local.avoided.insert(leader, until);
-        Leave::Look(format!(
-            "leader {leader} is more than syncLimit behind, and the other voters are much faster"
-        ))
+        Leave::Look(
+            LeaveCause::Slow,
+            format!(
+                "leader {leader} is more than syncLimit behind, and the other voters are much faster"
+            ),
+        )
     }
 }

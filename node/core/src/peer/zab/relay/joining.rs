@@ -1,6 +1,7 @@
 //! An observer joins a relay. The steps are those of an established leader, but a follower may be behind its observer.
 
 use super::{Observer, Relay, Sessions, Turns};
+use crate::peer::cause::DropCause;
 use crate::peer::effect::LinkId;
 use crate::peer::local::Context;
 use crate::peer::zab::learner_link::{LearnerLink, LearnerState};
@@ -20,7 +21,14 @@ impl Relay {
                 } if self.unidentified.contains_key(&link) && admits(cx, accepted_epoch, &info) => {
                     self.introduce(cx, link, &info)
                 }
-                _ => self.drop_link(link, cx.effects),
+                Packet::ObserverInfo { info, .. } | Packet::FollowerInfo { info, .. } => {
+                    self.turn_away(link, Some(info.id), DropCause::NeedsLeader, cx.effects)
+                }
+                _ if self.unidentified.contains_key(&link) => {
+                    self.drop_link(link, DropCause::Protocol, cx.effects)
+                }
+                // It was dropped, and this was on its way.
+                _ => {}
             };
         };
         let (learner, start) = (&mut observer.learner, cx.local.current_epoch.start());
@@ -51,7 +59,7 @@ impl Relay {
             }
             // Learners ack NEWLEADER again after UPTODATE.
             (LearnerState::Active, Packet::Ack(_)) => {}
-            _ => self.drop_link(link, cx.effects),
+            _ => self.drop_link(link, DropCause::Protocol, cx.effects),
         }
     }
 
@@ -62,7 +70,7 @@ impl Relay {
             .iter()
             .find(|(_, it)| it.learner.id == info.id);
         if let Some(old) = old.map(|(link, _)| *link) {
-            self.drop_link(old, cx.effects);
+            self.drop_link(old, DropCause::Replaced, cx.effects);
         }
         let silent_at = cx.now.after(cx.local.timing.init_ms());
         let mut learner = LearnerLink::new(

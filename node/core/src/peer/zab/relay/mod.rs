@@ -15,12 +15,13 @@ mod sessions;
 use std::collections::BTreeMap;
 
 use super::learner_link::{LearnerLink, LearnerState};
+use crate::peer::cause::DropCause;
 use crate::peer::effect::{Effect, Effects, Forward, LinkId};
 use crate::peer::local::{Context, Local};
 use crate::proto::data::SessionTimeout;
 use crate::proto::dialect::{Dialect, Extension};
 use crate::proto::quorum::{Packet, Proposal};
-use crate::zxid::{Time, Zxid};
+use crate::zxid::{ServerId, Time, Zxid};
 use requests::{Requests, Turns};
 use sessions::Sessions;
 
@@ -175,14 +176,26 @@ impl Relay {
             .chain(&self.unidentified)
             .filter(|(_, at)| **at <= cx.now);
         for link in silent.map(|(link, _)| *link).collect::<Vec<_>>() {
-            self.drop_link(link, cx.effects);
+            self.drop_link(link, DropCause::Silent, cx.effects);
         }
         for (link, observer) in &mut self.observers {
             observer.ping(cx, *link);
         }
     }
 
-    fn drop_link(&mut self, link: LinkId, effects: &mut Effects) {
+    fn drop_link(&mut self, link: LinkId, cause: DropCause, effects: &mut Effects) {
+        let learner = self.observers.get(&link).map(|it| it.learner.id);
+        self.turn_away(link, learner, cause, effects);
+    }
+
+    fn turn_away(
+        &mut self,
+        link: LinkId,
+        learner: Option<ServerId>,
+        cause: DropCause,
+        effects: &mut Effects,
+    ) {
+        effects.push(Effect::Dropped { learner, cause });
         effects.push(Effect::CloseLink(link));
         self.link_down(link);
     }

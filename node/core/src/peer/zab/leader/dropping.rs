@@ -1,0 +1,78 @@
+//! The learners that a leader refuses or drops. Each has its cause.
+
+use super::Leader;
+use crate::peer::cause::DropCause;
+use crate::peer::effect::{Effect, Leave, LinkId};
+use crate::peer::local::Context;
+use crate::proto::quorum::{LearnerInfo, PROTOCOL_VERSION};
+use crate::zxid::{Epoch, ServerId};
+
+impl Leader {
+    /// The reason not to take a learner that introduces itself, if there is one.
+    pub(super) fn refusal(
+        &mut self,
+        cx: &mut Context<'_>,
+        observer: bool,
+        accepted: Epoch,
+        info: &LearnerInfo,
+    ) -> Option<DropCause> {
+        // With the history, this learner would get a configuration that may not be committed, without knowing the
+        // committed one before it. Drop it for now: the next election tells it.
+        let is_behind = !self.is_established()
+            && cx.local.configs.proposed().is_some()
+            && info.config_version < cx.local.configs.committed().version;
+        if info.protocol < PROTOCOL_VERSION {
+            Some(DropCause::Protocol)
+        } else if cx.local.is_behind_list_of(info, cx.effects) || is_behind {
+            Some(DropCause::OtherMembership)
+        } else if self.must_wait(cx, info.id, observer) {
+            Some(DropCause::Reconfiguring)
+        } else if info.id == cx.local.my_id {
+            Some(DropCause::SameId)
+        } else {
+            cx.local
+                .is_far_behind(accepted)
+                .then_some(DropCause::EpochAhead)
+        }
+    }
+
+    /// Drops the connections whose time is up.
+    pub(super) fn drop_overdue(&mut self, cx: &mut Context<'_>) -> Result<(), Leave> {
+        let late = self.unidentified.iter().filter(|(_, at)| **at <= cx.now);
+        let mut overdue = Vec::from_iter(late.map(|(link, _)| (*link, DropCause::Silent)));
+        for (link, learner) in &self.learners {
+            if learner.silent_at <= cx.now || learner.is_mute(cx.now, cx.local) {
+                overdue.push((*link, DropCause::Silent));
+            } else if learner.gives_up_at(cx.local.history.applied()) <= cx.now {
+                overdue.push((
+                    *link,
+                    learner.cause_of_missing_ack(cx.now, &cx.local.timing),
+                ));
+            }
+        }
+        let mut overdue = overdue.into_iter();
+        overdue.try_for_each(|(link, cause)| self.drop_link(cx, link, cause))
+    }
+
+    pub(super) fn drop_link(
+        &mut self,
+        cx: &mut Context<'_>,
+        link: LinkId,
+        cause: DropCause,
+    ) -> Result<(), Leave> {
+        self.turn_away(cx, link, self.learner_of(link), cause)
+    }
+
+    /// The same for a connection that may not be among the learners yet.
+    pub(super) fn turn_away(
+        &mut self,
+        cx: &mut Context<'_>,
+        link: LinkId,
+        learner: Option<ServerId>,
+        cause: DropCause,
+    ) -> Result<(), Leave> {
+        cx.effects.push(Effect::Dropped { learner, cause });
+        cx.effects.push(Effect::CloseLink(link));
+        self.link_down(cx.local, link)
+    }
+}

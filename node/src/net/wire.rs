@@ -1,8 +1,9 @@
 //! A connection between two servers, with or without TLS, before any message of the protocol.
 
+use std::collections::VecDeque;
 use std::io;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use node_core::limits::{self, Limit};
 use rustix::net::{RecvFlags, recv};
@@ -62,7 +63,7 @@ impl Wire {
     }
 
     /// Connects to another server at the first of its hosts that answers, and returns that host, too. The `timeout` is for TCP alone.
-    /// With TLS, the addresses at which it was seen come after those.
+    /// With TLS, the addresses at which it was seen come after those. They are tried again for as long as another call waits.
     pub(super) async fn dial(
         shared: &Arc<Shared>,
         hosts: &[(String, u16)],
@@ -71,13 +72,24 @@ impl Wire {
         let listed = hosts.iter().map(|it| (it, it.0.clone(), timeout));
         // Behind NAT such an address is silent, and must not hold up the next try for long.
         let brief = timeout.min(Duration::from_millis(limits::LEADER_DIAL_MS));
-        let seen = hosts.iter().filter(|_| shared.config.tls.dials);
         let seen =
-            seen.filter_map(|it| Some((it, shared.addresses.seen_at(&it.0)?.to_string(), brief)));
-        let mut places = Vec::from_iter(listed.chain(seen)).into_iter();
+            || {
+                let hosts = hosts.iter().filter(|_| shared.config.tls.dials);
+                Vec::from_iter(hosts.filter_map(|it| {
+                    Some((it, shared.addresses.seen_at(&it.0)?.to_string(), brief))
+                }))
+            };
+        let mut places = VecDeque::from_iter(listed.chain(seen()));
+        let pause = Duration::from_millis(limits::ELECTION_RECALL_MS);
+        let mut again_at = Instant::now() + pause;
         let (mut calls, mut failure) = (JoinSet::new(), io::ErrorKind::NotFound.into());
         loop {
-            if let Some(((host, port), place, timeout)) = places.next() {
+            if places.is_empty() && again_at <= Instant::now() {
+                places.extend(seen());
+                // A handshake that hangs has no timeout of its own, so such calls must not pile up.
+                again_at = Instant::now() + pause * u32::try_from(calls.len()).unwrap_or(u32::MAX);
+            }
+            if let Some(((host, port), place, timeout)) = places.pop_front() {
                 let (shared, host, port) = (shared.clone(), host.clone(), *port);
                 calls.spawn(async move {
                     let wire = Self::dial_host(&shared, &host, &place, port, timeout).await;

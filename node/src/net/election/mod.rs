@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use bytes::{BufMut, Bytes, BytesMut};
 use node_core::jute::DecodeError;
@@ -110,6 +110,8 @@ struct Peer {
     dialling: Option<JoinHandle<()>>,
     /// The address at which it was seen, until a call ends with a connection or fails.
     sighting: Option<Arc<IpAddr>>,
+    /// Set while a call has not led to a connection: when it has ended.
+    called_at: Option<Instant>,
 }
 
 struct ElectionPort {
@@ -174,7 +176,7 @@ pub async fn run(
                 Some(ElectionCommand::Members(config)) => election.set_members(&config),
                 None => break,
             },
-            _ = recall.tick() => election.call_all(),
+            _ = recall.tick() => election.call_all(Instant::now()),
             Some(event) = happened.recv() => match event {
                 Event::Introduced(caller) => election.introduced(caller),
                 Event::Dialled(to, result) => election.dialled(to, result),
@@ -216,9 +218,14 @@ impl ElectionPort {
     }
 
     /// Connects to the voters in advance, because a server votes only for servers that it can reach.
-    fn call_all(&mut self) {
+    ///
+    /// One with a greater id is called again if it has not called back. Only this server's call may tell it where to, and the next
+    /// vote can be a minute away.
+    fn call_all(&mut self, now: Instant) {
+        let pause = Duration::from_millis(limits::ELECTION_CALL_BACK_MS);
         for id in self.voters.clone() {
-            if self.votes() && id < self.my_id {
+            let called_at = self.peers.get(&id).and_then(|peer| peer.called_at);
+            if self.votes() && (id < self.my_id || called_at.is_some_and(|at| at + pause <= now)) {
                 self.dial_if_needed(id);
             }
         }
@@ -305,6 +312,7 @@ impl ElectionPort {
             return;
         };
         peer.dialling = None;
+        peer.called_at = peer.connection.is_none().then(Instant::now);
         peer.is_missed &= result.is_err();
         match result {
             // The smaller id hangs up. It has introduced itself, and the other server calls back.
@@ -384,6 +392,7 @@ impl ElectionPort {
             self.known.note_connection(host, &address);
         }
         (peer.is_missed, peer.sighting) = (false, None);
+        peer.called_at = None;
         peer.connection = Some(Connection {
             number,
             slot,

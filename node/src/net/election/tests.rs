@@ -4,6 +4,7 @@ use node_core::peer::effect::Input;
 use node_core::proto::election::PeerState;
 use node_core::zxid::{Epoch, Zxid};
 
+use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
 
 use super::*;
@@ -96,6 +97,57 @@ fn an_announced_address_gets_one_try_unless_there_is_no_other() {
     peer.addresses = vec![at("outside")];
     assert_eq!(peer.next_addresses(), [at("outside"), at("inside")]);
     assert_eq!(peer.next_addresses(), [at("outside")]);
+}
+
+/// The call back may have gone to an old address, or been lost.
+#[tokio::test]
+async fn a_server_that_does_not_call_back_is_called_again() {
+    let (mut election, _reports) = election();
+    let list = "server.1=a:1:2:participant\nserver.2=b:1:2:participant";
+    election.set_members(&QuorumConfig::parse(list).unwrap());
+    let calls_after = |election: &mut ElectionPort, ms| {
+        election.call_all(Instant::now() + Duration::from_millis(ms));
+        election.peers[&TWO].dialling.is_some()
+    };
+    let (_caller, accepted) = connection().await;
+    election.dialled(TWO, Ok((Wire::Plain(accepted), BytesMut::new())));
+    assert!(!calls_after(&mut election, 0));
+    assert!(calls_after(&mut election, limits::ELECTION_CALL_BACK_MS));
+
+    let _caller = call(&mut election).await;
+    election.dialled(TWO, Err(std::io::ErrorKind::TimedOut.into()));
+    assert!(!calls_after(&mut election, limits::ELECTION_CALL_BACK_MS));
+}
+
+#[tokio::test]
+async fn a_probe_is_answered_and_takes_the_place_of_no_vote() {
+    let (mut election, mut reports) = election();
+    let (events, mut happened) = mpsc::unbounded_channel();
+    election.events = events;
+    let mut peer = call(&mut election).await;
+    election.send(TWO, &vote(1));
+    election.probe(TWO, Probe::Question);
+    let (mut input, mut messages) = (BytesMut::new(), Vec::new());
+    while messages.len() < 2 {
+        match decode_frame(&mut input).unwrap() {
+            Some(message) => messages.push(message),
+            None => assert_ne!(peer.read_buf(&mut input).await.unwrap(), 0),
+        }
+    }
+    let question = Probe::Question.encode(limits::PROBE_BYTES);
+    assert_eq!(messages, [vote(1).encode(), question.clone()]);
+    assert!(Notification::decode(question.clone()).is_err());
+
+    for message in [Probe::Answer.encode(0), question] {
+        peer.write_u32(message.len() as u32).await.unwrap();
+        peer.write_all(&message).await.unwrap();
+    }
+    assert!(matches!(happened.recv().await, Some(Event::Probed(TWO))));
+    let last = std::iter::from_fn(|| reports.try_recv().ok()).last();
+    assert!(matches!(
+        last,
+        Some(Message::Peer(Input::ProbeAnswered(TWO)))
+    ));
 }
 
 fn vote(round: i64) -> Notification {

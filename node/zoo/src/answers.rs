@@ -87,6 +87,12 @@ impl Srvr<'_> {
         field(self.0, UNCONFIRMED) == Some("")
     }
 
+    /// True if it is listed as a voter, and may not vote yet.
+    #[must_use]
+    pub fn lacks_vote(self) -> bool {
+        field(self.0, NO_VOTE) == Some("")
+    }
+
     /// True if its disk is full or hangs.
     #[must_use]
     pub fn is_disk_blocked(self) -> bool {
@@ -254,6 +260,8 @@ pub const LAST_CHANGE: &str = "Last change epoch/server/reason:";
 const SLOW_WRITE: &str = "Slow write at/queue/flush/quorum/apply:";
 /// In `srvr`: the line of a server that may not vote yet. Apache's servers do not have it.
 pub const UNCONFIRMED: &str = "History: unconfirmed";
+/// In `srvr`: the line that follows it on a voter, whose mode is `observer` meanwhile.
+pub const NO_VOTE: &str = "Vote: not yet";
 /// In `srvr`: the start of `Disk is full` and `Disk hangs`. Apache's servers do not have it.
 pub const DISK: &str = "Disk ";
 /// In `srvr`: the line of a server that was told to stop. Apache's servers do not have it.

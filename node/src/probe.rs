@@ -18,6 +18,7 @@ const ANSWER_BYTES: usize = 64 * 1024;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Question {
     /// Does it serve clients? It does if it leads, follows, observes or runs standalone, and was not told to stop.
+    /// A voter must also have its vote, because a rolling restart takes the next one down then.
     Ready,
     /// Does it answer at all? It need not have a leader.
     Alive,
@@ -48,6 +49,7 @@ pub fn ask(question: Question, address: &str, timeout: Duration) -> Result<Strin
 pub(crate) fn readiness(srvr: &str) -> Result<String, String> {
     match Srvr(srvr).mode() {
         _ if Srvr(srvr).is_shutting_down() => Err("is shutting down".into()),
+        Some(_) if Srvr(srvr).lacks_vote() => Err("serves, but may not vote yet".into()),
         Some(mode) => Ok(mode.word().to_owned()),
         None => Err(format!("does not serve: {}", in_one_line(srvr))),
     }

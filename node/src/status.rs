@@ -9,7 +9,7 @@ use node_core::member::HOLD_MS;
 use node_core::proto::election::PeerState;
 use node_core::quorum::config::QuorumConfig;
 use node_core::zxid::{Epoch, ServerId, Zxid};
-use zoo::answers::{DISK, EPOCH, Mode, READ_ONLY, SHUTTING_DOWN, STANDBY_AT, UNCONFIRMED};
+use zoo::answers::{DISK, EPOCH, Mode, NO_VOTE, READ_ONLY, SHUTTING_DOWN, STANDBY_AT, UNCONFIRMED};
 use zoo::server_list::HostPort;
 
 use crate::storage::log_writer::{DiskState, LogStats};
@@ -246,7 +246,16 @@ impl Status {
     fn history_lines(&self) -> String {
         let unconfirmed = self.cannot_vote.then(|| format!("{UNCONFIRMED}\n"));
         let standby = self.standby_at.map(|at| format!("{STANDBY_AT} {at}\n"));
-        unconfirmed.into_iter().chain(standby).collect()
+        let is_voter = self
+            .configs
+            .first()
+            .is_some_and(|it| it.is_voter(self.my_id));
+        let no_vote = (self.cannot_vote && is_voter).then(|| format!("{NO_VOTE}\n"));
+        unconfirmed
+            .into_iter()
+            .chain(no_vote)
+            .chain(standby)
+            .collect()
     }
 
     /// A line about the disk, or nothing while it works.

@@ -44,6 +44,11 @@ fn a_server_is_ready_in_one_of_four_modes() {
         ("Mode: follower\n", yes("follower")),
         ("Mode: observer\n", yes("observer")),
         ("Mode: standalone\n", yes("standalone")),
+        ("Mode: observer\nHistory: unconfirmed\n", yes("observer")),
+        (
+            "Mode: observer\nHistory: unconfirmed\nVote: not yet\n",
+            no("ADDRESS serves, but may not vote yet"),
+        ),
         (
             "This ZooKeeper instance is not currently serving requests\n",
             no("ADDRESS does not serve: This ZooKeeper instance is not currently serving requests"),

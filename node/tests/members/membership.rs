@@ -25,6 +25,25 @@ fn a_new_observer_says_that_it_could_not_vote_yet() {
     let said = ensemble.ask(4, "srvr");
     assert!(said.contains("\nHistory: unconfirmed\n"), "{said}");
     assert!(!ensemble.ask(leader, "srvr").contains("History:"));
+    assert!(!Srvr(&said).lacks_vote(), "an observer is ready: {said}");
+}
+
+#[test]
+fn an_empty_voter_says_that_it_has_no_vote_yet() {
+    let mut ensemble = Ensemble::prepared(5);
+    for id in 1..=3 {
+        ensemble.declare_new(id);
+        ensemble.run(id);
+    }
+    (1..=3).for_each(|id| ensemble.wait_until_serving(id));
+    assert_eq!(ensemble.client(1).create("/before").unwrap(), 0);
+    // It cannot ask server 5.
+    ensemble.run(4);
+    ensemble.wait_until_serving(4);
+    let lacks_vote = |ensemble: &Ensemble| Srvr(&ensemble.ask(4, "srvr")).lacks_vote();
+    assert!(lacks_vote(&ensemble));
+    ensemble.run(5);
+    wait("it votes", || ensemble.serves(4) && !lacks_vote(&ensemble));
 }
 
 #[test]

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use bytes::BytesMut;
+use node_core::limits::PROBE_BYTES;
 use node_core::peer::effect::Input;
 use node_core::proto::quorum::Packet;
 use node_core::zxid::ServerId;
@@ -84,19 +85,15 @@ impl World {
 
     /// Sends a probe to another voter, which answers at once.
     pub(crate) fn probe(&mut self, from: ServerId, to: ServerId) {
-        // BEGIN NEW
         if !self.nodes[&from].reported_up.contains(&to) || self.nodes[&to].is_paused {
             return;
         }
         let rate = self.bandwidth.rates.get(&from);
-        let ms = rate.map_or(0, |rate| {
-            node_core::limits::PROBE_BYTES as u64 * 1000 / rate
-        });
+        let ms = rate.map_or(0, |rate| PROBE_BYTES as u64 * 1000 / rate);
         let there = self.arrival(from, to, Port::Election) - self.now;
         let at = self.arrival(to, from, Port::Election) + there + ms;
         let (node, life, input) = (from, self.nodes[&from].life, Input::ProbeAnswered(to));
         self.schedule(at, Event::Input { node, life, input });
-        // END NEW
     }
 
     /// Lifts all limits. What is queued would keep its old pace, so its connection breaks.
@@ -119,13 +116,11 @@ impl Reader {
             self.heard_at = now;
             reports.push(Input::SignOfLife(link));
         }
-        // BEGIN NEW
         if now >= self.reported_at + ALIVE_EVERY_MS && link.is_dialled() {
             self.reported_at = now;
             let bytes = std::mem::take(&mut self.unreported) as usize;
             reports.push(Input::Arrived { link, bytes });
         }
-        // END NEW
         reports.into_iter()
     }
 }

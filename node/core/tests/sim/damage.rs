@@ -26,6 +26,8 @@ pub(crate) struct Damage {
     pub(crate) on_wire: BTreeSet<ServerId>,
     /// Servers that log the next one wrong, and notice nothing before they read their log.
     pub(crate) on_disk: BTreeSet<ServerId>,
+    /// True once a leader has asked for digests.
+    pub(crate) was_asked: bool,
     /// The last transaction for which each server has told its digest while nobody had told it to stop.
     vouched: BTreeMap<ServerId, Zxid>,
 }
@@ -37,8 +39,8 @@ pub(crate) fn undamaged(data: &Bytes) -> Bytes {
 
 /// True if the tree has this planted node, and its data is wrong.
 pub(crate) fn is_wrong(replica: &Replica, path: &str) -> bool {
-    let node = replica.tree().get(path);
-    node.is_some_and(|node| node.data() == Some(WRONG))
+    let data = replica.tree().get(path).and_then(|node| node.data());
+    data.is_some_and(|data| data.starts_with(WRONG))
 }
 
 fn replaced(data: &[u8], old: &[u8], new: &[u8]) -> Option<Bytes> {
@@ -54,7 +56,9 @@ impl World {
     /// Lets a client create a node that may be damaged.
     pub(crate) fn plant(&mut self) {
         self.damage.planted += 1;
-        self.ask_somebody(create(path(self.damage.planted), 0, RIGHT.into()));
+        // The checkers tell requests apart by their data.
+        let data = [RIGHT, &self.damage.planted.to_be_bytes()].concat();
+        self.ask_somebody(create(path(self.damage.planted), 0, data.into()));
     }
 
     /// Damages a node in a server's memory. Returns false if it has none that is left to damage.
@@ -112,6 +116,7 @@ impl World {
                 let node = self.nodes.get_mut(&from).unwrap();
                 node.knows_of_mismatch |= node.differs && node.serving && !node.leads;
             }
+            Packet::Health(Health::AskDigest(_)) => self.damage.was_asked = true,
             Packet::Health(Health::Diverged(zxid)) => self.leaves_a_quorum(from, to, zxid),
             _ => {}
         }
@@ -139,7 +144,7 @@ impl World {
         for path in &self.checkers.damaged {
             let is_right = |id: &ServerId| {
                 let node = replica(id).tree().get(path);
-                node.is_some_and(|it| it.data() == Some(RIGHT) && it.stat().czxid <= zxid)
+                node.is_some_and(|it| it.stat().czxid <= zxid) && !is_wrong(replica(id), path)
             };
             let mut others = self.nodes.keys().filter(|id| **id != odd);
             assert!(

@@ -6,9 +6,9 @@ use node_core::peer::standing::Standing;
 use node_core::proto::txn::{Txn, TxnEntry};
 use node_core::zxid::{ServerId, SessionId};
 
-use crate::for_each_seed;
 use crate::scenario::{THREE, recover, settle};
 use crate::world::{Setup, World};
+use crate::{for_each_seed, repairs, tell};
 
 #[test]
 fn a_learner_with_a_wrong_tree_reports_it_and_all_learners_report_a_leader_with_one() {
@@ -107,22 +107,21 @@ fn two_of_five_are_repaired_one_after_the_other_and_their_leader_stays() {
 
 #[test]
 fn a_server_that_the_quorum_needs_is_repaired_only_when_another_is_back() {
-    for_each_seed(0..20, &BUSY, |world| {
+    // A server cannot vouch for what came before its snapshot.
+    let setup = Setup {
+        snapshot_every: 100_000,
+        ..BUSY
+    };
+    for_each_seed(0..20, &setup, |world| {
         let (leader, followers) = begin(world);
         world.crash(followers[0]);
         rot(world, followers[1]);
         only_alerts(world);
         assert_eq!(world.leader(), Some(leader));
-        let rotten_since = world.nodes[&followers[1]]
-            .tree
-            .replica
-            .provenance
-            .first_mismatch;
         world.start(followers[0]);
         world.run_until(world.now + 20_000, |it| !it.checkers.repaired.is_empty());
         // A copy of the leader's tree does not tell who is right.
-        let is_copy =
-            Some(world.nodes[&followers[0]].tree.replica.provenance.loaded_at) >= rotten_since;
+        let is_copy = world.nodes[&followers[0]].has_copied;
         assert_eq!(world.checkers.repaired.is_empty(), is_copy);
         if !is_copy {
             recover(world);
@@ -170,6 +169,21 @@ fn nobody_is_repaired_if_all_voters_differ_or_beside_one_of_apaches_servers() {
             only_alerts(world);
         });
     }
+}
+
+#[test]
+fn the_last_right_copy_survives_restarts_of_all() {
+    tell(&repairs::SPREAD);
+}
+
+#[test]
+fn a_voter_that_is_told_to_stop_takes_its_answer_back() {
+    tell(&repairs::STOPS_AFTER_ITS_ANSWER);
+}
+
+#[test]
+fn the_only_voter_does_not_outvote_its_observer() {
+    tell(&repairs::ONE_AGAINST_ONE);
 }
 
 fn only_alerts(world: &mut World) {

@@ -8,6 +8,7 @@
 
 mod availability;
 mod bandwidth;
+mod causes;
 mod checkers;
 mod client;
 mod clock;
@@ -32,6 +33,7 @@ mod reconfig;
 mod recorder;
 mod recovery;
 mod relays;
+mod repairs;
 mod restore;
 mod rng;
 mod runner;

@@ -27,6 +27,7 @@ mod order;
 mod reconfig;
 mod recorder;
 mod recovery;
+mod repairs;
 mod restore;
 mod rng;
 mod runner;
@@ -63,6 +64,12 @@ const BY_STORY: &[(Mutant, Story)] = &[
     (Mutant::StandbyGetsProposals, standby::FALSE_START),
     (Mutant::SyncAsksNoQuorum, DEPOSED),
     (Mutant::GoneFollowersAcks, TAKEN_BACK),
+    (Mutant::RestartForgetsCopies, repairs::SPREAD),
+    (
+        Mutant::StoppingVoterStaysWitness,
+        repairs::STOPS_AFTER_ITS_ANSWER,
+    ),
+    (Mutant::OneWitnessRepairs, repairs::ONE_AGAINST_ONE),
 ];
 
 /// One of four followers acknowledges a proposal, restarts, and is told to truncate its log. It loses power, under some
@@ -138,6 +145,17 @@ fn run(mutant: Mutant, seed: u64, traced: bool) -> Outcome {
         (None, Mutant::ShortStandbyLeads) => standby::run(seed, traced),
         (None, Mutant::GrantsLag) => grants::run(seed, traced),
         (None, Mutant::RestoreOutlivesLeader) => restore::run(seed, traced),
+        (
+            None,
+            Mutant::AnyMajorityRepairs
+            | Mutant::CopiesOutvote
+            | Mutant::NoAgreementAfterMismatch
+            | Mutant::MismatchForgotten
+            | Mutant::StoppingVoterVouches
+            | Mutant::AliveIsAGap
+            | Mutant::TrickleIsLife
+            | Mutant::ProbesIgnorePace,
+        ) => recovery::run(seed, traced),
         (None, _) => run_mixed(seed, scenario.as_deref(), traced),
     }
 }

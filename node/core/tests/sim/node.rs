@@ -83,6 +83,8 @@ pub(crate) struct Node {
     /// The causes that it has told, in all its lives.
     pub(crate) dropped: Vec<(Option<ServerId>, DropCause)>,
     pub(crate) left: Vec<LeaveCause>,
+    /// True if it has ever installed a leader's snapshot.
+    pub(crate) has_copied: bool,
     /// True if it was told to stop.
     pub(crate) is_stopping: bool,
 }
@@ -127,6 +129,7 @@ impl Node {
             knows_of_mismatch: false,
             dropped: Vec::new(),
             left: Vec::new(),
+            has_copied: false,
             is_stopping: false,
         }
     }
@@ -384,9 +387,7 @@ impl World {
     fn execute(&mut self, id: ServerId, life: u64, effect: Effect) {
         match effect {
             Effect::Notify { to, notification } => self.vote(id, to, notification),
-            // BEGIN NEW
             Effect::Probe(to) => self.probe(id, to),
-            // END NEW
             Effect::Dial { leader, link } => {
                 let at = self.arrival(id, leader, Port::Quorum);
                 let times = if self.net.duplicates && self.rng.one_in(2) {
@@ -498,6 +499,7 @@ impl World {
         let node = self.nodes.get_mut(&id).unwrap();
         match effect {
             Effect::InstallSnapshot { link, zxid, rest } => {
+                node.has_copied = true;
                 let mut tree = node.received.remove(&link).unwrap();
                 assert_eq!(tree.replica.last_zxid(), zxid);
                 tree.replay(rest);
@@ -534,12 +536,10 @@ impl World {
             Effect::ForgetNextConfig => node.disk.next_config = None,
             Effect::SaveNextConfig(config) => node.disk.next_config = Some((*config).clone()),
             Effect::RoleChanged(role) => self.role_changed(id, &role),
-            // BEGIN NEW
             Effect::NoteMismatch(differs) => {
                 let noted = node.disk.note_mismatch(differs);
                 self.must_be_saved(id, noted);
             }
-            // END NEW
             Effect::StartOver(zxid) => self.start_over(id, zxid),
             Effect::Halt(why) => panic!("server {id} halted: {why}"),
             Effect::Notify { .. }

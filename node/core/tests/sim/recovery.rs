@@ -57,7 +57,12 @@ pub(crate) fn run(seed: u64, traced: bool) -> Outcome {
     run_seed(seed, &setup, traced, |world| {
         world.bandwidth.is_on = true;
         settle(world);
-        world.mood = rng.pick(&[Mood::Quiet, Mood::Quiet, Mood::Calm]).unwrap();
+        // Busy clients take most of a run's time.
+        world.mood = if rng.one_in(6) {
+            Mood::Calm
+        } else {
+            Mood::Quiet
+        };
         disturb(world);
         if !all_serve(world) {
             return;
@@ -120,9 +125,7 @@ fn disturb(world: &mut World) {
 pub(crate) fn announce_stop(world: &mut World, id: ServerId) {
     if world.is_up(id) && !world.nodes[&id].is_paused {
         world.nodes.get_mut(&id).unwrap().is_stopping = true;
-        // BEGIN NEW
         world.step(id, Input::Stopping);
-        // END NEW
     }
 }
 
@@ -136,7 +139,7 @@ fn end(world: &mut World, id: ServerId, life: u64) {
     }
 }
 
-fn restart_all(world: &mut World) {
+pub(crate) fn restart_all(world: &mut World) {
     let (ids, loses_power) = (world.ids(), world.rng.one_in(2));
     ids.iter().for_each(|id| world.stop(*id, loses_power));
     ids.iter().for_each(|id| world.start(*id));
@@ -186,10 +189,10 @@ pub(crate) fn write_until(world: &mut World, ms: u64, done: impl Fn(&World) -> b
     false
 }
 
-/// Waits until all have compared a new digest.
-pub(crate) fn compare(world: &mut World) {
+/// Waits until a new digest is committed, and a condition holds.
+pub(crate) fn compare(world: &mut World, is_met: impl Fn(&World) -> bool) {
     let before: Zxid = world.checkers.last_digest;
-    let is_done = |w: &World| w.checkers.last_digest > before && w.is_healthy();
+    let is_done = |w: &World| w.checkers.last_digest > before && is_met(w);
     assert!(
         write_until(world, COMPARISON_MS, is_done),
         "no digest is compared: {}",
@@ -237,7 +240,7 @@ fn the_next_damage_is_repaired(world: &mut World) {
     // A fault that nobody has noticed yet may still cost an election.
     world.run_for(2 * SYNC_MS);
     assert!(is_settled_within(world, RECOVERY_MS), "it does not settle");
-    compare(world);
+    compare(world, World::is_healthy);
     let (leader, mut ids) = (world.leader().unwrap(), world.ids());
     // The same leader leaves an hour between two repairs of one server.
     ids.retain(|id| !world.checkers.repaired.contains(id));
@@ -269,11 +272,13 @@ fn slow_is_not_dead(world: &mut World, seed: u64) {
 
 fn write_bytes(world: &mut World, bytes: usize) {
     let path = format!("/large-{}", world.now);
-    world.ask_somebody(create(path, 0, vec![b'x'; bytes].into()));
+    let mut data = path.clone().into_bytes();
+    data.resize(bytes, b'x');
+    world.ask_somebody(create(path, 0, data.into()));
 }
 
 /// Its link carries little more than its pings. There is one large write, or a stream of smaller ones.
-pub(crate) fn a_leader_trickles(world: &mut World, leader: ServerId) {
+fn a_leader_trickles(world: &mut World, leader: ServerId) {
     come_to(world, 0, leader);
     let rate = 1000 * (world.nodes.len() as u64 - 1);
     world.bandwidth.rates.insert(leader, rate);
@@ -289,7 +294,7 @@ pub(crate) fn a_leader_trickles(world: &mut World, leader: ServerId) {
 }
 
 /// It says that it is alive until its disk counts as hanging. From then on it has the time of any silent leader.
-pub(crate) fn a_leader_hangs_in_a_flush(world: &mut World, leader: ServerId) {
+fn a_leader_hangs_in_a_flush(world: &mut World, leader: ServerId) {
     world.pause(leader, 10 * SYNC_MS);
     for _ in 0..6 {
         world.run_for(ALIVE_EVERY_MS);
@@ -306,7 +311,7 @@ pub(crate) fn a_leader_hangs_in_a_flush(world: &mut World, leader: ServerId) {
 }
 
 /// One write takes several times `syncLimit`, on narrow links or on wide ones.
-pub(crate) fn all_links_are_slow(world: &mut World, leader: ServerId) {
+fn all_links_are_slow(world: &mut World, leader: ServerId) {
     // Only voters get it, so that nobody is behind what is committed.
     if world.peer(leader).config().voters().count() < world.nodes.len() {
         return;
@@ -318,7 +323,11 @@ pub(crate) fn all_links_are_slow(world: &mut World, leader: ServerId) {
     let (bytes, weight) = world.rng.pick(&kinds).unwrap();
     let (ids, epochs) = (world.ids(), world.checkers.epochs());
     let through = world.rng.pick(&ids).unwrap();
-    (0..2).for_each(|client| come_to(world, client, through));
+    for client in 0..2 {
+        // The session must last until the request has reached the leader.
+        world.clients[client].asks_ms = Some(4000);
+        come_to(world, client, through);
+    }
     let rate = weight * (ids.len() as u64 - 1) * 1000 / (3 * SYNC_MS);
     world.bandwidth.rates = ids.iter().map(|id| (*id, rate)).collect();
     let path = format!("/large-{}", world.now);

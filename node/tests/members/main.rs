@@ -30,6 +30,7 @@ mod long_reads;
 mod membership;
 mod memory;
 mod memory_limit;
+mod mismatch;
 mod move_leader;
 mod moved;
 mod new_ports;

@@ -186,6 +186,11 @@ fn the_only_voter_does_not_outvote_its_observer() {
     tell(&repairs::ONE_AGAINST_ONE);
 }
 
+#[test]
+fn a_repair_leaves_the_ensemble_able_to_make_the_next() {
+    tell(&repairs::ONE_AFTER_THE_OTHER);
+}
+
 fn only_alerts(world: &mut World) {
     assert!(world.run_until(world.now + 70_000, |it| !it.checkers.mismatched.is_empty()));
     world.run_for(3000);

@@ -69,6 +69,10 @@ const BY_STORY: &[(Mutant, Story)] = &[
         Mutant::StoppingVoterStaysWitness,
         repairs::STOPS_AFTER_ITS_ANSWER,
     ),
+    (
+        Mutant::NoAgreementAfterMismatch,
+        repairs::ONE_AFTER_THE_OTHER,
+    ),
     (Mutant::OneWitnessRepairs, repairs::ONE_AGAINST_ONE),
 ];
 
@@ -149,7 +153,6 @@ fn run(mutant: Mutant, seed: u64, traced: bool) -> Outcome {
             None,
             Mutant::AnyMajorityRepairs
             | Mutant::CopiesOutvote
-            | Mutant::NoAgreementAfterMismatch
             | Mutant::MismatchForgotten
             | Mutant::StoppingVoterVouches
             | Mutant::AliveIsAGap

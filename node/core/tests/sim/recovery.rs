@@ -169,7 +169,7 @@ fn all_serve(world: &mut World) -> bool {
 }
 
 /// Waits until all servers serve, and all voters vote.
-fn is_settled_within(world: &mut World, ms: u64) -> bool {
+pub(crate) fn is_settled_within(world: &mut World, ms: u64) -> bool {
     world.run_until(world.now + ms, |w| {
         let votes = |id: ServerId| w.nodes[&id].disk.votes();
         let all_vote = |leader| w.peer(leader).config().voters().all(votes);

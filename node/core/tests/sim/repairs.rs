@@ -1,10 +1,10 @@
-//! Stories about repairs that must not begin. Each is a test in `digests.rs`, and `mutants.rs` runs some with the bug they are about.
+//! Stories about repairs, most of which must not begin. Each is a test in `digests.rs`, and `mutants.rs` runs some with the bug they are about.
 
 use node_core::zxid::ServerId;
 
 use crate::client::Mood;
 use crate::network::Port;
-use crate::recovery::{announce_stop, compare, restart_all, write_until};
+use crate::recovery::{announce_stop, compare, is_settled_within, restart_all, write_until};
 use crate::scenario::{THREE, settle};
 use crate::stories::{Story, come_to};
 use crate::world::{Setup, World};
@@ -63,6 +63,25 @@ pub(crate) const STOPS_AFTER_ITS_ANSWER: Story = Story {
         announce_stop(world, leaving);
         write_until(world, 4000, |_| false);
         assert_eq!(world.checkers.repaired, []);
+    },
+};
+
+/// The leader is repaired, so both followers have differed from it. Then each of them is damaged in turn.
+pub(crate) const ONE_AFTER_THE_OTHER: Story = Story {
+    setup: SETUP,
+    tell: |world| {
+        let (leader, [first, second]) = begin(world);
+        world.clients[0].only = None;
+        for id in [leader, first, second] {
+            assert!(world.damage_memory(id));
+            let is_repaired = |w: &World| w.checkers.repaired.contains(&id);
+            assert!(
+                write_until(world, 20_000, is_repaired),
+                "{id} is not repaired"
+            );
+            assert!(is_settled_within(world, 20_000));
+            compare(world, World::is_healthy);
+        }
     },
 };
 

@@ -137,8 +137,12 @@ impl World {
     /// Checks that a server which starts over has a wrong tree, and not the last right copy of anything up to `zxid`.
     pub(crate) fn loses_nothing(&self, odd: ServerId, zxid: Zxid) {
         let replica = |id: &ServerId| &self.nodes[id].tree.replica;
+        // A client may have deleted the wrong node since the comparison.
+        let is_deleted = |path: &String| {
+            self.checkers.model.at(path, zxid).is_some() && replica(&odd).tree().get(path).is_none()
+        };
         assert!(
-            self.checkers.is_damaged(replica(&odd)),
+            self.checkers.is_damaged(replica(&odd)) || self.checkers.damaged.iter().any(is_deleted),
             "{odd} starts over with a right tree"
         );
         for path in &self.checkers.damaged {

@@ -106,6 +106,23 @@ impl World {
         false
     }
 
+    /// Repairs a server. That must never happen to one whose tree is right.
+    pub(crate) fn start_over(&mut self, id: ServerId, zxid: Zxid) {
+        if self.nodes[&id].leads {
+            self.leaves_a_quorum(id, id, zxid);
+        }
+        if !self.checkers.rotten.remove(&id) {
+            self.loses_nothing(id, zxid);
+        }
+        self.checkers.repaired.push(id);
+        self.checkers.has_forgotten(id);
+        let saved = self.nodes.get_mut(&id).unwrap().disk.distrust();
+        self.must_be_saved(id, saved);
+        let loses_power = self.rng.one_in(2);
+        self.stop(id, loses_power);
+        self.start(id);
+    }
+
     /// Follows the comparison of trees, by the packets that a server sends.
     pub(crate) fn watch_repairs(&mut self, from: ServerId, to: ServerId, packet: &Packet) {
         match *packet {
@@ -123,7 +140,7 @@ impl World {
     }
 
     /// Checks a verdict: a quorum without the odd server has answered, and none of it was about to stop.
-    pub(crate) fn leaves_a_quorum(&self, leader: ServerId, odd: ServerId, zxid: Zxid) {
+    fn leaves_a_quorum(&self, leader: ServerId, odd: ServerId, zxid: Zxid) {
         let stays = |id: ServerId| match id == leader {
             true => !self.nodes[&id].is_stopping,
             false => self.damage.vouched.get(&id) == Some(&zxid),
@@ -135,7 +152,7 @@ impl World {
     }
 
     /// Checks that a server which starts over has a wrong tree, and not the last right copy of anything up to `zxid`.
-    pub(crate) fn loses_nothing(&self, odd: ServerId, zxid: Zxid) {
+    fn loses_nothing(&self, odd: ServerId, zxid: Zxid) {
         let replica = |id: &ServerId| &self.nodes[id].tree.replica;
         // A client may have deleted the wrong node since the comparison.
         let is_deleted = |path: &String| {

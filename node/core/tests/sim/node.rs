@@ -552,23 +552,6 @@ impl World {
         }
     }
 
-    /// Repairs a server. That must never happen to one whose tree is right.
-    fn start_over(&mut self, id: ServerId, zxid: Zxid) {
-        if self.nodes[&id].leads {
-            self.leaves_a_quorum(id, id, zxid);
-        }
-        if !self.checkers.rotten.remove(&id) {
-            self.loses_nothing(id, zxid);
-        }
-        self.checkers.repaired.push(id);
-        self.checkers.has_forgotten(id);
-        let saved = self.nodes.get_mut(&id).unwrap().disk.distrust();
-        self.must_be_saved(id, saved);
-        let loses_power = self.rng.one_in(2);
-        self.stop(id, loses_power);
-        self.start(id);
-    }
-
     fn save_current_epoch(&mut self, id: ServerId, epoch: Epoch) {
         let node = self.nodes.get_mut(&id).unwrap();
         let server = node.server.as_ref().unwrap();

@@ -195,12 +195,6 @@ impl Local {
             // The other server's clock may run at half the speed of this one's.
             false => now.after(2 * config.timing.init_ms()),
         };
-        // Only the last leader's own transactions are certain to have come from it, unless an observer master has passed them on.
-        let copied_to = match options.has_relays {
-            _ if mutant!(RestartForgetsCopies) => Zxid::ZERO,
-            true => last_zxid,
-            false => last_zxid.min(accepted_epoch.start()),
-        };
         Self {
             my_id: config.my_id,
             timing: config.timing,
@@ -240,7 +234,7 @@ impl Local {
             has_served: false,
             options,
             tree_limits: BTreeMap::new(),
-            copied_to,
+            copied_to: copied_before_start(options, accepted_epoch, last_zxid),
             noted_mismatch: None,
             is_stopping: false,
             lists: BTreeMap::new(),
@@ -446,5 +440,15 @@ impl Local {
     pub(crate) fn activate_last_seen_config(&mut self, effects: &mut Effects) {
         let config = self.configs.last_seen().clone();
         self.activate_config(config, effects);
+    }
+}
+
+/// The part of a history on disk that may be a copy. Only the last leader's own transactions are certain to have come from it,
+/// unless an observer master has passed them on.
+fn copied_before_start(options: PeerOptions, accepted: Epoch, last: Zxid) -> Zxid {
+    match options.has_relays {
+        _ if mutant!(RestartForgetsCopies) => Zxid::ZERO,
+        true => last,
+        false => last.min(accepted.start()),
     }
 }

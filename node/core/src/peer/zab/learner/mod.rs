@@ -295,10 +295,8 @@ impl Learner {
             Packet::Revalidated { session, valid } => self.revalidated(cx, session, valid),
             Packet::Farewell(successor) => {
                 cx.local.make_way_for(cx.now, successor);
-                Err(Leave::Look(
-                    LeaveCause::HandOver,
-                    format!("leader {} hands over", self.leader),
-                ))
+                let why = format!("leader {} hands over", self.leader);
+                Err(Leave::Look(LeaveCause::HandOver, why))
             }
             Packet::Sync => {
                 cx.effects.push(Notice::SyncReply);

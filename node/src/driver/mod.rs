@@ -14,6 +14,7 @@ mod fair_queue;
 mod gauges;
 mod links;
 mod memory;
+mod mismatch;
 mod move_leader;
 mod pacing;
 mod persist;
@@ -53,6 +54,7 @@ use ending::{Ending, LastSnapshot};
 use gauges::Gauges;
 use links::Links;
 use memory::Memory;
+use mismatch::MismatchNote;
 use pacing::Pacing;
 use requests::Requests;
 use trace::Trace;
@@ -75,6 +77,7 @@ pub struct Driver {
     requests: Requests,
     pacing: Pacing,
     memory: Memory,
+    mismatch: MismatchNote,
     gauges: Gauges,
     trace: Trace,
     /// `None` if there is no audit log.
@@ -108,6 +111,7 @@ impl Driver {
         let budget = shared.status.lock().memory.budget;
         Ok(Self {
             audit: audit.map(|audit| Audit::open(audit, &shared)).transpose()?,
+            mismatch: MismatchNote::recall(disk.as_ref(), &shared.metrics)?,
             server,
             disk,
             election,
@@ -274,7 +278,8 @@ impl Driver {
             Message::Snapshot => self.server.request_snapshot(),
             Message::Purge => self.disk.iter().for_each(Disk::purge),
             Message::ShortenLog(waiter) => {
-                self.last_snapshot = self.disk.as_ref().map(|_| LastSnapshot::Wanted(waiter))
+                self.last_snapshot = self.disk.as_ref().map(|_| LastSnapshot::Wanted(waiter));
+                self.input(Input::Stopping).await?;
             }
             Message::Stop => self.begin_ending().await?,
         }

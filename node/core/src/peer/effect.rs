@@ -8,13 +8,15 @@
 //!   the same order.
 //! - [`Notice`]: news for the [`Member`](crate::member::Member), which serves the clients.
 
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use super::backlog::Backlog;
+use super::cause::{DropCause, LeaveCause};
 use super::logged_diff::LoggedDiff;
 use crate::proto::data::SessionTimeout;
 use crate::proto::election::{Notification, PeerState};
-use crate::proto::quorum::{ForwardedRequest, Packet, Proposal, Provenance};
+use crate::proto::quorum::{ForwardedRequest, Packet, Proposal};
 use crate::quorum::config::QuorumConfig;
 use crate::zxid::{Epoch, ServerId, SessionId, Zxid};
 
@@ -113,6 +115,15 @@ pub enum Input {
     /// The other side of this connection is not silent, though no packet follows yet. Bytes arrive while a ping is overdue,
     /// another part of a snapshot was sent or received, or requests of clients have arrived and wait for their turn.
     SignOfLife(LinkId),
+    /// Bytes have arrived on a connection that this server has dialled. It is told a few times a second.
+    Arrived {
+        /// The connection.
+        link: LinkId,
+        /// Their number since the last time.
+        bytes: usize,
+    },
+    /// This server has answered an [`Effect::Probe`].
+    ProbeAnswered(ServerId),
     /// The snapshot of [`LogCommand::Replace`] is on stable storage.
     SnapshotSaved(Zxid),
     /// Every appended proposal up to this one is on stable storage.
@@ -144,6 +155,8 @@ pub enum Input {
     RequestRound,
     /// What the tree's digests have shown.
     Digests(Digests),
+    /// This server was told to stop. It may serve on for a while, but no repair may rely on it.
+    Stopping,
     /// This server is about to stop. If it leads, it hands over.
     Resign,
     /// The superuser wants this voter to lead. Nothing happens unless `Peer::may_hand_over_to` agrees.
@@ -156,14 +169,23 @@ pub enum Input {
 }
 
 /// The findings about this server's tree.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub struct Digests {
-    /// True if the last digest in a transaction was not the tree's.
-    pub has_mismatch: bool,
+    /// True if the last digest in a transaction was not the tree's; `None` if it has seen none.
+    pub has_mismatch: Option<bool>,
     /// The answer to the last [`Notice::NoteDigest`].
     pub noted: Option<(Zxid, i64)>,
     /// Where the tree comes from.
     pub provenance: Provenance,
+}
+
+/// The facts by which a leader judges if one tree can outvote another.
+#[derive(Clone, Debug, Default)]
+pub struct Provenance {
+    /// Up to this transaction, the tree may be a copy of another one.
+    pub copied_to: Zxid,
+    /// Runs of transactions in which every digest was the tree's. Each begins and ends with a digest.
+    pub agreed: Vec<RangeInclusive<Zxid>>,
 }
 
 /// A message that a learner sends to the leader on behalf of a client.
@@ -173,6 +195,16 @@ pub enum Forward {
     Request(ForwardedRequest),
     /// A client moved here with its session.
     Revalidate(SessionTimeout),
+}
+
+impl Forward {
+    /// Its size, without the few bytes that all have.
+    pub(crate) fn bytes(&self) -> usize {
+        match self {
+            Self::Request(request) => request.body.len(),
+            Self::Revalidate(_) => 0,
+        }
+    }
 }
 
 impl From<Forward> for Packet {
@@ -208,6 +240,8 @@ pub enum Effect {
         /// The vote.
         notification: Notification,
     },
+    /// Send [`PROBE_BYTES`](crate::limits::PROBE_BYTES) over the election connection to this server, if there is one.
+    Probe(ServerId),
     /// Connect to the leader's quorum port, or to an observer master if the link [is relayed](LinkId::is_relayed).
     Dial {
         /// The id of that server.
@@ -269,10 +303,21 @@ pub enum Effect {
     NotVoting(String),
     /// Log a problem that may need the administrator.
     Warn(String),
+    /// Log and count that a learner is dropped or refused.
+    Dropped {
+        /// `None` if it has not introduced itself.
+        learner: Option<ServerId>,
+        /// The reason.
+        cause: DropCause,
+    },
+    /// A role has ended for this cause. The next [`Effect::RoleChanged`] has the details.
+    Left(LeaveCause),
     /// This server has stopped serving, because it has lost its leader or no longer leads.
     LeaderLost(Reason),
     /// The role or its phase changed.
     RoleChanged(RoleInfo),
+    /// Record for the next start if the tree differs from the leader's. Nothing waits for that.
+    NoteMismatch(bool),
     /// After this transaction, the tree differed from that of a quorum. Record that the files cannot be trusted, and start again.
     /// Nothing more may be carried out.
     StartOver(Zxid),
@@ -454,7 +499,7 @@ pub enum Reason {
 #[derive(Debug)]
 pub(crate) enum Leave {
     /// Look for a leader.
-    Look(String),
+    Look(LeaveCause, String),
     /// Look for a leader, but let others be elected first.
     Resign(String),
     /// Stop for good: an invariant is broken.
@@ -462,7 +507,11 @@ pub(crate) enum Leave {
 }
 
 impl Leave {
-    pub(crate) fn look(why: impl Into<String>) -> Self {
-        Self::Look(why.into())
+    pub(crate) fn look(cause: LeaveCause, why: impl Into<String>) -> Self {
+        Self::Look(cause, why.into())
+    }
+
+    pub(crate) fn protocol(why: String) -> Self {
+        Self::Look(LeaveCause::Protocol, why)
     }
 }

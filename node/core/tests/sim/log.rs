@@ -10,7 +10,6 @@ use node_core::zxid::{ServerId, Zxid};
 use node_storage::StorageError;
 
 use crate::disk::{Image, LogOp, Tree};
-use crate::network::Port;
 use crate::world::events::Event;
 use crate::world::{End, World};
 
@@ -58,6 +57,7 @@ impl World {
     pub(crate) fn replace_tree(&mut self, id: ServerId, tree: Tree) {
         let node = self.nodes.get_mut(&id).unwrap();
         node.tree = tree;
+        node.differs = false;
         node.tree.replica.confine(self.checkers.model.confinement);
         let ended = std::mem::take(&mut node.snapshots);
         // The writers notice this at their next chunk.
@@ -163,7 +163,7 @@ impl World {
 
     fn snapshot_is_out(&mut self, end: End, image: Image, behind: Vec<Packet>) {
         if let Some((node, life, link)) = self.route(end) {
-            let at = self.arrival(end.0, node, Port::Quorum);
+            let at = self.arrival_at(end.0, (node, life, link));
             let event = Event::Snapshot {
                 node,
                 life,

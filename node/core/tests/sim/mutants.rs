@@ -10,10 +10,12 @@
 )]
 
 mod availability;
+mod bandwidth;
 mod checkers;
 mod client;
 mod clock;
 mod counts;
+mod damage;
 mod disk;
 mod faults;
 mod grants;
@@ -24,6 +26,8 @@ mod node;
 mod order;
 mod reconfig;
 mod recorder;
+mod recovery;
+mod repairs;
 mod restore;
 mod rng;
 mod runner;
@@ -60,6 +64,16 @@ const BY_STORY: &[(Mutant, Story)] = &[
     (Mutant::StandbyGetsProposals, standby::FALSE_START),
     (Mutant::SyncAsksNoQuorum, DEPOSED),
     (Mutant::GoneFollowersAcks, TAKEN_BACK),
+    (Mutant::RestartForgetsCopies, repairs::SPREAD),
+    (
+        Mutant::StoppingVoterStaysWitness,
+        repairs::STOPS_AFTER_ITS_ANSWER,
+    ),
+    (
+        Mutant::NoAgreementAfterMismatch,
+        repairs::ONE_AFTER_THE_OTHER,
+    ),
+    (Mutant::OneWitnessRepairs, repairs::ONE_AGAINST_ONE),
 ];
 
 /// One of four followers acknowledges a proposal, restarts, and is told to truncate its log. It loses power, under some
@@ -135,6 +149,16 @@ fn run(mutant: Mutant, seed: u64, traced: bool) -> Outcome {
         (None, Mutant::ShortStandbyLeads) => standby::run(seed, traced),
         (None, Mutant::GrantsLag) => grants::run(seed, traced),
         (None, Mutant::RestoreOutlivesLeader) => restore::run(seed, traced),
+        (
+            None,
+            Mutant::AnyMajorityRepairs
+            | Mutant::CopiesOutvote
+            | Mutant::MismatchForgotten
+            | Mutant::StoppingVoterVouches
+            | Mutant::AliveIsAGap
+            | Mutant::TrickleIsLife
+            | Mutant::ProbesIgnorePace,
+        ) => recovery::run(seed, traced),
         (None, _) => run_mixed(seed, scenario.as_deref(), traced),
     }
 }

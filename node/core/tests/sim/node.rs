@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use node_core::member::work::{self, Work};
 use node_core::member::{Event as MemberEvent, Member};
 use node_core::peer::Standby;
+use node_core::peer::cause::{DropCause, LeaveCause};
 use node_core::peer::effect::{Effect, Input, LinkId, LogCommand, RoleInfo};
 use node_core::proto::election::PeerState;
 use node_core::proto::quorum::Packet;
@@ -73,6 +74,19 @@ pub(crate) struct Node {
     pub(crate) standby: Standby,
     /// The last one that it has logged.
     pub(crate) warning: String,
+    /// True if it has logged since its start that trees differ, and that it repairs none.
+    pub(crate) has_named_a_tie: bool,
+    /// True if the last digest was not its tree's.
+    pub(crate) differs: bool,
+    /// True if it has answered a ping since, and so has had the time to note that.
+    pub(crate) knows_of_mismatch: bool,
+    /// The causes that it has told, in all its lives.
+    pub(crate) dropped: Vec<(Option<ServerId>, DropCause)>,
+    pub(crate) left: Vec<LeaveCause>,
+    /// True if it has ever installed a leader's snapshot.
+    pub(crate) has_copied: bool,
+    /// True if it was told to stop.
+    pub(crate) is_stopping: bool,
 }
 
 impl Node {
@@ -110,6 +124,13 @@ impl Node {
             shipper: Shipper::default(),
             standby: Standby::No,
             warning: String::new(),
+            has_named_a_tie: false,
+            differs: false,
+            knows_of_mismatch: false,
+            dropped: Vec::new(),
+            left: Vec::new(),
+            has_copied: false,
+            is_stopping: false,
         }
     }
 
@@ -132,6 +153,9 @@ impl Node {
         self.is_paused = false;
         self.deferred.clear();
         self.leads = false;
+        self.has_named_a_tie = false;
+        self.differs = false;
+        self.is_stopping = false;
         self.shipper = Shipper::default();
     }
 }
@@ -286,7 +310,7 @@ impl World {
 
     fn log_command(&mut self, id: ServerId, command: LogCommand) {
         match command {
-            LogCommand::Append(proposal) => {
+            LogCommand::Append(mut proposal) => {
                 self.checkers.logged(id, &proposal);
                 let node = &self.nodes[&id];
                 if node.leads {
@@ -296,6 +320,7 @@ impl World {
                     self.checkers.proposed(proposal.zxid, config, next);
                     self.ends_session(&proposal);
                 }
+                self.damage_record(id, &mut proposal);
                 self.hand_to_disk(id, LogOp::Append(proposal));
             }
             LogCommand::Truncate(to) => {
@@ -348,6 +373,8 @@ impl World {
             }
         }
         checkers.compared_digests(id, outbox.mismatch);
+        node.differs = outbox.differs.unwrap_or(node.differs);
+        node.knows_of_mismatch &= node.differs;
         let served = node.serving;
         let sent = outbox.finish(&mut node.serving);
         let serves_again = node.serving && !served;
@@ -360,6 +387,7 @@ impl World {
     fn execute(&mut self, id: ServerId, life: u64, effect: Effect) {
         match effect {
             Effect::Notify { to, notification } => self.vote(id, to, notification),
+            Effect::Probe(to) => self.probe(id, to),
             Effect::Dial { leader, link } => {
                 let at = self.arrival(id, leader, Port::Quorum);
                 let times = if self.net.duplicates && self.rng.one_in(2) {
@@ -452,14 +480,18 @@ impl World {
         if let Some((node, life, link)) = self.route(end) {
             let recounting = &self.checkers.recounting;
             self.owed.sent(end, (node, life, link), &packet, recounting);
-            let mut at = self.arrival(end.0, node, Port::Quorum);
+            self.watch_repairs(end.0, node, &packet);
+            self.damage_packet(node, &mut packet);
+            let (mut at, reports) = self.transmit(end.0, (node, life, link), &packet);
             if packet.is_of_client() && !self.steady {
                 let input = Input::SignOfLife(link);
                 self.schedule(at, Event::Input { node, life, input });
                 at = self.turn_of(end, &packet, at);
             }
             let input = Input::Packet { link, packet };
-            self.schedule(at, Event::Input { node, life, input });
+            for (at, input) in [(at, input)].into_iter().chain(reports) {
+                self.schedule(at, Event::Input { node, life, input });
+            }
         }
     }
 
@@ -467,6 +499,7 @@ impl World {
         let node = self.nodes.get_mut(&id).unwrap();
         match effect {
             Effect::InstallSnapshot { link, zxid, rest } => {
+                node.has_copied = true;
                 let mut tree = node.received.remove(&link).unwrap();
                 assert_eq!(tree.replica.last_zxid(), zxid);
                 tree.replay(rest);
@@ -488,7 +521,12 @@ impl World {
                 let saved = node.disk.trust();
                 self.must_be_saved(id, saved);
             }
-            Effect::Warn(line) => node.warning = line,
+            Effect::Warn(line) => {
+                node.has_named_a_tie |= line.contains("nothing is discarded");
+                node.warning = line;
+            }
+            Effect::Dropped { learner, cause } => node.dropped.push((learner, cause)),
+            Effect::Left(cause) => node.left.push(cause),
             Effect::NotVoting(_) | Effect::LeaderLost(_) => {}
             Effect::SaveConfig(config) => {
                 self.checkers.is_configured(&config);
@@ -498,30 +536,20 @@ impl World {
             Effect::ForgetNextConfig => node.disk.next_config = None,
             Effect::SaveNextConfig(config) => node.disk.next_config = Some((*config).clone()),
             Effect::RoleChanged(role) => self.role_changed(id, &role),
-            Effect::StartOver(_) => self.start_over(id),
+            Effect::NoteMismatch(differs) => {
+                let noted = node.disk.note_mismatch(differs);
+                self.must_be_saved(id, noted);
+            }
+            Effect::StartOver(zxid) => self.start_over(id, zxid),
             Effect::Halt(why) => panic!("server {id} halted: {why}"),
             Effect::Notify { .. }
+            | Effect::Probe(_)
             | Effect::Dial { .. }
             | Effect::CloseLink(_)
             | Effect::Send { .. }
             | Effect::SendBacklog { .. }
             | Effect::SendSnapshot { .. } => unreachable!("these are for the network"),
         }
-    }
-
-    /// Repairs a server. That must never happen to one whose tree is right.
-    fn start_over(&mut self, id: ServerId) {
-        assert!(
-            self.checkers.rotten.remove(&id),
-            "{id} starts over for nothing"
-        );
-        self.checkers.repaired.push(id);
-        self.checkers.has_forgotten(id);
-        let saved = self.nodes.get_mut(&id).unwrap().disk.distrust();
-        self.must_be_saved(id, saved);
-        let loses_power = self.rng.one_in(2);
-        self.stop(id, loses_power);
-        self.start(id);
     }
 
     fn save_current_epoch(&mut self, id: ServerId, epoch: Epoch) {

@@ -67,7 +67,11 @@ fn on_the_cluster_it_names_what_keeps_an_ensemble_from_starting() -> Result<()> 
     terminal.shell(INTERRUPT)?;
 
     terminal.shell(ROOTS_VOLUME)?;
-    deploy(&mut terminal, "no-volume", "storage: {storageClass: of-root}")?;
+    deploy(
+        &mut terminal,
+        "no-volume",
+        "storage: {storageClass: of-root}",
+    )?;
     says_soon(
         &mut terminal,
         "it cannot write to its volume; name a storage class",

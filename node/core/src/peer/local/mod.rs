@@ -156,6 +156,13 @@ pub(crate) struct Local {
     /// The largest tree that each server can hold, in bytes, as far as this one knows. That of a server that is down still counts,
     /// because it must be able to return.
     pub(crate) tree_limits: BTreeMap<ServerId, usize>,
+    /// The last transaction that this server may have got from another than the leader that proposed it. If it was damaged on that
+    /// server, it is damaged here.
+    pub(crate) copied_to: Zxid,
+    /// The last [`Effect::NoteMismatch`].
+    pub(crate) noted_mismatch: Option<bool>,
+    /// True once this server was told to stop.
+    pub(crate) is_stopping: bool,
     /// The lists that the others have sent with their votes.
     lists: BTreeMap<ServerId, List>,
     /// The last warning about each other server.
@@ -227,6 +234,9 @@ impl Local {
             has_served: false,
             options,
             tree_limits: BTreeMap::new(),
+            copied_to: copied_before_start(options, accepted_epoch, last_zxid),
+            noted_mismatch: None,
+            is_stopping: false,
             lists: BTreeMap::new(),
             warned: BTreeMap::new(),
         }
@@ -430,5 +440,15 @@ impl Local {
     pub(crate) fn activate_last_seen_config(&mut self, effects: &mut Effects) {
         let config = self.configs.last_seen().clone();
         self.activate_config(config, effects);
+    }
+}
+
+/// The part of a history on disk that may be a copy. Only the last leader's own transactions are certain to have come from it,
+/// unless an observer master has passed them on.
+fn copied_before_start(options: PeerOptions, accepted: Epoch, last: Zxid) -> Zxid {
+    match options.has_relays {
+        _ if mutant!(RestartForgetsCopies) => Zxid::ZERO,
+        true => last,
+        false => last.min(accepted.start()),
     }
 }

@@ -13,13 +13,16 @@ mod question;
 mod relays;
 mod stall;
 mod sync;
+mod trickle;
 
 use question::Question;
 use relays::Search;
 use stall::Stall;
+use trickle::Trickle;
 
 use super::history::History;
 use super::lease::Answers;
+use crate::peer::cause::LeaveCause;
 use crate::peer::effect::{Effect, Effects, Forward, Leave, LinkId, LogCommand, Notice};
 use crate::peer::local::{Context, Local};
 use crate::peer::timing::Silence;
@@ -90,6 +93,7 @@ pub(crate) struct Learner {
     acked: Zxid,
     /// Set while an acknowledged proposal waits for its commit.
     stall: Option<Stall>,
+    trickle: Trickle,
     /// The history must be durable up to here before this server counts: its end at NEWLEADER, or at the answer to the
     /// question. Later transactions do not matter. While clients keep writing, the disk never has all of them.
     needed: Zxid,
@@ -123,6 +127,7 @@ impl Learner {
             is_established: false,
             acked: Zxid::ZERO,
             stall: None,
+            trickle: Trickle::default(),
             needed: Zxid::ZERO,
             config: None,
             ask_all: false,
@@ -202,13 +207,15 @@ impl Learner {
         self.calls_until = self.calls_until.after(ms);
         self.answers_by = self.answers_by.after(ms);
         self.silence.excuse(now, ms, &local.timing);
+        self.trickle.excuse(ms);
         if let Some(stall) = &mut self.stall {
             stall.since = stall.since.after(ms);
         }
     }
 
-    pub(crate) fn forward(&self, forward: Forward, effects: &mut Effects) {
+    pub(crate) fn forward(&mut self, forward: Forward, effects: &mut Effects) {
         if self.is_broadcasting() {
+            self.count_request(forward.bytes());
             self.send(forward.into(), effects);
         }
     }
@@ -243,7 +250,7 @@ impl Learner {
         self.silence.heard(cx.now);
         match packet {
             Packet::Alive => {
-                self.extend_call(cx);
+                self.leader_is_alive(cx);
                 return Ok(());
             }
             Packet::Ping { .. } => self.note_ping(cx),
@@ -288,7 +295,8 @@ impl Learner {
             Packet::Revalidated { session, valid } => self.revalidated(cx, session, valid),
             Packet::Farewell(successor) => {
                 cx.local.make_way_for(cx.now, successor);
-                Err(Leave::Look(format!("leader {} hands over", self.leader)))
+                let why = format!("leader {} hands over", self.leader);
+                Err(Leave::Look(LeaveCause::HandOver, why))
             }
             Packet::Sync => {
                 cx.effects.push(Notice::SyncReply);
@@ -298,12 +306,6 @@ impl Learner {
             packet if self.has_history() => self.broadcast(cx, packet),
             packet => Err(self.unexpected(&packet)),
         }
-    }
-
-    /// Waits longer for the answer to the call. A leader that is alive may be writing to a slow disk.
-    fn extend_call(&mut self, cx: &Context<'_>) {
-        let until = cx.now.after(cx.local.timing.silence_min_ms);
-        self.answers_by = self.answers_by.max(until);
     }
 
     fn note_ping(&mut self, cx: &mut Context<'_>) {
@@ -399,7 +401,10 @@ impl Learner {
         if matches!(self.state, State::AwaitingUpToDate | State::Broadcasting) || early {
             if cx.local.owes_epoch {
                 // The epoch may be saved only after its whole history, and that is how each connection begins.
-                return Err(Leave::look("this server keeps its history on disk now"));
+                return Err(Leave::look(
+                    LeaveCause::NewRole,
+                    "this server keeps its history on disk now",
+                ));
             }
             self.ack(&cx.local.history, cx.effects);
         }
@@ -427,14 +432,17 @@ impl Learner {
     fn log(&mut self, cx: &mut Context<'_>, proposal: Proposal) -> Result<(), Leave> {
         let last = cx.local.history.last();
         if !proposal.zxid.follows(last) {
-            return Err(Leave::Look(format!(
-                "leader {} sent {} after {last}",
-                self.leader, proposal.zxid
-            )));
+            return Err(Leave::Look(
+                LeaveCause::Protocol,
+                format!("leader {} sent {} after {last}", self.leader, proposal.zxid),
+            ));
         }
-        if let Some(config) = super::reconfig(&proposal).map_err(Leave::Look)? {
+        if let Some(config) = super::reconfig(&proposal).map_err(Leave::protocol)? {
             cx.local.see_config(config, cx.effects);
             self.check_promise(cx.local)?;
+        }
+        if proposal.zxid.epoch() < self.epoch || self.relay.is_some() {
+            cx.local.copied_to = cx.local.copied_to.max(proposal.zxid);
         }
         let synced = matches!(self.state, State::AwaitingOwnDisk | State::AwaitingUpToDate);
         let to_disk = cx.local.keeps_disk && !(synced && mutant!(Zk4785));
@@ -462,10 +470,13 @@ impl Learner {
                 return Ok(());
             }
             if zxid > cx.local.history.last() {
-                return Err(Leave::Look(format!(
-                    "leader {} committed {zxid} before it was proposed",
-                    self.leader
-                )));
+                return Err(Leave::Look(
+                    LeaveCause::Protocol,
+                    format!(
+                        "leader {} committed {zxid} before it was proposed",
+                        self.leader
+                    ),
+                ));
             }
             self.committed = self.committed.max(zxid);
             self.note_committed(zxid);
@@ -517,7 +528,7 @@ impl Learner {
             .filter(|it| it.zxid == zxid)
             .map_or(Ok(None), super::reconfig);
         self.commit(cx, zxid)?;
-        let config = config.map_err(Leave::Look)?;
+        let config = config.map_err(Leave::protocol)?;
         if !cx.local.reconfig_enabled {
             return Ok(());
         }
@@ -526,9 +537,10 @@ impl Learner {
         }
         self.check_role(cx.local)?;
         if leader != self.leader {
-            return Err(Leave::Look(format!(
-                "the new configuration makes {leader} the leader"
-            )));
+            return Err(Leave::Look(
+                LeaveCause::NewRole,
+                format!("the new configuration makes {leader} the leader"),
+            ));
         }
         Ok(())
     }
@@ -539,6 +551,7 @@ impl Learner {
             || self.relay.is_some() && !relays::may_use_relay(local)
         {
             return Err(Leave::look(
+                LeaveCause::NewRole,
                 "the new configuration changes this server's role",
             ));
         }
@@ -551,16 +564,20 @@ impl Learner {
     fn check_promise(&self, local: &Local) -> Result<(), Leave> {
         let accepted = local.accepted_epoch;
         if accepted > self.epoch && local.configs.is_voter(local.my_id) {
-            return Err(Leave::Look(format!(
-                "this server now votes, and has promised epoch {accepted}"
-            )));
+            return Err(Leave::Look(
+                LeaveCause::LaterEpoch,
+                format!("this server now votes, and has promised epoch {accepted}"),
+            ));
         }
         Ok(())
     }
 
     fn unexpected(&self, packet: &Packet) -> Leave {
         let (leader, state) = (self.leader, &self.state);
-        Leave::Look(format!("leader {leader} sent {packet:?} in {state:?}"))
+        Leave::Look(
+            LeaveCause::Protocol,
+            format!("leader {leader} sent {packet:?} in {state:?}"),
+        )
     }
 
     fn send(&self, packet: Packet, effects: &mut Effects) {

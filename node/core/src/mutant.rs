@@ -141,9 +141,47 @@ mutants! {
     RestoreOutlivesLeader,
     /// A leader answers a `sync` without asking a quorum if it still leads, as Apache's does.
     SyncAsksNoQuorum,
+    /// Locks get room however much they have.
+    LockReserveHasNoEnd,
+    /// A `multi` may swap locks from the reserve for lasting data.
+    LocksBecomeData,
+    /// A node's first child or new ACL is not counted as growth.
+    ExtraFieldsAreFree,
+    /// A full tree refuses the small writes of everybody.
+    FullTreeRefusesAll,
+    /// A runaway gets more of the reserve with each new session.
+    NewSessionIsForgiven,
+    /// A `multi` that finds no room blames its first operation.
+    MultiBlamesFirst,
+    /// The replay of a log does not compact the tree.
+    ReplayLeavesHoles,
+    /// A compaction passes over the ACLs.
+    AclsLeaveHoles,
+    /// A snapshot for a learner is read only as fast as it is sent.
+    SnapshotWaitsForLink,
     /// Not a bug but normal for Apache's followers, so a leader must accept it: they acknowledge a proposal before
     /// NEWLEADER.
     EarlyAck,
+}
+
+#[cfg(feature = "mutants")]
+impl Mutant {
+    /// The mutants for `tests/room.rs`. The simulator has no memory limit.
+    pub const OF_ROOM: &[Self] = &[
+        Self::LockReserveHasNoEnd,
+        Self::LocksBecomeData,
+        Self::ExtraFieldsAreFree,
+        Self::FullTreeRefusesAll,
+        Self::NewSessionIsForgiven,
+        Self::MultiBlamesFirst,
+    ];
+
+    /// Those that only show in the memory of a real server.
+    pub const OF_MEMORY: &[Self] = &[
+        Self::ReplayLeavesHoles,
+        Self::AclsLeaveHoles,
+        Self::SnapshotWaitsForLink,
+    ];
 }
 
 #[cfg(feature = "mutants")]

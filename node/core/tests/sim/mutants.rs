@@ -214,6 +214,7 @@ fn every_mutant_is_found() {
     };
     let bugs = Mutant::ALL.iter().copied();
     let bugs: Vec<Mutant> = bugs
+        .filter(|mutant| !Mutant::OF_ROOM.contains(mutant) && !Mutant::OF_MEMORY.contains(mutant))
         .filter(|mutant| *mutant != Mutant::EarlyAck && wanted(mutant))
         .collect();
     let passes = AtomicU64::new(0);

@@ -13,6 +13,10 @@ pub struct Budget {
     pub total: usize,
     /// What tree and sessions take now.
     pub tree: usize,
+    /// What deleted nodes have left, and only new nodes can use.
+    pub vacant: usize,
+    /// What no share counts: the kernel's buffers for sockets, and deleted data that snapshots still need.
+    pub beside: usize,
 }
 
 /// A use of the memory that the tree leaves.
@@ -67,15 +71,34 @@ impl Share {
 }
 
 impl Budget {
+    /// The budget beside a tree that has just been loaded.
+    #[must_use]
+    pub fn new(total: usize, tree: usize) -> Self {
+        Self {
+            total,
+            tree,
+            vacant: 0,
+            beside: 0,
+        }
+    }
+
     /// The budget beside a full tree. It holds whatever the tree's size is.
     #[must_use]
     pub fn tightest(total: usize) -> Self {
-        Self { total, tree: total }
+        Self::new(total, total)
     }
 
     /// The size from which the tree may not grow. It is above half of the memory, so every tree fits that a server could hold twice.
+    ///
+    /// Vacant memory lowers the limit instead of adding to the tree, so that each delete still makes room.
     #[must_use]
     pub fn tree_limit(self) -> usize {
+        let forgiven = Self::tightest(self.total).slack();
+        let vacant = self.vacant.saturating_sub(forgiven);
+        self.tree_share().saturating_sub(vacant)
+    }
+
+    fn tree_share(self) -> usize {
         self.usable() / 8 * 5
     }
 
@@ -98,10 +121,10 @@ impl Budget {
 
     fn part(self) -> usize {
         // A tree above its limit must not take the buffers with which it can be cleaned up.
-        let tree = self
-            .tree
-            .min(self.tree_limit() + 2 * reserve(self.tree_limit()));
-        (self.usable() - tree) / PARTS
+        let most = self.tree_share() + RESERVES * reserve(self.tree_share());
+        let left = self.usable() - most.min(self.tree.saturating_add(self.vacant));
+        // Nor must sockets take all: the shares that shrink make the server close those that hold the most.
+        (left - self.beside.min(left / 4 * 3)) / PARTS
     }
 
     fn usable(self) -> usize {
@@ -109,11 +132,14 @@ impl Budget {
     }
 }
 
-/// The room above a tree's limit for sessions. Locks have as much again.
+/// The unit of the room above a tree's limit (`member/prep/room`).
 #[must_use]
 pub fn reserve(tree_limit: usize) -> usize {
     tree_limit / 40
 }
+
+/// The reserves at which a tree ends. Only if sessions or locks take less than one, they may still get that beyond these.
+pub const RESERVES: usize = 3;
 
 /// The memory that an allocation takes. The allocator has steps of 16 bytes, from 128 on four sizes for each doubling, and
 /// at last whole pages.
@@ -148,12 +174,40 @@ mod tests {
         for total in [64 << 20, 128 << 20, 1 << 30, 64 << 30] {
             let limit = Budget::tightest(total).tree_limit();
             assert!(2 * limit > total - PROGRAM_BYTES / 2);
-            for tree in [0, limit / 2, limit + 2 * reserve(limit)] {
-                let shares = Share::ALL.map(|it| Budget { total, tree }.of(it));
+            for tree in [0, limit / 2, limit + (RESERVES + 2) * reserve(limit)] {
+                let shares = Share::ALL.map(|it| Budget::new(total, tree).of(it));
                 assert!(PROGRAM_BYTES + tree + shares.iter().sum::<usize>() < total);
             }
         }
         assert!(Budget::tightest(1 << 30).tree_limit() > (1 << 30) / 10 * 6);
+    }
+
+    #[test]
+    fn vacant_memory_and_sockets_come_out_of_the_shares() {
+        let plain = Budget::new(128 << 20, 40 << 20);
+        let sum = |budget: Budget| Share::ALL.map(|it| budget.of(it)).iter().sum::<usize>();
+        for (vacant, beside) in [(30 << 20, 0), (0, 40 << 20), (20 << 20, 20 << 20)] {
+            let budget = Budget {
+                vacant,
+                beside,
+                ..plain
+            };
+            assert!(PROGRAM_BYTES + plain.tree + vacant + beside + sum(budget) < plain.total);
+            assert_eq!(budget.tree_limit() < plain.tree_limit(), vacant > 0);
+        }
+    }
+
+    #[test]
+    fn the_advised_limit_stays_below_the_alert() {
+        let alerts = |factor: usize, data: usize| {
+            let limit = Budget::tightest((factor * data).max(128 << 20)).tree_limit();
+            let (bytes, limit) = (data as u64, limit as u64);
+            zoo::usage::Fill { bytes, limit }.is_nearly_full()
+        };
+        let page = include_str!("../../../docs/reference/memory.md");
+        assert!(page.contains("**three times what its data takes**, and at least 128 MiB"));
+        assert!((1..20_000).all(|mib| !alerts(3, mib << 20)));
+        assert!(alerts(2, 512 << 20));
     }
 
     #[test]

@@ -17,6 +17,7 @@ const OPTIONS: TreeOptions = TreeOptions {
     extended_types: true,
     skip_acl: false,
     seed: Seed(1, 2),
+    memory: usize::MAX,
 };
 
 #[expect(

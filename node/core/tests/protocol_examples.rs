@@ -215,6 +215,7 @@ fn the_snapshot_in_the_protocols_description_is_genuine() {
         extended_types: false,
         skip_acl: false,
         seed: Seed(1, 2),
+        memory: usize::MAX,
     });
     let progress = reader.feed(&snapshot[16..]).unwrap();
     assert!(progress.done);

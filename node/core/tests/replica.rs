@@ -13,6 +13,7 @@ const OPTIONS: TreeOptions = TreeOptions {
     extended_types: true,
     skip_acl: false,
     seed: Seed(1, 2),
+    memory: usize::MAX,
 };
 
 /// A replica that gets one transaction per millisecond.

@@ -19,6 +19,7 @@ const OPTIONS: TreeOptions = TreeOptions {
     extended_types: true,
     skip_acl: false,
     seed: Seed(1, 2),
+    memory: usize::MAX,
 };
 
 /// A request of a client. There are only a few different paths, so that requests collide.

@@ -21,6 +21,7 @@ const OPTIONS: TreeOptions = TreeOptions {
     extended_types: true,
     skip_acl: false,
     seed: node_core::hash::Seed(1, 2),
+    memory: usize::MAX,
 };
 
 struct Server {

@@ -12,6 +12,9 @@ pub(super) mod backlog;
 
 use std::num::NonZeroU32;
 
+/// An entry with a number of four bytes, and the vacant places around it in an index that grows.
+pub(super) const ENTRY_BYTES: usize = 14;
+
 const SHARDS: usize = 1024;
 
 /// Up to this number of entries there is only one shard, which fits into the processor's cache.
@@ -85,6 +88,14 @@ impl<T: Copy + PartialEq> Index<T> {
         shard.vacate(place);
         shard.shrink_if_sparse();
         Some(id)
+    }
+
+    /// The memory beyond [`ENTRY_BYTES`] for each entry, which removals have left. Shards are alike, so a few stand for all.
+    pub(super) fn vacant_bytes(&self) -> usize {
+        let sample = &self.shards[..self.shards.len().min(16)];
+        let places: usize = sample.iter().map(|it| size_of_val(&*it.places)).sum();
+        let entries: usize = sample.iter().map(|it| it.len).sum();
+        places.saturating_sub(entries * ENTRY_BYTES) * (self.shards.len() / sample.len())
     }
 
     fn shard_of(&self, hash: NonZeroU32) -> usize {

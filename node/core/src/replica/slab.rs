@@ -1,6 +1,8 @@
-//! Slots that are numbered by a `u32` and never move. They are allocated in chunks, so growing copies nothing, and no
+//! Slots that are numbered by a `u32`. They are allocated in chunks, so growing copies nothing, and no
 //! write pays for their number. A chunk whose slots are all vacant gives its memory back.
 
+use std::cmp::Reverse;
+use std::collections::BinaryHeap;
 use std::ops::{Index, IndexMut};
 
 /// The size of a chunk. Allocators waste nothing on it.
@@ -12,11 +14,13 @@ pub(super) struct Slab<T> {
     chunks: Vec<Vec<T>>,
     /// The vacant slots of each chunk. They are kept apart, because lookups do not need them.
     free: Vec<Vec<u32>>,
-    /// The chunks that have room. The last one is filled first.
-    open: Vec<usize>,
+    /// The chunks that have room. The lowest is filled first, so that the others can become empty.
+    open: BinaryHeap<Reverse<usize>>,
     /// Stands in for the slots whose memory was given back. Snapshots and lists of watches still look at them.
     vacant: Option<T>,
     len: usize,
+    /// The length of all lists in `free`.
+    vacant_slots: usize,
     end: u32,
 }
 
@@ -25,9 +29,10 @@ impl<T> Default for Slab<T> {
         Self {
             chunks: Vec::new(),
             free: Vec::new(),
-            open: Vec::new(),
+            open: BinaryHeap::new(),
             vacant: None,
             len: 0,
+            vacant_slots: 0,
             end: 0,
         }
     }
@@ -47,9 +52,15 @@ impl<T> Slab<T> {
         self.len * size_of::<T>()
     }
 
-    /// The size of the vacant slots whose chunks are still needed.
-    pub(super) fn vacant_bytes(&self) -> usize {
-        self.free.iter().map(Vec::len).sum::<usize>() * (size_of::<T>() + size_of::<u32>())
+    /// The size of the vacant slots whose chunks are still needed, with `more` bytes for each.
+    pub(super) fn vacant_bytes(&self, more: usize) -> usize {
+        self.vacant_slots * (size_of::<T>() + size_of::<u32>() + more)
+    }
+
+    /// True if this slot's chunk has many vacant ones, and its value would get a lower chunk if it were inserted again.
+    pub(super) fn is_stray(&self, slot: u32) -> bool {
+        let at = slot as usize / Self::CHUNK;
+        self.free[at].len() > Self::CHUNK / 64 && self.open.peek().is_some_and(|it| it.0 < at)
     }
 
     /// All slots that are in use, and some vacant ones.
@@ -60,15 +71,13 @@ impl<T> Slab<T> {
     /// Puts a value into a free slot.
     #[inline]
     pub(super) fn insert(&mut self, value: T) -> u32 {
-        let at = self
-            .open
-            .last()
-            .copied()
-            .unwrap_or_else(|| self.add_chunk());
+        let lowest = self.open.peek().map(|it| it.0);
+        let at = lowest.unwrap_or_else(|| self.add_chunk());
         let (chunk, free) = (&mut self.chunks[at], &mut self.free[at]);
         let slot = match free.pop() {
             Some(slot) => {
                 chunk[slot as usize % Self::CHUNK] = value;
+                self.vacant_slots -= 1;
                 slot
             }
             None => {
@@ -94,7 +103,7 @@ impl<T> Slab<T> {
         );
         self.chunks.push(Vec::new());
         self.free.push(Vec::new());
-        self.open.push(at);
+        self.open.push(Reverse(at));
         at
     }
 
@@ -104,13 +113,15 @@ impl<T> Slab<T> {
         let at = slot as usize / Self::CHUNK;
         let (chunk, free) = (&mut self.chunks[at], &mut self.free[at]);
         if chunk.len() == Self::CHUNK && free.is_empty() {
-            self.open.push(at);
+            self.open.push(Reverse(at));
         }
         free.push(slot);
+        self.vacant_slots += 1;
         // Only a chunk that was full goes, so a value that comes and goes allocates none each time.
         if free.len() == Self::CHUNK {
             self.vacant = std::mem::take(chunk).pop();
             *free = Vec::new();
+            self.vacant_slots -= Self::CHUNK;
         }
         self.len -= 1;
         value
@@ -163,6 +174,7 @@ mod tests {
             assert!(slots.iter().all(|(slot, _)| slab[*slot] == 0));
             assert_eq!(slab.chunks.iter().filter(|it| it.capacity() > 0).count(), 1);
             assert_eq!((slab[kept], slab.bytes()), (7, 8));
+            assert_eq!(slab.vacant_bytes(0), 12 * (Slab::<u64>::CHUNK - 1));
         }
     }
 }

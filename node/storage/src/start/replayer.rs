@@ -33,7 +33,13 @@ enum Thread {
 /// Applies all that `read` adds.
 pub(super) fn run<T>(replica: &mut Replica, read: impl FnOnce(&mut Replayer<'_, '_>) -> T) -> T {
     let replica = Mutex::new(replica);
-    let apply = |batch: &[TxnEntry]| replica.lock().replay(batch);
+    let apply = |batch: &[TxnEntry]| {
+        let mut replica = replica.lock();
+        // The server that wrote this log has compacted its tree, or it could not have held it.
+        let slack = replica.tree().slack_in_replay();
+        replica.compact(slack);
+        replica.replay(batch);
+    };
     let (result, rest) = thread::scope(|scope| {
         let mut replayer = Replayer {
             scope,

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::hash::BuildHasher;
 use std::ops::{Range, RangeInclusive};
 
+use super::holes::{Holes, SHARES_PAGES, WORK_BYTES};
 use crate::budget::allocated;
 use crate::hash::Seed;
 use crate::proto::data::{Acl, AclList, Id};
@@ -65,6 +66,8 @@ pub(super) struct AclCache {
     listed: usize,
     /// The memory of all lists.
     list_bytes: usize,
+    /// Lists of one size are taken to consist of the same allocations.
+    pub(super) holes: Holes,
 }
 
 impl AclCache {
@@ -80,6 +83,7 @@ impl AclCache {
             last_number: 0,
             listed: 0,
             list_bytes: 0,
+            holes: Holes::default(),
         }
     }
 
@@ -92,7 +96,33 @@ impl AclCache {
     }
 
     pub(super) fn memory_bytes(&self) -> usize {
-        self.entries.bytes() + self.list_bytes
+        self.list_bytes
+    }
+
+    pub(super) fn vacant_bytes(&self) -> usize {
+        self.entries.vacant_bytes(0) + self.by_list.vacant_bytes()
+    }
+
+    /// Takes a step of a compaction that has begun, and more until this share of it is done.
+    pub(super) fn compact(&mut self, share: f64) {
+        let end = self.entries.end();
+        let Some((mut slot, due)) = self.holes.due(end, share) else {
+            return;
+        };
+        while slot < due {
+            let (mut originals, mut work) = (Vec::new(), 0);
+            while slot < end && work < WORK_BYTES {
+                let entry = &mut self.entries[slot];
+                // The open list is recognized by its address.
+                if entry.uses > 0 && entry.list != AclList::open() {
+                    let copy = entry.list.iter().cloned().collect();
+                    originals.push(std::mem::replace(&mut entry.list, copy));
+                }
+                work += entry.bytes;
+                slot += 1;
+            }
+        }
+        self.holes.closed_up_to(slot, end);
     }
 
     pub(super) fn contains(&self, list: &AclList) -> bool {
@@ -136,6 +166,9 @@ impl AclCache {
         self.listed += usize::from(number > 0);
         let entry = Entry::new(number, hash, list);
         self.list_bytes += entry.bytes;
+        if entry.bytes < SHARES_PAGES {
+            self.holes.taken(entry.bytes);
+        }
         AclId(self.entries.insert(entry))
     }
 
@@ -158,6 +191,10 @@ impl AclCache {
         self.last = None;
         self.listed -= usize::from(entry.number > 0);
         self.list_bytes -= entry.bytes;
+        match entry.bytes < SHARES_PAGES {
+            true => self.holes.freed(entry.bytes),
+            false => self.holes.scattered(entry.bytes),
+        }
         self.unused.push(entry.list);
     }
 
@@ -274,11 +311,11 @@ impl AclLoader {
     }
 }
 
-/// The memory of a list.
+/// The memory of a list, with its slot.
 pub(crate) fn acl_bytes(list: &AclList) -> usize {
     let texts = list
         .iter()
         .map(|it| allocated(it.id.scheme.len()) + allocated(it.id.id.len()));
     // The list's counters, and its place in the index.
-    allocated(32 + list.len() * size_of::<Acl>()) + texts.sum::<usize>()
+    allocated(32 + list.len() * size_of::<Acl>()) + texts.sum::<usize>() + size_of::<Entry>()
 }

@@ -11,6 +11,7 @@ mod descent;
 mod digest;
 mod floors;
 mod forecast;
+mod holes;
 mod image;
 pub(crate) mod memory;
 mod owner;
@@ -59,6 +60,8 @@ pub struct TreeOptions {
     pub skip_acl: bool,
     /// The seed of the name index.
     pub seed: Seed,
+    /// The memory limit within which a log must be replayed, in bytes.
+    pub memory: usize,
 }
 
 impl Default for TreeOptions {
@@ -68,6 +71,7 @@ impl Default for TreeOptions {
             extended_types: false,
             skip_acl: false,
             seed: Seed::default(),
+            memory: usize::MAX,
         }
     }
 }
@@ -101,6 +105,8 @@ pub struct DataTree {
     content_hashes: BTreeMap<NodeId, crc32fast::Hasher>,
     /// Characters of all paths and bytes of all data.
     data_size: i64,
+    /// See [`replayed_peak`](Self::replayed_peak).
+    peak: usize,
     snapshots: Snapshots,
     options: TreeOptions,
 }
@@ -132,6 +138,7 @@ impl DataTree {
             digest: 0,
             content_hashes: BTreeMap::new(),
             data_size: 1,
+            peak: 0,
             snapshots: Snapshots::default(),
             options,
         }

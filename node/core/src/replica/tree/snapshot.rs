@@ -8,7 +8,7 @@
 //! If the parent of such a node is not written yet, the copy waits for its turn. Each record has a whole path, so the
 //! ancestors of one node can take gigabytes.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 
 use atomic_refcell::AtomicRefCell;
 use bytes::BufMut;
@@ -24,6 +24,12 @@ pub struct SnapshotId(u64);
 
 /// A chunk ends at this many bytes, however few nodes they are.
 const CHUNK_BYTES: usize = 1 << 20;
+
+/// Nodes that are written early are kept in pieces of this size.
+const PIECE_BYTES: usize = 128 * 1024;
+
+/// The place of a copy among those that wait.
+const SAVED_BYTES: usize = 80;
 
 /// The snapshots in progress.
 #[derive(Debug, Default)]
@@ -49,7 +55,13 @@ struct Snapshot {
     head: Vec<u8>,
     /// The ACLs that are not handed out yet. They come before all nodes.
     acls: AclListing,
-    /// Nodes that are written but not yet handed out.
+    /// Nodes that were written early. In one buffer, they would be in memory twice whenever that grows or is handed out.
+    early: VecDeque<Box<[u8]>>,
+    /// Their size.
+    early_bytes: usize,
+    /// The memory of the tree's large payloads when the snapshot began.
+    large_bytes: usize,
+    /// Nodes after those that are written but not yet handed out.
     pending: Vec<u8>,
     /// The copies that wait for their turn, each with its parent. Their slots may be vacant or used again.
     saved: BTreeMap<NodeId, (NodeId, Vec<u8>)>,
@@ -61,9 +73,9 @@ struct Snapshot {
 }
 
 impl Snapshot {
-    /// A buffer that grows, or is handed out, is in memory twice for a moment.
+    /// A buffer that grows is in memory twice for a moment.
     fn copied(&self) -> usize {
-        2 * self.pending.len() + self.saved_bytes + self.acls.saved_bytes
+        self.early_bytes + 2 * self.pending.len() + self.saved_bytes + self.acls.saved_bytes
     }
 
     fn is_written(&self, id: NodeId) -> bool {
@@ -89,7 +101,7 @@ impl Snapshot {
         self.mark(id);
         match self.saved.remove(&id) {
             Some((_, record)) => {
-                self.saved_bytes -= record.capacity();
+                self.saved_bytes -= record.capacity() + SAVED_BYTES;
                 self.pending.extend_from_slice(&record);
             }
             None => self.encoder.write(nodes, acls, id, &mut self.pending),
@@ -102,11 +114,18 @@ impl Snapshot {
             return;
         }
         let Some(parent) = self.unwritten_parent(nodes, id) else {
-            return self.write(nodes, acls, id);
+            self.write(nodes, acls, id);
+            if self.pending.len() >= PIECE_BYTES {
+                self.early_bytes += self.pending.len();
+                self.early
+                    .push_back(std::mem::take(&mut self.pending).into());
+            }
+            return;
         };
         let mut record = Vec::new();
         self.encoder.write(nodes, acls, id, &mut record);
-        self.saved_bytes += record.capacity();
+        record.shrink_to_fit();
+        self.saved_bytes += record.capacity() + SAVED_BYTES;
         self.saved.insert(id, (parent, record));
     }
 
@@ -152,6 +171,10 @@ impl Snapshots {
         self.active.iter_mut().map(|(_, it)| it.get_mut())
     }
 
+    pub(super) fn are_over(&self) -> bool {
+        self.active.is_empty()
+    }
+
     pub(super) fn created(&mut self, id: NodeId) {
         for snapshot in self.each() {
             if !snapshot.saved.contains_key(&id) {
@@ -164,7 +187,7 @@ impl Snapshots {
         if self.active.is_empty() {
             return;
         }
-        self.make_room();
+        self.make_room(nodes.holes.large_bytes);
         for snapshot in self.each() {
             snapshot.save(nodes, acls, id);
         }
@@ -172,9 +195,15 @@ impl Snapshots {
 
     /// Gives up the snapshot with the most copies if all have too many. Its reader is slower than the writes, and it could come to
     /// hold a second tree.
-    fn make_room(&mut self) {
+    ///
+    /// The copy of a large node that is deleted only takes the node's place. One `multi` may delete more than any reader takes at once.
+    fn make_room(&mut self, large_bytes: usize) {
         self.copied = self.each().map(|it| it.copied()).sum();
-        if self.room.is_some_and(|room| self.copied > room)
+        let before = self.each().map(|it| it.large_bytes).max().unwrap_or(0);
+        let added = self
+            .copied
+            .saturating_sub(before.saturating_sub(large_bytes));
+        if self.room.is_some_and(|room| added > room)
             && let Some((at, _)) = self.each().enumerate().max_by_key(|(_, it)| it.copied())
         {
             self.active.remove(at);
@@ -261,6 +290,9 @@ impl DataTree {
             written,
             head,
             acls,
+            early: VecDeque::new(),
+            early_bytes: 0,
+            large_bytes: self.nodes.holes.large_bytes,
             pending: Vec::new(),
             saved: BTreeMap::new(),
             saved_bytes: 0,
@@ -281,6 +313,13 @@ impl DataTree {
         out.extend(std::mem::take(&mut snapshot.head));
         while let Some((number, list)) = snapshot.acls.next(&self.acls) {
             write_acl(number, &list, out);
+            if out.len() >= full {
+                return false;
+            }
+        }
+        while let Some(piece) = snapshot.early.pop_front() {
+            snapshot.early_bytes -= piece.len();
+            out.extend_from_slice(&piece);
             if out.len() >= full {
                 return false;
             }
@@ -310,6 +349,21 @@ impl DataTree {
     #[must_use]
     pub fn has_snapshot(&self, id: SnapshotId) -> bool {
         self.snapshots.active.iter().any(|(own, _)| *own == id)
+    }
+
+    /// True if a snapshot should be read on at once, because the copies would soon be too many. Only its reader may ask.
+    #[must_use]
+    pub fn is_snapshot_urgent(&self, id: SnapshotId) -> bool {
+        let Snapshots {
+            active,
+            room,
+            copied,
+            ..
+        } = &self.snapshots;
+        let mut own = active.iter().filter(|(own, _)| *own == id);
+        room.is_some_and(|room| *copied > room / 8)
+            && own.any(|(_, it)| it.borrow().copied() > 0)
+            && !mutant!(SnapshotWaitsForLink)
     }
 
     /// The memory of those copies.

@@ -4,8 +4,9 @@
 //! and data; the rest of its stat is implied. The others have a second slot, [`Extra`].
 
 pub(super) mod bulk;
+mod compaction;
 pub(super) mod frozen;
-mod holes;
+mod payload;
 mod prefetch;
 
 use crate::budget;
@@ -14,10 +15,11 @@ use crate::proto::data::{Stat, StatPersisted};
 use crate::zxid::Zxid;
 
 use super::acls::AclId;
-use crate::replica::index::Index;
+use super::holes::Holes;
+use crate::replica::index::{self, Index};
 use crate::replica::slab::Slab;
 use frozen::Frozen;
-use holes::Holes;
+pub(super) use payload::Payload;
 
 /// A znode's slot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -53,7 +55,10 @@ struct Znode {
 const _: () = assert!(size_of::<Znode>() <= 64);
 
 /// A slot, and a place in the index with the vacant ones around it.
-pub(super) const NODE_BYTES: usize = size_of::<Znode>() + 14;
+pub(super) const NODE_BYTES: usize = size_of::<Znode>() + index::ENTRY_BYTES;
+
+/// The second slot.
+pub(crate) const EXTRA_BYTES: usize = size_of::<Extra>();
 
 const HAS_EXTRA: u32 = 1 << 31;
 
@@ -71,6 +76,10 @@ impl Znode {
             mzxid: 0,
             payload,
         }
+    }
+
+    fn vacant() -> Self {
+        Self::new(NodeId::VACANT, AclId::OPEN, Payload(Box::default()))
     }
 
     fn extra(&self) -> Option<u32> {
@@ -120,71 +129,6 @@ struct Extra {
     pzxid: i64,
 }
 
-/// Name and data in one allocation, after a header of one to five bytes that holds the length of the name and a flag
-/// for null data.
-#[derive(Debug)]
-pub(super) struct Payload(Box<[u8]>);
-
-impl Payload {
-    #[inline]
-    pub(super) fn new(name: &[u8], data: Option<&[u8]>) -> Self {
-        let bytes = data.unwrap_or_default();
-        let mut header = (name.len() as u64) << 1 | u64::from(data.is_none());
-        let header_len = (64 - (header | 1).leading_zeros() as usize).div_ceil(7);
-        let mut payload = Vec::with_capacity(header_len + name.len() + bytes.len());
-        while header >= 0x80 {
-            payload.push(header as u8 | 0x80);
-            header >>= 7;
-        }
-        payload.push(header as u8);
-        payload.extend_from_slice(name);
-        payload.extend_from_slice(bytes);
-        Self(payload.into_boxed_slice())
-    }
-
-    fn memory(&self) -> usize {
-        budget::allocated(self.0.len())
-    }
-
-    /// The header's value, and where the name begins.
-    #[inline]
-    fn header(&self) -> (usize, usize) {
-        if let Some(byte @ ..0x80) = self.0.first().copied() {
-            return (byte.into(), 1);
-        }
-        let mut value = 0;
-        for (at, byte) in self.0.iter().enumerate() {
-            value |= usize::from(byte & 0x7f) << (7 * at);
-            if byte & 0x80 == 0 {
-                return (value, at + 1);
-            }
-        }
-        (0, 0)
-    }
-
-    pub(super) fn name(&self) -> &[u8] {
-        let (header, at) = self.header();
-        &self.0[at..at + (header >> 1)]
-    }
-
-    #[inline]
-    pub(super) fn data(&self) -> Option<&[u8]> {
-        let (header, at) = self.header();
-        (header & 1 == 0).then(|| &self.0[at + (header >> 1)..])
-    }
-
-    fn set_data(&mut self, data: Option<&[u8]>) {
-        let (header, at) = self.header();
-        let start = at + (header >> 1);
-        match data {
-            Some(data) if header & 1 == 0 && self.0.len() - start == data.len() => {
-                self.0[start..].copy_from_slice(data);
-            }
-            _ => *self = Self::new(&self.0[at..start], data),
-        }
-    }
-}
-
 /// All znodes of a tree.
 #[derive(Debug)]
 pub(super) struct Znodes {
@@ -193,7 +137,11 @@ pub(super) struct Znodes {
     index: Index<NodeId>,
     /// The memory of all payloads.
     payload_bytes: usize,
-    holes: Holes,
+    /// That of the nodes with an owner.
+    owned_payload_bytes: usize,
+    pub(super) holes: Holes,
+    /// The memory of vacant slots that the last compaction could do nothing about.
+    settled_bytes: usize,
     seed: Seed,
     /// Set while a long read is in progress.
     pub(super) frozen: Option<Box<Frozen>>,
@@ -207,7 +155,9 @@ impl Znodes {
             extras: Slab::default(),
             index: Index::default(),
             payload_bytes: 0,
+            owned_payload_bytes: 0,
             holes: Holes::default(),
+            settled_bytes: 0,
             seed,
             frozen: None,
         };
@@ -373,10 +323,12 @@ impl Znodes {
         self.extra_mut(parent).num_children -= 1;
         if let Some(extra) = extra {
             let implied = self.extras[extra];
+            if implied.owner != 0 {
+                self.owned_payload_bytes -= self.node(id).payload.memory();
+            }
             self.extras.remove(extra, implied);
         }
-        let vacant = Znode::new(NodeId::VACANT, AclId::OPEN, Payload(Box::default()));
-        let node = self.slots.remove(id.0, vacant);
+        let node = self.slots.remove(id.0, Znode::vacant());
         self.payload_bytes -= node.payload.memory();
         self.holes.freed(node.payload.memory());
         if let Some(frozen) = &mut self.frozen {
@@ -432,6 +384,9 @@ impl Znodes {
             let [old, new] =
                 [before, before.saturating_add_signed(grown as isize)].map(budget::allocated);
             self.payload_bytes = self.payload_bytes + new - old;
+            if self.owner(id) != 0 {
+                self.owned_payload_bytes = self.owned_payload_bytes + new - old;
+            }
             self.holes.freed(old);
             self.holes.taken(new);
         }
@@ -558,12 +513,16 @@ impl Znodes {
         if is_plain && node.extra().is_none() {
             return;
         }
+        let payload = node.payload.memory();
         let extra = self.extra_mut(id);
+        let [old, new] =
+            [extra.owner, stat.ephemeral_owner].map(|owner| payload * usize::from(owner != 0));
         (extra.ctime_high, extra.mtime_high) = (ctime_high, mtime_high);
         extra.cversion = stat.cversion;
         extra.aversion = stat.aversion;
         extra.owner = stat.ephemeral_owner;
         extra.pzxid = stat.pzxid.0;
+        self.owned_payload_bytes = self.owned_payload_bytes + new - old;
     }
 
     /// Bytes of the node's path; 0 for the root.

@@ -51,17 +51,16 @@ fn growth_is_refused_and_all_else_goes_on() {
         id: "name:hash".into(),
     };
     let acl = vec![Acl { perms: 31, id }].into();
+    let set_acl = Request::SetAcl {
+        path: "/a".into(),
+        acl,
+        version: -1,
+    };
+    assert_eq!(call(client, &set_acl), REFUSED);
     let mut newcomer = ensemble.client(1);
     for (request, code) in [
         (op::set("/a", vec![0; 20_000], None), REFUSED),
-        (
-            Request::SetAcl {
-                path: "/a".into(),
-                acl,
-                version: -1,
-            },
-            REFUSED,
-        ),
+        (create("/leader", 100, CreateMode::Persistent), 0),
         (create("/large", 10_000, CreateMode::Ephemeral), REFUSED),
         (op::set("/a", vec![0; 10_000], Some(0)), 0),
         (create("/locks", 0, CreateMode::Container), 0),

@@ -50,7 +50,7 @@ impl Check<'_> {
         if let Owner::Session(_) = owner {
             self.add_ephemeral(&path)?;
         }
-        self.count_created(&path, data_len, &acl, owner);
+        self.count_extra(&parent.stat);
 
         parent.stat.cversion = parent.stat.cversion.wrapping_add(1);
         parent.stat.pzxid = self.stamp.zxid;
@@ -72,6 +72,7 @@ impl Check<'_> {
             data_len,
             acl: acl.clone(),
         };
+        self.count_created(&path, &node, owner);
         self.put(&path, Some(node));
         Ok(Txn::Create(CreateTxn {
             op,

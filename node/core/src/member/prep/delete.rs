@@ -40,7 +40,7 @@ impl Check<'_> {
         if let Owner::Session(owner) = self.owner(&node) {
             self.remove_ephemeral(owner, &path);
         }
-        self.count_node(&path, Some(node.data_len), None);
+        self.count_deleted(&path, &node);
         self.note_delete(&path);
         Ok(Txn::Delete { path })
     }
@@ -56,6 +56,7 @@ impl Check<'_> {
         if matches!(self.owner(&node), Owner::Session(_)) {
             return Err(ErrorCode::BAD_VERSION);
         }
+        self.count_deleted(&path, &node);
         self.note_delete(&path);
         Ok(Txn::DeleteContainer { path })
     }
@@ -80,6 +81,7 @@ impl Check<'_> {
                 node.is_some_and(|node| node.stat.ephemeral_owner == owner)
             });
         }
+        self.count_closed(paths.iter());
         for path in &paths {
             self.note_delete(path);
         }

@@ -10,6 +10,7 @@ pub(crate) mod create;
 pub(crate) mod delete;
 mod ephemerals;
 mod growth;
+mod ledger;
 pub(crate) mod multi;
 pub mod overlay;
 mod quota;
@@ -23,7 +24,7 @@ use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
 
-use self::room::{Demand, Room};
+use self::room::{Demand, NO_ROOM, Room};
 use crate::hash::Seed;
 use crate::jute::{DecodeError, Reader};
 use crate::limits::{self, Limit};
@@ -128,6 +129,7 @@ pub(crate) struct Check<'a> {
     growth: &'a mut Growth<SessionId>,
     usage: &'a mut Usage,
     room: &'a mut Room,
+    /// That of the current operation.
     demand: Demand,
     /// The last ACL in the demand. A multi often has thousands of nodes with the same.
     counted_acl: Option<AclList>,
@@ -165,7 +167,7 @@ impl Prep {
 
     /// Refuses growth beyond this size of the replica, in bytes. At first there is no limit.
     pub fn limit_tree(&mut self, bytes: Option<usize>) {
-        self.room.set_limit(bytes);
+        self.room.limit = bytes;
     }
 
     /// Returns and clears the limit that a request has reached.
@@ -366,10 +368,12 @@ impl Check<'_> {
     ) -> Result<Txn, ErrorCode> {
         let changes = self.overlay.len();
         let mut txn = check(self);
-        if txn.is_ok()
-            && let Err(code) = self.take_room()
+        if let Ok(checked) = &txn
+            && self
+                .take_room(std::slice::from_ref(checked), &[self.demand])
+                .is_err()
         {
-            txn = Err(code);
+            txn = Err(NO_ROOM);
         }
         if txn.is_err() {
             self.roll_back(changes);

@@ -1,5 +1,6 @@
 //! `multi`: all or nothing.
 
+use super::room::NO_ROOM;
 use super::{Check, click_house, error};
 use crate::proto::client::Request;
 use crate::proto::code::ErrorCode;
@@ -12,7 +13,7 @@ impl Check<'_> {
         let changes = self.overlay.len();
         let mut failed = false;
         let mut txns = Vec::with_capacity(ops.len());
-        let mut first_growth = None;
+        let mut demands = Vec::with_capacity(ops.len());
         for op in ops {
             if failed {
                 txns.push(error(ErrorCode::RUNTIME_INCONSISTENCY));
@@ -22,13 +23,11 @@ impl Check<'_> {
                 failed = true;
                 error(code)
             }));
-            first_growth = first_growth.or((self.demand.bytes > 0).then(|| txns.len() - 1));
+            demands.push(std::mem::take(&mut self.demand));
         }
-        if let Some(at) = first_growth.filter(|_| !failed)
-            && let Err(code) = self.take_room()
-        {
+        if !failed && let Err(at) = self.take_room(&txns, &demands) {
             txns[at..].fill(error(ErrorCode::RUNTIME_INCONSISTENCY));
-            txns[at] = error(code);
+            txns[at] = error(NO_ROOM);
             failed = true;
         }
         if failed {

@@ -23,7 +23,7 @@ impl Check<'_> {
         node.stat.version = next_version(node.stat.version, version)?;
         node.stat.mzxid = self.stamp.zxid;
         node.stat.mtime = self.stamp.time;
-        self.count_node(&path, Some(node.data_len), Some(data_len));
+        self.count_resized(&path, &node, data_len);
         node.data_len = data_len;
         let version = node.stat.version;
         self.put(&path, Some(node));
@@ -44,6 +44,7 @@ impl Check<'_> {
         let acl = self.fix_up(list)?;
         let mut node = self.node(&path).ok_or(ErrorCode::NO_NODE)?;
         self.permit(&node, perms::ADMIN)?;
+        self.count_extra(&node.stat);
         node.stat.aversion = next_version(node.stat.aversion, version)?;
         self.count_acl(&acl);
         node.acl = acl.clone();

@@ -1,0 +1,164 @@
+//! Tells those who fill a nearly full tree from those who have added little.
+//!
+//! A session alone does not tell, because a client can have another at any time. So each write also counts for its place in the tree,
+//! on up to three accounts for each name in its path. A write to `/jobs/run-17`, where `/jobs` is old, has these:
+//!
+//! | account | shared with | may take of the reserve that is left |
+//! |---|---|---|
+//! | `/jobs`, whatever its digits are | `/jobs2/a` | 1/4 |
+//! | `/jobs` | `/jobs/old/a` | 1/5 |
+//! | all that is new in `/jobs` | `/jobs/b`, `/jobs/new/a` | 1/6 |
+//! | `/jobs/run-`, whatever its digits are | `/jobs/run-18` | 1/7 |
+//! | `/jobs/run-17` | | 1/8 |
+//!
+//! The narrower an account, the earlier it ends. So a runaway is stopped before the accounts that it shares with its neighbours.
+//! And each may only take a fraction of what is left, as the queues of a network switch share its buffer. So something is left however
+//! many run away, and however often a new leader begins with a blank ledger.
+
+use std::collections::BTreeMap;
+use std::hash::{BuildHasher, Hasher};
+
+use crate::replica::tree::DataTree;
+use crate::zxid::{SessionId, Zxid};
+
+/// What sessions have added since the tree became nearly full, and what places have got from the reserve.
+#[derive(Debug)]
+pub(super) struct Ledger {
+    /// Nodes from this zxid on are new. They open no accounts that would escape those of their parent.
+    since: Zxid,
+    /// The accounts that have any bytes, by their hash.
+    balances: BTreeMap<u64, Balance>,
+    /// The balances before the changes of the current request.
+    undo: Vec<(u64, Balance)>,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+struct Balance {
+    bytes: usize,
+    /// The reserve that was left at the first charge. If the share shrank with the reserve, a runaway that is stopped would come to
+    /// exceed the accounts of its neighbours, too.
+    left_then: usize,
+}
+
+/// The accounts of one write.
+pub(super) struct Accounts {
+    session: u64,
+    /// Each with the divisor of its share.
+    places: Vec<(u64, usize)>,
+}
+
+impl Ledger {
+    pub(super) fn new(since: Zxid) -> Self {
+        Self {
+            since,
+            balances: BTreeMap::new(),
+            undo: Vec::new(),
+        }
+    }
+
+    /// Begins a request. If there are too many accounts, this drops the smaller half, which stop nobody.
+    pub(super) fn begin(&mut self) {
+        self.undo = Vec::new();
+        if self.balances.len() > ACCOUNTS_MAX {
+            let mut all = Vec::from_iter(self.balances.values().map(|it| it.bytes));
+            let at = all.len() - ACCOUNTS_MAX / 2;
+            let least = *all.select_nth_unstable(at).1;
+            self.balances.retain(|_, it| it.bytes > least);
+        }
+    }
+
+    /// Undoes the charges of the current request.
+    pub(super) fn roll_back(&mut self) {
+        while let Some((account, balance)) = self.undo.pop() {
+            self.set(account, balance);
+        }
+    }
+
+    pub(super) fn accounts(&self, tree: &DataTree, session: SessionId, path: &str) -> Accounts {
+        let seed = tree.options().seed;
+        let (mut places, mut above, mut end, mut is_old) =
+            (Vec::new(), seed.build_hasher(), 0, true);
+        for (depth, name) in path.split('/').skip(1).take(DEPTH_MAX).enumerate() {
+            let mut open = |kind: usize, text: &mut dyn Iterator<Item = u8>| {
+                let mut hash = above;
+                hash.write_usize(kind);
+                text.for_each(|byte| hash.write_u8(byte));
+                places.push((hash.finish(), FIRST_DIVISOR + 3 * depth + kind));
+            };
+            end += 1 + name.len();
+            let was_old = |path| {
+                tree.get(path)
+                    .is_some_and(|it| it.persisted().czxid < self.since)
+            };
+            if is_old && (end == path.len() || !was_old(&path[..end])) {
+                is_old = false;
+                open(0, &mut std::iter::empty());
+            }
+            let name = &name.as_bytes()[..name.len().min(NAME_MAX)];
+            open(
+                1,
+                &mut name.iter().copied().filter(|it| !it.is_ascii_digit()),
+            );
+            open(2, &mut name.iter().copied());
+            above.write(name);
+            above.write_u8(b'/');
+        }
+        let session = seed.hash_one(session.0);
+        Accounts { session, places }
+    }
+
+    /// True if all these accounts can take more bytes, while this much of the reserve is left.
+    pub(super) fn has_added_little(&self, accounts: &Accounts, bytes: isize, left: usize) -> bool {
+        let fits = |&(account, divisor): &(u64, usize)| {
+            let balance = self.get(account);
+            let share = balance.left_then.max(left) / divisor;
+            balance.bytes.saturating_add_signed(bytes) <= share.min(left / 2)
+        };
+        fits(&(accounts.session, FIRST_DIVISOR))
+            && (accounts.places.iter().all(fits) || mutant!(NewSessionIsForgiven))
+            && !mutant!(FullTreeRefusesAll)
+    }
+
+    pub(super) fn charge_session(&mut self, accounts: &Accounts, bytes: isize, left: usize) {
+        self.charge(accounts.session, bytes, left);
+    }
+
+    pub(super) fn charge_places(&mut self, accounts: &Accounts, bytes: isize, left: usize) {
+        for (account, _) in &accounts.places {
+            self.charge(*account, bytes, left);
+        }
+    }
+
+    /// Nobody saves up: a delete only lowers an account to zero.
+    fn charge(&mut self, account: u64, bytes: isize, left: usize) {
+        let before = self.get(account);
+        if before.bytes > 0 || bytes > 0 {
+            self.undo.push((account, before));
+            let after = Balance {
+                bytes: before.bytes.saturating_add_signed(bytes),
+                left_then: before.left_then.max(left),
+            };
+            self.set(account, after);
+        }
+    }
+
+    fn get(&self, account: u64) -> Balance {
+        self.balances.get(&account).copied().unwrap_or_default()
+    }
+
+    fn set(&mut self, account: u64, balance: Balance) {
+        match balance.bytes {
+            0 => self.balances.remove(&account),
+            _ => self.balances.insert(account, balance),
+        };
+    }
+}
+
+/// The share of a session, and of all that is new in the root.
+const FIRST_DIVISOR: usize = 3;
+
+// These bound the work for one write. Applications differ early in their paths.
+const DEPTH_MAX: usize = 6;
+const NAME_MAX: usize = 128;
+
+const ACCOUNTS_MAX: usize = 4096;

@@ -4,6 +4,7 @@
 //! piece by piece while it is sent, and later packets wait behind it. Once a learner is far behind, the queue only
 //! names its transactions, and the writer takes them from the log.
 
+pub(crate) mod feed;
 pub(crate) mod logged;
 
 use std::collections::VecDeque;
@@ -21,7 +22,7 @@ use tokio::io::{AsyncWrite, AsyncWriteExt};
 use tokio::sync::Notify;
 
 use crate::backlog::BacklogReader;
-use crate::shared::ActiveSnapshot;
+use feed::SnapshotFeed;
 use logged::{LogFeed, Pieces, Run};
 
 /// String that follows the tree in a SNAP stream.
@@ -32,7 +33,7 @@ pub struct CatchUp {
     /// The zxid for the SNAP packet.
     pub zxid: Zxid,
     /// The tree.
-    pub snapshot: ActiveSnapshot,
+    pub snapshot: SnapshotFeed,
     /// The encoded packets of the DIFF; `None` if the log cannot provide them.
     pub diff: Pin<Box<dyn Future<Output = Option<Pieces>> + Send>>,
 }
@@ -69,6 +70,8 @@ struct Queue {
     proposed: VecDeque<(Zxid, u64)>,
     /// End of the last packet that is committed.
     committed: u64,
+    /// The bytes of snapshots that were sent. A link that carries all writes may have fallen behind by that much meanwhile.
+    excused: usize,
     closing: bool,
     /// An empty buffer that was sent before. A new one would be copied several times while it grows.
     spare: BytesMut,
@@ -162,7 +165,9 @@ impl Link {
             }
         }
         queue.note(packet);
-        queue.logged == 0 || queue.lag() <= allowed.in_all && queue.overhead() <= allowed.in_memory
+        queue.logged == 0
+            || queue.lag() <= allowed.in_all + queue.excused
+                && queue.overhead() <= allowed.in_memory
     }
 
     /// The memory of the queue.
@@ -302,7 +307,7 @@ async fn send_piece(
 async fn send_catch_up(
     stream: &mut (impl AsyncWrite + Unpin),
     link: &Link,
-    catch_up: CatchUp,
+    mut catch_up: CatchUp,
     progress: &mut impl FnMut(),
 ) -> io::Result<()> {
     let mut send = async |piece: &[u8]| {
@@ -322,12 +327,8 @@ async fn send_catch_up(
     let mut frame = BytesMut::new();
     Packet::Snap(catch_up.zxid).encode(&mut frame);
     send(&frame.split()).await?;
-    let (mut piece, mut done) = (Vec::new(), false);
-    while !done {
-        piece.clear();
-        let chunk = catch_up.snapshot.chunk(&mut piece);
-        done = chunk
-            .ok_or_else(|| io::Error::other("the tree has changed faster than it was sent"))?;
+    while let Some(piece) = catch_up.snapshot.next().await? {
+        link.queue.lock().excused += piece.len();
         send(&piece).await?;
     }
     SIGNATURE.to_owned().write(&mut frame);
@@ -380,6 +381,17 @@ mod tests {
         assert!(sent == expected && large.data.is_unique());
         let queue = link.queue.lock();
         assert_eq!([queue.taken, queue.end], [sent.len() as u64; 2]);
+    }
+
+    #[test]
+    fn writes_that_are_committed_one_by_one_take_no_memory_while_they_wait() {
+        let (link, allowed) = (Link::default(), lag(1, 100));
+        for zxid in (1..100_000).map(Zxid) {
+            let data = Bytes::from_static(&[7; 100]);
+            assert!(link.push(&Packet::Proposal(Proposal { zxid, data }), allowed));
+            assert!(link.push(&Packet::Commit(Zxid(zxid.0 - 1)), allowed));
+        }
+        assert!(link.bytes() < 2 << 20);
     }
 
     #[test]

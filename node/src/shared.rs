@@ -203,10 +203,10 @@ impl Shared {
 
     /// Starts a snapshot of what the replica holds now.
     pub fn begin_snapshot(self: &Arc<Self>) -> ActiveSnapshot {
-        let total = self.budget().total;
+        let mut budget = self.budget();
         let mut replica = self.replica.write();
-        let tree = replica.memory_bytes();
-        replica.limit_copies(Budget { total, tree }.of(Share::Snapshots));
+        budget.tree = replica.memory_bytes();
+        replica.limit_copies(budget.of(Share::Snapshots));
         ActiveSnapshot {
             zxid: replica.last_zxid(),
             digest: replica.tree().digest(),
@@ -301,6 +301,13 @@ impl ActiveSnapshot {
         let is_current = self.shared.generation.load(Ordering::Relaxed) == self.generation
             && replica.tree().has_snapshot(self.id);
         is_current.then(|| replica.snapshot_chunk(self.id, SNAPSHOT_NODES, piece))
+    }
+
+    /// True if it will be given up unless it is read on at once.
+    pub(crate) fn is_urgent(&self) -> bool {
+        let replica = self.shared.replica.read();
+        self.shared.generation.load(Ordering::Relaxed) == self.generation
+            && replica.tree().is_snapshot_urgent(self.id)
     }
 
     /// Starts the snapshot again, with what the same replica holds now. `None` if the replica was replaced.

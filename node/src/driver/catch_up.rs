@@ -9,13 +9,14 @@ use node_core::zxid::Zxid;
 
 use super::Driver;
 use crate::inbox::Received;
+use crate::link::feed::SnapshotFeed;
 use crate::link::{CatchUp, logged};
 
 impl Driver {
     pub(super) fn catch_up(&mut self, link: LinkId, zxid: Zxid, diff: Option<Box<LoggedDiff>>) {
         let shared = self.shared.clone();
         let (snapshot, diff) = (
-            shared.begin_snapshot(),
+            SnapshotFeed::begin(shared.clone()),
             diff.and_then(|it| logged::read_diff(&shared, *it)),
         );
         let diff = Box::pin(async move {

@@ -18,51 +18,84 @@ use crate::storage::files::Dir;
 use crate::storage::recovery;
 use crate::storage::shipping::Bookmark;
 
-/// Packets of one kind, for zxids without a gap.
+/// Transactions without a gap, and commits without a gap. A follower gets both in turn, so one run holds both: otherwise the list of runs
+/// would grow with each write.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Run {
-    kind: Kind,
-    first: Zxid,
-    last: Zxid,
+    /// True if the transactions go to an observer.
+    informs: bool,
+    transactions: Span,
+    commits: Span,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Kind {
-    Proposal,
-    Inform,
-    Commit,
+/// The zxids from `first` up to, but without, `end`.
+#[derive(Clone, Copy, Debug, Default)]
+struct Span {
+    first: i64,
+    end: i64,
+}
+
+impl Span {
+    fn first(self) -> Option<Zxid> {
+        (self.first < self.end).then_some(Zxid(self.first))
+    }
+
+    /// Both as one, unless there is a gap.
+    fn joined(self, next: Self) -> Option<Self> {
+        match (self.first(), next.first()) {
+            (None, _) => Some(next),
+            (_, None) => Some(self),
+            _ => (self.end == next.first).then_some(Self {
+                end: next.end,
+                ..self
+            }),
+        }
+    }
 }
 
 impl Run {
     /// The run of one packet, and the length of that packet. `None` if the log cannot stand in for it.
     pub(super) fn of(packet: &Packet) -> Option<(Self, usize)> {
-        let (kind, zxid, bytes) = match packet {
-            Packet::Proposal(it) => (Kind::Proposal, it.zxid, it.data.len()),
-            Packet::Inform(it) => (Kind::Inform, it.zxid, it.data.len()),
-            Packet::Commit(zxid) => (Kind::Commit, *zxid, 0),
+        let one = |zxid: Zxid| Span {
+            first: zxid.0,
+            end: zxid.0 + 1,
+        };
+        let (transactions, commits, bytes) = match packet {
+            Packet::Proposal(it) | Packet::Inform(it) => {
+                (one(it.zxid), Span::default(), it.data.len())
+            }
+            Packet::Commit(zxid) => (Span::default(), one(*zxid), 0),
             _ => return None,
         };
-        Some((
-            Self {
-                kind,
-                first: zxid,
-                last: zxid,
-            },
-            BARE_LEN + bytes,
-        ))
+        let informs = matches!(packet, Packet::Inform(_));
+        let run = Self {
+            informs,
+            transactions,
+            commits,
+        };
+        Some((run, BARE_LEN + bytes))
     }
 
     /// Appends a run that continues this one. Returns false for any other.
     pub(super) fn join(&mut self, next: Self) -> bool {
-        let continues = self.kind == next.kind && self.last.0 + 1 == next.first.0;
-        if continues {
-            self.last = next.last;
+        let transactions = self.transactions.joined(next.transactions);
+        match transactions.zip(self.commits.joined(next.commits)) {
+            Some(both) if self.informs == next.informs => (self.transactions, self.commits) = both,
+            _ => return false,
         }
-        continues
+        true
     }
 
     pub(super) fn is_empty(self) -> bool {
-        self.first > self.last
+        self.transactions.first().or(self.commits.first()).is_none()
+    }
+
+    /// Takes the next commit, if its proposal has gone out. It may so pass later proposals, as if the quorum had been faster.
+    fn take_commit(&mut self) -> Option<Zxid> {
+        let is_proposed = |zxid: &Zxid| self.transactions.first().is_none_or(|next| *zxid < next);
+        let zxid = self.commits.first().filter(is_proposed)?;
+        self.commits.first += 1;
+        Some(zxid)
     }
 }
 
@@ -92,15 +125,21 @@ impl LogFeed {
     /// Takes some packets off the front of a run. They may be none, if the log is not that far yet.
     pub(super) async fn piece(&mut self, run: &mut Run) -> io::Result<BytesMut> {
         let mut piece = BytesMut::new();
-        while !run.is_empty() && piece.len() < limits::SOCKET_READ_BYTES {
-            let packet = match run.kind {
-                Kind::Proposal => self.record(run.first).await?.map(Packet::Proposal),
-                Kind::Inform => self.record(run.first).await?.map(Packet::Inform),
-                Kind::Commit => Some(Packet::Commit(run.first)),
+        while piece.len() < limits::SOCKET_READ_BYTES {
+            let packet = if let Some(zxid) = run.take_commit() {
+                Packet::Commit(zxid)
+            } else if let Some(zxid) = run.transactions.first()
+                && let Some(found) = self.record(zxid).await?
+            {
+                run.transactions.first += 1;
+                match run.informs {
+                    true => Packet::Inform(found),
+                    false => Packet::Proposal(found),
+                }
+            } else {
+                break;
             };
-            let Some(packet) = packet else { break };
             packet.encode(&mut piece);
-            run.first.0 += 1;
         }
         Ok(piece)
     }
@@ -191,4 +230,37 @@ fn log_dir(shared: &Shared) -> Dir {
         shared.files.clone(),
         shared.config.data_log_dir.join(VERSION_DIR),
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn each_commit_of_a_run_follows_its_proposal() {
+        let proposal = |zxid| Proposal {
+            zxid: Zxid(zxid),
+            data: vec![7].into(),
+        };
+        let packet = |n: i64| match n > 0 {
+            true => Packet::Proposal(proposal(n)),
+            false => Packet::Commit(Zxid(-n)),
+        };
+        let run_of = |n| Run::of(&packet(n)).unwrap().0;
+        let mut run = run_of(5);
+        assert!(
+            [6, -4, 7, -5, -6, 8]
+                .into_iter()
+                .all(|n| run.join(run_of(n)))
+        );
+        assert!(!run.join(run_of(10)) && !run.join(run_of(-8)));
+        let mut log = LogFeed::new(Dir::real("unused"), || Zxid::ZERO);
+        log.ahead = Vec::from_iter((5..=8).map(proposal)).into_iter();
+        let mut expected = BytesMut::new();
+        for n in [-4, 5, -5, 6, -6, 7, 8] {
+            packet(n).encode(&mut expected);
+        }
+        assert_eq!(log.piece(&mut run).await.unwrap(), expected);
+        assert!(run.is_empty());
+    }
 }

@@ -1,10 +1,12 @@
 //! A leader's snapshot on its way to a learner's memory. The learner keeps its own tree until all has arrived, and may have no room for two.
+//! The leader puts here what it must read from its tree before the link takes it.
 
 use std::io::{Read, Write};
 use std::path::PathBuf;
 
 use node_core::limits;
 use node_core::replica::tree::{Restored, TreeOptions};
+use parking_lot::Mutex;
 
 use super::loader::Loader;
 use super::{Fed, SnapshotBody, body};
@@ -24,6 +26,9 @@ pub struct Spool {
 impl Spool {
     /// Begins an empty one.
     pub fn create(dir: &Dir) -> Result<Self, StorageError> {
+        /// All have one name for a moment.
+        static NAME: Mutex<()> = Mutex::new(());
+        let _name = NAME.lock();
         let path = dir.join("zookeeper-node.spool");
         let writer = Stream::new(dir.write(&path, Open::Empty)?);
         let reader = dir.read(&path)?;
@@ -50,6 +55,14 @@ impl Spool {
             self.unflushed = 0;
         }
         Ok(())
+    }
+
+    /// Takes the oldest bytes that were not read yet. There are none if all were.
+    pub fn read(&mut self, most: usize) -> Result<Vec<u8>, StorageError> {
+        let mut piece = Vec::with_capacity(most);
+        let read = (&mut self.reader).take(most as u64).read_to_end(&mut piece);
+        read.map_err(StorageError::io("read", &self.path))?;
+        Ok(piece)
     }
 
     /// Builds the tree, on several cores.

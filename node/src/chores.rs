@@ -42,6 +42,14 @@ pub(crate) fn start(shared: &Arc<Shared>, report: &Report) {
                 Err(error) => tracing::debug!(%error, "cannot read the memory limit: it stays"),
             },
         );
+        repeat(
+            shared,
+            READ_MEMORY_LIMIT_EVERY,
+            |shared| match memory_limit::in_sockets(&*shared.files) {
+                Ok(bytes) => shared.memory.set_in_sockets(bytes),
+                Err(error) => tracing::debug!(%error, "cannot read the memory of sockets"),
+            },
+        );
     }
 }
 

@@ -13,6 +13,28 @@ pub(crate) fn of_system(files: &dyn FileSystem) -> io::Result<usize> {
     Ok(saturated(limit.unwrap_or(u64::MAX).min(of_machine())))
 }
 
+/// The buffers of sockets that count against the limit. Only version 2 of control groups charges them. This blocks.
+pub(crate) fn in_sockets(files: &dyn FileSystem) -> io::Result<usize> {
+    let groups = read(files, Path::new("/proc/self/cgroup"))?;
+    // A container may see its own group at the top, whatever the path says. The machine's top has no `memory.max`.
+    for group in [own_group(&groups, ""), Path::new("")] {
+        let dir = Path::new("/sys/fs/cgroup").join(group);
+        if !read(files, &dir.join("memory.max"))?.is_empty() {
+            let stat = read(files, &dir.join("memory.stat"))?;
+            let bytes = stat
+                .lines()
+                .find_map(|it| it.strip_prefix("sock ")?.parse().ok());
+            return Ok(bytes.unwrap_or(0));
+        }
+    }
+    Ok(0)
+}
+
+/// True if no control group limits this much memory, so that it is all of the machine's.
+pub(crate) fn is_of_machine(bytes: usize) -> bool {
+    bytes == saturated(of_machine())
+}
+
 /// The limit to begin with. If the system's cannot be read, the next attempt corrects it.
 pub(crate) fn at_start(files: &dyn FileSystem, configured: Option<usize>) -> usize {
     configured
@@ -37,20 +59,27 @@ fn of_machine() -> u64 {
 /// form `ID:CONTROLLERS:PATH`. A container may see its own group at the top, whatever the path says.
 fn of_groups(files: &dyn FileSystem, mount: &Path, groups: &str) -> io::Result<Option<u64>> {
     let mut limits = Vec::new();
-    for (controller, file) in [("", "memory.max"), ("memory", "memory.limit_in_bytes")] {
-        let own = groups.lines().find_map(|line| {
-            let (controllers, path) = line.split_once(':')?.1.split_once(":/")?;
-            controllers
-                .split(',')
-                .any(|it| it == controller)
-                .then_some(path)
-        });
-        for group in Path::new(own.unwrap_or_default()).ancestors() {
+    for (controller, file) in [
+        ("", "memory.max"),
+        // Beyond it the kernel throttles the process, which is as bad for a server as its end.
+        ("", "memory.high"),
+        ("memory", "memory.limit_in_bytes"),
+    ] {
+        for group in own_group(groups, controller).ancestors() {
             let text = read(files, &mount.join(controller).join(group).join(file))?;
             limits.extend(text.trim().parse::<u64>());
         }
     }
     Ok(limits.into_iter().min())
+}
+
+fn own_group<'a>(groups: &'a str, controller: &str) -> &'a Path {
+    let own = groups.lines().find_map(|line| {
+        let (controllers, path) = line.split_once(':')?.1.split_once(":/")?;
+        let is_it = controllers.split(',').any(|it| it == controller);
+        is_it.then_some(path)
+    });
+    Path::new(own.unwrap_or_default())
 }
 
 /// A short file of the kernel; empty if this process has none. Other errors, such as too many open files, must not lift a limit.
@@ -81,6 +110,7 @@ mod tests {
     fn the_lowest_limit_on_the_way_to_the_own_control_group_counts() {
         for (start, top, file, none) in [
             ("0::", "", "memory.max", "max"),
+            ("0::", "", "memory.high", "max"),
             (
                 "4:memory:",
                 "memory",

@@ -50,6 +50,7 @@ impl Held {
 pub struct Memory {
     limit: AtomicUsize,
     held: AtomicUsize,
+    in_sockets: AtomicUsize,
 }
 
 impl Memory {
@@ -59,7 +60,17 @@ impl Memory {
         Self {
             limit: limit.into(),
             held: AtomicUsize::new(0),
+            in_sockets: AtomicUsize::new(0),
         }
+    }
+
+    /// The buffers of all sockets, as far as the kernel charges them to this server's memory limit.
+    pub(crate) fn in_sockets(&self) -> usize {
+        self.in_sockets.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn set_in_sockets(&self, bytes: usize) {
+        self.in_sockets.store(bytes, Ordering::Relaxed);
     }
 
     pub(crate) fn set_limit(&self, bytes: usize) {

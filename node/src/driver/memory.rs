@@ -16,15 +16,21 @@ pub(super) struct Memory {
     /// The next time to tell people of the state.
     reports_at: Instant,
     warned_at: Option<Instant>,
+    /// The tree's largest size since this has last asked for a snapshot.
+    peak: usize,
+    /// When the tree last became clearly smaller, and its size since.
+    shrunk: (Instant, usize),
 }
 
 impl Memory {
-    pub(super) fn new(budget: Budget) -> Self {
+    pub(super) fn new(budget: Budget, peak: usize) -> Self {
         Self {
             budget,
             waiting: Vec::new(),
             reports_at: Instant::now(),
             warned_at: None,
+            peak,
+            shrunk: (Instant::now(), peak),
         }
     }
 }
@@ -75,7 +81,13 @@ impl Driver {
 
     pub(super) fn divide_memory(&mut self) {
         let (shared, settings) = (&self.shared, &self.shared.config.sessions);
-        self.memory.budget.tree = shared.replica.read().memory_bytes();
+        let (budget, replica) = (&mut self.memory.budget, shared.replica.read());
+        budget.tree = replica.memory_bytes();
+        budget.vacant = replica.tree().vacant_bytes();
+        budget.beside = shared.memory.in_sockets();
+        let copies = replica.tree().copied_bytes();
+        budget.beside += copies.saturating_sub(budget.of(Share::Snapshots));
+        drop(replica);
         self.memory.reports_at = Instant::now() + REPORT_EVERY;
         let budget = self.memory.budget;
         shared.memory.set_limit(
@@ -92,14 +104,9 @@ impl Driver {
                 .fit(budget.of(Share::Connections) / CONNECTION_BYTES);
         }
         self.links.set_budget(budget);
-        // Vacant slots lower the limit instead of adding to the tree, so that each delete still makes room.
-        let vacant = shared.replica.read().tree().vacant_bytes();
-        let tree_limit = budget
-            .tree_limit()
-            .saturating_sub(vacant.saturating_sub(budget.slack()));
         self.server.limit_memory(
             budget.of(Share::History),
-            settings.enforces_memory.then_some(tree_limit),
+            settings.enforces_memory.then_some(budget.tree_limit()),
         );
         let peer = self.server.member().peer();
         let used = MemoryUse {
@@ -110,6 +117,29 @@ impl Driver {
         };
         shared.status.lock().memory = used;
         self.warn_if_nearly_full(used.tree_limit.unwrap_or(budget.tree_limit()));
+        self.replace_outgrown_snapshot();
+    }
+
+    /// True if a start would need much more memory than the tree takes now, because it loads what was deleted since the last snapshot.
+    /// The limit may be lowered to fit the tree, and then every start would be killed.
+    pub(super) fn has_shrunk(&self) -> bool {
+        let tree = self.shared.replica.read().memory_bytes();
+        self.disk.is_some() && self.memory.peak > tree + tree / 8 + SHRUNK_BYTES
+    }
+
+    /// Takes a snapshot once a clean-up is over.
+    fn replace_outgrown_snapshot(&mut self) {
+        let (now, tree) = (Instant::now(), self.memory.budget.tree);
+        self.memory.peak = self.memory.peak.max(tree);
+        let (at, size) = &mut self.memory.shrunk;
+        if tree + SHRUNK_BYTES / 8 < *size {
+            (*at, *size) = (now, tree);
+        }
+        *size = tree.max(*size);
+        if now - *at >= SHRUNK_FOR && self.has_shrunk() {
+            self.memory.peak = tree;
+            self.server.request_snapshot();
+        }
     }
 
     fn warn_if_nearly_full(&mut self, limit: usize) {
@@ -137,6 +167,10 @@ impl Driver {
 
 /// The shares follow the tree in this many steps of the whole memory.
 const STEPS: usize = 256;
+
+/// A start has this much to spare, because it has no clients.
+const SHRUNK_BYTES: usize = 4 << 20;
+const SHRUNK_FOR: Duration = Duration::from_secs(1);
 
 const REPORT_EVERY: Duration = Duration::from_millis(200);
 const WARN_EVERY: Duration = Duration::from_secs(300);

@@ -61,3 +61,22 @@ fn a_client_that_reads_nothing_loses_its_session() {
     wait("it ends", || ensemble.count(1, "global_sessions") == 0);
     assert!(!has_session(&ensemble, &client));
 }
+
+/// With version 2 of control groups, the kernel charges those bytes to the server.
+#[test]
+#[cfg(target_os = "linux")]
+fn a_client_that_reads_nothing_leaves_little_in_the_kernel() {
+    let (ensemble, mut client) = start();
+    fill(&mut client);
+    let port = format!(":{:04X}", ensemble.connect(1).peer_addr().unwrap().port());
+    let sockets = std::fs::read_to_string("/proc/net/tcp").unwrap();
+    let unsent = sockets.lines().filter_map(|line| {
+        let fields = Vec::from_iter(line.split_whitespace());
+        let (bytes, _) = fields[4]
+            .split_once(':')
+            .filter(|_| fields[1].ends_with(&port))?;
+        usize::from_str_radix(bytes, 16).ok()
+    });
+    let most = unsent.max().unwrap();
+    assert!((1..256 * 1024).contains(&most), "{most}");
+}

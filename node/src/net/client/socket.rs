@@ -30,6 +30,11 @@ use crate::threads;
 static HANDSHAKES: LazyLock<Handshakes> =
     LazyLock::new(|| Handshakes::new(threads::processors() - 1));
 
+/// A socket takes no more answers while it has this much that it cannot send. The kernel would keep 4 MiB for each client that reads
+/// nothing, and a container pays for that. In the outbox they are counted. What is on its way does not count, so no link is slowed down.
+#[cfg(target_os = "linux")]
+const UNSENT_BYTES: u32 = 64 * 1024;
+
 pub(super) struct Socket {
     pub(super) stream: TcpStream,
     /// Boxed, because it is several times as large as all the rest of a connection.
@@ -274,8 +279,12 @@ impl Tls {
     }
 }
 
-/// Applies the settings of a client port. Its connections inherit the keepalive.
+/// Applies the settings of a client port. Its connections inherit the keepalive, and the limit on unsent bytes.
 pub(super) fn configure(listener: &TcpListener, settings: &Sessions) {
+    #[cfg(target_os = "linux")]
+    if let Err(error) = socket2::SockRef::from(listener).set_tcp_notsent_lowat(UNSENT_BYTES) {
+        tracing::warn!(%error, "the system refuses TCP_NOTSENT_LOWAT: each client that reads nothing can take megabytes outside the memory budget");
+    }
     let listens = settings
         .backlog
         .map_or(Ok(()), |most| rustix::net::listen(listener, most));

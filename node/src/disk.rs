@@ -258,7 +258,9 @@ impl Disk {
     /// Loads the replica from disk again.
     pub fn reload(&self) -> Result<(), StorageError> {
         self.shared.free_replica();
-        let recovered = store::recover(&self.dirs, None, &self.options)?;
+        let mut options = self.options.clone();
+        options.tree.memory = self.shared.budget().total;
+        let recovered = store::recover(&self.dirs, None, &options)?;
         self.shared.replace_replica(recovered.replica);
         Ok(())
     }

@@ -411,6 +411,7 @@ impl Start {
     ) -> anyhow::Result<Self> {
         let mut options = disk::store_options(config, tree_options);
         options.recent_bytes = budget.of(Share::History);
+        options.tree.memory = budget.total;
         let opened = store::open(files, &options)?;
         let peer = Recovered {
             accepted_epoch: opened.epochs.epochs().accepted,
@@ -558,6 +559,7 @@ pub(crate) fn tree_options(config: &Config) -> TreeOptions {
         extended_types: config.features.extended_types,
         skip_acl: config.access.skip_acl,
         seed: Seed(chance.hash_one(0), chance.hash_one(1)),
+        ..TreeOptions::default()
     }
 }
 

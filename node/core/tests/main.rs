@@ -3,6 +3,7 @@
 #![expect(clippy::unwrap_used, reason = "tests may panic")]
 
 mod bounded_work;
+mod compaction;
 mod cpu_time;
 mod dialects;
 mod election;
@@ -17,6 +18,7 @@ mod prep_model;
 mod protocol_examples;
 mod read;
 mod replica;
+mod room;
 mod setups;
 mod snapshot_times;
 mod stored_data;

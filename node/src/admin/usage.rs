@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 use zoo::usage::{Fill, Usage};
 
 use super::{facts, shedding};
+use crate::memory_limit;
 use crate::metrics::{Requests, Sampled};
 use crate::shared::Shared;
 use crate::status::Status;
@@ -39,6 +40,8 @@ pub(super) fn usage(shared: &Shared, status: &Status) -> Usage {
         disk_bytes: files.snapshot_bytes + files.log_bytes,
         free_bytes: files.room.iter().flatten().map(|(free, _)| *free).min(),
         memory_limit_bytes: Some(status.memory.budget.total as u64),
+        has_no_memory_limit: shared.config.sessions.memory.is_none()
+            && memory_limit::is_of_machine(status.memory.budget.total),
         tree: status.memory.tree_limit.map(|limit| Fill {
             bytes: status.memory.budget.tree as u64,
             limit: limit as u64,

@@ -51,7 +51,9 @@ impl Driver {
             .last_snapshot
             .take_if(|_| !self.server.is_taking_snapshot())
         {
-            Some(LastSnapshot::Wanted(waiter)) if self.server.has_long_log() => {
+            Some(LastSnapshot::Wanted(waiter))
+                if self.server.has_long_log() || self.has_shrunk() =>
+            {
                 tracing::info!(
                     "stopping: this server takes a snapshot, so that its next start is quick"
                 );

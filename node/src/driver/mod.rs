@@ -105,6 +105,7 @@ impl Driver {
         shared.configure(&mut shared.replica.write());
         let audit = shared.config.audit.as_ref();
         let budget = shared.status.lock().memory.budget;
+        let peak = shared.replica.read().tree().replayed_peak();
         Ok(Self {
             audit: audit.map(|audit| Audit::open(audit, &shared)).transpose()?,
             server,
@@ -116,7 +117,7 @@ impl Driver {
             clients: LocalClients::new(shared.clone()),
             requests: Requests::default(),
             pacing: Pacing::default(),
-            memory: Memory::new(budget),
+            memory: Memory::new(budget, peak),
             gauges: Gauges::default(),
             trace: Trace::default(),
             ending: None,

@@ -266,6 +266,7 @@ fn figures_that_only_waver_are_never_worth_a_write() {
             free_bytes: None,
             tree: None,
             memory_limit_bytes: Some(1 << 30),
+            has_no_memory_limit: true,
         };
         assert_eq!(Usage::parse(&usage.line()), Some(usage));
         for member in world.members.values_mut() {
@@ -330,5 +331,28 @@ fn a_tree_near_its_limit_is_a_condition_until_there_is_room() {
                 .map(|it| &*it.reason),
             reason
         );
+    }
+}
+
+#[test]
+fn a_pod_without_a_memory_limit_is_a_condition() {
+    let cluster = cluster("");
+    let (desired, mut world) = (desired(&cluster), at_rest(&cluster));
+    let (mut status, now) = (ZooKeeperEnsembleStatus::default(), Timestamp::UNIX_EPOCH);
+    for (has_no_memory_limit, node, is_told) in [
+        (true, None, false),
+        (true, Some("a"), true),
+        (false, Some("a"), false),
+    ] {
+        let member = world.members.values_mut().next().unwrap();
+        member.pod.node = node.map(str::to_owned);
+        member.answer.as_mut().unwrap().usage = Some(Usage {
+            has_no_memory_limit,
+            ..Usage::default()
+        });
+        let plan = plan(&cluster, &desired, &world);
+        status = compute(&cluster, &desired, &world, &plan, &status, None, now);
+        let condition = status.condition("MemoryUnlimited", "True");
+        assert_eq!(condition.is_some(), is_told);
     }
 }

@@ -19,6 +19,8 @@ pub struct Usage {
     pub tree: Option<Fill>,
     /// The memory that the process may take. `None` before 0.4.0.
     pub memory_limit_bytes: Option<u64>,
+    /// True if that is all of the machine's, because nothing limits the process. False before 0.5.0.
+    pub has_no_memory_limit: bool,
 }
 
 /// The size of tree and sessions, against that at which growth is refused.
@@ -78,6 +80,7 @@ impl Usage {
             memory_limit_bytes: srvr
                 .lines()
                 .find_map(|line| line.strip_prefix(LIMIT_LABEL)?.trim().parse().ok()),
+            has_no_memory_limit: srvr.lines().any(|line| line == NO_LIMIT_LINE),
         })
     }
 
@@ -92,15 +95,20 @@ impl Usage {
         let fill = self
             .tree
             .map(|it| format!("{FILL_LABEL} {}/{}\n", it.bytes, it.limit));
+        let no_limit = self
+            .has_no_memory_limit
+            .then(|| format!("{NO_LIMIT_LINE}\n"));
         format!(
             "{LABEL} {sessions}/{}/{}/{}/{}/{free}\n",
             self.reads_per_s, self.latency_us, self.memory_bytes, self.disk_bytes
         ) + &fill.unwrap_or_default()
             + &limit.unwrap_or_default()
+            + &no_limit.unwrap_or_default()
     }
 }
 
 /// It avoids the words of Apache's lines, for which scripts search the answer.
 const LABEL: &str = "Usage sessions/reads/micros/memory/files/free:";
 const LIMIT_LABEL: &str = "Memory limit:";
+const NO_LIMIT_LINE: &str = "Memory limit from: machine";
 const FILL_LABEL: &str = "Tree bytes/limit:";

@@ -35,7 +35,7 @@ pub struct ZooKeeperEnsembleStatus {
     pub bound_storage: Vec<String>,
 
     /// `Ready`, `Available`, `Reconciling`, `Stalled`, `Degraded`, `ScaleAllowed`, `ConfigInSync`. Only while they apply:
-    /// `MemoryPressure`, `UpdateFailing`, `ObserversIdle`,
+    /// `MemoryPressure`, `MemoryUnlimited`, `UpdateFailing`, `ObserversIdle`,
     /// `ExpansionPending`, `QuorumOnOneNode`, `QuorumInOneZone`, `LeaderNotMoved`, `Ephemeral`, `BackedUp`, `NotRestored`, `RecoveryRefused`,
     /// `OldStatefulSet`, `Standby`, `PromotionRefused`, `FollowIgnored`, `SourceReturned`.
     #[schemars(extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["type"]))]

@@ -41,6 +41,11 @@ pub(super) fn warnings(cluster: &Cluster, observed: &Observed) -> impl Iterator<
             idle_observers(cluster, observed),
         ),
         (
+            "MemoryUnlimited",
+            "NoMemoryLimit",
+            without_memory_limit(observed),
+        ),
+        (
             "Ephemeral",
             "NoVolumes",
             cluster
@@ -97,6 +102,21 @@ fn memory_pressure(cluster: &Cluster, observed: &Observed) -> Option<Finding> {
         fill.limit >> 20
     );
     Some((MEMORY_PRESSURE, true, reason, words))
+}
+
+/// Asks the members, because a LimitRange or `memoryLimitInMb` can set a limit that `spec.resources` does not show. Only a kubelet evicts.
+fn without_memory_limit(observed: &Observed) -> Option<String> {
+    let ids = Vec::from_iter(observed.members.iter().filter_map(|(id, it)| {
+        let is_unlimited = it.answer.as_ref()?.usage?.has_no_memory_limit;
+        (is_unlimited && it.pod.node.is_some()).then_some(*id)
+    }));
+    (!ids.is_empty()).then(|| {
+        format!(
+            "{} without a memory limit, so the kubelet may evict a pod before any write is refused or an alert fires; \
+             set spec.resources.limits.memory",
+            are(&ids)
+        )
+    })
 }
 
 fn idle_observers(cluster: &Cluster, observed: &Observed) -> Option<String> {

@@ -135,7 +135,7 @@ pub fn zke() -> Result<&'static Path> {
 }
 
 /// Builds our server with a bug of `node/core/src/mutant.rs`. It has a target folder of its own, so it replaces no other program.
-pub(crate) fn mutant(name: &str) -> Result<PathBuf> {
+pub fn mutant(name: &str) -> Result<PathBuf> {
     let target = target_dir()?.join("mutant");
     say(format!("building zookeeper-node with the mutant {name}"));
     run(cargo(&target)

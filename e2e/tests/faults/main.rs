@@ -6,6 +6,7 @@ extern crate e2e_attribute;
 mod conditions;
 mod linearizable;
 mod memory;
+mod memory_histories;
 mod slow;
 
 use std::process::{Child, Command, Stdio};

@@ -20,6 +20,7 @@ mod outside;
 mod page;
 mod pipelines;
 mod rebalance;
+mod runaway;
 mod secure;
 mod sessions;
 mod slow_readers;

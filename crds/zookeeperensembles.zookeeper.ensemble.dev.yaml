@@ -3081,7 +3081,7 @@ spec:
                 default: []
                 description: |-
                   `Ready`, `Available`, `Reconciling`, `Stalled`, `Degraded`, `ScaleAllowed`, `ConfigInSync`. Only while they apply:
-                  `MemoryPressure`, `UpdateFailing`, `ObserversIdle`,
+                  `MemoryPressure`, `MemoryUnlimited`, `UpdateFailing`, `ObserversIdle`,
                   `ExpansionPending`, `QuorumOnOneNode`, `QuorumInOneZone`, `LeaderNotMoved`, `Ephemeral`, `BackedUp`, `NotRestored`, `RecoveryRefused`,
                   `OldStatefulSet`, `Standby`, `PromotionRefused`, `FollowIgnored`, `SourceReturned`.
                 items:

@@ -131,9 +131,13 @@ fn nothing_tells_a_stranger_whether_a_closed_node_has_changed() {
             path: path.clone(),
             watcher_type,
         };
-        assert!(scene.ask(&check));
-        scene.change(&set_data("/bob"));
-        assert!(scene.ask(&check));
+        for _before_and_after_a_change in 0..2 {
+            assert!(scene.ask(&check));
+            let (counts, listed) = (scene.watches.counts(), scene.watches.by_connection());
+            assert_eq!((counts.connections, counts.paths, counts.data), (1, 1, 1));
+            assert_eq!(listed[&CONNECTION], ["/bob"]);
+            scene.change(&set_data("/bob"));
+        }
         assert!(scene.ask(&Request::RemoveWatches { path, watcher_type }));
         assert_eq!(scene.watches.bytes(CONNECTION), 0);
         scene.log_in(bob());

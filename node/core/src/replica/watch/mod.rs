@@ -62,7 +62,7 @@ impl WatcherType {
         match self {
             Self::Children => CHILD | SILENCED_CHILD,
             Self::Data => DATA | SILENCED_DATA | SILENCED_CREATION,
-            Self::Any => DATA_TABLE | CHILD_TABLE | SILENCED,
+            Self::Any => SHOWN_DATA | SHOWN_CHILD,
             Self::Persistent => DATA_PERSISTENT | CHILD_PERSISTENT,
             Self::Recursive => RECURSIVE,
         }
@@ -105,6 +105,9 @@ const SILENCED_CHILD: u8 = 128;
 const SILENCED: u8 = SILENCED_DATA | SILENCED_CREATION | SILENCED_CHILD;
 const DATA_TABLE: u8 = DATA | DATA_PERSISTENT | RECURSIVE;
 const CHILD_TABLE: u8 = CHILD | CHILD_PERSISTENT;
+/// What counts and lists show as each table. They need no login, so a watch that fell out of them would tell when its node changed.
+const SHOWN_DATA: u8 = DATA_TABLE | SILENCED_DATA | SILENCED_CREATION;
+const SHOWN_CHILD: u8 = CHILD_TABLE | SILENCED_CHILD;
 
 impl WatchKind {
     fn modes(self) -> u8 {

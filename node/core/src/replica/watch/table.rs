@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::restored::Restored;
 use super::{
-    CHILD, CHILD_TABLE, ConnectionId, DATA_PERSISTENT, DATA_TABLE, RECURSIVE, SILENCED,
+    CHILD, ConnectionId, DATA_PERSISTENT, RECURSIVE, SHOWN_CHILD, SHOWN_DATA, SILENCED,
     WatchCounts, WatchKind, WatcherType,
 };
 use crate::hash::Seed;
@@ -202,13 +202,13 @@ impl WatchTable {
             (true, false) => *count -= 1,
             _ => {}
         };
-        step(&mut self.data, DATA_TABLE);
-        step(&mut self.child, CHILD_TABLE);
+        step(&mut self.data, SHOWN_DATA);
+        step(&mut self.child, SHOWN_CHILD);
         step(&mut self.recursive, RECURSIVE);
         let (watched, watching) = (&mut self.watched[at], &mut self.connections[slot as usize]);
-        step(&mut watching.data, DATA_TABLE);
+        step(&mut watching.data, SHOWN_DATA);
         self.data_paths -= usize::from(watched.data > 0);
-        step(&mut watched.data, DATA_TABLE);
+        step(&mut watched.data, SHOWN_DATA);
         self.data_paths += usize::from(watched.data > 0);
         if (before | after) & SILENCED != 0 {
             let silenced = &mut watching.restored.get_or_insert_default().silenced;
@@ -400,7 +400,7 @@ impl WatchTable {
     pub fn by_connection(&self) -> BTreeMap<ConnectionId, Vec<&str>> {
         let mut connections: BTreeMap<ConnectionId, Vec<&str>> = BTreeMap::new();
         for Watched { path, watchers, .. } in self.watched.iter() {
-            for watcher in watchers.iter().filter(|it| it.modes & DATA_TABLE != 0) {
+            for watcher in watchers.iter().filter(|it| it.modes & SHOWN_DATA != 0) {
                 let id = self.connections[watcher.connection as usize].id;
                 connections.entry(id).or_default().push(path);
             }

@@ -114,9 +114,8 @@ impl Ledger {
             let share = balance.left_then.max(left) / divisor;
             balance.bytes.saturating_add_signed(bytes) <= share.min(left / 2)
         };
-        fits(&(accounts.session, FIRST_DIVISOR))
-            && (accounts.places.iter().all(fits) || mutant!(NewSessionIsForgiven))
-            && !mutant!(FullTreeRefusesAll)
+        let places_fit = accounts.places.iter().all(fits) || mutant!(NewSessionIsForgiven);
+        fits(&(accounts.session, FIRST_DIVISOR)) && places_fit && !mutant!(FullTreeRefusesAll)
     }
 
     pub(super) fn charge_session(&mut self, accounts: &Accounts, bytes: isize, left: usize) {

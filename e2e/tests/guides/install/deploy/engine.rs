@@ -15,7 +15,7 @@ use crate::terminal::shows;
 fn on_the_cluster_podman_builds_the_images_and_the_same_programs_restart_nothing() -> Result<()> {
     needs::long_on_cluster()?;
     let mut install = Command::new(format!("{REPOSITORY}/.ci/debian-install"));
-    show(install.args(["podman", "crun", "slirp4netns", "uidmap"]))?;
+    show(install.args(["podman", "uidmap"]))?;
     let base = run(
         &mut Command::new(format!("{REPOSITORY}/e2e/base-image")),
         "",
@@ -46,6 +46,8 @@ fn on_the_cluster_podman_builds_the_images_and_the_same_programs_restart_nothing
 const STAND_IN: &str = r#"mkdir -p base ~/.config/containers
 base=$(awk '$1 == "FROM" { print $2; exit }' "$REPOSITORY/node/Containerfile")
 echo "registry = [{prefix = '${base%:*}', location = 'REGISTRY/rust', insecure = true}]" > ~/.config/containers/registries.conf
+# The steps of a build then need neither the machine's cgroups nor its /dev/net/tun, which may be root's alone.
+export BUILDAH_ISOLATION=chroot
 cp "$ZK_PROGRAMS"/{zookeeper-node,zookeeper-operator,zke} base
 podman import --quiet BASE localhost/debian
 printf '%s\n' 'FROM localhost/debian' 'COPY . /programs/' 'ENV ZK_PROGRAMS=/programs' | podman build --quiet --tag stand-in --file - base

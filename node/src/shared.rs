@@ -190,7 +190,12 @@ impl Shared {
 
     /// Empties the replica, so that the next one can be built in its memory. No client may be served. This blocks.
     pub(crate) fn free_replica(&self) {
-        drop(self.swap_replica(Replica::new(self.tree_options)));
+        drop(self.take_replica());
+    }
+
+    /// Leaves an empty replica in its place. No client may be served.
+    pub(crate) fn take_replica(&self) -> Replica {
+        self.swap_replica(Replica::new(self.tree_options))
     }
 
     fn swap_replica(&self, mut replica: Replica) -> Replica {

@@ -151,6 +151,8 @@ mutants! {
     OneWitnessRepairs,
     /// A tree that has differed once is never a witness again.
     NoAgreementAfterMismatch,
+    /// A server gives up its tree for a snapshot that contradicts it, and keeps no copy.
+    SnapshotIsNeverDisputed,
     /// A restart ends the alert about a mismatch.
     MismatchForgotten,
     /// A server that was told to stop answers the question for its digest.

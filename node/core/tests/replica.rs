@@ -1,5 +1,7 @@
 //! Tests what the tree does besides holding nodes: quotas, expiry, dead sessions, and the configuration's node.
 
+mod disputes;
+
 use bytes::Bytes;
 use node_core::hash::Seed;
 use node_core::proto::data::{Acl, AclList, perms};

@@ -1,10 +1,8 @@
-//! Whole trees: sends one to a learner, and replaces this server's own. The old tree is freed before the new one is built.
+//! Whole trees: sends one to a learner, receives a leader's, and loads this server's own again.
 
-use anyhow::{Context, anyhow};
-use node_core::member::{self, config_in};
+use node_core::member::config_in;
 use node_core::peer::effect::{Input, LinkId};
 use node_core::peer::logged_diff::LoggedDiff;
-use node_core::proto::quorum::Proposal;
 use node_core::zxid::Zxid;
 
 use super::Driver;
@@ -76,32 +74,5 @@ impl Driver {
         };
         self.links.keep_snapshot(link, received);
         self.input(input).await
-    }
-
-    pub(super) async fn install(
-        &mut self,
-        link: LinkId,
-        zxid: Zxid,
-        rest: Vec<Proposal>,
-    ) -> anyhow::Result<()> {
-        let snapshot = match self.links.take_snapshot(link)? {
-            Received::Loaded(snapshot) => *snapshot,
-            Received::Spooled(spool, _) => {
-                let (shared, mut spool) = (self.shared.clone(), Some(spool));
-                let load = move || {
-                    shared.free_replica();
-                    let loaded = spool
-                        .take()
-                        .context("a snapshot is loaded once")?
-                        .load(shared.tree_options);
-                    // As text, because the exit code must not say that this server's own files are damaged.
-                    loaded.map_err(|error| anyhow!("cannot load the leader's snapshot; the next start asks for another: {error}"))
-                };
-                self.wait_for(load).await?
-            }
-        };
-        self.shared
-            .replace_replica(member::restored(snapshot, zxid, rest)?);
-        Ok(())
     }
 }

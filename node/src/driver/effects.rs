@@ -52,7 +52,12 @@ impl Driver {
                 self.shared.metrics.counted.diffs.add(1);
                 self.links.send_backlog(link, reader);
             }
-            Effect::InstallSnapshot { link, zxid, rest } => self.install(link, zxid, rest).await?,
+            Effect::InstallSnapshot {
+                link,
+                zxid,
+                rest,
+                compare_after,
+            } => self.install(link, zxid, rest, compare_after).await?,
             Effect::KeepData => {
                 let (shared, report) = (self.shared.clone(), self.report.clone());
                 let open = move || Ok(Disk::open(&shared, &report)?);

@@ -4,6 +4,7 @@ use tokio::task::JoinHandle;
 
 use crate::disk::Disk;
 use crate::metrics::Metrics;
+use crate::storage::snapshot::disputed;
 use crate::storage::{StorageError, mismatch};
 
 /// The state of the note.
@@ -15,7 +16,7 @@ pub(super) struct MismatchNote {
 }
 
 impl MismatchNote {
-    /// Reads the note, and lets the alert fire if it is there.
+    /// Reads the note, and lets the alert fire if it is there, or a disputed tree.
     pub(super) fn recall(disk: Option<&Disk>, metrics: &Metrics) -> Result<Self, StorageError> {
         let is_noted = |disk: &Disk| mismatch::is_noted(disk.dirs().snap_dir());
         let is_there = disk.map_or(Ok(false), is_noted)?;
@@ -24,6 +25,14 @@ impl MismatchNote {
             metrics.counted.digest_mismatches.add(1);
             tracing::warn!(
                 "Digests are not matching: before this start, this server's tree differed from its leader's. See the runbook ZooKeeperDigestMismatch"
+            );
+        }
+        let kept = |disk: &Disk| disputed::kept(disk.dirs().snap_dir());
+        for file in disk.map_or(Ok(Vec::new()), kept)? {
+            metrics.counted.digest_mismatches.add(1);
+            tracing::warn!(
+                "Digests are not matching: a leader's snapshot has contradicted the tree in {}. See the runbook ZooKeeperDigestMismatch, and then remove that file",
+                file.display()
             );
         }
         Ok(Self {

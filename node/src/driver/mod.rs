@@ -18,6 +18,7 @@ mod mismatch;
 mod move_leader;
 mod pacing;
 mod persist;
+mod replacement;
 mod requests;
 mod trace;
 

@@ -541,7 +541,9 @@ impl Ensemble {
     fn effect(&mut self, id: i64, effect: Effect) -> Result<(), StorageError> {
         let running = self.members.get_mut(&id).unwrap().running.as_mut().unwrap();
         match effect {
-            Effect::InstallSnapshot { link, zxid, rest } => {
+            Effect::InstallSnapshot {
+                link, zxid, rest, ..
+            } => {
                 let bytes = running.received.remove(&link).unwrap();
                 let mut reader = ImageReader::new(TreeOptions::default());
                 assert!(reader.feed(&bytes).unwrap().done);

@@ -284,6 +284,9 @@ pub enum Effect {
         zxid: Zxid,
         /// The committed transactions after it.
         rest: Vec<Proposal>,
+        /// If the old tree is to be compared with the snapshot first: the transactions that only the
+        /// log has so far. They go with the log, so they count as part of that tree.
+        compare_after: Option<Vec<Proposal>>,
     },
     /// Start to keep data on disk: this observer had none, and will vote. Files that are there are of an earlier life.
     KeepData,

@@ -53,8 +53,8 @@ pub(crate) struct Counts {
     pub(crate) repairs: u64,
     /// Runs that ended with different trees and an alert.
     pub(crate) ties: u64,
-    /// Runs in which all got a wrong tree, because its server led while the others were behind.
-    pub(crate) overwritten: u64,
+    /// Trees that a leader's snapshot has contradicted.
+    pub(crate) disputes: u64,
 }
 
 impl Counts {
@@ -92,7 +92,7 @@ impl Counts {
         self.damaged += run.damaged;
         self.repairs += run.repairs;
         self.ties += run.ties;
-        self.overwritten += run.overwritten;
+        self.disputes += run.disputes;
     }
 }
 
@@ -135,8 +135,8 @@ impl fmt::Display for Counts {
         )?;
         writeln!(
             f,
-            "  {} nodes damaged, {} repairs; {} runs ended in a tie, and {} with a wrong tree that all had copied",
-            self.damaged, self.repairs, self.ties, self.overwritten
+            "  {} nodes damaged, {} repairs; {} runs ended in a tie; {} snapshots disputed",
+            self.damaged, self.repairs, self.ties, self.disputes
         )?;
         let (ms, seed) = self.unwritten;
         writeln!(

@@ -43,6 +43,12 @@ pub(crate) fn is_wrong(replica: &Replica, path: &str) -> bool {
     data.is_some_and(|data| data.starts_with(WRONG))
 }
 
+/// True if the tree has this planted node as it was written.
+pub(crate) fn is_right(replica: &Replica, path: &str) -> bool {
+    let data = replica.tree().get(path).and_then(|node| node.data());
+    data.is_some_and(|data| data.starts_with(RIGHT))
+}
+
 fn replaced(data: &[u8], old: &[u8], new: &[u8]) -> Option<Bytes> {
     let at = data.windows(old.len()).position(|it| it == old)?;
     Some([&data[..at], new, &data[at + old.len()..]].concat().into())
@@ -194,12 +200,14 @@ fn damage_tree(replica: &mut Replica, planted: u64, damaged: &mut BTreeSet<Strin
         return false;
     };
     damaged.insert(path.clone());
+    // A flipped bit leaves the stat as it is.
+    let stat = replica.tree().get(&path).unwrap().stat();
     let txn = Txn::SetData {
         path,
         data: Some(WRONG.into()),
-        version: 0,
+        version: stat.version,
     };
-    let entry = TxnEntry::new(SessionId(0), 0, replica.last_zxid(), 0, txn);
+    let entry = TxnEntry::new(SessionId(0), 0, stat.mzxid, stat.mtime, txn);
     replica.apply(&entry.header, &entry.txn).result.unwrap();
     true
 }

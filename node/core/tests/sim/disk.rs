@@ -21,7 +21,7 @@ use node_storage::epoch::{self, EpochFiles};
 use node_storage::files::FileSystem;
 use node_storage::shipping::Committed;
 use node_storage::simulated::{Keep, SECTOR, SimDisk};
-use node_storage::snapshot::{SnapshotTrailer, SnapshotWriter};
+use node_storage::snapshot::{SnapshotTrailer, SnapshotWriter, disputed};
 use node_storage::store::{self, StoreOptions};
 use node_storage::txn_log::{LogOptions, TxnLog};
 use node_storage::{mismatch, recovery, retention};
@@ -295,6 +295,25 @@ impl Disk {
     pub(crate) fn note_mismatch(&self, differs: bool) -> Result<(), StorageError> {
         let mut open = self.open.iter();
         open.try_for_each(|open| mismatch::note(open.dirs.snap_dir(), differs))
+    }
+
+    pub(crate) fn keep_disputed(&self, replica: &mut Replica) -> Result<(), StorageError> {
+        let mut open = self.open.iter();
+        open.try_for_each(|open| disputed::keep(open.dirs.snap_dir(), replica).map(drop))
+    }
+
+    /// The disputed trees in its files. `None` if the server uses no disk.
+    pub(crate) fn disputed(&self) -> Option<Vec<Replica>> {
+        const HEADER_BYTES: usize = 16;
+        let files = disputed::kept(self.open.as_ref()?.dirs.snap_dir()).unwrap();
+        let trees = files.iter().map(|file| {
+            let mut reader = ImageReader::new(TreeOptions::default());
+            reader
+                .feed(&self.sim.content(file).unwrap()[HEADER_BYTES..])
+                .unwrap();
+            Replica::restored(reader.finish().unwrap(), Zxid::ZERO)
+        });
+        Some(trees.collect())
     }
 
     pub(crate) fn has_mismatch_note(&self) -> bool {

@@ -16,6 +16,7 @@ mod counts;
 mod damage;
 mod digests;
 mod disk;
+mod disputes;
 mod extensions;
 mod failover;
 mod faults;

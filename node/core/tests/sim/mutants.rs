@@ -17,6 +17,7 @@ mod clock;
 mod counts;
 mod damage;
 mod disk;
+mod disputes;
 mod faults;
 mod grants;
 mod log;
@@ -154,6 +155,7 @@ fn run(mutant: Mutant, seed: u64, traced: bool) -> Outcome {
             Mutant::AnyMajorityRepairs
             | Mutant::CopiesOutvote
             | Mutant::MismatchForgotten
+            | Mutant::SnapshotIsNeverDisputed
             | Mutant::StoppingVoterVouches
             | Mutant::AliveIsAGap
             | Mutant::TrickleIsLife

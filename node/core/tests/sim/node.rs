@@ -498,14 +498,16 @@ impl World {
     fn execute_locally(&mut self, id: ServerId, effect: Effect) {
         let node = self.nodes.get_mut(&id).unwrap();
         match effect {
-            Effect::InstallSnapshot { link, zxid, rest } => {
+            Effect::InstallSnapshot {
+                link,
+                zxid,
+                rest,
+                compare_after,
+            } => {
                 node.has_copied = true;
-                let mut tree = node.received.remove(&link).unwrap();
+                let tree = node.received.remove(&link).unwrap();
                 assert_eq!(tree.replica.last_zxid(), zxid);
-                tree.replay(rest);
-                self.standby_loses_nothing(id, &tree);
-                self.checkers.log_ends(id, tree.replica.last_zxid());
-                self.replace_tree(id, tree);
+                self.install(id, tree, rest, compare_after);
             }
             Effect::KeepData => {
                 let opened = node.disk.open_anew();

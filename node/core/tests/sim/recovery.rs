@@ -2,6 +2,7 @@
 //! together, and again and again. Beside the checkers of every run, these rules hold:
 //!
 //! 1. No repair discards a right tree, or the last right copy of a node. None relies on a voter that is stopping ([`crate::damage`]).
+//!    No snapshot replaces a right copy by a wrong one, unless the old tree is kept and the alert fires ([`crate::disputes`]).
 //! 2. A server that has known of a mismatch knows of it after a restart.
 //! 3. Once the faults end, all serve within [`RECOVERY_MS`]. Then all trees become equal, or the leader names the tie.
 //! 4. If they are equal, the next damage is repaired.
@@ -229,10 +230,7 @@ fn trees_become_equal(world: &mut World) -> bool {
         "a repair does not end"
     );
     let is_equal = are_equal(world);
-    let mut trees = world.nodes.values().map(|it| &it.tree.replica);
     world.counts.ties += u64::from(!is_equal);
-    world.counts.overwritten +=
-        u64::from(is_equal && trees.any(|it| world.checkers.is_damaged(it)));
     is_equal
 }
 

@@ -6,6 +6,7 @@
 
 pub(crate) mod body;
 mod compression;
+pub mod disputed;
 pub(crate) mod loader;
 pub mod retention;
 pub mod spool;

@@ -1,11 +1,11 @@
 //! A leader's snapshot on its way to a learner's memory. The learner keeps its own tree until all has arrived, and may have no room for two.
 //! The leader puts here what it must read from its tree before the link takes it.
 
-use std::io::{Read, Write};
+use std::io::{Read, Seek, Write};
 use std::path::PathBuf;
 
 use node_core::limits;
-use node_core::replica::tree::{Restored, TreeOptions};
+use node_core::replica::tree::{Dispute, Restored, TreeOptions};
 use parking_lot::Mutex;
 
 use super::loader::Loader;
@@ -65,6 +65,27 @@ impl Spool {
         Ok(piece)
     }
 
+    /// Shows the whole body to a comparison. Afterwards it can be read again.
+    pub fn compare(&mut self, dispute: &mut Dispute<'_>) -> Result<(), StorageError> {
+        loop {
+            let piece = self.read(limits::SNAPSHOT_CHUNK_BYTES)?;
+            if piece.is_empty() {
+                return self
+                    .reader
+                    .rewind()
+                    .map_err(StorageError::io("read", &self.path));
+            }
+            dispute.feed(&piece).map_err(|error| self.invalid(&error))?;
+        }
+    }
+
+    fn invalid(&self, error: &impl ToString) -> StorageError {
+        StorageError::SnapshotInvalid {
+            path: self.path.clone(),
+            what: error.to_string(),
+        }
+    }
+
     /// Builds the tree, on several cores.
     pub fn load(mut self, options: TreeOptions) -> Result<Restored, StorageError> {
         let (_load, mut loader) = (huge_pages::Load::begin(), Loader::new(options));
@@ -74,13 +95,9 @@ impl Spool {
                 .reader
                 .read(&mut chunk)
                 .map_err(StorageError::io("read", &self.path))?;
-            let fed =
-                loader
-                    .feed(&chunk[..len])
-                    .map_err(|error| StorageError::SnapshotInvalid {
-                        path: self.path.clone(),
-                        what: error.to_string(),
-                    })?;
+            let fed = loader
+                .feed(&chunk[..len])
+                .map_err(|error| self.invalid(&error))?;
             if len == 0 || fed != Fed::More {
                 return body::finish(loader.into_reader(), &self.path);
             }

@@ -70,8 +70,16 @@ impl Learner {
             }
         }
         let link = self.link;
-        cx.effects
-            .push(Effect::InstallSnapshot { link, zxid, rest });
+        let own = &cx.local.history;
+        // Apache's snapshots are fuzzy: a parent may count a child that is missing.
+        let is_comparable = self.dialect.has(Extension::Headers) && own.last() != Zxid::ZERO;
+        let compare_after = is_comparable.then(|| own.after(own.applied()).cloned().collect());
+        cx.effects.push(Effect::InstallSnapshot {
+            link,
+            zxid,
+            rest,
+            compare_after,
+        });
         if cx.local.keeps_disk {
             cx.effects.push(LogCommand::Replace(end));
         }

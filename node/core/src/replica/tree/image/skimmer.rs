@@ -2,6 +2,7 @@
 
 use super::{Cursor, ImageError, Progress, RECORD_MAX, Section};
 use crate::jute::DecodeError;
+use crate::proto::data::StatPersisted;
 use crate::replica::path;
 use crate::zxid::Zxid;
 
@@ -27,11 +28,20 @@ impl Default for Skimmer {
 impl Skimmer {
     /// Reads the next piece. Leaves bytes after the body alone.
     pub fn feed(&mut self, piece: &[u8]) -> Result<Progress, ImageError> {
+        self.visit(piece, |_, _, _| {})
+    }
+
+    /// The same, and shows the path, the data and the stat of each node to `visitor`.
+    pub(crate) fn visit(
+        &mut self,
+        piece: &[u8],
+        mut visitor: impl FnMut(&[u8], Option<&[u8]>, &StatPersisted),
+    ) -> Result<Progress, ImageError> {
         let mut carry = std::mem::take(&mut self.carry);
         carry.extend_from_slice(piece);
         let (mut input, mut left) = (Cursor(&carry), carry.len());
         while self.section != Section::Done {
-            match self.skip_record(&mut input) {
+            match self.skip_record(&mut input, &mut visitor) {
                 Ok(next) => (self.section, left) = (next, input.0.len()),
                 Err(ImageError::Decode(DecodeError::Short { .. })) if left > RECORD_MAX => {
                     return Err(ImageError::TooLong(left));
@@ -56,7 +66,11 @@ impl Skimmer {
     }
 
     /// Returns the section of the next record.
-    fn skip_record(&mut self, input: &mut Cursor<'_>) -> Result<Section, ImageError> {
+    fn skip_record(
+        &mut self,
+        input: &mut Cursor<'_>,
+        visitor: &mut impl FnMut(&[u8], Option<&[u8]>, &StatPersisted),
+    ) -> Result<Section, ImageError> {
         Ok(match self.section {
             Section::SessionCount => Section::Sessions(input.i32()?),
             Section::Sessions(..=0) => Section::AclCount,
@@ -74,6 +88,7 @@ impl Skimmer {
                 b"/" => Section::Done,
                 node => {
                     let (data, _acl, stat) = (input.buffer()?, input.i64()?, input.stat()?);
+                    visitor(node, data, &stat);
                     if node == path::CONFIG.as_bytes() {
                         self.config = data.map(|data| (data.to_vec(), stat.mzxid));
                     }

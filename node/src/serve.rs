@@ -251,6 +251,7 @@ fn load(
         long_reads: Default::default(),
         readers: Default::default(),
         sampler: Sampler::new(started),
+        was_snapshot_overtaken: false.into(),
         next_word: Default::default(),
         outstanding: Default::default(),
         status: Mutex::new(first_status(&config, &server, memory)),

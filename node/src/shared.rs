@@ -52,6 +52,8 @@ pub struct Shared {
     pub replica: RwLock<Replica>,
     /// Number of times that the replica was replaced; changed under the replica's lock.
     pub generation: AtomicU64,
+    /// True if the last snapshot for a learner was given up before all of it was read.
+    pub(crate) was_snapshot_overtaken: AtomicBool,
     /// The watches of this server's clients.
     pub watches: Mutex<WatchTable>,
     /// Connections of clients that have a session, or are about to get one.

@@ -3,9 +3,12 @@
 //! The tree keeps a copy of each node that changes before its turn, and gives the snapshot up if those are too many. A slow link would
 //! never get one. So whenever the copies press, the thread reads on, and puts on disk what the link has not asked for yet.
 //! That is hardly more than the copies, and nothing at all while few nodes change.
+//!
+//! One large `multi` can make too many copies at a stroke. So the next snapshot after such a failure goes to disk at once, all of it.
 
 use std::io;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender};
 use std::time::Duration;
 
@@ -34,6 +37,7 @@ impl SnapshotFeed {
         let source = Source {
             snapshot: Some(shared.begin_snapshot()),
             spool: None,
+            is_hurried: shared.was_snapshot_overtaken.load(Ordering::Relaxed),
             shared,
         };
         tokio::task::spawn_blocking(move || source.serve(&wishes, &sender));
@@ -61,6 +65,8 @@ struct Source {
     snapshot: Option<ActiveSnapshot>,
     /// What was read ahead, if anything.
     spool: Option<Spool>,
+    /// True if it reads ahead before any copies press.
+    is_hurried: bool,
     shared: Arc<Shared>,
 }
 
@@ -70,7 +76,7 @@ impl Source {
             let is_urgent = self
                 .snapshot
                 .as_ref()
-                .is_some_and(ActiveSnapshot::is_urgent);
+                .is_some_and(|it| self.is_hurried || it.is_urgent());
             let pause = if is_urgent {
                 Duration::ZERO
             } else {
@@ -132,7 +138,12 @@ impl Source {
             && let Some(snapshot) = &self.snapshot
         {
             let overtaken = || io::Error::other("the tree has changed faster than it was sent");
-            if snapshot.chunk(&mut piece).ok_or_else(overtaken)? {
+            let is_last = snapshot.chunk(&mut piece);
+            if is_last != Some(false) {
+                let outcome = &self.shared.was_snapshot_overtaken;
+                outcome.store(is_last.is_none(), Ordering::Relaxed);
+            }
+            if is_last.ok_or_else(overtaken)? {
                 self.snapshot = None;
             }
         }

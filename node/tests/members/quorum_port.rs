@@ -6,13 +6,13 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bytes::{Bytes, BytesMut};
-use node_core::proto::client::OpCode;
+use node_core::proto::client::{OpCode, Request};
 use node_core::proto::data::{Id, SessionTimeout};
 use node_core::proto::quorum::{ForwardedRequest, LearnerInfo, PROTOCOL_VERSION, Packet};
 use node_core::zxid::{Epoch, ServerId, SessionId, Zxid};
 use rustix::net::sockopt::set_socket_recv_buffer_size;
 
-use crate::ensemble::Ensemble;
+use crate::ensemble::{Client, Ensemble, wait};
 use crate::time::pace;
 
 /// True if a server closes the connection after these packets.
@@ -92,18 +92,7 @@ fn a_learner_that_reads_a_long_snapshot_hears_at_once_that_its_leader_leads_no_m
     (0..NODES).for_each(|n| client.ask_for(&format!("/{n}")).unwrap());
     (0..NODES).for_each(|_| assert_eq!(client.answer().unwrap(), 0));
 
-    let mut stream = TcpStream::connect(ensemble.quorum_address(leader)).unwrap();
-    let all = Packet::AckEpoch {
-        last_zxid: Zxid::ZERO,
-        current_epoch: None,
-        last_txn: None,
-    };
-    let mut out = BytesMut::new();
-    [observer(0), all]
-        .iter()
-        .for_each(|packet| packet.encode(&mut out));
-    stream.write_all(&out).unwrap();
-    set_socket_recv_buffer_size(&stream, 64 * 1024).unwrap();
+    let mut stream = ask_for_snapshot(&ensemble, leader);
     // About 1 MB a second.
     let mut read_slowly = || {
         pace(Duration::from_millis(50));
@@ -120,4 +109,48 @@ fn a_learner_that_reads_a_long_snapshot_hears_at_once_that_its_leader_leads_no_m
     let took = begun.elapsed();
     println!("told after {took:?}");
     assert!(took < Duration::from_secs(20), "{took:?}");
+}
+
+fn ask_for_snapshot(ensemble: &Ensemble, leader: usize) -> TcpStream {
+    let mut stream = TcpStream::connect(ensemble.quorum_address(leader)).unwrap();
+    let all = Packet::AckEpoch {
+        last_zxid: Zxid::ZERO,
+        current_epoch: None,
+        last_txn: None,
+    };
+    let mut out = BytesMut::new();
+    [observer(0), all]
+        .iter()
+        .for_each(|packet| packet.encode(&mut out));
+    stream.write_all(&out).unwrap();
+    set_socket_recv_buffer_size(&stream, 64 * 1024).unwrap();
+    stream
+}
+
+#[test]
+fn a_snapshot_ends_though_each_clean_up_deletes_more_than_its_copies_may_take() {
+    let ensemble = Ensemble::start_with(2, "memoryLimitInMb=64\n");
+    let leader = ensemble.leader().unwrap();
+    let mut client = ensemble.client(leader);
+    // Each has 5 MB, and the copies may take less than 3.
+    let paths = |folder: usize| (0..500).map(move |n| format!("/{folder}-{n}"));
+    let fill = |client: &mut Client, folder| {
+        paths(folder).for_each(|path| assert_eq!(client.create(&path).unwrap(), 0));
+    };
+    (0..4).for_each(|folder| fill(&mut client, folder));
+
+    let successful = (3..23).position(|folder| {
+        let before = ensemble.count(leader, "snap_count");
+        let mut stream = ask_for_snapshot(&ensemble, leader);
+        wait("it begins", || {
+            ensemble.count(leader, "snap_count") > before
+        });
+        fill(&mut client, folder + 1);
+        let deletes = paths(folder).map(|path| node_client::op::delete(&path, None));
+        client.send(&Request::Multi(deletes.collect())).unwrap();
+        assert_eq!(client.answer().unwrap(), 0);
+        // The snapshot has 20 MB, and is followed by the 5 MB that were written meanwhile.
+        stream.read_exact(&mut vec![0; 22_000_000]).is_ok()
+    });
+    assert!(matches!(successful, Some(1..)), "{successful:?}");
 }

@@ -272,3 +272,13 @@ fn wrong_keys_get_one_sentence() {
         error: cannot list s3://b/p/: the store has answered SignatureDoesNotMatch: The signature is wrong. Check the address, the keys and their permissions
     "#]].assert_eq(&said);
 }
+
+#[test]
+fn a_user_with_only_a_profile_learns_how_to_export_its_keys() {
+    let settings = "AWS_PROFILE=team AWS_EC2_METADATA_DISABLED=true";
+    let (code, said) = Stage::without_server().run(&format!("{settings} zke -s s3://b/p ls"));
+    assert!(
+        code != 0 && said.contains("aws configure export-credentials"),
+        "{said}"
+    );
+}

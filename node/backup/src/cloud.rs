@@ -15,6 +15,8 @@ use object_store::{Certificate, ClientConfigKey, ClientOptions, ObjectStore, Ret
 use rustls::RootCertStore;
 use url::Url;
 
+use crate::error::GIVE_AWS_KEYS;
+
 type Result<T> = std::result::Result<T, Box<dyn std::error::Error>>;
 
 /// The store of a URL. Sends no request.
@@ -65,7 +67,7 @@ fn s3() -> Result<AmazonS3Builder> {
         .iter()
         .any(|names| names.iter().all(|name| env::var(name).is_ok()));
     if is("AWS_EC2_METADATA_DISABLED", "true") && !has_keys {
-        return Err("there are no keys: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY".into());
+        return Err(format!("there are no keys. {GIVE_AWS_KEYS}").into());
     }
     // Object Lock demands a checksum. `from_env` would have no way to turn it off.
     let (mut builder, is_off) = (AmazonS3Builder::new(), is(CHECKSUM, "none"));

@@ -114,7 +114,9 @@ pub(crate) fn cure(reason: &str) -> Option<&'static str> {
     CURES.iter().find(|(signs, _)| fits(signs)).map(|it| it.1)
 }
 
-const CURES: [(&[&str], &str); 6] = [
+const CURES: [(&[&str], &str); 7] = [
+    // Without keys, the first request goes to this path of EC2's metadata service.
+    (&["/latest/api/token"], GIVE_AWS_KEYS),
     (
         &["UnknownIssuer", "certificate: BadSignature"],
         "Give the CA that has signed the store's certificate: `ca` in the manifest, or a PEM file in AWS_CA_BUNDLE",
@@ -146,6 +148,9 @@ const CURES: [(&[&str], &str); 6] = [
         "Check the store, the link to it, and any proxy (HTTPS_PROXY)",
     ),
 ];
+
+/// `object_store` reads neither `~/.aws` nor a login by SSO.
+pub(crate) const GIVE_AWS_KEYS: &str = "Set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. With a profile or SSO, run: eval \"$(aws configure export-credentials --format env)\"";
 
 pub(crate) const NO_HARD_LINK: &str = "the folder has refused a hard link";
 

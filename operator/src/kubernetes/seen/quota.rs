@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use k8s_openapi::api::core::v1::{Container, Pod, ResourceQuota};
+use k8s_openapi::api::core::v1::{Pod, ResourceQuota, ResourceRequirements};
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 
 use super::condition;
@@ -76,19 +76,32 @@ pub(crate) fn charge(pod: &Pod) -> Amounts {
         return Amounts::new();
     };
     let mut sum = Amounts::from([("pods".into(), 1000), ("count/pods".into(), 1000)]);
-    let (sidecars, first): (Vec<_>, Vec<_>) = spec
-        .init_containers
-        .iter()
-        .flatten()
-        .partition(|it| it.restart_policy.is_some());
-    for container in spec.containers.iter().chain(sidecars) {
-        add(&mut sum, &of_container(container), 1);
+    // An init container ends before the next starts, but runs beside the sidecars before it.
+    let mut peaks = Vec::new();
+    for container in spec.init_containers.iter().flatten() {
+        let mut with_it = sum.clone();
+        add(&mut with_it, &of_resources(container.resources.as_ref()), 1);
+        match container.restart_policy {
+            Some(_) => sum = with_it,
+            None => peaks.extend(with_it),
+        }
     }
-    // These have ended before the others start.
-    for (name, amount) in first.into_iter().flat_map(of_container) {
+    for container in &spec.containers {
+        add(&mut sum, &of_resources(container.resources.as_ref()), 1);
+    }
+    for (name, amount) in peaks {
         let most = sum.entry(name).or_default();
         *most = amount.max(*most);
     }
+    // What the pod asks for as a whole stands in place of its containers' sum.
+    sum.extend(of_resources(spec.resources.as_ref()));
+    let mut overhead = of_resources(Some(&ResourceRequirements {
+        limits: spec.overhead.clone(),
+        ..ResourceRequirements::default()
+    }));
+    // A RuntimeClass's overhead makes no limit where there is none.
+    overhead.retain(|name, _| !name.starts_with("limits.") || sum.contains_key(name));
+    add(&mut sum, &overhead, 1);
     sum
 }
 
@@ -98,8 +111,8 @@ pub(crate) fn add(sum: &mut Amounts, each: &Amounts, times: usize) {
     }
 }
 
-fn of_container(container: &Container) -> Amounts {
-    let resources = container.resources.clone().unwrap_or_default();
+fn of_resources(resources: Option<&ResourceRequirements>) -> Amounts {
+    let resources = resources.cloned().unwrap_or_default();
     let limits = resources.limits.unwrap_or_default();
     // A missing request defaults to the limit.
     let mut requests = limits.clone();
@@ -150,5 +163,27 @@ mod tests {
             quota.shortage(&needed, &old("256Mi")).unwrap(),
             "the quota team allows limits.memory=1024Mi, and the namespace would need 1280Mi"
         );
+    }
+
+    #[test]
+    fn overhead_sidecars_and_the_resources_of_the_whole_pod_count() {
+        let cpu = |amount: &str| json!({"requests": {"cpu": amount}});
+        let init = json!({"name": "i", "resources": cpu("500m")});
+        let sidecar = json!({"name": "s", "restartPolicy": "Always", "resources": cpu("20m")});
+        for (mut spec, expected) in [
+            (json!({"overhead": {"cpu": "250m"}}), 350),
+            (json!({"initContainers": [sidecar]}), 120),
+            (json!({"initContainers": [sidecar, init]}), 520),
+            (json!({"initContainers": [init, sidecar]}), 500),
+            (
+                json!({"resources": cpu("1"), "overhead": {"cpu": "5m"}}),
+                1005,
+            ),
+        ] {
+            spec["containers"] = json!([{"name": "a", "resources": cpu("100m")}]);
+            let charged = charge(&serde_json::from_value(json!({"spec": spec})).unwrap());
+            assert_eq!(charged["requests.cpu"], expected, "{spec}");
+            assert_eq!(charged.get("limits.cpu"), None);
+        }
     }
 }

@@ -19,7 +19,7 @@ pub fn earlier() -> Result<Vec<&'static str>> {
         return Ok(vec![only.leak()]);
     }
     needs::long()?;
-    Ok(vec![FIRST, SECOND, "87e7d4dd", "effdd796"])
+    Ok(vec![FIRST, SECOND, "87e7d4dd", "effdd796", "f1404fa1"])
 }
 
 /// The folder with `zookeeper-node` and `zookeeper-operator` of a release, and `zke` if it has that.

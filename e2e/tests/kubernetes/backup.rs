@@ -260,12 +260,12 @@ fn apply<'a>(namespace: &'a Namespace<'a>, s3: &S3) -> Result<Ensemble<'a>> {
     Ensemble::create(namespace, "demo", &wanted(s3))
 }
 
-fn apply_keys(namespace: &Namespace<'_>, keys: &BTreeMap<&str, String>) -> Result<()> {
+pub(crate) fn apply_keys(namespace: &Namespace<'_>, keys: &BTreeMap<&str, String>) -> Result<()> {
     let secret = json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "keys"}, "stringData": keys});
     namespace.apply(&secret.to_string()).map(drop)
 }
 
-fn wanted(s3: &S3) -> Wanted {
+pub(crate) fn wanted(s3: &S3) -> Wanted {
     let more = format!(
         "  backup: {{url: '{}', envFrom: keys}}\n  restore: {{}}\n",
         s3.url("zookeeper")

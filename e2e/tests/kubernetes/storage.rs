@@ -3,19 +3,25 @@
 use std::collections::BTreeMap;
 use std::time::Instant;
 
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, bail, ensure};
 use e2e::kube::bed::Bed;
+use e2e::kube::cluster::{CONTROL, Capability, Image, in_network};
 use e2e::kube::ensemble::Ensemble;
 use e2e::kube::load::{Load, Plan};
+use e2e::kube::namespace::Namespace;
 use e2e::kube::pods::{self, Watch};
 use e2e::needs;
 use e2e::report::say;
-use serde_json::json;
+use e2e::s3::S3;
+use e2e::tools;
+use e2e::zke::Zke;
+use serde_json::{Value, json};
 
 use crate::autoscaling::zke;
 use crate::clients::{FEW, on_connect};
 use crate::crash::{GROWING as OTHER_CLASS, growing_class};
-use crate::{AT_REST, Stage};
+use crate::nodes::node_of;
+use crate::{AT_REST, Stage, backup};
 
 #[test]
 fn three_voters_and_an_observer_move_though_the_operator_is_killed() -> Result<()> {
@@ -49,6 +55,62 @@ fn so_does_a_single_voter_which_zke_then_replaces() -> Result<()> {
     })
 }
 
+#[test]
+fn one_edit_moves_all_with_tls_and_a_backup_to_other_nodes_and_another_class() -> Result<()> {
+    needs::long_on_cluster()?;
+    needs::cluster(&[Capability::ReachHost])?;
+    let stage = Stage::set("another node pool and storage class", "storage-pool")?;
+    growing_class(stage.operator)?;
+    let namespace = stage.namespace();
+    // The cluster's network has no way out, so these must be fetched or built first.
+    tools::packaged("weed")?;
+    tools::zke()?;
+    namespace.cluster.image(Image::Bed)?;
+    in_network(|| move_to_another_pool(namespace))?;
+    namespace.kubectl(&["delete", "storageclass", OTHER_CLASS])?;
+    stage.passed()
+}
+
+fn move_to_another_pool(namespace: &Namespace<'_>) -> Result<()> {
+    let nodes = namespace.list("nodes", "")?;
+    let [old, others @ ..] = &nodes[..] else {
+        bail!("the cluster has no nodes")
+    };
+    let on = |nodes: &[Value]| {
+        let names = Vec::from_iter(nodes.iter().map(|it| &it["metadata"]["name"]));
+        let rule = json!({"key": "kubernetes.io/hostname", "operator": "In", "values": names});
+        let terms = json!({"nodeSelectorTerms": [{"matchExpressions": [rule]}]});
+        json!({"affinity": {"nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": terms}}})
+    };
+    let s3 = S3::start_on(CONTROL.into())?;
+    backup::apply_keys(namespace, &s3.env().into())?;
+    let mut wanted = backup::wanted(&s3);
+    wanted.observers = 2;
+    wanted.more += &format!("  tls: {{}}\n  pod: {}\n", on(&nodes[..1]));
+    let ensemble = Ensemble::create(namespace, "demo", &wanted)?;
+    backup::wait_backed_up(&ensemble)?;
+    let mut clients = on_connect(&ensemble, FEW)?;
+    clients.tls = true;
+    let bed = Bed::start(&ensemble, &clients)?;
+
+    costs_nothing(&ensemble, 3, &bed, || {
+        ensemble.patch(&json!({"storage": {"storageClass": OTHER_CLASS}, "pod": on(others)}))?;
+        ensemble.wait_at_rest(3 * AT_REST).map(drop)
+    })?;
+    for member in ensemble.see()?.members() {
+        let claim = format!("data-{}", ensemble.pod(member.id));
+        let claim = namespace.get("pvc", &claim)?.context("no claim")?;
+        ensure!(claim["spec"]["storageClassName"] == OTHER_CLASS, "{claim}");
+        ensure!(old["metadata"]["name"] != node_of(&ensemble, member.id)?);
+    }
+    backup::wait_backed_up(&ensemble)?;
+    // A gap would begin a second history.
+    let stored = Zke::on(&s3.url(&format!("zookeeper/{}/demo", namespace.name))).bucket(&s3);
+    let histories = stored.run(&["check", "-o", "json"])?;
+    ensure!(histories.lines().count() == 1, "{histories}");
+    Ok(())
+}
+
 fn under_clients(
     name: &str,
     voters: u32,
@@ -65,13 +127,31 @@ fn under_clients(
         &Plan::steady(&ensemble.service("client")),
     )?;
     let bed = Bed::start(&ensemble, &on_connect(&ensemble, FEW)?)?;
+    costs_nothing(&ensemble, voters, &bed, || story(&stage, &ensemble))?;
+    bed.finish()?;
+    ensure!(
+        load.finish(&ensemble.addresses()?)?.expired == 0,
+        "a session has expired"
+    );
+    namespace.kubectl(&["delete", "storageclass", OTHER_CLASS])?;
+    stage.passed()
+}
+
+/// Makes a change, during which this many voters must serve, and no client may lose anything.
+fn costs_nothing(
+    ensemble: &Ensemble<'_>,
+    voters: u32,
+    bed: &Bed<'_>,
+    change: impl FnOnce() -> Result<()>,
+) -> Result<()> {
+    let namespace = ensemble.namespace;
     let mut serving = BTreeMap::from_iter(
         pods::look(namespace, "demo")?
             .into_iter()
             .map(|it| (it.uid, it.role == "voter")),
     );
     let watch = Watch::start(namespace, "demo")?;
-    story(&stage, &ensemble)?;
+    change()?;
     for sight in watch.end()? {
         serving.insert(sight.uid.clone(), sight.serves && sight.role == "voter");
         ensure!(
@@ -84,13 +164,7 @@ fn under_clients(
         "{planned} planned and {unplanned} other leader changes:{table}"
     ));
     ensure!(table.total().lost_nothing() && unplanned == 0);
-    bed.finish()?;
-    ensure!(
-        load.finish(&ensemble.addresses()?)?.expired == 0,
-        "a session has expired"
-    );
-    namespace.kubectl(&["delete", "storageclass", OTHER_CLASS])?;
-    stage.passed()
+    Ok(())
 }
 
 fn move_until_a_successor_votes(ensemble: &Ensemble<'_>) -> Result<()> {

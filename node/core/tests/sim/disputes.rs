@@ -47,7 +47,10 @@ impl World {
     fn keeps_right_copies(&self, id: ServerId, new: &Replica, has_alerted: bool) {
         let node = &self.nodes[&id];
         for path in &self.checkers.damaged {
-            if is_right(&node.tree.replica, path) && is_wrong(new, path) {
+            // A request that was sent again may also have left a node that was never committed.
+            let czxid = |it: &Replica| Some(it.tree().get(path)?.stat().czxid);
+            let old = &node.tree.replica;
+            if is_right(old, path) && is_wrong(new, path) && czxid(old) == czxid(new) {
                 let files = node.disk.disputed();
                 let is_kept = files.is_none_or(|all| all.iter().any(|it| is_right(it, path)));
                 assert!(

@@ -19,7 +19,7 @@ def problems(parts: list[Part]) -> list[str]:
     for part in (part for part in parts if not part.may_ignore):
         for words in (shlex.split(command[command.index("cargo test") :]) for command in part.run if "cargo test" in command):
             # Listing these would need a second build, so a part must run such a program whole.
-            if "--features" in words:
+            if "--features" in words or "--profile" in words:
                 with_features -= set() if filters(words) else set(words)
                 continue
             tests = listed(words)

@@ -45,6 +45,19 @@ fn the_kernel_kills_nobody() -> Result<()> {
     Ok(())
 }
 
+/// Only cgroup v2 counts the buffers of sockets, so `e2e/vm/cgroup-v2` runs this, too.
+#[test]
+fn the_kernel_spares_a_full_member_with_stalled_readers() -> Result<()> {
+    needs::long()?;
+    let _alone = crate::alone("stalled readers");
+    let conditions: Conditions = "memory-mib=128".parse()?;
+    in_lab(1, Medium::Folder, |lab| {
+        let spec = Spec::new(Kind::Ours, 1, 0).setting("standaloneEnabled=false");
+        let steps = vec![Step::Fill(200_000, 0), Step::StallReaders];
+        play_steps(steps, &spec.at(lab.places()).under(conditions), Some(128))
+    })
+}
+
 #[test]
 fn the_judge_finds_each_mutant() -> Result<()> {
     needs::long()?;
@@ -89,6 +102,8 @@ enum Step {
     Grow(usize),
     ChangeAcls,
     Watch,
+    /// Clients ask for far more data than the member has memory, and read none of it.
+    StallReaders,
     /// Deletes all but one of ten runs of this many nodes, and of the sessions.
     Thin(usize),
     CrashAll,
@@ -135,9 +150,13 @@ fn history(rng: &mut Rng) -> Vec<Step> {
 }
 
 fn play(seed: u64, spec: &Spec, kernels_mib: Option<usize>) -> Result<()> {
-    Kind::Ours.provide()?;
     let steps = history(&mut Rng::with_seed(seed));
     say(format!("--- seed {seed}: {steps:?}"));
+    play_steps(steps, spec, kernels_mib).with_context(|| format!("seed {seed}"))
+}
+
+fn play_steps(steps: Vec<Step>, spec: &Spec, kernels_mib: Option<usize>) -> Result<()> {
+    Kind::Ours.provide()?;
     let mut world = World {
         ensemble: Ensemble::prepare(spec)?,
         mib: kernels_mib.unwrap_or(LIMITS_MIB[1]),
@@ -150,7 +169,7 @@ fn play(seed: u64, spec: &Spec, kernels_mib: Option<usize>) -> Result<()> {
     for step in steps {
         let judged = world.take(step).and_then(|()| world.judge(step));
         judged
-            .with_context(|| format!("seed {seed}, {step:?}"))
+            .with_context(|| format!("{step:?}"))
             .inspect_err(|error| say(format!("{error:#}")))?;
     }
     world.ensemble.passed()
@@ -175,6 +194,7 @@ impl World {
             Step::Grow(more) => self.grow(more)?,
             Step::ChangeAcls => self.change_acls()?,
             Step::Watch => self.watch()?,
+            Step::StallReaders => self.stall_readers(leader)?,
             Step::Thin(run) => self.thin(run)?,
             Step::CrashAll => self
                 .ensemble
@@ -352,6 +372,18 @@ impl World {
             "watches have no limit"
         );
         Ok(())
+    }
+
+    fn stall_readers(&mut self, leader: u32) -> Result<()> {
+        let mut bystander = self.client()?;
+        let (get, mut stalled) = (Request::get(&path(0)), Vec::new());
+        for _ in 0..200 {
+            let mut reader = self.client()?;
+            reader.send(&vec![get.clone(); 40])?;
+            stalled.push(reader);
+            bystander.call(&Request::sync("/"))?;
+        }
+        self.ensemble.server(leader).check_alive()
     }
 
     fn thin(&mut self, run: usize) -> Result<()> {

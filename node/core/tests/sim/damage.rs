@@ -168,7 +168,10 @@ impl World {
             self.checkers.is_damaged(replica(&odd)) || self.checkers.damaged.iter().any(is_deleted),
             "{odd} starts over with a right tree"
         );
-        for path in &self.checkers.damaged {
+        // The others may have applied a client's delete while the verdict was on its way.
+        let newest = *self.checkers.zxids.last().unwrap();
+        let exists = |path: &&String| self.checkers.model.at(path, newest).is_some();
+        for path in self.checkers.damaged.iter().filter(exists) {
             let is_right = |id: &ServerId| {
                 let node = replica(id).tree().get(path);
                 node.is_some_and(|it| it.stat().czxid <= zxid) && !is_wrong(replica(id), path)

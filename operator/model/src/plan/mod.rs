@@ -24,6 +24,7 @@ mod replacement;
 mod rollout;
 pub mod safety;
 pub(crate) mod standby;
+mod steps;
 pub(crate) mod suspension;
 pub mod take_over;
 mod tls;

@@ -4,7 +4,7 @@
 //! [`backend`]; everything between them is a pure function of what was read.
 
 pub use earlier::{certificates, status};
-pub use operator_model::{crd, membership, plan, resolve, stage, tenant, wanted};
+pub use operator_model::{advice, crd, membership, plan, resolve, stage, tenant, wanted};
 
 pub mod observed;
 

@@ -1,5 +1,6 @@
 //! The pure part of the operator: manifest, observed state, plan and status. It opens no socket and no file.
 
+pub mod advice;
 pub mod crd;
 pub mod membership;
 pub mod stage;

@@ -10,6 +10,7 @@ use super::rebalance::RebalanceStatus;
 use super::recovery::{CopyStatus, RecoverFrom, RecoveryStatus};
 use super::standby::FollowStatus;
 use super::tls::TlsStatus;
+use crate::advice::Advice;
 use crate::membership::{Address, Membership, Server, ServerId, with_roles};
 
 /// The last observed state of the ensemble, and the operator's next steps.
@@ -28,6 +29,10 @@ pub struct ZooKeeperEnsembleStatus {
 
     /// The columns of `kubectl get`.
     pub summary: Summary,
+
+    /// Why the verdict is not `Healthy`, and what to do about each cause.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub advice: Vec<Advice>,
 
     /// The storage whose claims are all bound, so that `ephemeral` cannot change: `voters`, `voters.log`, `observers`, `observers.log`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -137,6 +142,10 @@ pub struct ZooKeeperEnsembleStatus {
     /// The change in progress. Recorded before it begins.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub operation: Option<OperationStatus>,
+
+    /// The latest steps of the change in progress, which show if it goes round in circles.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub progress: Option<ProgressStatus>,
 
     /// The operator's next steps, or the reason why it is waiting.
     pub plan: PlanStatus,
@@ -360,6 +369,15 @@ pub struct OperationStatus {
     /// Version of the membership before the change.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub config_version_before: Option<String>,
+}
+
+/// The latest steps of a change.
+#[derive(JsonSchema, Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct ProgressStatus {
+    /// The last few different steps, the oldest first.
+    pub steps: Vec<String>,
+    /// When the plan last had a step that was not among them, or waited on purpose.
+    pub at: Time,
 }
 
 /// The operator's plan, in words.

@@ -11,6 +11,7 @@ mod trouble;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::advice::Advice;
 use crate::membership::{Address, Membership, Role, Server, ServerId};
 use crate::stage::TlsStage;
 
@@ -134,6 +135,10 @@ pub struct Member {
     pub pod: PodFacts,
     /// Why it does not run.
     pub trouble: Option<Trouble>,
+    /// The cause and remedies of that trouble. [`Self::set_trouble`] sets both.
+    pub advice: Option<Advice>,
+    /// A deleted pod or claim of it that another tool's finalizer keeps.
+    pub held: Option<Advice>,
     /// Why it can never come back with its data. Another member must replace it.
     pub condemned: Option<Condemned>,
     /// True if its volume was restored from a backup. The latest acknowledged writes may be missing, so an observer must
@@ -143,8 +148,8 @@ pub struct Member {
     pub disruption: Option<Disruption>,
     /// True if its volume is smaller than the manifest asks for, and its claim asks for another size.
     pub undersized: bool,
-    /// An expansion of its volume that has not succeeded yet, in words.
-    pub expansion: Option<String>,
+    /// An expansion of its volume that has not succeeded yet.
+    pub expansion: Option<Advice>,
     /// True if it has never run, and waits for a volume that the manifest no longer asks for.
     pub waits_for_wrong_volume: bool,
     /// Why it is to be replaced, once its successor has caught up.
@@ -454,6 +459,8 @@ impl Member {
             replaced: false,
             pod: PodFacts::default(),
             trouble: None,
+            advice: None,
+            held: None,
             condemned: None,
             restored: false,
             disruption: None,

@@ -2,6 +2,9 @@
 
 use std::fmt;
 
+use super::Member;
+use crate::advice::Advice;
+
 /// Why the cluster ends a pod.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Disruption {
@@ -62,6 +65,15 @@ pub enum Condemned {
     NodeLost(String),
     /// A user has asked for its replacement, and it is down.
     Requested,
+}
+
+impl Member {
+    /// Records why it does not run: the kind for the planner, and the advice for the user.
+    pub fn set_trouble(&mut self, kind: TroubleKind, advice: Advice) {
+        let words = advice.to_string();
+        self.trouble = Some(Trouble { kind, words });
+        self.advice = Some(advice);
+    }
 }
 
 impl fmt::Display for Trouble {

@@ -11,6 +11,7 @@
 //! it comes last.
 
 mod advertise;
+pub(crate) mod advice;
 mod departure;
 mod forecast;
 pub(crate) mod leader;

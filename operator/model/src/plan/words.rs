@@ -3,11 +3,10 @@
 use std::fmt;
 
 use super::safety::Unsafe;
-use super::{Hindrance, Plan, Reason};
-use crate::crd::recovery::RecoverFrom;
+use super::{Hindrance, Plan, Reason, advice};
 use crate::membership::ServerId;
+use crate::observed::Observed;
 use crate::observed::certificates::{Awaited, Holder};
-use crate::observed::{Instance, Member, Observed};
 use crate::wanted::tls::Tls;
 
 /// `member 3`, `members 3 and 4`, `members 3, 4 and 5`.
@@ -28,37 +27,6 @@ pub fn are(ids: &[ServerId]) -> String {
         "{} {}",
         members(ids),
         if ids.len() == 1 { "is" } else { "are" }
-    )
-}
-
-fn lost_words(best: Option<&RecoverFrom>) -> String {
-    let cure = match best {
-        Some(best) => format!(
-            "to go on from the best one, run zke recover, or set spec.repair.recoverFrom: {best}"
-        ),
-        None => {
-            "none of them can be used now; bring a member or the bucket back, and run zke recover"
-                .into()
-        }
-    };
-    format!("too few voters have data to elect a leader; status.copies lists the copies; {cure}")
-}
-
-fn found_words(history: Option<u32>) -> String {
-    let empty = history.map_or("choose another place".into(), |it| {
-        format!("set spec.backup.abandonHistory: {it}")
-    });
-    format!(
-        "this ensemble is new, but its backup exists; to restore that, set spec.restore: {{}}; to begin empty, {empty}"
-    )
-}
-
-fn two_backups_words(history: Option<u32>) -> String {
-    let other = history.map_or("choose another place for spec.backup".into(), |it| {
-        format!("set spec.backup.abandonHistory: {it}")
-    });
-    format!(
-        "this ensemble is new, and has a backup of its own besides spec.restore.url; to restore that URL, {other}; to restore its own, set spec.restore: {{}}"
     )
 }
 
@@ -176,24 +144,21 @@ impl fmt::Display for Reason {
                 "waiting for cert-manager to issue certificates for {}, each with its CA in ca.crt",
                 holders(late)
             ),
-            Self::AllLost => f.write_str(
-                "the data of every member is gone; delete the ensemble, create it again, \
-                 and restore a backup",
-            ),
-            Self::QuorumLost(best) => f.write_str(&lost_words(best.as_ref())),
+            Self::AllLost => advice::all_lost().fmt(f),
+            Self::QuorumLost(best) => advice::quorum_lost(best.as_ref()).fmt(f),
             Self::BackupUnknown(None) => {
                 f.write_str("waiting for the shipper to look for a backup")
             }
             Self::BackupUnknown(Some(why)) => write!(f, "cannot tell if there is a backup: {why}"),
-            Self::BackupFound(history) => f.write_str(&found_words(*history)),
-            Self::TwoBackups(history) => f.write_str(&two_backups_words(*history)),
+            Self::BackupFound(history) => advice::backup_found(*history).fmt(f),
+            Self::TwoBackups(history) => advice::two_backups(*history).fmt(f),
             Self::LastPiece => f.write_str("waiting for the shipper to end"),
             Self::Seeding => f.write_str("waiting for the seed to end"),
             Self::SeedFailed(why) => write!(f, "cannot seed the first voter: {why}"),
             Self::Sessions(at) => write!(f, "waiting until {at:.0} for old sessions to time out"),
             Self::Suspended => f.write_str("suspended by spec.suspended"),
             Self::NotFollowing => f.write_str(NOT_FOLLOWING),
-            Self::SourceUnknown => f.write_str(SOURCE_UNKNOWN),
+            Self::SourceUnknown => advice::source_unknown().fmt(f),
             Self::Paused(step) => {
                 write!(f, "paused by spec.updatePolicy.pause; next: {step}")
             }
@@ -223,22 +188,7 @@ impl fmt::Display for Hindrance {
 
 /// Members with problems, each with what is wrong.
 pub(super) fn troubles(observed: &Observed) -> Vec<String> {
-    let words = |member: &Member| match (&member.trouble, &member.answer) {
-        (Some(trouble), _) => Some(trouble.to_string()),
-        (None, Some(answer)) if answer.disk_blocked => Some(DISK_BLOCKED.into()),
-        (None, None) if should_answer(member) => Some(UNHEARD.into()),
-        (None, _) => None,
-    };
-    let members = observed.members.iter();
-    let troubled = members.filter(|(_, member)| !member.retired);
-    troubled
-        .filter_map(|(id, member)| Some(format!("member {id}: {}", words(member)?)))
-        .collect()
-}
-
-/// True if no restart explains a member's silence. A pod stays ready for a moment while its server ends.
-fn should_answer(member: &Member) -> bool {
-    member.instance == Instance::Running && member.pod.ready == Some(true) && !member.pod.is_joining
+    advice::of_members(observed).map(|it| it.message).collect()
 }
 
 impl fmt::Display for Plan {
@@ -262,9 +212,5 @@ pub const QUORUM_LOST: &str = "QuorumLost";
 pub const SUSPENDED: &str = "Suspended";
 pub(super) const KEEPS_THREE_VOTERS: &str = "the ensemble keeps three voters until one is ready with the new image and settings; to shrink first, take that change back";
 const NOT_FOLLOWING: &str = "waiting for the source's leader; if it runs, check that the members reach its ports, that it admits them, and that both sides agree on TLS. If it has lost data, their logs say so";
-const SOURCE_UNKNOWN: &str =
-    "the volumes are those of a standby that was never promoted; put spec.follow back";
-const DISK_BLOCKED: &str = "its disk is full or hangs, so it acknowledges no writes; if it is full, free some space or increase storage.size";
-const UNHEARD: &str = "its pod is ready, but it does not answer the operator; if this lasts, a network policy may be in the way";
 /// How many problems the one-line summary names.
 const TROUBLES_MAX: usize = 3;

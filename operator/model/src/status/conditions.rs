@@ -1,20 +1,19 @@
 //! The conditions, each with a reason and a message that says what to do.
 
-use std::time::Duration;
-
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 
-use super::Now;
 use super::availability::{self, ADDRESS_MISSING};
+use super::stall::{OBJECT_HELD, stalled};
 use super::summary::{UPDATE_FAILING, judged};
+use super::{Now, advice};
+use crate::advice::Cause;
 use crate::crd::ZooKeeperEnsembleStatus;
 use crate::crd::status::{Finding, Health, PlanStatus, Summary};
 use crate::membership::ServerId;
-use crate::observed::{Instance, Member, Observed, TroubleKind, UpdateSlot};
+use crate::observed::{Instance, Observed, UpdateSlot};
 use crate::plan::recovery::copies::is_quorum_lost;
 use crate::plan::safety::{self, Unsafe};
 use crate::plan::suspension::suspends;
-use crate::plan::take_over::SeatWait;
 use crate::plan::{Plan, QUORUM_LOST, Reason, SUSPENDED, Step};
 use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::Desired;
@@ -31,6 +30,8 @@ pub fn blocked(
     let mut status = ZooKeeperEnsembleStatus {
         observed_generation: generation,
         operation: None,
+        progress: None,
+        advice: vec![advice::of_block(reason, message)],
         summary: Summary {
             voters: "?".into(),
             observers: "?".into(),
@@ -85,6 +86,8 @@ pub fn with_wrong_manifest(
     let refused = blocked(before, generation, INVALID_SPEC, words, now);
     let mut status = status.clone();
     status.observed_generation = generation;
+    status.advice.retain(|it| it.cause != Cause::InProgress);
+    status.advice.splice(..0, refused.advice);
     for condition in refused.conditions {
         let says_so = condition.reason == INVALID_SPEC;
         let mut all = status.conditions.iter_mut();
@@ -181,7 +184,12 @@ fn progress(
         false => missing.clone().unwrap_or_else(|| plan.to_string()),
     };
     if let Some(error) = &status.plan.last_error {
-        words = format!("{words}; the last attempt failed: {error}");
+        let advice = advice::of_error(observed, plan, error);
+        words = format!("{words}; the last attempt failed: {advice}");
+    } else if stalled.is_some() && plan.next.is_some() {
+        // Only the words of a wait include what holds it.
+        words = format!("{words}, which has not helped so far");
+        words.extend(plan.blocked_by.first().map(|it| format!("; {it}")));
     }
     let reason = match (&plan.next, &plan.waiting) {
         _ if missing.is_some() => ADDRESS_MISSING,
@@ -213,8 +221,9 @@ fn progress(
     // A user has asked for the pause, so nothing is being done and nothing is wrong.
     let works = !at_rest && !matches!(plan.waiting, Some(Reason::Paused(_) | Reason::Suspended));
     // Flux and Helm wait while `Reconciling` holds, and otherwise fail on `Stalled`. A slow start, or a node that is being added, is worth the wait.
-    let works =
-        works && stalled.is_none_or(|it| ["DeadlineExceeded", "QuotaOrScheduling"].contains(&it));
+    let works = works
+        && stalled
+            .is_none_or(|it| ["DeadlineExceeded", "QuotaOrScheduling", OBJECT_HELD].contains(&it));
     vec![
         ("Ready", at_rest, reason, words.clone()),
         ("Reconciling", works, reason, words.clone()),
@@ -321,91 +330,6 @@ fn config_in_sync(desired: &Desired, observed: &Observed) -> Finding {
     }
 }
 
-/// Why the ensemble is stuck, if something has taken longer than any operation should.
-fn stalled(
-    observed: &Observed,
-    plan: &Plan,
-    status: &ZooKeeperEnsembleStatus,
-    previous: &ZooKeeperEnsembleStatus,
-    now: Now,
-) -> Option<&'static str> {
-    match plan.waiting {
-        Some(Reason::Seats(SeatWait::Dns(_))) => return None,
-        Some(Reason::Unsafe {
-            why: Unsafe::OnTrial(_),
-            ..
-        }) => return None,
-        Some(Reason::Unsafe {
-            why: Unsafe::TrialFailed(..),
-            ..
-        }) => return Some("BadTemplate"),
-        Some(Reason::NoFreeId) => return Some("NoFreeServerId"),
-        Some(Reason::AllLost) => return Some("AllDataLost"),
-        Some(Reason::BackupFound(_) | Reason::TwoBackups(_)) => return Some("BackupFound"),
-        Some(Reason::Paused(_) | Reason::Suspended | Reason::Sessions(_)) => return None,
-        _ => {}
-    }
-    let error = status.plan.last_error.as_deref();
-    if plan.at_rest() || plan.waiting.is_none() && error.is_none() {
-        return None;
-    }
-    // A member that has died is no operation. Then the time counts since the ensemble was last ready.
-    let operation = status.operation.as_ref().map(|it| &it.started_at);
-    let unready = previous.condition("Ready", "False");
-    let since = operation.or(unready.map(|it| &it.last_transition_time))?;
-    let (reason, limit_s) = cause(observed, plan, error);
-    (now.as_second() - since.0.as_second() > limit_s).then_some(reason)
-}
-
-/// The reason for a delay, and how many seconds to wait before the ensemble counts as stalled.
-fn cause(observed: &Observed, plan: &Plan, error: Option<&str>) -> (&'static str, i64) {
-    let changes = |step: &Step| {
-        matches!(
-            step,
-            Step::Join { .. } | Step::Promote { .. } | Step::Rename { .. } | Step::Remove { .. }
-        )
-    };
-    if let Some(
-        why @ (Reason::Seats(SeatWait::Obstacle(_))
-        | Reason::BackupUnknown(_)
-        | Reason::SeedFailed(_)),
-    ) = &plan.waiting
-    {
-        return (why.name(), STALLED_AFTER_SHORT_S);
-    }
-    match error {
-        Some(error) if error.contains("quota") => {
-            return ("QuotaOrScheduling", STALLED_AFTER_SHORT_S);
-        }
-        Some(error) if error.contains("dry run") => return ("BadTemplate", STALLED_AFTER_SHORT_S),
-        Some(_) if plan.next.as_ref().is_some_and(changes) => {
-            return ("ReconfigRejected", STALLED_AFTER_LONG_S);
-        }
-        _ => {}
-    }
-    let members = observed.members.values().filter(|member| !member.retired);
-    let kinds: Vec<TroubleKind> = members
-        .filter_map(|member| Some(member.trouble.as_ref()?.kind))
-        .collect();
-    if kinds.contains(&TroubleKind::Template) || kinds.contains(&TroubleKind::OtherContainer) {
-        ("BadTemplate", STALLED_AFTER_SHORT_S)
-    } else if observed.members.values().any(waits_for_node) {
-        ("QuotaOrScheduling", NEW_NODE_WITHIN.as_secs().cast_signed())
-    } else if kinds.contains(&TroubleKind::Scheduling) {
-        ("QuotaOrScheduling", STALLED_AFTER_SHORT_S)
-    } else {
-        ("DeadlineExceeded", STALLED_AFTER_LONG_S)
-    }
-}
-
-fn waits_for_node(member: &Member) -> bool {
-    member.pod.name.is_some()
-        && member
-            .trouble
-            .as_ref()
-            .is_some_and(|it| it.kind == TroubleKind::Scheduling)
-}
-
 /// True if all members run, so that nothing visible from here prevents an election.
 fn all_run(observed: &Observed) -> bool {
     let mut members = observed.members.values().filter(|member| !member.retired);
@@ -421,8 +345,3 @@ const PERHAPS_LOST: &str = "; all of them run. If they can reach each other, the
      The operator sees that only in their metrics, and only if they have volumes";
 const PERHAPS_MESH: &str =
     "; if a service mesh tunnels their traffic, open its port with spec.networkPolicy.extraIngress";
-/// How long an autoscaler may take to add a node.
-pub const NEW_NODE_WITHIN: Duration = Duration::from_secs(300);
-/// Short, because a wrong image or configuration does not fix itself.
-const STALLED_AFTER_SHORT_S: i64 = 30;
-const STALLED_AFTER_LONG_S: i64 = 120;

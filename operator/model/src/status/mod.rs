@@ -1,9 +1,11 @@
 //! Computes the status from what was observed and planned. Pure: the time is an argument.
 
+mod advice;
 mod availability;
 mod backup;
 mod conditions;
 mod leader_changes;
+mod stall;
 mod summary;
 mod usage;
 mod warnings;
@@ -29,8 +31,9 @@ use crate::wanted::working::Working;
 
 pub use backup::NOT_RESTORED;
 pub use conditions::blocked;
-pub use conditions::{INVALID_SPEC, NEW_NODE_WITHIN, WAITS_FOR_TURN, with_wrong_manifest};
+pub use conditions::{INVALID_SPEC, WAITS_FOR_TURN, with_wrong_manifest};
 pub use leader_changes::LastPass;
+pub use stall::NEW_NODE_WITHIN;
 pub use warnings::EPHEMERAL_RISK;
 
 /// A point in time, as the status stores it.
@@ -52,6 +55,7 @@ pub fn compute(
         observed_generation: cluster.generation,
         observed_at: Some(Time(now)),
         summary: Summary::default(),
+        advice: Vec::new(),
         bound_storage: observed.bound_storage.clone(),
         conditions: Vec::new(),
         members: observed.members.iter().map(member).collect(),
@@ -90,6 +94,7 @@ pub fn compute(
         updating: observed.turn == UpdateSlot::Ours,
         keeper: previous.keeper.clone(),
         operation: operation(observed, plan, previous, now),
+        progress: stall::progress(cluster, plan, previous, now),
         plan: plan_status(plan, trouble),
     };
     recovery::record(cluster, observed, plan, &mut status);
@@ -103,6 +108,7 @@ pub fn compute(
     standby::amend(cluster, observed, &mut facts);
     status.conditions = conditions::dated(facts, &status, previous, now);
     status.summary = summary::summary(cluster, observed, &status, &previous.summary);
+    status.advice = advice::collect(cluster, observed, plan, &status);
     status
 }
 

@@ -6,25 +6,26 @@ use super::summary::{
     EXPANSION_PENDING, MEMORY_FULL, MEMORY_PRESSURE, QUORUM_IN_ONE_ZONE, QUORUM_ON_ONE_NODE,
     TOO_FEW_ZONES,
 };
+use crate::advice::{Advice, Cause, Remedy};
 use crate::crd::status::Finding;
 use crate::membership::ServerId;
 use crate::observed::Observed;
-use crate::plan::take_over::status::left_behind;
+use crate::plan::take_over::status::{KEPT, left_behind};
 use crate::plan::{are, leader, rebalance, zones};
 use crate::wanted::cluster::Cluster;
 
 pub(super) fn warnings(cluster: &Cluster, observed: &Observed) -> impl Iterator<Item = Finding> {
-    let mut members = observed.members.values().filter(|it| !it.retired);
+    let words = |advice: Option<Advice>| advice.map(|it| it.message);
     let all = [
         (
             EXPANSION_PENDING,
             "VolumeNotExpanded",
-            members.find_map(|it| it.expansion.clone()),
+            words(expansion(observed)),
         ),
         (
             QUORUM_ON_ONE_NODE,
             "VotersShareNode",
-            crowded_node(observed),
+            words(crowded_node(observed)),
         ),
         (
             QUORUM_IN_ONE_ZONE,
@@ -33,7 +34,7 @@ pub(super) fn warnings(cluster: &Cluster, observed: &Observed) -> impl Iterator<
             } else {
                 TOO_FEW_ZONES
             },
-            crowded_zone(cluster, observed),
+            words(crowded_zone(cluster, observed)),
         ),
         (
             "ObserversIdle",
@@ -59,12 +60,38 @@ pub(super) fn warnings(cluster: &Cluster, observed: &Observed) -> impl Iterator<
     all.into_iter()
         .filter_map(|(kind, reason, words)| Some((kind, true, reason, words?)))
         .chain(refusal.map(|(reason, words)| ("LeaderNotMoved", true, reason, words)))
-        .chain(memory_pressure(cluster, observed))
+        .chain(memory_pressure(cluster, observed).map(|it| {
+            let reason = if it.cause == Cause::MemoryFull {
+                MEMORY_FULL
+            } else {
+                "MemoryFillingUp"
+            };
+            (MEMORY_PRESSURE, true, reason, it.message)
+        }))
         .chain(left_behind(&observed.seats))
 }
 
+/// The advice of those warnings that count for the verdict.
+pub(super) fn advice(cluster: &Cluster, observed: &Observed) -> impl Iterator<Item = Advice> {
+    let old_servers = left_behind(&observed.seats).filter(|(_, _, reason, _)| *reason != KEPT);
+    [
+        memory_pressure(cluster, observed),
+        expansion(observed),
+        old_servers.map(|(.., words)| Advice::new(Cause::OldServers, words)),
+        crowded_node(observed),
+        crowded_zone(cluster, observed).filter(Advice::needs_action),
+    ]
+    .into_iter()
+    .flatten()
+}
+
+fn expansion(observed: &Observed) -> Option<Advice> {
+    let mut members = observed.members.iter().filter(|(_, it)| !it.retired);
+    members.find_map(|(id, it)| Some(it.expansion.clone()?.of(*id)))
+}
+
 /// Names the fullest member, or a voter that is full: only those stop writes. The message has no size, which would change at each pass.
-fn memory_pressure(cluster: &Cluster, observed: &Observed) -> Option<Finding> {
+fn memory_pressure(cluster: &Cluster, observed: &Observed) -> Option<Advice> {
     let is_voter = |id| {
         observed
             .known()
@@ -86,22 +113,27 @@ fn memory_pressure(cluster: &Cluster, observed: &Observed) -> Option<Finding> {
             )
         })
         .min_by_key(|&(leads, is_full, _, fill)| (!is_full, fill.limit, leads))?;
-    let (reason, state) = match is_full {
+    let (cause, state) = match is_full {
         true => (
-            MEMORY_FULL,
+            Cause::MemoryFull,
             "writes that add data are refused, because the data takes all",
         ),
-        false => ("MemoryFillingUp", "the data takes over 80 %"),
+        false => (Cause::MemoryFillingUp, "the data takes over 80 %"),
     };
     let Cluster {
         name, namespace, ..
     } = cluster;
-    let words = format!(
-        "{state} of the {} MiB that member {id} has for it; raise the memory limit in spec.resources, or delete znodes; \
-         this shows what is large: kubectl zke du / -e {name} -n {namespace} --super",
+    let finding = format!(
+        "{state} of the {} MiB that member {id} has for it",
         fill.limit >> 20
     );
-    Some((MEMORY_PRESSURE, true, reason, words))
+    let hint =
+        format!("this shows what is large: kubectl zke du / -e {name} -n {namespace} --super");
+    Some(
+        Advice::new(cause, finding)
+            .offer(&[Remedy::RaiseMemory, Remedy::DeleteZnodes])
+            .note(&hint),
+    )
 }
 
 /// Asks the members, because a LimitRange or `memoryLimitInMb` can set a limit that `spec.resources` does not show. Only a kubelet evicts.
@@ -136,7 +168,7 @@ fn idle_observers(cluster: &Cluster, observed: &Observed) -> Option<String> {
 }
 
 /// Names a node without which there is no quorum. Fewer than three voters always have one.
-fn crowded_node(observed: &Observed) -> Option<String> {
+fn crowded_node(observed: &Observed) -> Option<Advice> {
     let known = observed.known().filter(|it| it.voters().count() > 2)?;
     let mut nodes: BTreeMap<&String, Vec<ServerId>> = BTreeMap::new();
     for id in known.voters() {
@@ -150,31 +182,43 @@ fn crowded_node(observed: &Observed) -> Option<String> {
     }
     let spare = known.voters().count() - known.quorum();
     let (node, ids) = nodes.iter().find(|(_, ids)| ids.len() > spare)?;
-    Some(format!(
-        "{} on node {node}, and there is no quorum without them; make room on another node, and move a voter there with kubectl zke replace",
+    let finding = format!(
+        "{} on node {node}, and there is no quorum without them",
         are(ids)
-    ))
+    );
+    let id = ids.iter().rfind(|id| observed.leader() != Some(**id))?;
+    Some(
+        Advice::new(Cause::VotersShareNode, finding)
+            .of(*id)
+            .offer(&[Remedy::MoveToOtherNode]),
+    )
 }
 
 /// Names a zone without which there is no quorum, and the voter to move. A volume stays in its zone, so it has to go.
-fn crowded_zone(cluster: &Cluster, observed: &Observed) -> Option<String> {
+fn crowded_zone(cluster: &Cluster, observed: &Observed) -> Option<Advice> {
     let (zone, ids) = zones::crowded(observed)?;
     if !zones::are_enough(observed) {
-        return Some(format!(
+        let finding = format!(
             "{} in zone {zone}, and too few zones have nodes to survive its loss; an autoscaler adds nodes in other zones only for \
              a spec.pod.topologySpread with DoNotSchedule and minDomains",
             are(&ids)
-        ));
+        );
+        return Some(Advice::new(Cause::VotersShareZone, finding));
     }
     let id = ids.iter().rfind(|id| observed.leader() != Some(**id))?;
     let Cluster {
         name, namespace, ..
     } = cluster;
-    Some(format!(
-        "{} in zone {zone}, and there is no quorum without them; replace member {id} by one in another zone: \
-         kubectl zke replace {name} --member {id} -n {namespace}",
+    let finding = format!(
+        "{} in zone {zone}, and there is no quorum without them",
         are(&ids)
-    ))
+    );
+    let advice = Advice::new(Cause::VotersShareZone, finding).of(*id);
+    Some(
+        advice
+            .about(format!("{name} --member {id} -n {namespace}"))
+            .offer(&[Remedy::MoveToOtherZone]),
+    )
 }
 
 /// The risk of voters without volumes.

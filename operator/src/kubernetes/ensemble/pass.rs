@@ -289,6 +289,7 @@ async fn finish<M: Members>(
         // Only the stored conditions say that the manifest is invalid.
         outcome.status.conditions.clone_from(&stored.conditions);
         outcome.status.summary.clone_from(&stored.summary);
+        outcome.status.advice.clone_from(&stored.advice);
     }
     if outcome.plan.next.is_none() {
         memory.published_step = None;

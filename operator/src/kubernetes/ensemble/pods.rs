@@ -8,6 +8,7 @@ use kube::ResourceExt;
 
 use super::admission;
 use super::stopping::{delete, end};
+use crate::advice::Advice;
 use crate::backend::{BackendError, Class};
 use crate::kubernetes::api::ensemble::EnsembleApi;
 use crate::kubernetes::api::{ApiError, call};
@@ -17,7 +18,7 @@ use crate::kubernetes::parts::claims;
 use crate::kubernetes::parts::sasl::prepare_start;
 use crate::kubernetes::parts::secrets::ServerSecrets;
 use crate::kubernetes::seen::quota::Quota;
-use crate::kubernetes::seen::{Seen, condition, health, templates, trouble};
+use crate::kubernetes::seen::{Seen, condition, health, templates};
 use crate::membership::{Role, ServerId};
 use crate::observed::{Instance, Member, Observed, TroubleKind};
 use crate::plan::{is_untried, stays_behind};
@@ -337,8 +338,9 @@ impl Refused {
         }
         member.instance = Instance::Failed;
         member.template_hash = Some(self.template_hash.clone());
-        let trouble = || trouble::trouble(TroubleKind::Scheduling, self.words.clone());
-        member.trouble.get_or_insert_with(trouble);
+        if member.trouble.is_none() {
+            member.set_trouble(TroubleKind::Scheduling, Advice::for_refusal(&self.words));
+        }
     }
 }
 

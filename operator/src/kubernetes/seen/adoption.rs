@@ -12,10 +12,10 @@
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
 use kube::{Resource, ResourceExt};
 
+use crate::advice::{Advice, Cause, Remedy};
 use crate::crd::{KIND, ZooKeeperEnsemble};
 use crate::kubernetes::objects::claim::claims_uid;
 use crate::kubernetes::objects::names;
-use crate::kubernetes::seen::trouble::trouble;
 use crate::kubernetes::seen::{Contradiction, Parts, Seen, whose_claim};
 use crate::membership::Role;
 use crate::observed::{Member, TroubleKind};
@@ -93,12 +93,14 @@ pub(crate) fn note_copy(
     let uid = claim.labels().get(names::ENSEMBLE_UID);
     let words = format!(
         "its volume claim {} is a copy from a backup and may lack the latest acknowledged writes; a healthy quorum of the others repairs \
-         that; to start from the copy, set spec.repair.adoptClaimsOf to {}",
-        claim.name_any(),
-        uid.map_or("", String::as_str)
+         that",
+        claim.name_any()
     );
+    let advice = Advice::new(Cause::RestoredCopy, words)
+        .about(uid.map_or("", String::as_str))
+        .offer_after("to start from the copy, ", &[Remedy::AdoptCopies]);
     member.restored = true;
-    member.trouble = Some(trouble(TroubleKind::Volume, words));
+    member.set_trouble(TroubleKind::Volume, advice);
 }
 
 /// Why a claim of the earlier ensemble `uid` cannot be taken over, and what to do about it.

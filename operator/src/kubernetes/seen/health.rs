@@ -6,15 +6,16 @@ use k8s_openapi::api::core::v1::{ContainerStatus, Node, PersistentVolumeClaim, P
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::ResourceExt;
 
+use crate::advice::{Advice, Cause, Remedy};
 use crate::kubernetes::objects::names;
 use crate::kubernetes::seen::adoption::role_of;
 use crate::kubernetes::seen::condition;
 use crate::kubernetes::seen::storage::{self, has_volume};
-use crate::kubernetes::seen::trouble;
+use crate::kubernetes::seen::trouble::{self, Diagnosis};
 use crate::kubernetes::seen::volume;
 use crate::kubernetes::seen::{Parts, Seen, by_name, outgoing};
-use crate::membership::Address;
-use crate::observed::{Condemned, Instance, Member, PodFacts, Trouble, TroubleKind, Withdrawal};
+use crate::membership::{Address, Role};
+use crate::observed::{Condemned, Instance, Member, PodFacts, TroubleKind, Withdrawal};
 use crate::status::Now;
 use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::{Desired, Template};
@@ -36,7 +37,7 @@ pub(crate) fn member(
     let homeless = parts.data.is_none();
     let retired = said(names::RETIRED);
     let node = parts.pod.and_then(|pod| node_of(pod, seen));
-    Member {
+    let mut member = Member {
         retired: homeless || retired.is_some(),
         replaced: homeless || retired.is_some_and(|why| names::was_replaced(why)),
         instance: instance(parts.pod, homeless || is(names::STARTED)),
@@ -47,7 +48,7 @@ pub(crate) fn member(
             .pod
             .map(|pod| facts(pod, node, desired.template(role), seen, now))
             .unwrap_or_default(),
-        trouble: trouble_of(parts, node),
+        held: held(parts),
         disruption: parts.pod.and_then(condition::disruption),
         undersized: parts
             .claims()
@@ -57,7 +58,11 @@ pub(crate) fn member(
         outgoing: outgoing::of(cluster, parts),
         has_log_volume: outgoing::has_log_volume(parts),
         ..Member::new(role, is(names::FOUNDER), address)
+    };
+    if let Some((kind, advice)) = trouble_of(parts, node) {
+        member.set_trouble(kind, with_volume_remedies(cluster, parts, advice));
     }
+    member
 }
 
 /// Finds out if a member can never come back with its data.
@@ -99,7 +104,15 @@ pub(crate) fn condemn(
             Some(known) => format!("{why} ({known})"),
             None => why,
         };
-        member.trouble = Some(trouble::trouble(kind, words));
+        // The remedies for a node still hold: it may be needed for the quorum that replaces others.
+        let advice = match member.advice.take().filter(|_| kind == TroubleKind::Node) {
+            Some(advice) => Advice {
+                message: words,
+                ..advice
+            },
+            None => Advice::new(Cause::DataLost, words),
+        };
+        member.set_trouble(kind, advice);
     }
 }
 
@@ -185,7 +198,7 @@ fn container_names(pod: &Pod) -> Vec<String> {
     all.map(|it| it.name.clone()).collect()
 }
 
-fn trouble_of(parts: &Parts<'_>, node: Option<&Node>) -> Option<Trouble> {
+fn trouble_of(parts: &Parts<'_>, node: Option<&Node>) -> Option<Diagnosis> {
     let pod = parts.pod;
     let of_node = || {
         let (name, node) = (pod.and_then(node_name)?, node?);
@@ -196,18 +209,26 @@ fn trouble_of(parts: &Parts<'_>, node: Option<&Node>) -> Option<Trouble> {
         } else {
             ""
         };
-        let words = format!(
-            "its node {name} is not ready{since}{going}; bring the node back, delete it, or set spec.repair.afterNodeLost"
-        );
-        Some(trouble::trouble(TroubleKind::Node, words))
+        let advice = Advice::new(
+            Cause::NodeNotReady,
+            format!("its node {name} is not ready{since}{going}"),
+        )
+        .about(format!("node/{name}"))
+        .offer(&[
+            Remedy::RestoreNode,
+            Remedy::DeleteNode,
+            Remedy::SetAfterNodeLost,
+        ]);
+        Some((TroubleKind::Node, advice))
     };
     let of_claims = || parts.claims().find_map(resize_trouble);
     let of_binding = || {
         let of_pod = trouble::of(pod.filter(|it| node_name(it).is_none())?);
-        let words = parts.claims().find_map(storage::pending)?;
+        let advice = parts.claims().find_map(storage::pending)?;
         Some(match of_pod {
-            Some(it) => trouble::trouble(it.kind, format!("{words}; {it}")),
-            None => trouble::trouble(TroubleKind::Volume, words),
+            // Some classes make no volume until the pod has a node.
+            Some((kind, of_pod)) => (kind, advice.or(&of_pod)),
+            None => (TroubleKind::Volume, advice),
         })
     };
     of_node()
@@ -216,8 +237,50 @@ fn trouble_of(parts: &Parts<'_>, node: Option<&Node>) -> Option<Trouble> {
         .or_else(of_claims)
 }
 
+/// Adds the remedies that a pod's status alone cannot give.
+fn with_volume_remedies(cluster: &Cluster, parts: &Parts<'_>, advice: Advice) -> Advice {
+    // Only a quorum of the others can replace a voter that is down.
+    let is_spare = role_of(parts) == Role::Observer || cluster.voters.replicas > 2;
+    let replace = is_spare.then_some(Remedy::ReplaceMember);
+    match (advice.cause, parts.data) {
+        (Cause::VolumeOnOtherNode, _) => advice.offer_after(
+            "if its volume is on a node that is excluded, ",
+            replace.as_slice(),
+        ),
+        (Cause::ForeignData, Some(claim)) => {
+            let remedies = [&[Remedy::EmptyVolume], replace.as_slice()].concat();
+            advice
+                .about(format!("pvc/{}", claim.name_any()))
+                .offer_after("if nobody needs those files, ", &remedies)
+        }
+        _ => advice,
+    }
+}
+
+/// A deleted object that stays only because of another tool's finalizer.
+fn held(parts: &Parts<'_>) -> Option<Advice> {
+    // A pod that runs, or a claim that has a pod, would still be there without it.
+    match parts.pod {
+        Some(pod) if condition::has_ended(pod) || node_name(pod).is_none() => finalizer("pod", pod),
+        Some(_) => None,
+        None => parts.claims().find_map(|it| finalizer("pvc", it)),
+    }
+}
+
+fn finalizer(kind: &str, object: &impl ResourceExt) -> Option<Advice> {
+    object.meta().deletion_timestamp.as_ref()?;
+    let name = object.finalizers().iter().find(|it| *it != CLAIM_IN_USE)?;
+    let target = format!("{kind}/{}", object.name_any());
+    let finding = format!("{target} is deleted, but the finalizer {name} holds it");
+    Some(
+        Advice::new(Cause::ObjectHeld, finding)
+            .about(target)
+            .offer(&[Remedy::RemoveFinalizer]),
+    )
+}
+
 /// Why a volume cannot be expanded.
-fn resize_trouble(claim: &PersistentVolumeClaim) -> Option<Trouble> {
+fn resize_trouble(claim: &PersistentVolumeClaim) -> Option<Diagnosis> {
     let conditions = claim.status.as_ref()?.conditions.iter().flatten();
     let failed = ["ControllerResizeError", "NodeResizeError"];
     let condition = conditions
@@ -228,7 +291,10 @@ fn resize_trouble(claim: &PersistentVolumeClaim) -> Option<Trouble> {
         .as_deref()
         .unwrap_or("the storage refuses it");
     let words = format!("its volume {} cannot be expanded: {why}", claim.name_any());
-    Some(trouble::trouble(TroubleKind::Volume, words))
+    Some((
+        TroubleKind::Volume,
+        Advice::new(Cause::ExpansionPending, words),
+    ))
 }
 
 /// True if a server has reported damaged storage at several starts in a row. A running server is not
@@ -316,3 +382,5 @@ fn clock(since: &Time) -> String {
 
 /// How many starts must find damage before it is believed.
 const DAMAGED_STARTS: i32 = 2;
+/// The finalizer that Kubernetes itself removes once no pod uses a claim.
+const CLAIM_IN_USE: &str = "kubernetes.io/pvc-protection";

@@ -8,6 +8,7 @@ use kube::ResourceExt;
 
 use super::adoption::{home, is_log, role};
 use super::{Contradiction, Parts};
+use crate::advice::{Advice, Cause, Remedy};
 use crate::kubernetes::objects::claim::order;
 use crate::kubernetes::objects::names;
 use crate::kubernetes::objects::record::is_record;
@@ -29,31 +30,35 @@ pub(crate) fn new_request<'a>(
 }
 
 /// Describes an expansion that has not succeeded yet, and what to do if it never does.
-pub(crate) fn expansion(claim: &PersistentVolumeClaim) -> Option<String> {
+pub(crate) fn expansion(claim: &PersistentVolumeClaim) -> Option<Advice> {
     let (has, asks) = (capacity(claim)?, requested(claim)?);
     if bytes(has)? >= bytes(asks)? {
         return None;
     }
     let mut conditions = claim.status.as_ref()?.conditions.iter().flatten();
-    let cure = match conditions
-        .any(|it| it.type_ == "FileSystemResizePending" && it.status == "True")
-    {
-        true => "its file system grows only when a pod starts: change spec.restartedAt".to_owned(),
-        false => format!(
-            "see the claim's events, and set a size above {} that the storage can give",
-            has.0
-        ),
-    };
-    Some(format!(
-        "claim {} asks for {} and has {}; if that lasts, {cure}",
+    let (lead, remedy) =
+        match conditions.any(|it| it.type_ == "FileSystemResizePending" && it.status == "True") {
+            true => (
+                "if that lasts, its file system grows only when a pod starts: ",
+                Remedy::RestartMembers,
+            ),
+            false => ("if that lasts, ", Remedy::LowerSize),
+        };
+    let finding = format!(
+        "claim {} asks for {} and has {}",
         claim.name_any(),
         asks.0,
         has.0
-    ))
+    );
+    Some(
+        Advice::new(Cause::ExpansionPending, finding)
+            .about(&has.0)
+            .offer_after(lead, &[remedy]),
+    )
 }
 
 /// Describes a claim that waits for its volume.
-pub(crate) fn pending(claim: &PersistentVolumeClaim) -> Option<String> {
+pub(crate) fn pending(claim: &PersistentVolumeClaim) -> Option<Advice> {
     claim
         .status
         .as_ref()?
@@ -63,10 +68,11 @@ pub(crate) fn pending(claim: &PersistentVolumeClaim) -> Option<String> {
     let source = class(claim).map_or("and has no storage class".into(), |it| {
         format!("of the storage class {it:?}")
     });
-    Some(format!(
-        "its claim {} waits for a volume {source}; if none comes, correct storageClass or size in the manifest",
-        claim.name_any()
-    ))
+    let finding = format!("its claim {} waits for a volume {source}", claim.name_any());
+    Some(
+        Advice::new(Cause::VolumePending, finding)
+            .offer_after("if none comes, ", &[Remedy::CorrectStorage]),
+    )
 }
 
 /// True if a member's claims can be made anew without a loss, and must be. No pod starts before all its claims are bound.

@@ -85,8 +85,9 @@ pub(super) fn note_lack_of_room(observed: &mut Observed, seen: &Seen, now: Now) 
         if is_down && member.role == Role::Voter || seen.lasts(since, NEW_NODE_WITHIN, now) {
             // It has no node, so no quorum relies on it.
             member.instance = Instance::Stopped;
-        } else if let Some(trouble) = &mut member.trouble {
-            trouble.words += "; it does without the default requests after five minutes, or at once with resources: {}";
+        } else if let (Some(trouble), Some(advice)) = (&member.trouble, member.advice.clone()) {
+            let remark = "it does without the default requests after five minutes, or at once with resources: {}";
+            member.set_trouble(trouble.kind, advice.note(remark));
         }
     }
 }

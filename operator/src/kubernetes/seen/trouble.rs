@@ -3,11 +3,15 @@
 use k8s_openapi::api::core::v1::{ContainerStateTerminated, ContainerStatus, Pod};
 
 use super::condition::unscheduled;
+use crate::advice::{Advice, Cause, Remedy};
 use crate::kubernetes::objects::names;
-use crate::observed::{Trouble, TroubleKind};
+use crate::observed::TroubleKind;
+
+/// What the planner and the user need to know about a member that does not run.
+pub(crate) type Diagnosis = (TroubleKind, Advice);
 
 /// Why a pod does not run; `None` if it runs or is just starting.
-pub(crate) fn of(pod: &Pod) -> Option<Trouble> {
+pub(crate) fn of(pod: &Pod) -> Option<Diagnosis> {
     unschedulable(pod)
         .or_else(|| container(pod).and_then(waiting))
         .or_else(|| container(pod).and_then(dying))
@@ -15,7 +19,7 @@ pub(crate) fn of(pod: &Pod) -> Option<Trouble> {
 }
 
 /// A sidecar or an init container that keeps the pod from being ready. A webhook may have added it.
-fn other_container(pod: &Pod) -> Option<Trouble> {
+fn other_container(pod: &Pod) -> Option<Diagnosis> {
     let status = pod
         .status
         .as_ref()
@@ -30,7 +34,7 @@ fn other_container(pod: &Pod) -> Option<Trouble> {
 }
 
 /// A container that runs again is given its time, whatever its last end was.
-fn failure(container: &ContainerStatus) -> Option<Trouble> {
+fn failure(container: &ContainerStatus) -> Option<Diagnosis> {
     let state = container.state.as_ref().filter(|it| it.running.is_none())?;
     let stuck = waiting(container).and(state.waiting.as_ref());
     let (how, said) =
@@ -48,10 +52,13 @@ fn failure(container: &ContainerStatus) -> Option<Trouble> {
         &container.name,
         because(said.as_deref().unwrap_or_default()),
     );
-    let cure = "see its log, and correct pod.overrides or the webhook that adds it";
-    Some(trouble(
+    let advice = Advice::new(
+        Cause::SidecarFails,
+        format!("its container {name} fails ({how}){said}"),
+    );
+    Some((
         TroubleKind::OtherContainer,
-        format!("its container {name} fails ({how}){said}; {cure}"),
+        advice.offer(&[Remedy::CorrectSidecar]),
     ))
 }
 
@@ -73,26 +80,27 @@ pub(crate) fn is_stuck(pod: &Pod) -> bool {
     unschedulable(pod).is_some() || container(pod).and_then(waiting).is_some()
 }
 
-fn unschedulable(pod: &Pod) -> Option<Trouble> {
+fn unschedulable(pod: &Pod) -> Option<Diagnosis> {
     let condition = unscheduled(pod).filter(|it| it.reason.as_deref() == Some("Unschedulable"))?;
     let why = condition.message.as_deref().unwrap_or("no node accepts it");
-    let cure = match why.contains("volume node affinity")
+    let cause = match why.contains("volume node affinity")
         || why.contains("PersistentVolume's node affinity")
     {
-        true => "; zke replace gives up a volume on a node that is excluded",
-        false => "",
+        true => Cause::VolumeOnOtherNode,
+        false => Cause::Unschedulable,
     };
-    Some(trouble(
+    let advice = Advice::new(
+        cause,
+        format!("its pod cannot be scheduled: {}", brief(why)),
+    );
+    Some((
         TroubleKind::Scheduling,
-        format!(
-            "its pod cannot be scheduled: {}; free up resources on the nodes, or change resources, pod.affinity, pod.nodeSelector, pod.tolerations or storage{cure}",
-            brief(why)
-        ),
+        advice.offer(&[Remedy::MakeRoom, Remedy::ChangePlacement]),
     ))
 }
 
 /// Why a container is waiting, unless it is just starting.
-fn waiting(container: &ContainerStatus) -> Option<Trouble> {
+fn waiting(container: &ContainerStatus) -> Option<Diagnosis> {
     let waiting = container.state.as_ref()?.waiting.as_ref()?;
     let why = because(waiting.message.as_deref().unwrap_or_default());
     let image = &container.image;
@@ -103,11 +111,10 @@ fn waiting(container: &ContainerStatus) -> Option<Trouble> {
         | "ErrImageNeverPull"
         | "RegistryUnavailable"
         | "ImageInspectError"
-        | "SignatureValidationFailed" => trouble(
-            TroubleKind::Template,
-            format!(
-                "the image {image} cannot be pulled{why}; correct spec.image or spec.imagePullSecrets"
-            ),
+        | "SignatureValidationFailed" => of_template(
+            Cause::ImageNotPulled,
+            format!("the image {image} cannot be pulled{why}"),
+            Remedy::CorrectImage,
         ),
         "CreateContainerConfigError"
         | "CreateContainerError"
@@ -115,11 +122,10 @@ fn waiting(container: &ContainerStatus) -> Option<Trouble> {
         | "StartError"
         | "PreCreateHookError"
         | "PreStartHookError"
-        | "PostStartHookError" => trouble(
-            TroubleKind::Template,
-            format!(
-                "its container cannot be created{why}; correct spec.pod, spec.image or what they refer to"
-            ),
+        | "PostStartHookError" => of_template(
+            Cause::ContainerNotCreated,
+            format!("its container cannot be created{why}"),
+            Remedy::CorrectPod,
         ),
         "CrashLoopBackOff" => crash(container),
         _ => return None,
@@ -127,7 +133,7 @@ fn waiting(container: &ContainerStatus) -> Option<Trouble> {
 }
 
 /// A container that keeps crashing: between two runs, or just restarted.
-fn dying(container: &ContainerStatus) -> Option<Trouble> {
+fn dying(container: &ContainerStatus) -> Option<Diagnosis> {
     if container.ready {
         return None;
     }
@@ -135,34 +141,66 @@ fn dying(container: &ContainerStatus) -> Option<Trouble> {
     Some(crash(container))
 }
 
-fn crash(container: &ContainerStatus) -> Trouble {
+fn crash(container: &ContainerStatus) -> Diagnosis {
     let Some(end) = last_end(container) else {
-        return trouble(
-            TroubleKind::Crash,
-            "it crashes right after the start; see its log".into(),
-        );
+        let advice = Advice::new(Cause::Crashing, "it crashes right after the start");
+        return (TroubleKind::Crash, advice.offer(&[Remedy::ReadLogs]));
     };
     if end.reason.as_deref() == Some("OOMKilled") {
-        return trouble(
-            TroubleKind::Template,
-            "it was killed for using more memory than its limit; raise resources.limits.memory"
-                .into(),
-        );
+        let finding = "it was killed for using more memory than its limit";
+        return of_template(Cause::OutOfMemory, finding.into(), Remedy::RaiseMemory);
     }
     // The last line of a log usually says why.
     let mut log = end.message.as_deref().unwrap_or_default().lines();
-    let said = because(log.rfind(|it| !it.trim().is_empty()).unwrap_or_default());
+    let line = log.rfind(|it| !it.trim().is_empty()).unwrap_or_default();
+    let said = because(line);
+    let of_volume = |cause, what: &str| {
+        (
+            TroubleKind::Volume,
+            Advice::new(cause, format!("{what}{said}")),
+        )
+    };
     match end.exit_code {
-        EXIT_CONFIGURATION => trouble(
-            TroubleKind::Template,
-            format!("it rejects its configuration{said}; correct spec.config"),
+        EXIT_DAMAGED => of_volume(Cause::DataLost, "its data is damaged"),
+        // The server takes its directories for a part of its configuration. So the exit code does
+        // not tell a wrong setting from a wrong volume, and only its words do.
+        _ if line.contains("holds the data of another server") => {
+            of_volume(Cause::ForeignData, "its volume was used before")
+        }
+        // A port below 1024 is denied in the same words, but without a path.
+        _ if line.contains("Permission denied") && line.contains("/data") => {
+            let advice = Advice::new(
+                Cause::VolumeNotWritable,
+                format!("it may not write to its volume{said}"),
+            )
+            .offer_after("if runAsUser has changed, ", &[Remedy::SetFsGroup])
+            .note("the storage class must support fsGroup");
+            (TroubleKind::Template, advice)
+        }
+        EXIT_CONFIGURATION => of_template(
+            Cause::ConfigRejected,
+            format!("it rejects its configuration{said}"),
+            Remedy::CorrectConfig,
         ),
-        EXIT_DAMAGED => trouble(TroubleKind::Volume, format!("its data is damaged{said}")),
-        code => trouble(
-            TroubleKind::Crash,
-            format!("it died with exit code {code}{said}"),
-        ),
+        code => {
+            // It may lack the room to start.
+            let cause = match line.contains("No space left on device") {
+                true => Cause::DiskFull,
+                false => Cause::Crashing,
+            };
+            (
+                TroubleKind::Crash,
+                Advice::new(cause, format!("it died with exit code {code}{said}")),
+            )
+        }
     }
+}
+
+fn of_template(cause: Cause, finding: String, remedy: Remedy) -> Diagnosis {
+    (
+        TroubleKind::Template,
+        Advice::new(cause, finding).offer(&[remedy]),
+    )
 }
 
 /// A message with a colon before it, if there is one.
@@ -182,10 +220,6 @@ fn brief(text: &str) -> String {
         Some((end, _)) => format!("{}…", text.get(..end).unwrap_or_default()),
         None => text.trim_end_matches('.').to_owned(),
     }
-}
-
-pub(crate) fn trouble(kind: TroubleKind, words: String) -> Trouble {
-    Trouble { kind, words }
 }
 
 /// Exit code of a server whose configuration or command line is wrong.
@@ -216,7 +250,9 @@ mod tests {
                     json!({"status": {list: [{"name": "proxy", "ready": false, "state": state}]}});
                 let found = super::of(&serde_json::from_value(pod).unwrap());
                 assert_eq!(
-                    found.as_ref().and_then(|it| it.words.split(';').next()),
+                    found
+                        .as_ref()
+                        .and_then(|(_, it)| it.message.split(';').next()),
                     cause
                         .map(|it| format!("its container proxy fails ({it})"))
                         .as_deref()

@@ -1,0 +1,170 @@
+//! The advice for what a plan waits for, and for the members that hold it up.
+
+use super::safety::{self, Unsafe};
+use super::take_over::SeatWait;
+use super::{Hindrance, Reason};
+use crate::advice::{Advice, Cause, Remedy};
+use crate::crd::recovery::RecoverFrom;
+use crate::membership::{Role, ServerId};
+use crate::observed::certificates::Awaited;
+use crate::observed::{Instance, Member, Observed};
+
+/// The advice for a wait. `None` if it ends by itself, or once the members are well.
+pub(crate) fn of_wait(observed: &Observed, reason: &Reason) -> Option<Advice> {
+    let offer = |cause, remedy| Advice::new(cause, reason.to_string()).offer(&[remedy]);
+    Some(match reason {
+        Reason::Unsafe {
+            why: Unsafe::TrialFailed(id, _),
+            ..
+        } => offer(Cause::TrialFailed, Remedy::CorrectSpec).of(*id),
+        Reason::NoFreeId => offer(Cause::NoFreeId, Remedy::DeleteRetained),
+        Reason::Condemned { id, hindrance, .. } => {
+            let remedy = match hindrance {
+                Hindrance::Off => Remedy::ReplaceMember,
+                Hindrance::OnlyCopy if observed.healthy(*id) => Remedy::AddVoters,
+                Hindrance::OnlyCopy => Remedy::Recreate,
+                Hindrance::OneAtATime | Hindrance::GrowsFirst | Hindrance::Unsafe(_) => {
+                    return None;
+                }
+            };
+            offer(Cause::DataLost, remedy).of(*id)
+        }
+        Reason::Certificates(Awaited::CertManager(_)) => {
+            Advice::new(Cause::CertificatesPending, reason.to_string())
+                .offer_after("if that lasts, ", &[Remedy::RepairIssuer])
+        }
+        Reason::AllLost => all_lost(),
+        Reason::QuorumLost(best) => quorum_lost(best.as_ref()),
+        Reason::BackupUnknown(Some(_)) | Reason::SeedFailed(_) => {
+            offer(Cause::BackupFails, Remedy::RepairBackup)
+        }
+        Reason::BackupFound(history) => backup_found(*history),
+        Reason::TwoBackups(history) => two_backups(*history),
+        Reason::Suspended => offer(Cause::Suspended, Remedy::Resume),
+        Reason::NotFollowing => offer(Cause::Unreachable, Remedy::OpenNetwork),
+        Reason::SourceUnknown => source_unknown(),
+        Reason::Paused(_) => offer(Cause::Paused, Remedy::Unpause),
+        Reason::Seats(SeatWait::Obstacle(_)) => offer(Cause::OldServers, Remedy::ResolveConflict),
+        Reason::NoLeader(_)
+        | Reason::CatchUp(_)
+        | Reason::Settle(_)
+        | Reason::Stopping(_)
+        | Reason::Failed(_)
+        | Reason::Starting(_)
+        | Reason::Resizing(_)
+        | Reason::NewAddresses(_)
+        | Reason::Withdrawing(_)
+        | Reason::Unsafe { .. }
+        | Reason::Certificates(Awaited::Members(_))
+        | Reason::BackupUnknown(None)
+        | Reason::LastPiece
+        | Reason::Seeding
+        | Reason::Sessions(_)
+        | Reason::Turn(_)
+        | Reason::Seats(_) => return None,
+    })
+}
+
+/// What is wrong with each member. A retired one matters only if an object of it cannot go.
+pub(crate) fn of_members(observed: &Observed) -> impl Iterator<Item = Advice> {
+    observed.members.iter().filter_map(|(id, member)| {
+        let own = || of_member(observed, *id, member).filter(|_| !member.retired);
+        let mut advice = member.held.clone().or_else(own)?.of(*id);
+        advice.message = format!("member {id}: {advice}");
+        Some(advice)
+    })
+}
+
+fn of_member(observed: &Observed, id: ServerId, member: &Member) -> Option<Advice> {
+    match (&member.advice, &member.trouble, &member.answer) {
+        (Some(advice), ..) => Some(advice.clone()),
+        (None, Some(trouble), _) => Some(Advice::new(Cause::Crashing, &trouble.words)),
+        (None, None, Some(answer)) if answer.disk_blocked => Some(disk_full(observed, id, member)),
+        (None, None, None) if should_answer(member) => {
+            Some(Advice::new(Cause::Unreachable, UNHEARD))
+        }
+        (None, None, _) => None,
+    }
+}
+
+/// True if no restart explains a member's silence. A pod stays ready for a moment while its server
+/// ends.
+fn should_answer(member: &Member) -> bool {
+    member.instance == Instance::Running && member.pod.ready == Some(true) && !member.pod.is_joining
+}
+
+fn disk_full(observed: &Observed, id: ServerId, member: &Member) -> Advice {
+    let advice = Advice::new(Cause::DiskFull, DISK_BLOCKED);
+    // A process has no volume to grow.
+    if member.pod.name.is_none() {
+        return advice.offer_after("if it is full, ", &[Remedy::FreeSpace]);
+    }
+    let advice = advice.offer_after("if it is full, ", &[Remedy::FreeSpace, Remedy::GrowVolumes]);
+    // A replacement is a write, which the others must be able to commit.
+    if member.role == Role::Voter && safety::may_leave(observed, &[id]).is_err() {
+        return advice;
+    }
+    advice
+        .offer_after(
+            "if its class cannot expand volumes, ",
+            &[Remedy::ChangeClass],
+        )
+        .offer_after("if it hangs, ", &[Remedy::ReplaceMember])
+}
+
+pub(super) fn all_lost() -> Advice {
+    Advice::new(Cause::DataLost, "the data of every member is gone").offer(&[Remedy::Recreate])
+}
+
+pub(super) fn quorum_lost(best: Option<&RecoverFrom>) -> Advice {
+    let advice = Advice::new(
+        Cause::QuorumLost,
+        "too few voters have data to elect a leader",
+    )
+    .note("status.copies lists the copies");
+    match best {
+        Some(best) => advice
+            .about(best)
+            .offer_after("to go on from the best one, ", &[Remedy::Recover]),
+        None => advice
+            .note("none of them can be used now")
+            .offer(&[Remedy::BringBackCopy]),
+    }
+}
+
+pub(super) fn backup_found(history: Option<u32>) -> Advice {
+    let advice = Advice::new(
+        Cause::BackupFound,
+        "this ensemble is new, but its backup exists",
+    )
+    .offer_after("to restore that, ", &[Remedy::RestoreBackup]);
+    or_abandon(advice, "to begin empty, ", history)
+}
+
+pub(super) fn two_backups(history: Option<u32>) -> Advice {
+    let finding = "this ensemble is new, and has a backup of its own besides spec.restore.url";
+    or_abandon(
+        Advice::new(Cause::BackupFound, finding),
+        "to restore that URL, ",
+        history,
+    )
+    .offer_after("to restore its own, ", &[Remedy::RestoreBackup])
+}
+
+/// A history can be abandoned only by its number.
+fn or_abandon(advice: Advice, purpose: &str, history: Option<u32>) -> Advice {
+    match history {
+        Some(history) => advice
+            .about(history)
+            .offer_after(purpose, &[Remedy::AbandonBackup]),
+        None => advice.note(&format!("{purpose}choose another place for spec.backup")),
+    }
+}
+
+pub(super) fn source_unknown() -> Advice {
+    let finding = "the volumes are those of a standby that was never promoted";
+    Advice::new(Cause::SourceUnknown, finding).offer(&[Remedy::NameSource])
+}
+
+const DISK_BLOCKED: &str = "its disk is full or hangs, so it acknowledges no writes";
+const UNHEARD: &str = "its pod is ready, but it does not answer the operator; if this lasts, a network policy may be in the way";

@@ -69,6 +69,11 @@ impl World {
         json!({"metadata": {}, "items": Vec::from_iter(items)})
     }
 
+    /// The sum of the pods' memory limits.
+    pub fn memory_in_use(&self) -> u64 {
+        self.store.all("pods").map(|(_, it)| memory_of(it)).sum()
+    }
+
     /// Refuses a resize beyond the quota.
     pub fn admit_resize(&self, key: &Key, old: &Value, new: &Value) -> Result<(), Refusal> {
         let mut quotas = self.quotas_for("pods").into_iter();

@@ -10,23 +10,46 @@ use super::world::{Volume, World};
 
 impl World {
     /// Provisions the volume of a claim. A volume on a node's own disk can only be used on that node.
-    fn provision(&mut self, uid: &str, class: &Value) -> String {
+    fn provision(&mut self, key: &Key, uid: &str, class: &Value) -> String {
         let name = format!("pv-{uid}");
         let mut volume = json!({"metadata": {}, "spec": {}});
-        if class == LOCAL_CLASS {
-            let volumes = |node: &&String| {
-                let all = self.store.all("persistentvolumes");
-                all.filter(|(_, volume)| place_of(volume) == Some(node))
-                    .count()
-            };
-            let node = self.machines.keys().min_by_key(volumes);
+        if let Some(node) = self.node_for_volume(key, class) {
             let term = json!({"matchExpressions": [{"key": HOST_NAME, "operator": "In", "values": [node]}]});
             volume["spec"]["nodeAffinity"]["required"]["nodeSelectorTerms"] = json!([term]);
         }
         let key = Key::new("persistentvolumes", "", &name);
         self.store.create(&key, volume).expect("it is new");
-        self.volumes.insert(uid.to_owned(), Volume::default());
+        let is_foreign = key.name.starts_with("data-") && std::mem::take(&mut self.has_used_volume);
+        self.volumes.insert(
+            uid.to_owned(),
+            Volume {
+                is_foreign,
+                ..Volume::default()
+            },
+        );
         name
+    }
+
+    /// The node for a new volume, if its class ties it to one.
+    fn node_for_volume(&self, key: &Key, class: &Value) -> Option<String> {
+        let volumes = |node: &&String| {
+            let all = self.store.all("persistentvolumes");
+            all.filter(|(_, volume)| place_of(volume) == Some(node))
+                .count()
+        };
+        if class == LOCAL_CLASS {
+            return self.machines.keys().min_by_key(volumes).cloned();
+        }
+        let pod = self.user_of(key).filter(|_| follows_pod(class))?;
+        // No pod is placed while claims are bound, so all of its volumes get the same node.
+        let mut nodes = self.nodes_open_to(pod);
+        // Pods that are made together would otherwise all choose the first node.
+        let turn = super::safety::member_of(pod)?.0 as usize % nodes.len().max(1);
+        nodes.rotate_left(turn);
+        nodes
+            .into_iter()
+            .min_by_key(|it| self.pods_on(it).len())
+            .cloned()
     }
 
     pub fn bind_claims(&mut self) {
@@ -49,10 +72,11 @@ impl World {
                 if !claim["metadata"]["deletionTimestamp"].is_null()
                     || claim["spec"]["storageClassName"] == NO_CLASS
                     || claim["spec"]["storageClassName"] == LATE_CLASS && !self.is_used(&key)
+                    || follows_pod(&claim["spec"]["storageClassName"]) && !self.is_used(&key)
                 {
                     continue;
                 }
-                let volume = self.provision(&uid, &claim["spec"]["storageClassName"]);
+                let volume = self.provision(&key, &uid, &claim["spec"]["storageClassName"]);
                 self.store.edit(&key, |claim| {
                     claim["spec"]["volumeName"] = json!(volume);
                     claim["status"] = json!({"phase": "Bound", "capacity": {"storage": wanted}, "accessModes": ["ReadWriteOnce"]});
@@ -60,20 +84,38 @@ impl World {
             } else if claim["status"]["capacity"]["storage"].as_str().map(bytes)
                 < Some(bytes(&wanted))
             {
-                self.store.edit(&key, |claim| {
-                    claim["status"]["capacity"]["storage"] = json!(wanted)
-                });
+                self.expand(&key, &uid, &claim, &wanted);
             }
+        }
+    }
+
+    fn expand(&mut self, key: &Key, uid: &str, claim: &Value, size: &str) {
+        let is_mounted = self.ensemble.servers.values().any(|it| it.volume == uid);
+        if claim["spec"]["storageClassName"] == OFFLINE_CLASS && is_mounted {
+            let pending = json!([{"type": "FileSystemResizePending", "status": "True"}]);
+            return self
+                .store
+                .edit(key, |it| it["status"]["conditions"] = pending);
+        }
+        self.store
+            .edit(key, |it| it["status"]["capacity"]["storage"] = json!(size));
+        if let Some(volume) = self.volumes.get_mut(uid) {
+            volume.full = false;
         }
     }
 
     /// True if a pod uses a claim.
     fn is_used(&self, key: &Key) -> bool {
+        self.user_of(key).is_some()
+    }
+
+    fn user_of(&self, key: &Key) -> Option<&Value> {
         let mut pods = self
             .store
             .all("pods")
             .filter(|(pod, _)| pod.namespace == key.namespace);
-        pods.any(|(_, pod)| claims_of(pod).any(|claim| claim == key.name))
+        pods.find(|(_, pod)| claims_of(pod).any(|claim| claim == key.name))
+            .map(|(_, pod)| &**pod)
     }
 
     /// Removes claims that are being deleted once no pod uses them, and their volumes with them.
@@ -107,6 +149,11 @@ impl World {
     }
 }
 
+/// True if a class waits for a pod, and makes the volume on a node that the pod may use.
+fn follows_pod(class: &Value) -> bool {
+    class.as_str().is_some_and(|it| it.starts_with("node-"))
+}
+
 /// The node that holds a volume, if it is a local one.
 pub fn place_of(volume: &Value) -> Option<&str> {
     let terms = &volume["spec"]["nodeAffinity"]["required"]["nodeSelectorTerms"];
@@ -127,5 +174,7 @@ const NO_CLASS: &str = "absent";
 const LATE_CLASS: &str = "late";
 /// A storage class with volumes on the nodes' own disks.
 const LOCAL_CLASS: &str = "local";
+/// A storage class whose volumes grow only while no server runs on them.
+const OFFLINE_CLASS: &str = "offline";
 /// The label of nodes with their names.
 pub const HOST_NAME: &str = "kubernetes.io/hostname";

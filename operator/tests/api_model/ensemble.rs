@@ -98,6 +98,8 @@ pub struct Ensemble {
     pub robbed: bool,
     /// The clients, if a story has any.
     pub clients: Option<super::clients::Clients>,
+    /// The size of the data, if a story gives it one.
+    pub tree_bytes: Option<u64>,
     /// True while clients write.
     pub load: bool,
     /// Number of attempted changes of the membership based on an outdated version.
@@ -410,7 +412,7 @@ impl World {
             config_version: has_conf.then_some(server.view.version),
             standby: (server.kind == Kind::Standby).then_some(position),
             disk_blocked: full,
-            usage: self.ensemble.clients.as_ref().map(|it| it.usage(server.id)),
+            usage: self.usage_of(server.id),
             version: self.version_of(server),
             stops_at_once: is_earlier,
             cannot_move_leader: is_earlier,

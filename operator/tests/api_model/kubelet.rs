@@ -7,6 +7,7 @@ use base64::prelude::BASE64_STANDARD;
 use operator::wanted::render::SUPER_DIGEST;
 use serde_json::Value;
 
+use super::capacity::Exit;
 use super::ensemble::{Kind, Mode, Server, value_in};
 use super::stateful_set::is_old;
 use super::store::Key;
@@ -20,7 +21,7 @@ pub struct Run {
     pub node: String,
     pub stage: Stage,
     pub restarts: u32,
-    pub last_exit: Option<i32>,
+    pub last_exit: Option<Exit>,
     /// The mounted file, and the moments until a change of it becomes visible.
     pub mounted: Option<String>,
     pub refresh: u32,
@@ -103,7 +104,7 @@ impl World {
         ) {
             self.stop_server(&uid);
             if !pod["metadata"]["deletionTimestamp"].is_null() {
-                self.store.remove(key);
+                self.store.end_pod(key);
             }
             return;
         }
@@ -128,7 +129,7 @@ impl World {
                 self.stop_server(&uid);
                 self.runs.remove(&uid);
                 self.volumes.remove(&uid);
-                self.store.remove(key);
+                self.store.end_pod(key);
                 return;
             }
             Stage::Stopping(left) => {
@@ -188,7 +189,9 @@ impl World {
         if uid.is_none() || busy || lacks_file || !self.secrets_there(key, pod) {
             return Stage::Creating("ContainerCreating");
         }
-        if is_pulled(pod) {
+        if image_of(pod).contains(EMPTY_IMAGE) {
+            Stage::Creating("CreateContainerError")
+        } else if is_pulled(pod) {
             Stage::Pulling(1)
         } else {
             Stage::BadImage(0)
@@ -201,7 +204,7 @@ impl World {
             return Stage::BackOff(2);
         };
         let Some(id) = argument(pod, "--id").and_then(|id| id.parse().ok()) else {
-            run.last_exit = Some(2);
+            run.last_exit = Some((2, None));
             return Stage::BackOff(2);
         };
         let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
@@ -230,16 +233,20 @@ impl World {
         };
         let started = if is_old(pod) {
             self.start_old_server(uid, server)
+                .map_err(|code| (code, None))
         } else {
             super::safety::before_start(self, pod, &server);
             let file = run.mounted.clone().unwrap_or_default() + &self.digest_line(&key, pod);
-            self.start_server(uid, server, &file)
+            self.open_volume(pod, &server).and_then(|()| {
+                self.start_server(uid, server, &file)
+                    .map_err(|code| (code, None))
+            })
         };
         match started {
             Ok(()) => Stage::Running,
-            Err(code) => {
+            Err(exit @ (code, _)) => {
                 self.note(format!("{} exits with {code}", key.name));
-                run.last_exit = Some(code);
+                run.last_exit = Some(exit);
                 Stage::BackOff((2 << run.restarts.min(4)).min(BACK_OFF_TICKS_MAX))
             }
         }
@@ -257,11 +264,14 @@ impl World {
             return Stage::Running;
         }
         self.stop_server(uid);
-        run.last_exit = Some(if damaged {
-            super::ensemble::EXIT_DAMAGED
-        } else {
-            137
-        });
+        run.last_exit = Some((
+            if damaged {
+                super::ensemble::EXIT_DAMAGED
+            } else {
+                137
+            },
+            None,
+        ));
         Stage::BackOff((1 << run.restarts.min(4)).min(BACK_OFF_TICKS_MAX))
     }
 
@@ -357,6 +367,8 @@ fn argument<'a>(pod: &'a Value, name: &str) -> Option<&'a str> {
 
 /// An image that does not exist.
 pub const BAD_IMAGE: &str = "missing";
+/// An image without the server's program.
+const EMPTY_IMAGE: &str = "scratch";
 /// An image that needs a pull secret.
 const PRIVATE_IMAGE: &str = "private";
 /// Moments until a kubelet updates a mounted ConfigMap.

@@ -146,7 +146,7 @@ impl World {
         for (uid, run) in self.runs.iter_mut().filter(|(_, run)| run.node == name) {
             run.reported = None;
             if !self.ensemble.servers.contains_key(uid) && run.stage == Stage::Running {
-                run.last_exit = Some(255);
+                run.last_exit = Some((255, None));
                 // A machine that restarts creates its pods again, including their mounts.
                 run.stage = match before {
                     Some(Lost { power: true, .. }) => Stage::Creating("ContainerCreating"),

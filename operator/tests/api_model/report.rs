@@ -143,8 +143,8 @@ fn write(pod: &mut Value, run: &Run, ready: bool, sidecar: Option<Value>, now: T
     let since = pod["status"]["startTime"]
         .as_str()
         .map_or_else(|| rfc3339(now), str::to_owned);
-    let ended = run.last_exit.map(|code| {
-        json!({"exitCode": code, "reason": "Error", "message": words(code), "containerID": "containerd://1"})
+    let ended = run.last_exit.map(|(code, said)| {
+        json!({"exitCode": code, "reason": "Error", "message": said.unwrap_or(words(code)), "containerID": "containerd://1"})
     });
     let waiting =
         |reason: &str, message: String| json!({"waiting": {"reason": reason, "message": message}});

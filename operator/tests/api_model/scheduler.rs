@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use operator::kubernetes::objects::names;
 use serde_json::{Value, json};
 
 use super::claims::{claims_of, place_of};
@@ -42,6 +43,20 @@ impl World {
         }
     }
 
+    /// The nodes that take new pods, of the pool that this one selects. No other label counts.
+    pub fn nodes_open_to(&self, pod: &Value) -> Vec<&String> {
+        let pool = &pod["spec"]["nodeSelector"]["pool"];
+        let is_selected = |name: &&String| {
+            let node = self.store.find(&Key::new("nodes", "", name));
+            pool.is_null() || node.is_some_and(|it| it["metadata"]["labels"]["pool"] == *pool)
+        };
+        let open = self
+            .machines
+            .iter()
+            .filter(|(_, it)| it.lost.is_none() && !it.cordoned);
+        open.map(|(name, _)| name).filter(is_selected).collect()
+    }
+
     fn node_for(&self, key: &Key, pod: &Value) -> Result<String, String> {
         let mut home = None;
         for name in claims_of(pod) {
@@ -61,19 +76,16 @@ impl World {
             let volume = self.store.find(&Key::new("persistentvolumes", "", volume));
             home = home.or(volume.and_then(|volume| place_of(volume)));
         }
-        let free: Vec<&String> = self
-            .machines
-            .iter()
-            .filter(|(_, machine)| machine.lost.is_none() && !machine.cordoned)
-            .map(|(name, _)| name)
-            .collect();
+        let free = self.nodes_open_to(pod);
         let refused = |why: &str| {
             Err(format!(
                 "0/{} nodes are available: {why}.",
                 self.machines.len()
             ))
         };
-        if cpu_of(pod) > self.free_cpu_milli {
+        let role = pod["metadata"]["labels"][names::ROLE].as_str();
+        if cpu_of(pod) > self.free_cpu_milli || role.is_some_and(|it| self.no_room_for.contains(it))
+        {
             return refused("Insufficient cpu");
         }
         if let Some(home) = home {

@@ -302,7 +302,8 @@ impl Store {
                     live["status"]["phase"].as_str(),
                     Some("Succeeded" | "Failed")
                 );
-                how.grace == Some(0) || over || live["spec"]["nodeName"].is_null()
+                metadata["finalizers"][0].is_null()
+                    && (how.grace == Some(0) || over || live["spec"]["nodeName"].is_null())
             }
             _ => metadata["finalizers"].as_array().is_none_or(Vec::is_empty),
         };
@@ -316,6 +317,17 @@ impl Store {
             });
         }
         Ok(live)
+    }
+
+    /// Removes a deleted pod whose containers have ended, unless a finalizer holds it.
+    pub fn end_pod(&mut self, key: &Key) {
+        if self
+            .find(key)
+            .is_none_or(|it| it["metadata"]["finalizers"][0].is_null())
+        {
+            return self.remove(key);
+        }
+        self.edit(key, |pod| pod["status"]["phase"] = json!("Succeeded"));
     }
 
     /// Removes an object for good.

@@ -52,6 +52,12 @@ pub struct World {
     pub trouble: Option<Trouble>,
     /// The largest pod that fits on a node.
     pub free_cpu_milli: u64,
+    /// The roles whose new pods fit on no node.
+    pub no_room_for: BTreeSet<&'static str>,
+    /// True if the next volume for data comes with the files of another server.
+    pub has_used_volume: bool,
+    /// True if files are closed to other users than their owner.
+    pub checks_owners: bool,
     /// An admission plugin: true if it forbids a verb on a resource with this body.
     pub forbids: fn(&str, &str, &serde_json::Value) -> bool,
     pub policies: Policies,
@@ -86,6 +92,12 @@ pub struct Volume {
     pub damaged: bool,
     /// True if it has no room. Its member says so, and acknowledges nothing.
     pub full: bool,
+    /// True if it has the files of another server.
+    pub is_foreign: bool,
+    /// True if no server can read it for now.
+    pub has_io_errors: bool,
+    /// The `runAsUser` and `fsGroup` of the last server that ran on it.
+    pub owner: Option<(Option<i64>, Option<i64>)>,
     /// Ensemble and id of the member that first wrote to it.
     pub identity: Option<String>,
     /// The number of claims with which its member first ran.
@@ -146,6 +158,9 @@ impl World {
             crash: None,
             trouble: None,
             free_cpu_milli: 8_000,
+            no_room_for: BTreeSet::new(),
+            has_used_volume: false,
+            checks_owners: false,
             forbids: |_, _, _| false,
             policies: Policies::default(),
             quota: None,

@@ -9,6 +9,7 @@ use crate::api_model;
 mod budgets;
 mod careless;
 mod chance;
+mod combined;
 mod corrections;
 mod drains;
 mod late_requests;

@@ -300,7 +300,7 @@ fn in_other_hands() -> Vec<Scenario> {
     ]
 }
 
-fn take_pod(world: &mut World, id: u32) {
+pub fn take_pod(world: &mut World, id: u32) {
     kill(world, id);
     world.store.remove(&World::pod_key(id));
 }
@@ -393,7 +393,7 @@ fn copied_over() -> Vec<Scenario> {
 }
 
 /// Restores a claim as a backup tool does: with a new UID, but the same volume.
-fn copy_claim(world: &mut World, id: u32) {
+pub fn copy_claim(world: &mut World, id: u32) {
     let key: Key = World::claim_key(id);
     let before = world.store.get(&key).unwrap();
     world.store.remove(&key);

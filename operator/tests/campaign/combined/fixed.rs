@@ -1,0 +1,72 @@
+//! The runs that are the same with every seed, as [`Run::parse`] reads them.
+
+use super::judge::Run;
+
+/// Combinations that need a rule of their own. A quick run plays only these.
+pub fn regressions() -> Vec<Run> {
+    [
+        "pending-observer full-memory RaiseMemory",
+        "pod-quota add-observer full-memory RaiseMemory",
+        "fixed-class full-disk ChangeClass",
+        "held-claim replace rest larger RemoveFinalizer",
+        "local-class new-pool",
+        "one-voter tiny-memory CorrectSpec",
+        "one-voter suspend rest tiny-volumes Resume",
+        "one-voter backup bucket-away rest smaller RepairBackup",
+        "one-voter replace rest pending-observer MakeRoom",
+        "one-voter unname-class",
+        "used-volume replace EmptyVolume",
+        "one-voter fixed-class larger RevertSize",
+        "one-voter other-user SetFsGroup",
+    ]
+    .map(Run::parse)
+    .into()
+}
+
+/// A run for each of the other remedies, and for the other causes of some.
+pub fn for_remedies() -> Vec<Run> {
+    [
+        "one-voter retain all-ids add-voters DeleteRetained",
+        "damage Wait",
+        "io-errors ReadLogs",
+        "pause add-observer Unpause",
+        "claim-quota add-observer RaiseQuota",
+        "webhook-down add-observer AllowRequest",
+        "taken-name ResolveConflict",
+        "bad-image CorrectImage",
+        "empty-image CorrectPod",
+        "bad-config CorrectConfig",
+        "bad-sidecar CorrectSidecar",
+        "full-memory DeleteZnodes",
+        "huge-cpu ChangePlacement",
+        "lost-node RestoreNode",
+        "lost-node DeleteNode",
+        "lost-node SetAfterNodeLost",
+        "silence OpenNetwork",
+        "absent-class CorrectStorage",
+        "full-disk FreeSpace",
+        "full-disk GrowVolumes",
+        "huge-volumes LowerSize",
+        "offline-class larger RestartMembers",
+        "fixed-class larger ChangeClass",
+        "fixed-class larger ReplaceMember",
+        "full-disk ReplaceMember",
+        "no-repair damage ReplaceMember",
+        "local-class other-nodes ReplaceMember",
+        "used-volume other-class ReplaceMember",
+        "held-pod new-image RemoveFinalizer",
+        "one-node MoveToOtherNode",
+        "one-zone MoveToOtherZone",
+        "one-voter deleted-claim AddVoters",
+        "one-voter copy AdoptCopies",
+        "two-lost Recover",
+        "backup bucket-away all-lost BringBackCopy",
+        "all-lost Recreate",
+        "backup all-lost made-anew RestoreBackup",
+        "backup all-lost made-anew AbandonBackup",
+        "issuer issuer-down add-observer RepairIssuer",
+        "standby source-forgotten NameSource",
+    ]
+    .map(Run::parse)
+    .into()
+}

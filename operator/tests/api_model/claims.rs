@@ -17,8 +17,8 @@ impl World {
             let term = json!({"matchExpressions": [{"key": HOST_NAME, "operator": "In", "values": [node]}]});
             volume["spec"]["nodeAffinity"]["required"]["nodeSelectorTerms"] = json!([term]);
         }
-        let key = Key::new("persistentvolumes", "", &name);
-        self.store.create(&key, volume).expect("it is new");
+        let own = Key::new("persistentvolumes", "", &name);
+        self.store.create(&own, volume).expect("it is new");
         let is_foreign = key.name.starts_with("data-") && std::mem::take(&mut self.has_used_volume);
         self.volumes.insert(
             uid.to_owned(),

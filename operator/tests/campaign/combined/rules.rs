@@ -54,6 +54,7 @@ impl Rules {
     /// The rules that hold once nothing moves any more.
     pub fn check_still(&self, world: &World, status: &Status) -> Result<(), String> {
         harmless_changes_are_done(world, status)?;
+        moves_need_no_expansion(status)?;
         self.addresses_lead_to_voters(world)
     }
 
@@ -133,6 +134,27 @@ fn leavers_are_not_restarted(status: &Status, step: Option<&Step>) -> Result<(),
             "member {id} is restarted, though it is about to leave"
         )),
         false => Ok(()),
+    }
+}
+
+/// Another class is the remedy for one that cannot expand, so it must not lead to that cause.
+fn moves_need_no_expansion(status: &Status) -> Result<(), String> {
+    let cannot_grow = |id| {
+        status
+            .advice
+            .iter()
+            .any(|it| it.cause == Cause::ExpansionRefused && it.member == Some(id))
+    };
+    match status
+        .members
+        .iter()
+        .find(|it| it.outgoing.is_some() && cannot_grow(it.id))
+    {
+        Some(it) => Err(format!(
+            "member {} is to move, but waits for its old volume to grow",
+            it.id
+        )),
+        None => Ok(()),
     }
 }
 

@@ -1,4 +1,16 @@
 //! Everything that the planner needs to know, read in one go.
+//!
+//! Each of the first four predicates implies those above it. The last two are not their opposites:
+//! a member that has just started, or whose answer was lost, is none of the six.
+//!
+//! | predicate | true if the member | decides |
+//! |---|---|---|
+//! | [`Member::serves`] | says that it has a leader | if a restart costs anything |
+//! | [`Observed::in_sync`] | has caught up in its role, and can write | if a quorum has it now |
+//! | [`Observed::healthy`] | was not told to stop | if a quorum may rely on it |
+//! | [`Observed::ready`] | passes the kubelet's probe | if a rollout goes on |
+//! | [`Member::is_idle`] | has served nobody for a while | if it restarts out of turn |
+//! | [`Member::is_cut_off`] | is silent, as is its node | if it may serve though it seems idle |
 
 mod addresses;
 pub mod backup;
@@ -354,22 +366,28 @@ impl Observed {
 
     /// True if a member would come back with its data after it has stopped.
     pub(crate) fn keeps_data(&self, id: ServerId) -> bool {
-        let member = self.members.get(&id);
-        member.is_some_and(|member| !member.retired && member.condemned.is_none())
+        self.members.get(&id).is_some_and(Member::keeps_data)
+    }
+
+    /// True if a server has no home any more, or was written off.
+    pub(crate) fn is_given_up(&self, id: ServerId) -> bool {
+        self.members.get(&id).is_none_or(|it| it.retired)
+    }
+
+    /// True if a server is a voter in the [known](Self::known) membership.
+    pub fn votes(&self, id: ServerId) -> bool {
+        self.known().and_then(|it| it.role(id)) == Some(Role::Voter)
     }
 
     /// True if a member is to make way for a new one.
     pub(crate) fn is_outgoing(&self, id: ServerId) -> bool {
-        self.members
-            .get(&id)
-            .is_some_and(|it| it.outgoing.is_some())
+        self.members.get(&id).is_some_and(Member::is_outgoing)
     }
 
     /// True if a voter serves without a vote, as an observer. It has lost its data, and votes again only after a while.
     pub fn lacks_vote(&self, id: ServerId) -> bool {
         let member = self.members.get(&id);
-        let role = self.known().and_then(|it| it.role(id));
-        role == Some(Role::Voter)
+        self.votes(id)
             && self.standby().is_none()
             && member.is_some_and(|member| member.state().is_some_and(State::observes))
     }
@@ -377,17 +395,15 @@ impl Observed {
     /// True if a voter lacks its vote, or if its pod is ready and the answer that would tell is missing. Silence only
     /// counts for a while, so that an operator that reaches nobody does not forbid drains for ever.
     pub fn may_lack_vote(&self, id: ServerId) -> bool {
-        let is_unheard = |member: &Member| {
-            member.answer.is_none() && member.pod.ready == Some(true) && member.pod.is_joining
-        };
-        self.lacks_vote(id) || self.members.get(&id).is_some_and(is_unheard)
+        let may_wait = |member: &Member| member.is_unheard() && member.pod.is_joining;
+        self.lacks_vote(id) || self.members.get(&id).is_some_and(may_wait)
     }
 
     /// True if a voter would start from a backup. It would use the membership of that time, in which it might be a quorum,
     /// alone or with other copies. If it was an observer then, it would vote without the writes that it has acknowledged
     /// since. So a new member takes its place.
     pub fn is_copy_of_voter(&self, id: ServerId) -> bool {
-        let votes = self.known().and_then(|it| it.role(id)) == Some(Role::Voter);
+        let votes = self.votes(id);
         self.members.get(&id).is_some_and(|member| {
             let is_down = matches!(member.instance, Instance::Stopped | Instance::Failed);
             member.restored && is_down && (votes || member.role == Role::Voter)
@@ -465,6 +481,26 @@ impl Member {
         }
     }
 
+    /// True if it would come back with its data after it has stopped.
+    pub fn keeps_data(&self) -> bool {
+        !self.retired && self.condemned.is_none()
+    }
+
+    /// True if it has yet to make way for a new member.
+    pub fn is_outgoing(&self) -> bool {
+        self.outgoing.is_some() && !self.retired
+    }
+
+    /// True if its pod is ready, but it did not answer. It probably serves.
+    pub(crate) fn is_unheard(&self) -> bool {
+        self.answer.is_none() && self.pod.ready == Some(true)
+    }
+
+    /// True if it says that its disk is full or hangs.
+    pub(crate) fn is_blocked(&self) -> bool {
+        self.answer.as_ref().is_some_and(|it| it.disk_blocked)
+    }
+
     /// True if it is no founder, and has never been started.
     pub(crate) fn is_newcomer(&self) -> bool {
         !self.founder && self.instance == Instance::New
@@ -514,7 +550,7 @@ impl Member {
 
     /// True if its pod is ready though it acknowledges nothing, because its disk is full or hangs.
     pub fn is_ready_but_blocked(&self) -> bool {
-        self.pod.ready == Some(true) && self.answer.as_ref().is_some_and(|it| it.disk_blocked)
+        self.pod.ready == Some(true) && self.is_blocked()
     }
 
     /// True if it says that it serves.

@@ -130,7 +130,7 @@ fn forget(target: &Target<'_>, observed: &Observed, committed: &Membership) -> V
     let lost = committed
         .servers
         .keys()
-        .filter(|id| is_given_up(observed, **id) || observed.is_copy_of_voter(**id))
+        .filter(|id| observed.is_given_up(**id) || observed.is_copy_of_voter(**id))
         .filter(|id| !stays(**id))
         .min_by_key(|id| observed.healthy(**id));
     let Some(id) = lost else {
@@ -145,11 +145,6 @@ fn forget(target: &Target<'_>, observed: &Observed, committed: &Membership) -> V
         step @ Verdict::Do(_) => step,
         Verdict::Pass | Verdict::Wait(_) => alone,
     }
-}
-
-/// True if a server has no home any more, or was written off.
-fn is_given_up(observed: &Observed, id: ServerId) -> bool {
-    observed.members.get(&id).is_none_or(|it| it.retired)
 }
 
 /// Promotes future voters that have caught up. If there are too many by now, they are removed instead.
@@ -262,7 +257,7 @@ fn shrink_voters(
         ids.sort_by_key(|id| (stays(*id), rollout::proves_template(desired, observed, *id)));
         ids.pop();
         // The last voter must not come to need one that was given up, and may never come back once it has stopped.
-        ids.extend(committed.voters().filter(|id| is_given_up(observed, *id)));
+        ids.extend(committed.voters().filter(|id| observed.is_given_up(*id)));
     }
     let vote = ids
         .iter()

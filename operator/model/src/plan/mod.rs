@@ -529,9 +529,8 @@ fn render(_: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
 
 /// Expands the volumes of members that cannot write any more. A server that fails on its node may lack the room to start.
 fn grow_full(_: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
-    let full = |member: &Member| member.answer.as_ref().is_some_and(|it| it.disk_blocked);
     let fails = |member: &Member| member.instance == Instance::Failed && member.pod.node.is_some();
-    grow_if(observed, |member| full(member) || fails(member))
+    grow_if(observed, |member| member.is_blocked() || fails(member))
 }
 
 /// Expands volumes while they are in use.
@@ -540,9 +539,7 @@ fn grow(_: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
 }
 
 fn grow_if(observed: &Observed, holds: impl Fn(&Member) -> bool) -> Verdict {
-    let small = |member: &Member| {
-        member.undersized && !member.retired && member.condemned.is_none() && holds(member)
-    };
+    let small = |member: &Member| member.undersized && member.keeps_data() && holds(member);
     let mut members = observed.members.iter();
     match members.find(|(_, member)| small(member)) {
         Some((id, _)) => Verdict::Do(Step::GrowVolume { id: *id }),
@@ -555,8 +552,7 @@ fn rest(_: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
     let has_left = |id: &ServerId| committed.is_some_and(|it| it.role(*id).is_none());
     let away = |instances: &[Instance]| -> Vec<ServerId> {
         let members = observed.members.iter().filter(|(id, _)| !has_left(id));
-        let here = |member: &Member| !member.retired && member.condemned.is_none();
-        let away = members.filter(|(id, member)| here(member) && !observed.ready(**id));
+        let away = members.filter(|(id, member)| member.keeps_data() && !observed.ready(**id));
         away.filter(|(_, member)| instances.contains(&member.instance))
             .map(|(id, _)| *id)
             .collect()

@@ -19,7 +19,7 @@ pub(super) fn concern(cluster: &Cluster, desired: &Desired, observed: &Observed)
         return Verdict::Pass;
     }
     // A member that is ending comes back with the password.
-    let returns = |it: &Member| it.ends_soon() && !it.retired && it.condemned.is_none();
+    let returns = |it: &Member| it.ends_soon() && it.keeps_data();
     if !observed.password_overdue && observed.members.values().any(returns) {
         return Verdict::Pass;
     }

@@ -136,7 +136,7 @@ fn hindrance(
     }
     // One voter at a time: the last one that was written off must leave first. But if that one still serves, it may be needed
     // until a voter that is down has left.
-    let given_up = |id: &ServerId| observed.members.get(id).is_none_or(|member| member.retired);
+    let given_up = |id: &ServerId| observed.is_given_up(*id);
     let goes_first = |other: ServerId| !observed.healthy(other) || observed.healthy(id);
     if committed.voters().filter(given_up).any(goes_first) {
         return Some(Hindrance::OneAtATime);

@@ -194,8 +194,7 @@ pub(super) fn is_stopped(desired: &Desired, observed: &Observed) -> bool {
             Instance::Stopping => observed.known().is_some_and(|it| it.role(*id).is_some()),
             Instance::New | Instance::Stopped => false,
         };
-        let given_up = member.retired || member.condemned.is_some();
-        counts && !given_up && !is_outdated(desired, member) && !observed.ready(*id)
+        counts && member.keeps_data() && !is_outdated(desired, member) && !observed.ready(*id)
     };
     observed.members.iter().any(fails) && outdated(desired, observed).next().is_some()
 }
@@ -267,10 +266,10 @@ fn waits_for_answer(desired: &Desired, observed: &Observed, id: ServerId) -> boo
     });
     observed.members.get(&id).is_some_and(|member| {
         let version = member.answer.as_ref().and_then(|it| it.config_version);
-        let is_unheard = member.pod.ready == Some(true) && version.is_none();
+        let lacks_version = member.pod.ready == Some(true) && version.is_none();
         match matches_manifest(desired, member) {
-            true => is_unheard || member.is_ready_but_blocked(),
-            false => is_unheard && updated.any(|id| !observed.ready(id)),
+            true => lacks_version || member.is_ready_but_blocked(),
+            false => lacks_version && updated.any(|id| !observed.ready(id)),
         }
     })
 }
@@ -297,9 +296,7 @@ fn outdated(desired: &Desired, observed: &Observed) -> impl Iterator<Item = Serv
 
 /// Members that run and would come back after a restart. Condemned members would not.
 pub(super) fn running(observed: &Observed) -> impl Iterator<Item = ServerId> {
-    let runs = |member: &Member| {
-        !member.retired && member.condemned.is_none() && member.instance == Instance::Running
-    };
+    let runs = |member: &Member| member.keeps_data() && member.instance == Instance::Running;
     let members = observed.members.iter();
     members
         .filter(move |(_, member)| runs(member))

@@ -136,14 +136,14 @@ pub(super) fn may_serve_unseen(observed: &Observed, id: ServerId) -> bool {
         return false;
     };
     let member = |id: ServerId| observed.members.get(&id);
-    let is_unheard = |it: &Member| {
+    let may_serve = |it: &Member| {
         let joins = it.instance == Instance::Running && it.pod.is_joining;
-        it.answer.is_none() && (it.pod.ready == Some(true) || joins)
+        it.is_unheard() || it.answer.is_none() && joins
     };
     let voters = known.voters().chain(observed.with_role(Role::Voter));
     // Any member that serves has a leader, even an observer.
     let may_be_led =
-        observed.members.values().any(Member::serves) || voters.filter_map(member).any(is_unheard);
+        observed.members.values().any(Member::serves) || voters.filter_map(member).any(may_serve);
     // A node that is cut off reports no recovery, and would not end the pod before it is back.
     let is_cut_off = member(id).is_some_and(Member::is_cut_off);
     let is_spare = quorum_stays(observed) && !proposal_may_need(observed, id);
@@ -153,12 +153,11 @@ pub(super) fn may_serve_unseen(observed: &Observed, id: ServerId) -> bool {
 /// True if a membership is proposed whose quorum may rely on this voter, heard or not. The leader soon commits it or steps
 /// down, unless a disk is blocked. Then the cure may be to restart the member with that disk, or one that is down.
 fn proposal_may_need(observed: &Observed, id: ServerId) -> bool {
-    let is_blocked = |it: &Member| it.answer.as_ref().is_some_and(|it| it.disk_blocked);
     let is_stuck = observed.members.iter().any(|(other, it)| {
-        is_blocked(it) && it.role == Role::Voter && observed.is_with_leader(*other)
+        it.is_blocked() && it.role == Role::Voter && observed.is_with_leader(*other)
     });
     let is_down = |it: &Member| !it.serves() && it.pod.ready != Some(true);
-    let needs_cure = |it: &Member| is_blocked(it) || (is_stuck && is_down(it));
+    let needs_cure = |it: &Member| it.is_blocked() || (is_stuck && is_down(it));
     observed.is_reconfiguring() && !observed.members.get(&id).is_some_and(needs_cure)
 }
 

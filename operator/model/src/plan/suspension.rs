@@ -1,7 +1,7 @@
 //! `spec.suspended`: the shipper ends with a last piece, and then all members stop together.
 
 use super::{Reason, Step, Verdict, for_all};
-use crate::membership::{Role, ServerId};
+use crate::membership::ServerId;
 use crate::observed::{Instance, Member, Observed};
 use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::Desired;
@@ -16,9 +16,8 @@ pub fn wants_shipper(cluster: &Cluster, observed: &Observed) -> bool {
 /// True if the members are to stop, or stay stopped. A reconfiguration is finished first. So is the removal of a voter whose
 /// volume would go with its pod.
 pub(crate) fn suspends(cluster: &Cluster, observed: &Observed) -> bool {
-    let votes = |id| observed.known().and_then(|it| it.role(id)) == Some(Role::Voter);
     let is_doomed = |(id, it): (&ServerId, &Member)| {
-        votes(*id) && (it.lost_its_volume() || it.replaced) && needs_stop(it)
+        observed.votes(*id) && (it.lost_its_volume() || it.replaced) && needs_stop(it)
     };
     cluster.suspended && !observed.is_reconfiguring() && !observed.members.iter().any(is_doomed)
 }

@@ -114,11 +114,11 @@ impl Pods {
         let mut created = Vec::new();
         // If a quota has room for only some, voters get it.
         let (voters, others): (Vec<&ServerId>, Vec<_>) =
-            ids.iter().partition(|id| votes(observed, **id));
+            ids.iter().partition(|id| observed.votes(**id));
         for id in voters.into_iter().chain(others) {
             let started = match self
                 .voter_without_room(observed)
-                .filter(|_| !votes(observed, *id))
+                .filter(|_| !observed.votes(*id))
             {
                 Some((voter, _)) => Err(BackendError::Refused(format!(
                     "member {id} waits until the quota has room for member {voter}, which votes"
@@ -160,7 +160,7 @@ impl Pods {
         };
         let mut all = self.refused.iter().map(|(id, it)| (*id, it.words.as_str()));
         all.find(|(id, words)| {
-            votes(observed, *id) && waits(*id) && Quota::exceeded(words).is_some()
+            observed.votes(*id) && waits(*id) && Quota::exceeded(words).is_some()
         })
     }
 
@@ -340,10 +340,6 @@ impl Refused {
         let trouble = || trouble::trouble(TroubleKind::Scheduling, self.words.clone());
         member.trouble.get_or_insert_with(trouble);
     }
-}
-
-fn votes(observed: &Observed, id: ServerId) -> bool {
-    observed.known().and_then(|it| it.role(id)) == Some(Role::Voter)
 }
 
 /// Checks that a pod that already exists is ours. If it was not found by its labels, someone has removed them, and

@@ -17,10 +17,7 @@ use crate::wanted::cluster::Cluster;
 pub(crate) fn prefer_emptiest(pod: &mut Pod, cluster: &Cluster, observed: &Observed, id: ServerId) {
     let (zones, own) = (emptiest(observed, id), &cluster.voters.pod);
     // No spread can know which voter is about to leave.
-    let is_successor = observed
-        .members
-        .values()
-        .any(|it| it.outgoing.is_some() && !it.retired);
+    let is_successor = observed.members.values().any(|it| it.is_outgoing());
     if zones.is_empty() || own.topology_spread.is_some() && !is_successor {
         return;
     }
@@ -54,7 +51,7 @@ pub(crate) fn ignore_outgoing(pod: &mut Pod, observed: &Observed, id: ServerId) 
         observed
             .members
             .iter()
-            .filter(|(_, it)| it.outgoing.is_some() && !it.retired)
+            .filter(|(_, it)| it.is_outgoing())
             .map(|(id, _)| *id),
     );
     if outgoing.is_empty() || outgoing.contains(&id) {

@@ -111,9 +111,7 @@ fn is_in_the_way(cx: &EnsembleApi<'_>, refusal: &str) -> bool {
 fn awaits_voter(observed: &Observed) -> bool {
     let voters = observed.known().into_iter().flat_map(|it| it.voters());
     let mut members = voters.filter_map(|id| observed.members.get(&id));
-    members.any(|it| {
-        !it.retired && it.condemned.is_none() && (it.pod.name.is_none() || it.ends_soon())
-    })
+    members.any(|it| it.keeps_data() && (it.pod.name.is_none() || it.ends_soon()))
 }
 
 /// Asks the shipper for its state.

@@ -53,6 +53,8 @@ pub struct Observed {
     /// The request for a volume that the cluster has just refused, for example because of a quota. Other steps then come
     /// first; one of them may even help.
     pub volume_refused: Option<VolumeRequest>,
+    /// The kinds of steps that have failed lately, under the current manifest.
+    pub failed_steps: Vec<&'static str>,
     /// True if the superuser password has been rejected for minutes, without a restart in that time. Members that know it
     /// but are not healthy are then no longer waited for.
     pub password_overdue: bool,

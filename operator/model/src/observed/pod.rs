@@ -33,6 +33,10 @@ pub struct PodFacts {
     pub withdrawal: Withdrawal,
     /// The state of a change of its CPU and memory.
     pub resize: Resize,
+    /// True if a possible resize would neither lower nor add a limit, so it cannot hurt the server.
+    pub keeps_limits: bool,
+    /// True if the scheduler finds too little CPU or memory for it.
+    pub lacks_room: bool,
     /// The names of all its containers.
     pub containers: Vec<String>,
     /// What it shows about its template.

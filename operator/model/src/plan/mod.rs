@@ -13,6 +13,7 @@
 mod advertise;
 mod departure;
 mod forecast;
+mod growth;
 pub(crate) mod leader;
 mod membership;
 mod mode;

@@ -59,6 +59,7 @@ const NORMAL: &[Concern] = &[
     super::stop_unscheduled,      // pods wait for a node, but must not run
     rollout::cure,                // members serve nobody, and the new template may help
     super::grow_full,             // disks may be full, and all else may wait for them
+    super::growth::concern,       // volumes or pods can grow without a restart
     super::lead,                  // there is no leader
     super::render,                // a `zoo.cfg` would not lead to the current voters
     repair::concern,              // the data of a member is lost

@@ -3,6 +3,7 @@
 //! time, except with a template that would keep the voters from electing a leader.
 //!
 //! A pod that lacks only new CPU or memory is resized in its turn, under the same rules: that may kill its server, too.
+//! If no limit is lowered, [`super::growth`] comes first.
 
 use super::trial::{self, is_outdated};
 use super::{Reason, Step, Verdict};

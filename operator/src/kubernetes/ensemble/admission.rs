@@ -60,6 +60,8 @@ struct Swap<'a> {
     new: Pod,
     count: usize,
     old: Vec<&'a Pod>,
+    /// True if a pod is about to be created. An edit alone adds none to a quota of pods.
+    is_restart: bool,
 }
 
 /// Checks that a member's next pod is accepted once its present one is gone.
@@ -71,6 +73,7 @@ pub(super) async fn check_restart(
     let swap = Swap {
         new: next_pod(cx, id, role),
         count: 1,
+        is_restart: true,
         old: Vec::from_iter(cx.pod_seen(id)),
     };
     check_pods(cx, vec![swap]).await.map_err(|error| ApiError {
@@ -90,15 +93,22 @@ async fn check_edit(cx: &EnsembleApi<'_>, edit: &Edit) -> Result<(), ApiError> {
             .filter(|it| it.role == role.to_string() && it.state != "retired");
         let ids = Vec::from_iter(members.map(|it| ServerId(it.id)));
         let id = ids.first().copied().unwrap_or(ServerId(1));
+        let old = Vec::from_iter(ids.iter().filter_map(|id| cx.pod_seen(*id)));
+        // An observer that has no room beside the running voters loses nothing by the edit.
+        let present = match role == Role::Observer && status.leader.is_some() {
+            true => old.len(),
+            false => ids.len(),
+        };
         swaps.push(Swap {
             new: next_pod(cx, id, role),
             // More members may wait for room, since that stops nobody.
             count: if edit.resizes {
-                ids.len().min(cx.cluster.role(role).replicas)
+                present.min(cx.cluster.role(role).replicas)
             } else {
                 0
             },
-            old: ids.iter().filter_map(|id| cx.pod_seen(*id)).collect(),
+            old,
+            is_restart: false,
         });
         if edit.reaches_homes {
             check_home(cx, id, role).await?;
@@ -193,6 +203,7 @@ async fn check_swaps(
                 quotas.push(quota);
             }
         }
+        each.retain(|name, _| swap.is_restart || !["pods", "count/pods"].contains(&name.as_str()));
         add(&mut needed, &each, swap.count);
         swap.old
             .iter()

@@ -98,6 +98,7 @@ impl<M: Members> Backend for KubernetesBackend<'_, M> {
         self.ctx.crash.before(step.kind());
         // Without optimization, nested futures are large enough to overflow a stack.
         let taken = boxed(|| self.take(observed, step)).await;
+        self.memory.failed_steps.note(&self.cx, step, &taken);
         let refused = |error: &BackendError| error.class() == Class::Refused;
         let is_refused = taken.as_ref().is_err_and(refused);
         self.memory.volumes.refused = step.volume_request().filter(|_| is_refused);
@@ -192,7 +193,9 @@ impl<M: Members> KubernetesBackend<'_, M> {
             Step::Resize { id } => {
                 let secrets =
                     boxed(|| memory.certificates.server_secrets(cx, &mut memory.session)).await?;
-                boxed(|| pods::render(cx, observed, *id, &secrets)).await?;
+                // The file must match the resized pod, even while other members stay behind.
+                boxed(|| pods::write_config(cx, cx.cluster.clone(), observed, *id, &secrets))
+                    .await?;
                 boxed(|| in_place::resize(cx, observed, *id)).await
             }
             Step::Withdraw { ids } => boxed(|| in_place::withdraw(cx, observed, ids)).await,

@@ -8,6 +8,7 @@ use kube::{Client, ResourceExt};
 use super::admission::Verdict;
 use super::aliases::Aliases;
 use super::certificates::CertCache;
+use super::failed_steps::FailedSteps;
 use super::failures::Failures;
 use super::labels::Labels;
 use super::logins::Logins;
@@ -96,6 +97,7 @@ pub struct Memory {
     pub(crate) session: SessionSecret,
     pub(crate) pods: Pods,
     pub(crate) volumes: Volumes,
+    pub(crate) failed_steps: FailedSteps,
     pub(crate) shared: SharedObjects,
     pub(crate) shipper: ShipperPod,
     pub(crate) seed_keys: BucketKeys,

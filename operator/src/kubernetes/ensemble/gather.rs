@@ -82,6 +82,7 @@ fn find(
         members,
         password_overdue: memory.password.is_overdue(cx.now),
         volume_refused: memory.volumes.refused,
+        failed_steps: memory.failed_steps.recent(cx),
         unwatched: memory.last_pass.is_broken(cx.now),
         ..found
     })

@@ -373,7 +373,7 @@ pub(crate) async fn render(
 }
 
 /// Writes a member's configuration. If it has a pod, the file names nothing that this pod does not mount.
-async fn write_config(
+pub(super) async fn write_config(
     cx: &EnsembleApi<'_>,
     mut cluster: Cluster,
     observed: &Observed,

@@ -44,11 +44,15 @@ pub(crate) fn unscheduled(pod: &Pod) -> Option<&PodCondition> {
 
 /// True if the default requests may be why the scheduler or the kubelet has no room for a pod.
 pub(crate) fn lacks_room_for_defaults(pod: &Pod) -> bool {
+    pod.annotations().contains_key(names::DEFAULT_REQUESTS) && lacks_room(pod)
+}
+
+/// True if the scheduler or the kubelet finds too little CPU or memory for a pod.
+pub(crate) fn lacks_room(pod: &Pod) -> bool {
     let scheduler = unscheduled(pod).and_then(|it| it.message.as_ref());
     let kubelet = pod.status.as_ref().and_then(|it| it.reason.as_ref());
-    pod.annotations().contains_key(names::DEFAULT_REQUESTS)
-        && (scheduler.is_some_and(|it| it.contains("Insufficient"))
-            || kubelet.is_some_and(|it| it.starts_with("OutOf")))
+    scheduler.is_some_and(|it| it.contains("Insufficient"))
+        || kubelet.is_some_and(|it| it.starts_with("OutOf"))
 }
 
 /// Why the cluster ends a pod, if it does.

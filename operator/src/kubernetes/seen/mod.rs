@@ -206,6 +206,7 @@ pub fn observed(
             let wanted = desired.template(role);
             member.pod.trial = updates::trial(cluster, pod, seen, now);
             updates::note_resize(&mut member, (pod, config), wanted, seen, now);
+            updates::note_size(&mut member, pod, wanted, anew);
             templates::note_outdated_pod(cluster, &mut member, pod, anew);
         }
         if !member.retired {

@@ -12,6 +12,7 @@ use crate::observed::{Instance, Member, Resize, Trial};
 use crate::status::Now;
 use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::Template;
+use crate::wanted::validate::bytes;
 
 /// What a pod shows about its template. After a resize, only what has happened since then counts.
 pub(super) fn trial(cluster: &Cluster, pod: &Pod, seen: &Seen, now: Now) -> Trial {
@@ -97,6 +98,26 @@ pub(super) fn note_resize(
     } else if shapes == [Some(&wanted.shape_hash); 2] && !restarts_for_resize(pod) {
         member.pod.resize = Resize::Possible;
     }
+}
+
+/// Notes what speaks for or against a resize out of turn. `anew` is the pod that would be created.
+pub(super) fn note_size(member: &mut Member, pod: &Pod, wanted: &Template, anew: impl Fn() -> Pod) {
+    member.pod.lacks_room = condition::lacks_room(pod);
+    if member.pod.resize != Resize::Possible || member.template_hash.as_ref() == Some(&wanted.hash)
+    {
+        return;
+    }
+    let [old, new] = [pod, &anew()].map(|pod| {
+        let mut containers = pod.spec.iter().flat_map(|it| &it.containers);
+        let server = containers.find(|it| it.name == names::CONTAINER);
+        server
+            .and_then(|it| it.resources.clone()?.limits)
+            .unwrap_or_default()
+    });
+    member.pod.keeps_limits = new.iter().all(|(name, limit)| {
+        let both = old.get(name).and_then(bytes).zip(bytes(limit));
+        both.is_some_and(|(old, new)| old <= new)
+    });
 }
 
 /// The conditions of a resize that the operator has asked for, and that is not done.

@@ -31,6 +31,7 @@ pub(super) const CONCERNS: &[Concern] = &[
     shift,                        // the manifest asks for another stage of TLS
     dismiss,                      // members are surplus or lost
     super::start,                 // members are down
+    super::growth::concern,       // volumes or pods can grow without a restart
     rollout::resizing,            // a kubelet has yet to resize a pod
     restart,                      // members run with an old template or source
     super::grow,                  // volumes are too small

@@ -241,6 +241,7 @@ fn keep_running(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Ve
         super::start,
         rollout::cure,
         super::grow_full,
+        super::growth::concern,
     ];
     first_step(usual.iter().map(|it| it(cluster, desired, observed)))
 }

@@ -6,7 +6,7 @@
 //! If no limit is lowered, [`super::growth`] comes first.
 
 use super::trial::{self, is_outdated};
-use super::{Reason, Step, Verdict};
+use super::{Mode, Reason, Step, Verdict};
 use crate::membership::{Membership, Role, ServerId};
 use crate::observed::{
     Instance, LAG_MAX, Member, Observed, Resize, Trial, TroubleKind, UpdateSlot,
@@ -17,7 +17,7 @@ use crate::wanted::desired::Desired;
 
 /// Restarts a member that serves nobody before anything else is done, if it needs the new template or a `zoo.cfg` that
 /// leads it to the others. Other members may be waiting for it.
-pub(super) fn cure(_: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
+pub(super) fn cure(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
     if would_prolong_outage(desired, observed) {
         return Verdict::Pass;
     }
@@ -29,7 +29,12 @@ pub(super) fn cure(_: &Cluster, desired: &Desired, observed: &Observed) -> Verdi
     let has_quorum = safety::confirmed(observed).is_ok();
     let needs_file = |it: &Member| it.stale_file && (has_quorum || !it.is_cut_off());
     let stale = running(observed).filter(|id| member(id).is_some_and(needs_file));
-    let mut curable = outdated(desired, observed).chain(stale).filter(idle);
+    // Beside a quorum, an outgoing member that stays down is replaced.
+    let stays = |id: &ServerId| !has_quorum || !is_replaced_soon(cluster, observed, *id);
+    let mut curable = outdated(desired, observed)
+        .filter(stays)
+        .chain(stale)
+        .filter(idle);
     let id = curable.find(|id| safety::may_be_cured(observed, *id));
     id.map_or(Verdict::Pass, |id| Verdict::Do(Step::Restart { id }))
 }
@@ -87,6 +92,7 @@ pub(super) fn concern(cluster: &Cluster, desired: &Desired, observed: &Observed)
         return wait;
     }
     let due = due(desired, observed).filter(|id| !waits_for_answer(desired, observed, *id));
+    let due = due.filter(|id| !is_replaced_soon(cluster, observed, *id));
     let Some(id) = due.min_by_key(|id| rank(observed, *id)) else {
         return Verdict::Pass;
     };
@@ -102,6 +108,12 @@ pub(super) fn concern(cluster: &Cluster, desired: &Desired, observed: &Observed)
             cure_lag(cluster, desired, observed).map_or(wait, Verdict::Do)
         }
     }
+}
+
+/// True if a member's successor will get the template, which may not even fit the node of the old
+/// volume. In other modes no successor comes.
+fn is_replaced_soon(cluster: &Cluster, observed: &Observed, id: ServerId) -> bool {
+    observed.is_outgoing(id) && Mode::of(cluster, observed) == Mode::Normal
 }
 
 /// Waits until the kubelets have applied the last resize, or it has failed.
@@ -131,6 +143,10 @@ pub fn is_proven(desired: &Desired, observed: &Observed) -> bool {
         let mut observers = it.with_role(Role::Observer).peekable();
         it.voters().filter(proves).count() >= it.quorum()
             && outdated(desired, observed).next().is_none()
+            && !observed
+                .members
+                .values()
+                .any(|it| it.is_outgoing() && is_outdated(desired, it))
             && (observers.peek().is_none() || observers.any(|id| proves(&id)))
     })
 }

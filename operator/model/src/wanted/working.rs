@@ -41,6 +41,27 @@ impl Working {
         Some(working.within(cluster))
     }
 
+    /// The manifest for the pod of an outgoing member, which keeps the choice of nodes that worked.
+    /// Its volume may be out of reach from the nodes that its successor is meant for.
+    pub fn on_former_nodes(
+        status: Option<&ZooKeeperEnsembleStatus>,
+        mut cluster: Cluster,
+    ) -> Cluster {
+        let Some(working) = Self::of(status, &cluster) else {
+            return cluster;
+        };
+        for (role, former) in [
+            (&mut cluster.voters, working.voters),
+            (&mut cluster.observers, working.observers),
+        ] {
+            role.pod.node_selector = former.pod.node_selector;
+            role.pod.affinity = former.pod.affinity;
+            role.pod.tolerations = former.pod.tolerations;
+            role.pod.topology_spread = former.pod.topology_spread;
+        }
+        cluster
+    }
+
     /// The current manifest, with this in place of its own templates.
     pub fn within(self, cluster: &Cluster) -> Cluster {
         let role = |working: RoleSpec, current: &RoleSpec| RoleSpec {

@@ -259,9 +259,14 @@ impl Pods {
         };
         let spared = instead.or(spared.as_ref());
         let member = observed.members.get(&id);
-        let cluster = &spared
+        let mut cluster = spared
             .unwrap_or(cx.cluster)
             .with_log_volume(member.and_then(|it| it.has_log_volume));
+        // If such a pod has failed, the former nodes may be gone.
+        if member.is_some_and(Member::is_outgoing) && !self.updating.contains(&id) {
+            cluster = Working::on_former_nodes(cx.ensemble.status.as_ref(), cluster);
+        }
+        let cluster = &cluster;
         write_config(cx, cluster.clone(), observed, id, secrets).await?;
         // Recorded before the start: a member that may have run must never be mistaken for a new one.
         claims::note_started(cx, cluster, id).await?;

@@ -62,6 +62,8 @@ pub enum Condemned {
     NodeLost(String),
     /// A user has asked for its replacement, and it is down.
     Requested,
+    /// The manifest asks for other volumes, and it is down or cannot write.
+    Moving,
 }
 
 impl fmt::Display for Trouble {
@@ -77,6 +79,7 @@ impl fmt::Display for Condemned {
             Self::VolumeLost => f.write_str("its volume is lost"),
             Self::StorageDamaged => f.write_str("its data is damaged"),
             Self::Requested => f.write_str("that was requested, and it is down"),
+            Self::Moving => f.write_str("spec.storage has changed, and it is down or cannot write"),
             Self::NodeLost(node) => write!(f, "{node} is lost"),
         }
     }

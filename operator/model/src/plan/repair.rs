@@ -20,7 +20,7 @@ pub(super) fn concern(cluster: &Cluster, desired: &Desired, observed: &Observed)
         verdict => return verdict,
     }
     let replaceable = condemned(observed)
-        .chain(requested_and_down(observed))
+        .chain(outgoing_and_down(observed))
         .filter(|(id, _)| !waits_for_rollout(desired, observed, *id))
         .find(|(id, why)| hindrance(cluster, observed, *id, why).is_none());
     match replaceable {
@@ -94,16 +94,23 @@ fn condemned(observed: &Observed) -> impl Iterator<Item = (ServerId, &Condemned)
 }
 
 /// No voter is added while another is down, so such a member leaves before its successor comes.
-fn requested_and_down(observed: &Observed) -> impl Iterator<Item = (ServerId, &Condemned)> {
-    let is_down =
-        |it: &Member| it.is_idle() || it.instance == Instance::Failed || it.is_ready_but_blocked();
-    let requested = observed.members.iter().filter(|(id, it)| {
-        let votes = observed.known().and_then(|known| known.role(**id)) == Some(Role::Voter);
-        votes && !it.retired && it.outgoing == Some(Outgoing::Requested)
-    });
-    requested
-        .filter(move |(_, it)| is_down(it))
-        .map(|(id, _)| (*id, &Condemned::Requested))
+fn outgoing_and_down(observed: &Observed) -> impl Iterator<Item = (ServerId, &Condemned)> {
+    let voters = observed
+        .members
+        .iter()
+        .filter(|(id, it)| observed.votes(**id) && !it.retired);
+    voters.filter_map(|(id, it)| {
+        let (why, is_idle) = match it.outgoing? {
+            Outgoing::Requested => (&Condemned::Requested, it.is_idle()),
+            // Nobody has singled it out, so a pod that is only being created gets its time.
+            Outgoing::Storage => (
+                &Condemned::Moving,
+                it.is_idle()
+                    && (it.answer.is_some() || it.trouble.is_some() || it.pod.restarts > 0),
+            ),
+        };
+        (is_idle || it.instance == Instance::Failed || it.is_blocked()).then_some((*id, why))
+    })
 }
 
 fn hindrance(
@@ -114,7 +121,7 @@ fn hindrance(
 ) -> Option<Hindrance> {
     let off = match why {
         // The operator only detects a lost node if the manifest asks for such repairs.
-        Condemned::NodeLost(_) | Condemned::Requested => false,
+        Condemned::NodeLost(_) | Condemned::Requested | Condemned::Moving => false,
         _ => !cluster.replace_damaged,
     };
     if off {

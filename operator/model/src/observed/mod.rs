@@ -144,6 +144,8 @@ pub struct Member {
     /// True if it was retired because another member replaces it. Its data is then deleted by policy, once it is
     /// certain that it no longer runs.
     pub replaced: bool,
+    /// True if all its objects are deleted, and only finalizers keep its claims.
+    pub is_being_deleted: bool,
     /// Facts about its pod.
     pub pod: PodFacts,
     /// Why it does not run.
@@ -470,6 +472,7 @@ impl Member {
             answer: None,
             disk: None,
             replaced: false,
+            is_being_deleted: false,
             pod: PodFacts::default(),
             trouble: None,
             condemned: None,

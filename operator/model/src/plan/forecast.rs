@@ -151,6 +151,7 @@ fn bootstrap(world: &mut Observed, voters: &[ServerId], observers: &[ServerId]) 
 fn settle(cluster: &Cluster, world: &mut Observed) {
     let leader = world.leader();
     settle_tasks(world);
+    world.members.retain(|_, it| !it.is_being_deleted);
     for member in world.members.values_mut() {
         member.pod.trial = Trial::Passed;
     }

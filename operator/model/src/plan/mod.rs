@@ -2,6 +2,7 @@
 //!
 //! The planner goes through a ranked list of concerns. Each one passes, names a step or names what to wait for. The
 //! search ends at the first that does not pass, so a later concern never overtakes an earlier one.
+//! Only the waits of `Reason::lets_others_pass` do not end it.
 //!
 //! The [`Mode`] picks the list.
 //!
@@ -224,6 +225,8 @@ pub enum Reason {
         /// Why it is unsafe.
         why: Unsafe,
     },
+    /// The claims of these former members are deleted, but finalizers keep them.
+    Deleting(Vec<ServerId>),
     /// Retained data holds every server id.
     NoFreeId,
     /// A member cannot come back with its data, and cannot be replaced either.
@@ -291,6 +294,13 @@ impl Plan {
     }
 }
 
+impl Reason {
+    /// True if later concerns go on. It may last for days, and makes none of their steps unsafe.
+    fn lets_others_pass(&self) -> bool {
+        matches!(self, Self::Deleting(_))
+    }
+}
+
 /// The outcome of one concern.
 enum Verdict {
     /// Nothing to do: go on with the next concern.
@@ -340,6 +350,7 @@ pub fn next(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Plan {
     }
     let mut plan = Plan::default();
     let (refused, mut postponed) = (observed.volume_refused, Vec::new());
+    let mut left_over = None;
     for concern in Mode::of(cluster, observed).concerns() {
         match concern(cluster, desired, observed) {
             Verdict::Pass => {}
@@ -359,11 +370,17 @@ pub fn next(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Plan {
                 plan.next = Some(step);
                 break;
             }
+            Verdict::Wait(reason) if reason.lets_others_pass() => {
+                left_over = left_over.or(Some(reason))
+            }
             Verdict::Wait(reason) => {
                 plan.waiting = Some(reason);
                 break;
             }
         }
+    }
+    if plan.at_rest() {
+        plan.waiting = left_over.or(plan.waiting);
     }
     // A cluster that expands no volume may still create one, and the other way round.
     let postponed = postponed.into_iter();

@@ -71,6 +71,7 @@ const NORMAL: &[Concern] = &[
     super::rest,                  // members are not ready
     repair::rest,                 // a member needs help
     super::leader::concern,       // the manifest wants another leader
+    repair::await_deletion,       // finalizers keep the claims of former members
     tls::rest,                    // certificates wait for others
     rollout::update_slot,         // only the operator's new release is missing
     take_over::guard,             // old servers could start

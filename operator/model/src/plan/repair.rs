@@ -170,6 +170,15 @@ fn stop_retired(observed: &Observed, committed: &Membership) -> Verdict {
     unsettled(observed, committed).unwrap_or(Verdict::Do(Step::Stop { ids }))
 }
 
+/// Reports claims that are deleted, but still there.
+pub(super) fn await_deletion(_: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
+    let held = observed
+        .members
+        .iter()
+        .filter(|(_, it)| it.is_being_deleted);
+    super::for_all(held, |ids| Verdict::Wait(Reason::Deleting(ids)))
+}
+
 /// Deletes the data of replaced members if the policy says so: after their replacements are complete, and once it is
 /// certain that they no longer run.
 pub(super) fn discard(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
@@ -181,7 +190,7 @@ pub(super) fn discard(cluster: &Cluster, _: &Desired, observed: &Observed) -> Ve
     let over = members.find(|(id, member)| {
         let over = matches!(member.instance, Instance::New | Instance::Stopped);
         let gone = member.replaced && over && committed.role(**id).is_none();
-        gone && policy(member) == Retention::Delete
+        gone && !member.is_being_deleted && policy(member) == Retention::Delete
     });
     let Some((id, member)) = over else {
         return Verdict::Pass;

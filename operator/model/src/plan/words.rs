@@ -117,6 +117,7 @@ impl Reason {
                 ..
             } => "Restarting",
             Self::Unsafe { .. } => "MemberNotReady",
+            Self::Deleting(_) => "VolumeHeld",
             Self::NoFreeId => "NoFreeServerId",
             Self::Condemned { .. } => "MemberLost",
             Self::Certificates(_) => "WaitsForCertificates",
@@ -162,6 +163,7 @@ impl fmt::Display for Reason {
                 write!(f, "waiting for {} to leave the Services", members(ids))
             }
             Self::Unsafe { step, why } => write!(f, "cannot {step} yet: {why}"),
+            Self::Deleting(ids) => write!(f, "waiting for the claims of {} to go", members(ids)),
             Self::NoFreeId => f.write_str("no server id is free: retained data holds all of them"),
             Self::Condemned { id, why, hindrance } => {
                 write!(f, "member {id} needs help: {why}, and {hindrance}")

@@ -219,6 +219,7 @@ pub fn observed(
     }
     find_memberships(&mut observed, cluster, &reports, &parts, address_of);
     recall_voters(&mut observed, cluster, &parts, seen, now);
+    outgoing::note_deletions(&mut observed, cluster, &parts, seen);
     find_stale_files(&mut observed, cluster, seen);
     templates::note_lack_of_room(&mut observed, seen, now);
     templates::note_outdated_service(&mut observed, desired, seen, status);

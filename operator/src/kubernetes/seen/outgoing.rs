@@ -3,7 +3,7 @@
 //! A volume may differ from the manifest without anybody's wish to move: it was expanded by hand, or an earlier release has accepted
 //! a smaller size. So only an edit counts, and each claim notes the last manifest that it has fitted.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
 use kube::ResourceExt;
@@ -16,7 +16,8 @@ use crate::crd::maintenance::REPLACE_ANNOTATION;
 use crate::crd::recovery::Phase;
 use crate::kubernetes::objects::claim::{order, parse_order};
 use crate::kubernetes::objects::names;
-use crate::observed::Outgoing;
+use crate::membership::ServerId;
+use crate::observed::{Observed, Outgoing};
 use crate::wanted::cluster::Cluster;
 use crate::wanted::validate::{Problem, bytes};
 
@@ -28,6 +29,28 @@ pub(super) fn of(cluster: &Cluster, parts: &Parts<'_>) -> Option<Outgoing> {
         .claims()
         .any(|it| must_move(cluster, it))
         .then_some(Outgoing::Storage)
+}
+
+/// Notes the former members of which nothing is left to delete. Another tool's finalizer may keep
+/// their claims for days.
+pub(super) fn note_deletions(
+    observed: &mut Observed,
+    cluster: &Cluster,
+    members: &BTreeMap<ServerId, Parts<'_>>,
+    seen: &Seen,
+) {
+    for (id, parts) in members {
+        let is_deleted = observed.known().is_some_and(|it| it.role(*id).is_none())
+            && parts.pod.is_none()
+            && parts
+                .claims()
+                .all(|it| it.metadata.deletion_timestamp.is_some())
+            && seen.file(&cluster.name, *id).is_none();
+        if let Some(member) = observed.members.get_mut(id).filter(|_| is_deleted) {
+            (member.retired, member.replaced, member.is_being_deleted) = (true, true, true);
+            (member.condemned, member.trouble) = (None, None);
+        }
+    }
 }
 
 /// The value of `Member::has_log_volume`. The claims of the first release do not say it, but their pods do.

@@ -38,6 +38,7 @@ pub(super) const CONCERNS: &[Concern] = &[
     reach_source,                 // no member has a leader
     super::rest,                  // members are not ready
     repair::rest,                 // a member needs help
+    repair::await_deletion,       // finalizers keep the claims of former members
     tls::rest,                    // certificates wait for others
     rollout::update_slot,         // only the operator's new release is missing
 ];
@@ -182,6 +183,7 @@ fn dismiss(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
         let is_due = !member.retired || member.replaced && data == Retention::Delete;
         match member.instance {
             Instance::Stopping => None,
+            _ if member.is_being_deleted => None,
             _ if suspension::needs_stop(member) => Some(Step::Stop { ids: vec![id] }),
             _ => is_due.then_some(Step::Retire { id, data }),
         }

@@ -10,7 +10,7 @@ use crate::observed::certificates::Certificates;
 use crate::observed::recovery::{Disk, Recovery};
 use crate::observed::{Answer, Observed};
 use crate::plan::take_over::resolve::OldSet;
-use crate::plan::{leader, trial};
+use crate::plan::{backup, leader, trial};
 use crate::stage::TlsStage;
 use crate::status::Now;
 use crate::wanted::cluster::Cluster;
@@ -76,6 +76,7 @@ pub fn resolve(cluster: &Cluster, status: &ZooKeeperEnsembleStatus, facts: &Fact
     observed.is_calm = leader::is_calm(&observed, status, facts.now);
     observed.untried_roles = trial::untried_roles(cluster, status, &observed);
     observed.backup = facts.backup.clone();
+    observed.backup_sources = backup::sources(cluster, status, &observed);
     observed.certificates = facts.certificates.clone();
     observed
 }

@@ -72,6 +72,11 @@ pub struct BackupSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<i32>", range(min = 1, max = 999_999))]
     pub abandon_history: Option<u32>,
+
+    /// Let a voter be replaced or removed even if only its log has transactions that the backup
+    /// lacks. The time of the backup's outage can then never be restored.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub allow_gap: bool,
 }
 
 /// The volume of a backup.
@@ -167,6 +172,10 @@ pub struct BackupStatus {
     /// Its last transaction.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub zxid: Option<String>,
+    /// The voters that had joined before the backup's end, so that their logs can continue it.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(with = "Vec<i32>")]
+    pub continued_by: Vec<u32>,
     /// It has every write that was acknowledged before this time, and can be restored to it. While nobody writes, it lags by a minute.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub complete_until: Option<Time>,

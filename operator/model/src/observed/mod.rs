@@ -72,6 +72,8 @@ pub struct Observed {
     pub bound_storage: Vec<String>,
     /// The shipper, and what it says about the backup.
     pub backup: Backup,
+    /// The voters that had joined before the backup's end. `None` if there is nothing to continue.
+    pub backup_sources: Option<Vec<ServerId>>,
     /// The state of a recovery.
     pub recovery: Recovery,
     /// The state of a standby, also after its promotion.

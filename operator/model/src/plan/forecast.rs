@@ -210,6 +210,7 @@ fn settle(cluster: &Cluster, world: &mut Observed) {
 
 /// Lets the seed succeed and old sessions time out. A bucket that nobody has looked into is taken for empty.
 fn settle_tasks(world: &mut Observed) {
+    world.backup_sources = None;
     let recovery = &mut world.recovery;
     recovery.seed = match recovery.seed {
         Task::Absent | Task::Stopping => Task::Absent,

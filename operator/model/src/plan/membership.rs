@@ -6,7 +6,7 @@
 
 use std::cmp::Reverse;
 
-use super::{Reason, Step, Verdict, repair, rollout};
+use super::{Reason, Step, Verdict, backup, repair, rollout};
 use crate::crd::spec::Retention;
 use crate::membership::{Membership, Role, SERVER_ID_MAX, Server, ServerId};
 use crate::observed::{Instance, Member, Observed, PodFacts, State, TroubleKind};
@@ -32,17 +32,22 @@ pub(super) fn concern(cluster: &Cluster, desired: &Desired, observed: &Observed)
         create,
     ];
     let target = Target { cluster, desired };
+    let mut left_over = None;
     for concern in concerns {
         match concern(&target, observed, committed) {
             Verdict::Pass => {}
             Verdict::Do(step) => return Verdict::Do(step),
+            Verdict::Wait(reason) if reason.lets_others_pass() => left_over = Some(reason),
             Verdict::Wait(reason) => {
                 let cure = rollout::cure_lag(cluster, desired, observed);
                 return cure.map_or(Verdict::Wait(reason), Verdict::Do);
             }
         }
     }
-    super::advertise::concern(cluster, observed, committed)
+    match left_over {
+        Some(reason) => Verdict::Wait(reason),
+        None => super::advertise::concern(cluster, observed, committed),
+    }
 }
 
 /// The target: the manifest and the templates.
@@ -268,6 +273,13 @@ fn shrink_voters(
         // One that serves may be needed until one that is down has left.
         ids.sort_by_key(|id| vote && safety::may_leave(observed, &[*id]).is_err());
         ids.truncate(1);
+    }
+    // A voter whose data is lost anyway is of no use to the backup.
+    let has_log = ids
+        .iter()
+        .any(|id| observed.votes(*id) && observed.keeps_data(*id));
+    if let Some(reason) = backup::needs(cluster, observed, &ids).filter(|_| has_log) {
+        return Verdict::Wait(reason);
     }
     match ids.is_empty() {
         true => Verdict::Pass,

@@ -12,6 +12,7 @@
 //! it comes last.
 
 mod advertise;
+pub(crate) mod backup;
 mod departure;
 mod forecast;
 mod growth;
@@ -227,6 +228,8 @@ pub enum Reason {
     },
     /// The claims of these former members are deleted, but finalizers keep them.
     Deleting(Vec<ServerId>),
+    /// These voters are to go, but only their logs may have what the backup lacks.
+    Backup(Vec<ServerId>),
     /// Retained data holds every server id.
     NoFreeId,
     /// A member cannot come back with its data, and cannot be replaced either.
@@ -297,7 +300,7 @@ impl Plan {
 impl Reason {
     /// True if later concerns go on. It may last for days, and makes none of their steps unsafe.
     fn lets_others_pass(&self) -> bool {
-        matches!(self, Self::Deleting(_))
+        matches!(self, Self::Deleting(_) | Self::Backup(_))
     }
 }
 
@@ -379,7 +382,9 @@ pub fn next(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Plan {
             }
         }
     }
-    if plan.at_rest() {
+    // If the voter that the backup needs is down, other waits only follow from that.
+    let is_root = matches!(&left_over, Some(Reason::Backup(ids)) if ids.iter().any(|id| observed.votes(*id) && !observed.healthy(*id)));
+    if plan.at_rest() || is_root && plan.next.is_none() && !cluster.paused {
         plan.waiting = left_over.or(plan.waiting);
     }
     // A cluster that expands no volume may still create one, and the other way round.

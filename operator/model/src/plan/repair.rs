@@ -3,7 +3,7 @@
 //! A lost member may still run where nobody sees it, so its replacement gets another id. Once the lost member has left
 //! the membership its pod is deleted, and then its data by policy, as soon as it is certain that it no longer runs.
 
-use super::{Reason, Step, Verdict, rollout};
+use super::{Reason, Step, Verdict, backup, rollout};
 use crate::crd::spec::Retention;
 use crate::membership::{Membership, Role, ServerId};
 use crate::observed::{Condemned, Instance, Member, Observed, Outgoing};
@@ -19,8 +19,9 @@ pub(super) fn concern(cluster: &Cluster, desired: &Desired, observed: &Observed)
         Verdict::Pass => {}
         verdict => return verdict,
     }
+    let needed = |id| backup::needs(cluster, observed, &[id]);
     let replaceable = condemned(observed)
-        .chain(outgoing_and_down(observed))
+        .chain(outgoing_and_down(observed).filter(|(id, _)| needed(*id).is_none()))
         .filter(|(id, _)| !waits_for_rollout(desired, observed, *id))
         .find(|(id, why)| hindrance(cluster, observed, *id, why).is_none());
     match replaceable {
@@ -28,7 +29,9 @@ pub(super) fn concern(cluster: &Cluster, desired: &Desired, observed: &Observed)
             id,
             why: why.clone(),
         }),
-        None => Verdict::Pass,
+        None => outgoing_and_down(observed)
+            .find_map(|(id, _)| needed(id))
+            .map_or(Verdict::Pass, Verdict::Wait),
     }
 }
 
@@ -195,6 +198,11 @@ pub(super) fn discard(cluster: &Cluster, _: &Desired, observed: &Observed) -> Ve
     let Some((id, member)) = over else {
         return Verdict::Pass;
     };
+    if let Some(reason) =
+        backup::needs(cluster, observed, &[*id]).filter(|_| member.role == Role::Voter)
+    {
+        return Verdict::Wait(reason);
+    }
     unsettled(observed, committed).unwrap_or(Verdict::Do(Step::Retire {
         id: *id,
         data: policy(member),

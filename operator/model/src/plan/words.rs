@@ -118,6 +118,7 @@ impl Reason {
             } => "Restarting",
             Self::Unsafe { .. } => "MemberNotReady",
             Self::Deleting(_) => "VolumeHeld",
+            Self::Backup(_) => "WaitsForBackup",
             Self::NoFreeId => "NoFreeServerId",
             Self::Condemned { .. } => "MemberLost",
             Self::Certificates(_) => "WaitsForCertificates",
@@ -164,6 +165,11 @@ impl fmt::Display for Reason {
             }
             Self::Unsafe { step, why } => write!(f, "cannot {step} yet: {why}"),
             Self::Deleting(ids) => write!(f, "waiting for the claims of {} to go", members(ids)),
+            Self::Backup(ids) => write!(
+                f,
+                "waiting for the backup to get the log of {}; if the backup fails, fix it, or set spec.backup.allowGap: true",
+                members(ids)
+            ),
             Self::NoFreeId => f.write_str("no server id is free: retained data holds all of them"),
             Self::Condemned { id, why, hindrance } => {
                 write!(f, "member {id} needs help: {why}, and {hindrance}")

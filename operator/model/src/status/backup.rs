@@ -54,6 +54,12 @@ pub(super) fn status(
         url,
         wiped_at: time(is_wiped.then_some(now)).or(previous.and_then(|it| it.wiped_at.clone())),
         history: shipper.history.or(before.history),
+        continued_by: observed
+            .backup_sources
+            .iter()
+            .flatten()
+            .map(|id| id.0)
+            .collect(),
         zxid: shipper
             .last_zxid
             .map(|it| format!("{it:#x}"))

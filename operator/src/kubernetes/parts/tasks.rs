@@ -3,20 +3,21 @@
 
 use std::time::Duration;
 
-use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
-use kube::ResourceExt;
+use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim, Pod};
+use kube::{Api, ResourceExt};
 use serde_json::json;
 
 use super::bucket_keys::{self, BucketKeys};
 use super::{claims, secrets};
 use crate::backend::{BackendError, Class};
 use crate::crd::backup::BackupVolume;
+use crate::kubernetes::api::call;
 use crate::kubernetes::api::ensemble::EnsembleApi;
 use crate::kubernetes::members::Members;
 use crate::kubernetes::objects::names;
 use crate::kubernetes::objects::task::{TaskPods, backup_claim};
 use crate::kubernetes::seen::quota::{Quota, charge};
-use crate::kubernetes::seen::{address_of, by_name, health, storage, task};
+use crate::kubernetes::seen::{address_of, by_name, health, storage, task, volume};
 use crate::membership::ServerId;
 use crate::observed::Observed;
 use crate::observed::backup::{Backup, Task};
@@ -128,7 +129,7 @@ pub(crate) async fn delete(cx: &EnsembleApi<'_>, task: &str) -> Result<(), Backe
 }
 
 async fn start_shipper(cx: &EnsembleApi<'_>, observed: &Observed) -> Result<(), BackendError> {
-    let Some(pod) = pods(cx, observed).shipper().map(Box::new) else {
+    let Some(mut pod) = pods(cx, observed).shipper().map(Box::new) else {
         return Ok(());
     };
     secrets::super_password(cx).await?;
@@ -141,12 +142,50 @@ async fn start_shipper(cx: &EnsembleApi<'_>, observed: &Observed) -> Result<(), 
         return create_task(cx, pod, RESOURCES).await;
     };
     let claim = find_claim(cx, volume).await?;
+    Box::pin(follow_volume(cx, &mut pod, &claim)).await?;
     create_task(cx, pod, RESOURCES).await?;
     if storage::requested(&claim).and_then(bytes) >= bytes(&volume.size) {
         return Ok(());
     }
     let patch = json!({"spec": {"resources": {"requests": {"storage": volume.size}}}});
     claims::patch_claim(cx, &claim, &patch).await
+}
+
+/// Drops the voters' node selector if none of its nodes reaches the backup's volume. That volume
+/// does not move with the members, and their move waits for the backup.
+async fn follow_volume(
+    cx: &EnsembleApi<'_>,
+    pod: &mut Pod,
+    claim: &PersistentVolumeClaim,
+) -> Result<(), BackendError> {
+    let selector = &cx.cluster.voters.pod.node_selector;
+    let name = claim.spec.as_ref().and_then(|it| it.volume_name.as_ref());
+    let Some(name) = name.filter(|_| !selector.is_empty()) else {
+        return Ok(());
+    };
+    let api = Api::<PersistentVolume>::all(cx.client.clone());
+    let found = match call(format!("reading volume {name}"), api.get(name)).await {
+        Ok(found) => found,
+        Err(error) if error.class == Class::Transport => return Err(error.into()),
+        // An operator may have no rights outside its namespaces.
+        Err(error) => {
+            tracing::warn!(%error, "trusting that the voters' nodes reach the backup's volume");
+            return Ok(());
+        }
+    };
+    let mut chosen = cx.seen.nodes.clone();
+    chosen.retain(|node| {
+        selector
+            .iter()
+            .all(|(key, value)| node.labels().get(key) == Some(value))
+    });
+    if !volume::is_reached(&found, &chosen) && volume::is_reached(&found, &cx.seen.nodes) {
+        tracing::warn!(
+            "the shipper ignores pod.nodeSelector, because its volume is on another node"
+        );
+        pod.spec.get_or_insert_default().node_selector = None;
+    }
+    Ok(())
 }
 
 /// The backup's claim, created if there is none yet.

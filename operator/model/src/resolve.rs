@@ -73,6 +73,7 @@ pub fn resolve(cluster: &Cluster, status: &ZooKeeperEnsembleStatus, facts: &Fact
         member.disk = facts.disks.get(id).copied();
         member.stale_file |= facts.lack_secret.contains(id);
     }
+    observed.set_address_roles(status.server_ids.as_ref());
     observed.is_calm = leader::is_calm(&observed, status, facts.now);
     observed.untried_roles = trial::untried_roles(cluster, status, &observed);
     observed.backup = facts.backup.clone();

@@ -34,6 +34,10 @@ pub struct ZooKeeperEnsembleStatus {
     #[schemars(length(max = 4), inner(length(max = 16)))]
     pub bound_storage: Vec<String>,
 
+    /// The role that the address of each server id stands for, also after its member has left.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub server_ids: Option<ServerIds>,
+
     /// `Ready`, `Available`, `Reconciling`, `Stalled`, `Degraded`, `ScaleAllowed`, `ConfigInSync`. Only while they apply:
     /// `MemoryPressure`, `MemoryUnlimited`, `UpdateFailing`, `ObserversIdle`,
     /// `ExpansionPending`, `QuorumOnOneNode`, `QuorumInOneZone`, `LeaderNotMoved`, `Ephemeral`, `BackedUp`, `NotRestored`, `RecoveryRefused`,
@@ -315,6 +319,18 @@ pub struct UsageStatus {
     /// The room that is left for them.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub disk_free_bytes: Option<i64>,
+}
+
+/// Server ids by the role for which clients were given their addresses.
+#[derive(JsonSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct ServerIds {
+    /// The ids of present and former voters.
+    #[schemars(with = "Vec<i32>")]
+    pub voters: Vec<u32>,
+    /// The ids of present and former observers.
+    #[schemars(with = "Vec<i32>")]
+    pub observers: Vec<u32>,
 }
 
 /// The stages of a write that took longer than `slowWriteThresholdMs`.

@@ -1,7 +1,8 @@
 //! The addresses that clients are given. The ConfigMap, the status, `zke` and the page all have these.
 
 use super::Observed;
-use crate::membership::Role;
+use crate::crd::status::ServerIds;
+use crate::membership::{Role, ServerId};
 
 impl Observed {
     /// The recommended connect string; `None` before there is a voter.
@@ -29,6 +30,57 @@ impl Observed {
             None => self.known().and_then(|known| known.role(**id)) == Some(role),
         });
         joined(members.map(|(_, it)| it.address.client()))
+    }
+
+    /// The id for a new member, out of the `free` ones. Clients may still have the address of a
+    /// former voter as their only way to a voter, so an id keeps its role while there is another.
+    pub(crate) fn choose_id(
+        &self,
+        role: Role,
+        free: impl Iterator<Item = ServerId>,
+    ) -> Option<ServerId> {
+        free.min_by_key(|id| self.services.roles.get(id).is_some_and(|it| *it != role))
+    }
+
+    /// True if the Service of an id is to lead to that member alone, because the member has the
+    /// role that the address stands for. A future voter does not: it may never start.
+    pub fn owns_address(&self, id: ServerId) -> bool {
+        self.members.get(&id).is_some_and(|member| {
+            let role = *self.services.roles.get(&id).unwrap_or(&member.role);
+            !member.retired && self.known().and_then(|it| it.role(id)) == Some(role)
+        })
+    }
+
+    /// Adds the roles of new addresses to those on record.
+    pub(crate) fn set_address_roles(&mut self, recorded: Option<&ServerIds>) {
+        // Until then the ensemble may begin anew with other members.
+        if !self.was_led() && self.standby().is_none() {
+            return;
+        }
+        let role = |id: &ServerId| match (recorded, self.members.get(id)) {
+            (Some(it), _) if it.voters.contains(&id.0) => Some(Role::Voter),
+            (Some(it), _) if it.observers.contains(&id.0) => Some(Role::Observer),
+            (_, Some(member)) => Some(member.role),
+            // Its member has left before there was a record, and may have been a voter.
+            (None, None) => Some(Role::Voter),
+            // Its claims are still being created.
+            (Some(_), None) => None,
+        };
+        let ids = self.services.hosts.keys();
+        self.services.roles = ids.filter_map(|id| Some((*id, role(id)?))).collect();
+    }
+
+    /// The record of the addresses' roles.
+    pub(crate) fn server_ids(&self) -> Option<ServerIds> {
+        let roles = &self.services.roles;
+        let [voters, observers] = [Role::Voter, Role::Observer].map(|role| {
+            roles
+                .iter()
+                .filter(|(_, it)| **it == role)
+                .map(|(id, _)| id.0)
+                .collect()
+        });
+        (!roles.is_empty()).then_some(ServerIds { voters, observers })
     }
 
     /// The address of the observers' Service, if it exists and is ours.

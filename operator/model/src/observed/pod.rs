@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::membership::ServerId;
+use crate::membership::{Role, ServerId};
 
 /// Facts about a member's pod, as the cluster reports them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -84,6 +84,8 @@ pub enum Resize {
 pub struct Services {
     /// The host name of each member's own Service, also of former members.
     pub hosts: BTreeMap<ServerId, String>,
+    /// The role for which clients were first given each of those.
+    pub roles: BTreeMap<ServerId, Role>,
     /// True if the observers' Service exists.
     pub has_observers: bool,
     /// Its `host:port`. `None` for processes.

@@ -354,7 +354,8 @@ fn create(
                 || cluster.external.contains(&id)
                 || observed.recovery.is_former(id)
         };
-        let Some(id) = (1..=SERVER_ID_MAX).map(ServerId).find(|id| !taken(*id)) else {
+        let free = (1..=SERVER_ID_MAX).map(ServerId).filter(|id| !taken(*id));
+        let Some(id) = observed.choose_id(role, free) else {
             return Verdict::Wait(Reason::NoFreeId);
         };
         let step = Step::Create { id, role };

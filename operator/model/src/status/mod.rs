@@ -53,6 +53,7 @@ pub fn compute(
         observed_at: Some(Time(now)),
         summary: Summary::default(),
         bound_storage: observed.bound_storage.clone(),
+        server_ids: observed.server_ids(),
         conditions: Vec::new(),
         members: observed.members.iter().map(member).collect(),
         leader: observed.leader().map(|id| id.0),

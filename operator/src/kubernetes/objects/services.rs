@@ -42,9 +42,7 @@ impl Scope<'_> {
         let observers = self.service(names::observers(name), select(role, None), &own.observers);
         let mut all = vec![self.headless(), client, observers];
         for id in observed.services.hosts.keys().copied() {
-            let is_known = observed.known().is_some_and(|it| it.role(id).is_some());
-            let stays = is_known && observed.members.get(&id).is_some_and(|it| !it.retired);
-            let selector = select(None, stays.then_some(id));
+            let selector = select(None, observed.owns_address(id).then_some(id));
             all.push(self.service(
                 names::member(name, id),
                 selector,

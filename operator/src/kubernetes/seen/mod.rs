@@ -279,6 +279,7 @@ fn services(
     };
     Services {
         missing,
+        roles: BTreeMap::new(),
         hosts: parts.keys().copied().chain(existing).map(host).collect(),
         has_observers: seen.services.contains(&names::observers(name)),
         observers_address: Some(names::observers_address(name, &cluster.namespace, domain)),

@@ -174,8 +174,8 @@ fn decide(cluster: &Cluster, observed: &Observed, from: Option<RecoverFrom>) -> 
     let in_place = observed
         .with_role(Role::Voter)
         .find(|id| Some(id.0) == source);
-    let free = all_ids().find(|id| !former.contains(id) && !cluster.external.contains(id));
-    let Some(first) = in_place.or(free) else {
+    let free = all_ids().filter(|id| !former.contains(id) && !cluster.external.contains(id));
+    let Some(first) = in_place.or(observed.choose_id(Role::Voter, free)) else {
         return Verdict::Wait(Reason::NoFreeId);
     };
     former.remove(&first);

@@ -133,13 +133,19 @@ fn enlist(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
     let listed = observed.initial.clone().unwrap_or_default();
     let first = first_id(cluster.follow.as_ref(), &source(&record(observed).servers));
     let has_home = |id: &ServerId| observed.members.contains_key(id);
-    let mut free = (first..=SERVER_ID_MAX)
+    let mut free: Vec<ServerId> = (first..=SERVER_ID_MAX)
         .map(ServerId)
-        .filter(|id| !has_home(id) && !cluster.external.contains(id));
+        .filter(|id| !has_home(id) && !cluster.external.contains(id))
+        .collect();
     let [voters, observers] = [Role::Voter, Role::Observer].map(|role| {
         let mut ids: Vec<ServerId> = observed.with_role(role).collect();
         ids.sort_by_key(|id| Reverse((listed.role(*id).is_some(), observed.position(*id))));
-        let all = ids.into_iter().chain(free.by_ref());
+        let new = std::iter::from_fn(|| {
+            let id = observed.choose_id(role, free.iter().copied())?;
+            free.retain(|it| *it != id);
+            Some(id)
+        });
+        let all = ids.into_iter().chain(new);
         let mut ids: Vec<ServerId> = all.take(cluster.role(role).replicas).collect();
         ids.sort();
         ids

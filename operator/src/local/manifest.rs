@@ -7,6 +7,7 @@ use super::home::{folder, last_manifest};
 use crate::crd::{MANIFEST_FILE, ZooKeeperEnsemble, ZooKeeperEnsembleStatus};
 use crate::wanted::cluster::Cluster;
 use crate::wanted::earlier::{as_accepted, validate_after};
+use crate::wanted::memory::Limit;
 use crate::wanted::validate::{Problem, decode, parse};
 
 /// The manifest in force, and the file that it was read from.
@@ -34,7 +35,10 @@ impl Manifest {
         let text = fs::read(file)
             .map(|bytes| decode(&bytes))
             .map_err(|error| vec![format!("{}: {error}", file.display())])?;
-        let before = |name: &str| as_accepted(&last_manifest(&folder(dir, name))?);
+        let before = |name: &str| {
+            let last = last_manifest(&folder(dir, name))?;
+            Some((as_accepted(&last)?, last.status.unwrap_or_default()))
+        };
         let (ensemble, cluster) = read(&text, before).map_err(|problems| {
             let line = |problem: &Problem| format!("{}: {problem}", file.display());
             problems.iter().map(line).collect::<Vec<_>>()
@@ -67,20 +71,21 @@ impl Manifest {
     }
 
     /// Reads the file again. A file that is missing may just be being replaced, so it is ignored.
-    pub(super) fn poll(&mut self) -> Option<Edit> {
+    pub(super) fn poll(&mut self, status: &ZooKeeperEnsembleStatus) -> Option<Edit> {
         let text = decode(&fs::read(&self.file).ok()?);
         if text == self.text {
             return None;
         }
         self.text = text;
-        let (ensemble, cluster) = match read(&self.text, |_| Some(self.cluster.clone())) {
-            Ok(read) => read,
-            Err(problems) => {
-                return Some(Edit::Refused(
-                    problems.iter().map(ToString::to_string).collect(),
-                ));
-            }
-        };
+        let (ensemble, cluster) =
+            match read(&self.text, |_| Some((self.cluster.clone(), status.clone()))) {
+                Ok(read) => read,
+                Err(problems) => {
+                    return Some(Edit::Refused(
+                        problems.iter().map(ToString::to_string).collect(),
+                    ));
+                }
+            };
         if cluster.name != self.cluster.name {
             let message = format!(
                 "metadata.name: this folder holds {:?}; run {:?} with a separate command",
@@ -105,14 +110,19 @@ impl Manifest {
     }
 }
 
-/// `before` finds the manifest in force by the ensemble's name.
+/// `before` finds the manifest in force and its status by the ensemble's name.
 fn read(
     text: &str,
-    before: impl FnOnce(&str) -> Option<Cluster>,
+    before: impl FnOnce(&str) -> Option<(Cluster, ZooKeeperEnsembleStatus)>,
 ) -> Result<(ZooKeeperEnsemble, Cluster), Vec<Problem>> {
     let ensemble = parse(text)?;
     let before = ensemble.metadata.name.as_deref().and_then(before);
-    let cluster = validate_after(&ensemble, before.as_ref())?;
+    let cluster = validate_after(&ensemble, before.as_ref().map(|(it, _)| it))?;
+    if let Some(problem) =
+        before.and_then(|(it, status)| Limit::Config.check_edit(&it, &cluster, &status))
+    {
+        return Err(vec![problem]);
+    }
     if cluster.sasl.is_some() {
         let (path, message) = (
             "spec.sasl".into(),

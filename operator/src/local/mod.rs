@@ -22,6 +22,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use crate::backend::BackendError;
+use crate::crd::ZooKeeperEnsembleStatus;
 use crate::monitor::Monitor;
 use crate::monitor::board::{Figures, Name};
 use crate::plan::Plan;
@@ -95,7 +96,7 @@ pub async fn run(options: Options) -> Result<(), StartError> {
     }
     let mut signals = Signals::new().map_err(BackendError::io("listening for signals"))?;
     loop {
-        follow(&mut manifest, &mut console);
+        follow(&mut manifest, backend.previous(), &mut console);
         let one_pass = one_pass(&mut passes, &manifest, &mut backend, &mut console);
         let pause = tokio::select! {
             pause = one_pass => pause,
@@ -120,8 +121,8 @@ pub async fn run(options: Options) -> Result<(), StartError> {
 }
 
 /// Applies an edit of the manifest, or reports what is wrong with it.
-fn follow(manifest: &mut Manifest, console: &mut Console) {
-    match manifest.poll() {
+fn follow(manifest: &mut Manifest, status: &ZooKeeperEnsembleStatus, console: &mut Console) {
+    match manifest.poll(status) {
         None => {}
         Some(Edit::Accepted) => console.line("the manifest has changed"),
         Some(Edit::Refused(problems)) => {

@@ -34,6 +34,10 @@ pub struct ZooKeeperEnsembleStatus {
     #[schemars(length(max = 4), inner(length(max = 16)))]
     pub bound_storage: Vec<String>,
 
+    /// The size of the data when members last reported it. Smaller limits and volumes must hold it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub data_size: Option<DataSize>,
+
     /// The role that the address of each server id stands for, also after its member has left.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub server_ids: Option<ServerIds>,
@@ -331,6 +335,16 @@ pub struct ServerIds {
     /// The ids of present and former observers.
     #[schemars(with = "Vec<i32>")]
     pub observers: Vec<u32>,
+}
+
+/// The most that any member holds. A figure stays until it is off by a tenth.
+#[derive(JsonSchema, Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct DataSize {
+    /// The memory of znodes and sessions.
+    pub tree_bytes: i64,
+    /// The size of snapshots and logs.
+    pub disk_bytes: i64,
 }
 
 /// The stages of a write that took longer than `slowWriteThresholdMs`.

@@ -53,6 +53,7 @@ pub fn compute(
         observed_at: Some(Time(now)),
         summary: Summary::default(),
         bound_storage: observed.bound_storage.clone(),
+        data_size: usage::data_size(observed, previous.data_size),
         server_ids: observed.server_ids(),
         conditions: Vec::new(),
         members: observed.members.iter().map(member).collect(),

@@ -179,6 +179,14 @@ pub fn tolerates_less(before: &[Toleration], now: &[Toleration]) -> bool {
 }
 
 impl Cluster {
+    /// The settings against which to judge new ones for a role: the voters', if it has no members.
+    pub fn holder_of_data(&self, role: Role) -> &RoleSpec {
+        match self.role(role) {
+            own if own.replicas > 0 => own,
+            _ => &self.voters,
+        }
+    }
+
     /// The source of a recovery; `None` if the manifest names none any more.
     pub fn source(&self, record: &RecoveryStatus) -> Option<Source<'_>> {
         Source::of(record, self.backup.as_ref(), self.restore.as_ref())

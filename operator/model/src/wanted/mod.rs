@@ -6,6 +6,7 @@ pub mod desired;
 pub mod drill;
 pub mod earlier;
 pub mod edit;
+pub mod memory;
 pub mod render;
 pub mod sasl;
 pub mod solr;

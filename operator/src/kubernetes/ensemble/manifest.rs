@@ -11,6 +11,7 @@ use crate::crd::ZooKeeperEnsemble;
 use crate::kubernetes::Settings;
 use crate::kubernetes::api::ApiError;
 use crate::kubernetes::api::ensemble::EnsembleApi;
+use crate::kubernetes::objects::names;
 use crate::kubernetes::seen::{Seen, outgoing, stages};
 use crate::kubernetes::take_over::progress::progress;
 use crate::resolve::resume;
@@ -19,6 +20,7 @@ use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::desired;
 use crate::wanted::earlier::{accepted_by_first_release, has_same_overrides, validate_after};
 use crate::wanted::edit::Edit;
+use crate::wanted::memory::Limit;
 use crate::wanted::validate::{Problem, backup_on_kubernetes, beyond_the_pod};
 
 /// The manifest in force, if one was ever accepted, and the problems of the current one.
@@ -87,6 +89,9 @@ fn validated(
     problems.extend(progress(ensemble, &cluster, seen).err());
     if let (Some(before), Some(status)) = (before, &ensemble.status) {
         problems.extend(outgoing::check_edit(before, &cluster, status, seen));
+        for limit in [Limit::Container(names::CONTAINER), Limit::Config] {
+            problems.extend(limit.check_edit(before, &cluster, status));
+        }
     }
     problems.is_empty().then_some(cluster).ok_or(problems)
 }

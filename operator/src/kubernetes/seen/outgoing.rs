@@ -16,7 +16,7 @@ use crate::crd::maintenance::REPLACE_ANNOTATION;
 use crate::crd::recovery::Phase;
 use crate::kubernetes::objects::claim::{order, parse_order};
 use crate::kubernetes::objects::names;
-use crate::membership::ServerId;
+use crate::membership::{Role, ServerId};
 use crate::observed::{Observed, Outgoing};
 use crate::wanted::cluster::Cluster;
 use crate::wanted::validate::{Problem, bytes};
@@ -107,11 +107,18 @@ pub(crate) fn check_edit(
         .members
         .iter()
         .filter_map(|it| Some(it.usage.as_ref()?.disk_bytes))
+        .chain(status.data_size.map(|it| it.disk_bytes))
         .max()
         .unwrap_or(0);
     let needed = used + used / 4 + LOG_FILE_BYTES;
-    moving.find_map(|claim| {
-        let [old, new] = [before, cluster].map(|it| &it.role(role(claim)).storage);
+    let observers = &cluster.observers;
+    let are_first =
+        before.observers.replicas == 0 && observers.replicas > 0 && !observers.storage.ephemeral;
+    let mut roles = moving
+        .map(|it| role(it))
+        .chain(are_first.then_some(Role::Observer));
+    roles.find_map(|role| {
+        let [old, new] = [before.holder_of_data(role), cluster.role(role)].map(|it| &it.storage);
         let [old_log, new_log] = [old, new].map(|it| it.log.as_ref().map(|log| &log.size));
         // The data's volume has more to hold if the log's goes.
         let old_size = Some(&old.size).filter(|_| old_log.is_none() || new_log.is_some());
@@ -126,9 +133,8 @@ pub(crate) fn check_edit(
             Some(Problem {
                 path: format!("spec.storage.{field}"),
                 message: format!(
-                    "{} cannot hold the data of the {}s; choose at least {}Mi",
+                    "{} cannot hold the data of the {role}s; choose at least {}Mi",
                     size.0,
-                    role(claim),
                     (needed >> 20) + 1
                 ),
             })

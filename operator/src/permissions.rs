@@ -66,7 +66,7 @@ pub(crate) const SOLR_GROUP: &str = "zookeeper.pravega.io";
 pub const NODES: &[Rule] = &[
     rule("", "nodes", &["list", "watch"]),
     rule("", "persistentvolumes", &["get"]),
-    // To refuse a move to a class that does not exist.
+    // To refuse a move to a class that does not exist, and to tell the default class.
     rule("storage.k8s.io", "storageclasses", &["get"]),
 ];
 

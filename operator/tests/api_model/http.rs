@@ -336,7 +336,9 @@ impl World {
             "list" if call.key.resource == "resourcequotas" => Arc::new(self.list_quotas()),
             "list" => return Ok(self.list(operator, call)),
             "get" if call.key.resource == "storageclasses" && call.key.name != "typo" => {
-                Arc::new(json!({"metadata": {}}))
+                let is_default = (call.key.name == "standard").to_string();
+                let marks = json!({"storageclass.kubernetes.io/is-default-class": is_default});
+                Arc::new(json!({"metadata": {"annotations": marks}}))
             }
             "get" => self.get(call)?,
             "create" if subresource.is_some() => return Err(unsupported(call)),

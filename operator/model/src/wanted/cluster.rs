@@ -50,6 +50,9 @@ pub struct Cluster {
     /// Default image of the members, which comes with the operator's release.
     #[serde(skip)]
     pub release_image: Option<String>,
+    /// The classes of existing volumes that are known to be the cluster's default.
+    #[serde(skip)]
+    pub default_classes: BTreeSet<String>,
     /// Labels of all objects.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub labels: BTreeMap<String, String>,

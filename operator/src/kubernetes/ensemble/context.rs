@@ -8,6 +8,7 @@ use kube::{Client, ResourceExt};
 use super::admission::Verdict;
 use super::aliases::Aliases;
 use super::certificates::CertCache;
+use super::default_class::DefaultClass;
 use super::failed_steps::FailedSteps;
 use super::failures::Failures;
 use super::labels::Labels;
@@ -97,6 +98,7 @@ pub struct Memory {
     pub(crate) session: SessionSecret,
     pub(crate) pods: Pods,
     pub(crate) volumes: Volumes,
+    pub(crate) default_class: DefaultClass,
     pub(crate) failed_steps: FailedSteps,
     pub(crate) shared: SharedObjects,
     pub(crate) shipper: ShipperPod,

@@ -3,9 +3,8 @@
 
 use std::sync::Arc;
 
-use super::admission::Verdict;
 use super::boxed;
-use super::context::Context;
+use super::context::{Context, Memory};
 use super::status::accepted;
 use crate::crd::ZooKeeperEnsemble;
 use crate::kubernetes::Settings;
@@ -28,7 +27,7 @@ pub(super) async fn in_force<M>(
     ctx: &Context<M>,
     ensemble: &Arc<ZooKeeperEnsemble>,
     seen: &Seen,
-    verdict: &mut Verdict,
+    memory: &mut Memory,
     now: Now,
 ) -> Result<(Option<Cluster>, Option<String>), ApiError> {
     let stored = accepted(ensemble).map(|it| it.or_else(|| accepted_by_first_release(ensemble)));
@@ -43,7 +42,12 @@ pub(super) async fn in_force<M>(
             progress,
         ))
     };
-    let mut problems = match validated(&ctx.settings, ensemble, before, seen).map(resumed) {
+    let mut current = validate_after(ensemble, before);
+    if let Ok(it) = &mut current {
+        memory.default_class.complete(&ctx.client, it, seen).await?;
+    }
+    let current = current.and_then(|it| checked(&ctx.settings, ensemble, before, seen, it));
+    let mut problems = match current.map(resumed) {
         Err(problems) => Vec::from_iter(problems.iter().map(ToString::to_string)),
         Ok(current) => {
             let edit = before
@@ -62,26 +66,30 @@ pub(super) async fn in_force<M>(
                 seen: seen.clone(),
                 now,
             };
-            match boxed(|| verdict.refusal(&cx, &edit)).await? {
+            match boxed(|| memory.verdict.refusal(&cx, &edit)).await? {
                 None => return Ok((current, None)),
                 Some(refusal) => vec![refusal],
             }
         }
     };
-    let before = stored.unwrap_or_else(|error| {
+    let mut before = stored.unwrap_or_else(|error| {
         problems.push(format!("status.acceptedSpec cannot be read: {error}"));
         None
     });
+    if let Some(it) = &mut before {
+        memory.default_class.complete(&ctx.client, it, seen).await?;
+    }
     Ok((before.and_then(resumed), Some(problems.join("; "))))
 }
 
-fn validated(
+/// Checks a valid manifest against the operator's settings and the ensemble's state.
+fn checked(
     settings: &Settings,
     ensemble: &ZooKeeperEnsemble,
     before: Option<&Cluster>,
     seen: &Seen,
+    cluster: Cluster,
 ) -> Result<Cluster, Vec<Problem>> {
-    let cluster = validate_after(ensemble, before)?;
     let mut problems = backup_on_kubernetes(ensemble, settings.any_pod_overrides);
     if !settings.any_pod_overrides && !before.is_some_and(|it| has_same_overrides(&cluster, it)) {
         problems.extend(beyond_the_pod(&ensemble.spec));

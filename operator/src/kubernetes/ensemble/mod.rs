@@ -6,6 +6,7 @@ mod aliases;
 mod backend;
 pub(super) mod certificates;
 pub mod context;
+mod default_class;
 mod failed_steps;
 mod failures;
 mod gather;

@@ -155,7 +155,7 @@ async fn attempt<M: Members>(
         }
         let before = ensemble.status.clone().unwrap_or_default();
         let (cluster, problems) =
-            boxed(|| manifest::in_force(ctx, &ensemble, &seen, &mut memory.verdict, now)).await?;
+            boxed(|| manifest::in_force(ctx, &ensemble, &seen, memory, now)).await?;
         let Some(cluster) = &cluster else {
             let (generation, words) = (ensemble.metadata.generation, problems.unwrap_or_default());
             let status = blocked(&before, generation, INVALID_SPEC, &words, now);

@@ -164,6 +164,17 @@ pub(crate) fn new_classes<'a>(cluster: &'a Cluster, seen: &Seen) -> BTreeSet<&'a
         .collect()
 }
 
+/// The classes of the volumes that would move to the default class.
+pub(crate) fn unnamed_classes<'a>(cluster: &Cluster, seen: &'a Seen) -> BTreeSet<&'a str> {
+    let moving = seen.claims.iter().filter(|it| {
+        must_move(cluster, it) && wanted(cluster, it).is_some_and(|(_, class)| class.is_none())
+    });
+    moving
+        .filter_map(|it| class(it))
+        .filter(|it| !it.is_empty())
+        .collect()
+}
+
 fn must_move(cluster: &Cluster, claim: &PersistentVolumeClaim) -> bool {
     let Some((size, wanted_class)) = wanted(cluster, claim).filter(|_| has_volume(claim)) else {
         return false;
@@ -178,7 +189,9 @@ fn must_move(cluster: &Cluster, claim: &PersistentVolumeClaim) -> bool {
     };
     // To name the default class, or to stop naming it, moves nothing.
     let has_class = [fitted_class, class(claim)].contains(&wanted_class)
-        || noted(names::ORDERED).is_some_and(|(_, it)| it == wanted_class);
+        || noted(names::ORDERED).is_some_and(|(_, it)| it == wanted_class)
+        || wanted_class.is_none()
+            && class(claim).is_some_and(|it| cluster.default_classes.contains(it));
     let shrinks =
         bytes(size) < bytes(&fitted_size) && bytes(size) < capacity(claim).and_then(bytes);
     !has_class || shrinks

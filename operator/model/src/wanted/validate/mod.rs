@@ -134,6 +134,7 @@ pub fn validate(ensemble: &ZooKeeperEnsemble) -> Result<Cluster, Vec<Problem>> {
         external: spec.observers.external_ids(),
         image: spec.image.clone(),
         release_image: None,
+        default_classes: Default::default(),
         labels: spec.labels.clone(),
         annotations: spec.annotations.clone(),
         restarted_at: spec.restarted_at.clone(),

@@ -191,6 +191,9 @@ fn check_claim(claim: &Value, spec: &Value) -> Result<(), String> {
     let fixed = |spec: &Value| {
         let mut spec = spec.clone();
         spec["resources"] = Value::Null;
+        if capacity.is_some() {
+            spec["volumeAttributesClassName"] = Value::Null;
+        }
         spec
     };
     if fixed(live) != fixed(spec) {

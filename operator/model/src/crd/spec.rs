@@ -314,6 +314,12 @@ pub struct StorageSpec {
     #[schemars(length(max = 253))]
     pub storage_class: Option<String>,
 
+    /// VolumeAttributesClass of the volume, as for its IOPS. A change modifies the volumes in
+    /// place. Without the field, existing volumes keep theirs. Needs Kubernetes 1.34.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 253))]
+    pub volume_attributes_class: Option<String>,
+
     /// A separate volume for the transaction log, so that writing snapshots does not slow it down. Adding or removing it replaces the members one at a time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub log: Option<LogStorageSpec>,
@@ -350,6 +356,12 @@ pub struct LogStorageSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 253))]
     pub storage_class: Option<String>,
+
+    /// VolumeAttributesClass of the volume, as for its IOPS. A change modifies the volumes in
+    /// place. Without the field, existing volumes keep theirs. Needs Kubernetes 1.34.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 253))]
+    pub volume_attributes_class: Option<String>,
 }
 
 /// Storage settings of one role that differ from `spec.storage`.
@@ -365,6 +377,12 @@ pub struct RoleStorageSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 253))]
     pub storage_class: Option<String>,
+
+    /// VolumeAttributesClass of the volume, as for its IOPS. A change modifies the volumes in
+    /// place. Without the field, existing volumes keep theirs. Needs Kubernetes 1.34.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 253))]
+    pub volume_attributes_class: Option<String>,
 
     /// The volume of the transaction log.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -401,6 +419,12 @@ pub struct RoleLogStorageSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 253))]
     pub storage_class: Option<String>,
+
+    /// VolumeAttributesClass of the volume, as for its IOPS. A change modifies the volumes in
+    /// place. Without the field, existing volumes keep theirs. Needs Kubernetes 1.34.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 253))]
+    pub volume_attributes_class: Option<String>,
 }
 
 /// The choice between deleting and retaining data that no member uses any more.
@@ -450,6 +474,7 @@ impl Default for LogStorageSpec {
         Self {
             size: ten_gibibytes(),
             storage_class: None,
+            volume_attributes_class: None,
         }
     }
 }
@@ -459,6 +484,7 @@ impl Default for StorageSpec {
         Self {
             size: ten_gibibytes(),
             storage_class: None,
+            volume_attributes_class: None,
             log: None,
             when_scaled_down: Retention::default(),
             when_deleted: Retention::Retain,

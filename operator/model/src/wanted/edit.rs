@@ -58,6 +58,7 @@ fn fields(cluster: &Cluster, role: Role) -> Vec<(String, Value)> {
             json!([
                 storage.size,
                 storage.storage_class,
+                storage.volume_attributes_class,
                 storage.log,
                 storage.annotations
             ]),

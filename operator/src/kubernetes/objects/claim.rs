@@ -65,14 +65,29 @@ pub fn claims(
     };
     let data = names::data_claim(&cluster.name, id);
     let log = storage.log.as_ref().map(|log| {
-        claim(
+        let plain = claim(
             names::log_claim(&cluster.name, id),
             &log.size,
             &log.storage_class,
-        )
+        );
+        with_attributes(plain, log.volume_attributes_class.as_ref())
     });
     let data = claim(data, &storage.size, &storage.storage_class);
+    let data = with_attributes(data, storage.volume_attributes_class.as_ref());
     std::iter::once(data).chain(log).collect()
+}
+
+fn with_attributes(
+    mut claim: PersistentVolumeClaim,
+    class: Option<&String>,
+) -> PersistentVolumeClaim {
+    if let (Some(spec), Some(class)) = (&mut claim.spec, class) {
+        spec.volume_attributes_class_name = Some(class.clone());
+        claim
+            .annotations_mut()
+            .insert(names::ATTRIBUTES.into(), class.clone());
+    }
+    claim
 }
 
 /// The value of [`names::ORDERED`].

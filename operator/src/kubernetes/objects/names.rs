@@ -54,6 +54,9 @@ pub const HAS_LOG: &str = "zookeeper.ensemble.dev/has-log";
 /// Annotation of claims: the member has had a vote. So the claims alone tell who the voters are, and that there is a
 /// history.
 pub const VOTED: &str = "zookeeper.ensemble.dev/voted";
+/// Annotation of claims: the VolumeAttributesClass that the manifest asked for. A cluster without
+/// that feature drops it from the claim's spec.
+pub const ATTRIBUTES: &str = "zookeeper.ensemble.dev/attributes-class";
 /// Annotation of claims: why the member does not come back; see [`retired_value`].
 pub const RETIRED: &str = "zookeeper.ensemble.dev/retired";
 /// Annotation of claims: the size and class that the manifest asked for. The cluster may fill in or change either in the claim itself.

@@ -134,6 +134,10 @@ pub(crate) async fn update(cx: &EnsembleApi<'_>, observed: &Observed) -> Result<
         if changes == json!({}) {
             // In a request of their own, since the cluster may refuse what the manifest asks for.
             annotated = annotated.and(keep_annotations(cx, claim).await);
+            // An outgoing volume may be of a driver that does not know the class.
+            if !cx.cluster.paused && member.is_some_and(|it| it.keeps_data() && !it.is_outgoing()) {
+                annotated = annotated.and(keep_attributes(cx, claim).await);
+            }
         } else {
             changes["resourceVersion"] = json!(claim.resource_version());
             let patch = json!({ "metadata": changes });
@@ -204,6 +208,25 @@ async fn keep_annotations(
     }
     let changes = difference(&json!(claim.annotations()), json!(wanted));
     annotate(cx, claim, changes).await
+}
+
+/// Gives a bound claim the manifest's VolumeAttributesClass. Kubernetes lets none be taken away.
+async fn keep_attributes(
+    cx: &EnsembleApi<'_>,
+    claim: &PersistentVolumeClaim,
+) -> Result<(), BackendError> {
+    let wanted = storage::wanted_attributes(cx.cluster, claim);
+    if wanted.is_none()
+        || wanted == claim.annotations().get(names::ATTRIBUTES)
+        || !storage::has_volume(claim)
+    {
+        return Ok(());
+    }
+    let patch = json!({
+        "metadata": { "uid": claim.uid(), "annotations": { names::ATTRIBUTES: wanted } },
+        "spec": { "volumeAttributesClassName": wanted },
+    });
+    patch_claim(cx, claim, &patch).await
 }
 
 /// Patches a claim, or the record that it stands for.

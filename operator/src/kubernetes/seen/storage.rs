@@ -92,6 +92,7 @@ pub(crate) fn is_wrong_order(cluster: &Cluster, claim: &PersistentVolumeClaim) -
     };
     is_open(claim)
         && (cluster.role(role(claim)).storage.ephemeral
+            || said.get(names::ATTRIBUTES) != wanted_attributes(cluster, claim)
             || wanted(cluster, claim).is_none_or(differs))
 }
 
@@ -156,6 +157,18 @@ pub(super) fn wanted<'a>(
             .as_ref()
             .map(|it| (&it.size, it.storage_class.as_deref())),
         false => Some((&storage.size, storage.storage_class.as_deref())),
+    }
+}
+
+/// The VolumeAttributesClass that the manifest has for a claim.
+pub(crate) fn wanted_attributes<'a>(
+    cluster: &'a Cluster,
+    claim: &PersistentVolumeClaim,
+) -> Option<&'a String> {
+    let storage = &cluster.role(role(claim)).storage;
+    match is_log(cluster, claim) {
+        true => storage.log.as_ref()?.volume_attributes_class.as_ref(),
+        false => storage.volume_attributes_class.as_ref(),
     }
 }
 

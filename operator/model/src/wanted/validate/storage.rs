@@ -29,12 +29,18 @@ pub(super) fn merged(
     check_sizes(path, own.size.as_ref(), log_size, problems);
     merged.size = own.size.unwrap_or(merged.size);
     merged.storage_class = own.storage_class.or(merged.storage_class);
+    merged.volume_attributes_class = own
+        .volume_attributes_class
+        .or(merged.volume_attributes_class);
     merged.when_scaled_down = own.when_scaled_down.unwrap_or(merged.when_scaled_down);
     merged.when_deleted = own.when_deleted.unwrap_or(merged.when_deleted);
     if let Some(own) = own.log {
         let log = merged.log.get_or_insert_default();
         log.size = own.size.unwrap_or_else(|| log.size.clone());
         log.storage_class = own.storage_class.or(log.storage_class.take());
+        log.volume_attributes_class = own
+            .volume_attributes_class
+            .or(log.volume_attributes_class.take());
     }
     if merged.ephemeral {
         (merged.log, merged.when_scaled_down) = (None, Retention::Delete);

@@ -14,6 +14,7 @@ use crate::plan::{backup, leader, trial};
 use crate::stage::TlsStage;
 use crate::status::Now;
 use crate::wanted::cluster::Cluster;
+use crate::wanted::working::Working;
 
 /// Everything that one pass has gathered. A first [`resolve`] tells whom to ask for the fields from `source` on.
 #[derive(Debug, Default)]
@@ -76,6 +77,7 @@ pub fn resolve(cluster: &Cluster, status: &ZooKeeperEnsembleStatus, facts: &Fact
     observed.set_address_roles(status.server_ids.as_ref());
     observed.is_calm = leader::is_calm(&observed, status, facts.now);
     observed.untried_roles = trial::untried_roles(cluster, status, &observed);
+    observed.edited_fields = Working::edited_fields(status, cluster);
     observed.backup = facts.backup.clone();
     observed.backup_sources = backup::sources(cluster, status, &observed);
     observed.certificates = facts.certificates.clone();

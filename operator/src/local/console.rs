@@ -44,7 +44,7 @@ impl Console {
 
     /// Prints the plan, unless it has not changed.
     pub(super) fn plan(&mut self, plan: &Plan) {
-        let words = plan.to_string();
+        let words = plan.explained();
         let quiet = matches!(plan.next, Some(Step::Render { .. }));
         if quiet || plan.at_rest() || words == self.said {
             return;

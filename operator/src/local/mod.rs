@@ -186,7 +186,7 @@ async fn one_pass(
     console.show(cluster, &status);
     board.show(name, cluster, &status, Figures::of(&observed), now);
     if let (Some(step), Some(done)) = (&plan.next, &done) {
-        board.step(name, step, done, now);
+        board.step(name, step, plan.cause.as_ref(), done, now);
     }
     match (done, plan.waiting) {
         (Some(Err(error)), _) => {

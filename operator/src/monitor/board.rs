@@ -8,7 +8,7 @@ use serde::Serialize;
 use crate::backend::BackendError;
 use crate::crd::ZooKeeperEnsembleStatus;
 use crate::observed::{Load, Observed};
-use crate::plan::{Step, safety};
+use crate::plan::{Cause, Step, safety};
 use crate::status::Now;
 use crate::wanted::cluster::Cluster;
 
@@ -125,10 +125,17 @@ impl Board {
     }
 
     /// Notes a step. Retries of a step that has failed take one place in the list.
-    pub fn step(&self, name: &Name, step: &Step, done: &Result<(), BackendError>, now: Now) {
+    pub fn step(
+        &self,
+        name: &Name,
+        step: &Step,
+        cause: Option<&Cause>,
+        done: &Result<(), BackendError>,
+        now: Now,
+    ) {
         let taken = Taken {
             at_ms: now.as_millisecond(),
-            words: step.to_string(),
+            words: step.explained(cause),
             error: done.as_ref().err().map(ToString::to_string),
         };
         self.change(name, |entry| {

@@ -125,6 +125,11 @@ pub(super) fn status(output: Output, ensemble: &ZooKeeperEnsemble) -> Result<()>
                 format!("the first certificate expires at {}", time(Some(at))),
             )
         }))
+        .chain(
+            replacements(ensemble, status)
+                .into_iter()
+                .map(|it| ("replacing", it)),
+        )
         .chain(rebalance.map(|it| ("rebalance", it.message.clone())))
         .map(|(name, text)| vec![name.to_owned(), text]);
     output::table(&[], facts.chain(problems(status).map(problem_row)))?;
@@ -194,7 +199,7 @@ pub(super) fn why(output: Output, ensemble: &ZooKeeperEnsemble) -> Result<()> {
     if output.is_json() {
         let problems: Vec<_> = problems(status).collect();
         return output::json(
-            &json!({"name": ensemble.name_any(), "current": current(ensemble).is_some(), "reason": status.summary.reason, "plan": plan, "problems": problems, "copies": status.copies, "rebalance": status.rebalance}),
+            &json!({"name": ensemble.name_any(), "current": current(ensemble).is_some(), "reason": status.summary.reason, "plan": plan, "operation": status.operation, "replacing": replacements(ensemble, status), "problems": problems, "copies": status.copies, "rebalance": status.rebalance}),
         );
     }
     headline(ensemble)?;
@@ -203,9 +208,11 @@ pub(super) fn why(output: Output, ensemble: &ZooKeeperEnsemble) -> Result<()> {
         .as_ref()
         .map(|it| format!("{}, since {}", it.message, time(Some(&it.started_at))));
     let rebalance = status.rebalance.as_ref().map(|it| it.message.clone());
+    let replacing = replacements(ensemble, status);
     let parts = [
         ("plan", std::slice::from_ref(&plan.summary)),
         ("underway", operation.as_slice()),
+        ("replacing", &replacing),
         ("held by", &plan.blocked_by),
         ("last error", plan.last_error.as_slice()),
         ("then", &plan.upcoming),
@@ -222,6 +229,27 @@ pub(super) fn why(output: Output, ensemble: &ZooKeeperEnsemble) -> Result<()> {
     }
     output::line("")?;
     copies(&status.copies)
+}
+
+/// The members that are to be replaced, each with the cause and the way to cancel that.
+fn replacements(ensemble: &ZooKeeperEnsemble, status: &ZooKeeperEnsembleStatus) -> Vec<String> {
+    let name = ensemble.name_any();
+    let lines = status.members.iter().filter_map(|member| {
+        let id = member.id;
+        Some(match member.outgoing.as_deref()? {
+            "Storage" => format!(
+                "member {id}, because spec.storage has changed; to cancel, take that edit back"
+            ),
+            _ => format!(
+                "member {id}, on request; to cancel: zke replace {name} --member {id} --cancel"
+            ),
+        })
+    });
+    let mut lines = Vec::from_iter(lines);
+    if !lines.is_empty() && status.backup.is_none() {
+        lines.push("new members lack the old logs, which `history` and `--at` read; only a backup keeps them".into());
+    }
+    lines
 }
 
 pub(super) fn copies(all: &[CopyStatus]) -> Result<()> {

@@ -383,6 +383,9 @@ pub struct OperationStatus {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<i32>")]
     pub member: Option<u32>,
+    /// Why a member is disturbed, for example `SpecChanged`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub cause: Option<String>,
     /// The change in words.
     pub message: String,
     /// When it began.

@@ -74,6 +74,11 @@ pub(crate) fn is_calm(
         && events.all(|time| age_s(time) >= wait_s)
 }
 
+/// True if a user has asked the current leader to hand over.
+pub(super) fn is_requested(cluster: &Cluster, observed: &Observed) -> bool {
+    matches!(wish(cluster, observed), Some(Wish::Anyone | Wish::Voter(_)))
+}
+
 /// The leader that the manifest wants in place of the current one.
 enum Wish {
     Anyone,

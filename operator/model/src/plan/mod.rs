@@ -13,6 +13,7 @@
 
 mod advertise;
 pub(crate) mod backup;
+mod cause;
 mod departure;
 mod forecast;
 mod growth;
@@ -51,6 +52,7 @@ use forecast::forecast;
 use recovery::copies;
 
 pub use advertise::written_by;
+pub use cause::Cause;
 pub use departure::out_of_services;
 pub use forecast::carry_out;
 pub use leader::MOVE_REFUSED;
@@ -67,6 +69,8 @@ pub use words::{QUORUM_LOST, SUSPENDED, are, renewal};
 pub struct Plan {
     /// The step to take now.
     pub next: Option<Step>,
+    /// Why it is taken, if it disturbs a member. Only [`plan`] fills it in.
+    pub cause: Option<Cause>,
     /// The reason why there is no step, if anything is left to do.
     pub waiting: Option<Reason>,
     /// The steps that follow if all goes well.
@@ -322,6 +326,10 @@ pub fn plan(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Plan {
     if let Some(preparation) = departure::prepare(observed, &plan) {
         plan = preparation;
     }
+    plan.cause = plan
+        .next
+        .as_ref()
+        .and_then(|it| Cause::of(cluster, desired, observed, it));
     let mut world = observed.clone();
     let mut going_on = cluster.clone();
     going_on.paused = false;

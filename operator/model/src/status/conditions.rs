@@ -178,7 +178,7 @@ fn progress(
         .or((missing.is_some() && status.plan.last_error.is_some()).then_some(ADDRESS_MISSING));
     let mut words = match at_rest {
         true => "the ensemble matches its manifest".into(),
-        false => missing.clone().unwrap_or_else(|| plan.to_string()),
+        false => missing.clone().unwrap_or_else(|| plan.explained()),
     };
     if let Some(error) = &status.plan.last_error {
         words = format!("{words}; the last attempt failed: {error}");

@@ -123,8 +123,8 @@ fn ready(observed: &Observed, role: Role) -> i32 {
 
 fn plan_status(plan: &Plan, trouble: Option<&str>) -> PlanStatus {
     PlanStatus {
-        summary: plan.to_string(),
-        next: plan.next.as_ref().map(ToString::to_string),
+        summary: plan.explained(),
+        next: plan.next.as_ref().map(|_| plan.explained()),
         waiting: plan.waiting.as_ref().map(ToString::to_string),
         blocked_by: plan.blocked_by.clone(),
         last_error: trouble.map(str::to_owned),
@@ -263,11 +263,12 @@ fn operation(
         let is_over = plan.at_rest() || plan.waiting == Some(Reason::Suspended);
         return previous.operation.clone().filter(|_| !is_over);
     };
-    let message = step.to_string();
+    let message = plan.explained();
     match &previous.operation {
         Some(same) if same.message == message => Some(same.clone()),
         _ => Some(OperationStatus {
             kind: step.kind().into(),
+            cause: plan.cause.as_ref().map(|it| it.name().into()),
             member: step.member().map(|id| id.0),
             message,
             started_at: Time(now),

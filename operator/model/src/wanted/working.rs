@@ -62,6 +62,34 @@ impl Working {
         cluster
     }
 
+    /// The fields in which a manifest differs from the record.
+    pub(crate) fn edited_fields(
+        status: &ZooKeeperEnsembleStatus,
+        new: &Cluster,
+    ) -> Vec<&'static str> {
+        let Some(old) = Self::of(Some(status), new) else {
+            return Vec::new();
+        };
+        let in_a_role = |differs: fn(&RoleSpec, &RoleSpec) -> bool| {
+            differs(&old.voters, &new.voters) || differs(&old.observers, &new.observers)
+        };
+        let fields = [
+            ("image", old.image != new.image),
+            ("config", in_a_role(|a, b| a.config != b.config)),
+            ("resources", in_a_role(|a, b| a.resources != b.resources)),
+            (
+                "pod",
+                in_a_role(|a, b| a.pod != b.pod || a.overrides != b.overrides),
+            ),
+            ("sasl", old.sasl != new.sasl),
+            ("restartedAt", old.restarted_at != new.restarted_at),
+        ];
+        fields
+            .into_iter()
+            .filter_map(|(name, differs)| differs.then_some(name))
+            .collect()
+    }
+
     /// The current manifest, with this in place of its own templates.
     pub fn within(self, cluster: &Cluster) -> Cluster {
         let role = |working: RoleSpec, current: &RoleSpec| RoleSpec {

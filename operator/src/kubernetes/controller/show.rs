@@ -27,7 +27,7 @@ pub fn show<M>(
     {
         board.show(&name, cluster, &outcome.status, outcome.figures, now);
         if let (Some(step), Some(done)) = (&outcome.plan.next, &outcome.done) {
-            board.step(&name, step, done, now);
+            board.step(&name, step, outcome.plan.cause.as_ref(), done, now);
         }
         return;
     }

@@ -21,7 +21,7 @@ use crate::move_leader::MoveError;
 use crate::observed::{Instance, Member, Observed};
 use crate::plan::rebalance::Round;
 use crate::plan::take_over::SeatStep;
-use crate::plan::{Step, written_by};
+use crate::plan::{Cause, Step, written_by};
 use crate::reconfigure::{Change, NO_AUTH, ReconfigError};
 use crate::resolve::resolve;
 use crate::status::with_wrong_manifest;
@@ -94,7 +94,7 @@ impl<M: Members> Backend for KubernetesBackend<'_, M> {
             boxed(|| self.memory.pods.check_restart(&self.cx, observed, *id)).await?;
             Box::pin(sasl::update(&self.cx)).await?;
         }
-        self.tell_step(step).await;
+        self.tell_step(observed, step).await;
         self.ctx.crash.before(step.kind());
         // Without optimization, nested futures are large enough to overflow a stack.
         let taken = boxed(|| self.take(observed, step)).await;
@@ -125,8 +125,9 @@ impl<M: Members> KubernetesBackend<'_, M> {
     }
 
     /// Publishes an event for a step, once.
-    async fn tell_step(&mut self, step: &Step) {
-        let words = step.to_string();
+    async fn tell_step(&mut self, observed: &Observed, step: &Step) {
+        let cause = Cause::of(self.cx.cluster, self.cx.desired, observed, step);
+        let words = step.explained(cause.as_ref());
         if self.memory.published_step.as_ref() == Some(&words) {
             return;
         }

@@ -277,7 +277,7 @@ async fn finish<M: Members>(
         if let Some(step) = &plan.next {
             tracing::Span::current().record("step", step.kind());
         }
-        let words = plan.to_string();
+        let words = plan.explained();
         if previous.plan.summary != words {
             tracing::info!("{words}");
         }

@@ -4,7 +4,7 @@ use operator_model::crd::ZooKeeperEnsemble;
 use operator_model::crd::recovery::RecoverFrom;
 use operator_model::wanted::validate::parse;
 use serde_json::json;
-use zke::ensemble::change::{Change, State};
+use zke::ensemble::change::{Change, State, replacement};
 use zke::ensemble::manifest::edit;
 use zke::ensemble::redact::Redactor;
 
@@ -219,4 +219,22 @@ fn suspending_warns_of_a_backup_that_fails() {
         code == 6 && warning.contains("not in the backup") && warning.ends_with("no bucket"),
         "{said}"
     );
+}
+
+#[test]
+fn a_replacement_is_done_when_the_successor_votes_even_if_other_volumes_cannot_grow() {
+    let voter = |id: u32, state: &str| json!({"id": id, "role": "voter", "state": state, "clientAddress": ""});
+    let old = serde_json::from_value(voter(1, "follower")).unwrap();
+    for (successor, is_done) in [("observer", false), ("follower", true)] {
+        let members = [
+            voter(2, "leader"),
+            voter(3, "follower"),
+            voter(4, successor),
+        ];
+        let status = json!({"members": members, "plan": {"lastError": "the class cannot resize"}});
+        let mut ensemble = demo();
+        ensemble.status = Some(serde_json::from_value(status).unwrap());
+        let state = replacement(&ensemble, &old, &mut false);
+        assert_eq!(state == State::Done, is_done, "{state:?}");
+    }
 }

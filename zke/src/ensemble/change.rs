@@ -3,6 +3,7 @@
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use operator_model::crd::follow::PROMOTION_REFUSED;
 use operator_model::crd::recovery::RecoverFrom;
+use operator_model::crd::status::MemberStatus;
 use operator_model::crd::{ZooKeeperEnsemble, ZooKeeperEnsembleSpec, ZooKeeperEnsembleStatus};
 use operator_model::plan::{MOVE_REFUSED, SUSPENDED};
 use operator_model::status::INVALID_SPEC;
@@ -126,7 +127,8 @@ impl Change {
 }
 
 /// Judges the replacement of a member. `has_left` remembers its absence, since a later member may get the same id.
-pub(super) fn replacement(ensemble: &ZooKeeperEnsemble, id: u32, has_left: &mut bool) -> State {
+pub fn replacement(ensemble: &ZooKeeperEnsemble, old: &MemberStatus, has_left: &mut bool) -> State {
+    let (id, role) = (old.id, old.role.as_str());
     let unseen =
         || State::Underway("waiting for the operator, 0.4.0 or later, to see the request".into());
     let Some(status) = current(ensemble) else {
@@ -140,15 +142,37 @@ pub(super) fn replacement(ensemble: &ZooKeeperEnsemble, id: u32, has_left: &mut 
     if !*has_left && member.is_some_and(|it| it.outgoing.is_none()) {
         return unseen();
     }
+    // Other trouble, such as a volume that cannot grow, may keep the ensemble from being ready.
+    let plan = &status.plan;
+    let is_held_up = plan.last_error.is_some()
+        || !plan.blocked_by.is_empty()
+        || status.condition("Stalled", "True").is_some();
+    if *has_left && is_held_up && is_complete(ensemble, status, role) {
+        return State::Done;
+    }
     // Other reasons may be about the very member that is being replaced.
-    let stalled = status
-        .condition("Stalled", "True")
-        .filter(|it| it.reason == "QuotaOrScheduling" && status.plan.last_error.is_some());
+    let stalled = status.condition("Stalled", "True").filter(|it| {
+        it.reason == "QuotaOrScheduling" && plan.last_error.is_some()
+            || it.reason == "WaitsForBackup"
+    });
     match stalled {
         Some(it) => State::Stuck(format!("{}: {}", it.reason, it.message)),
         None if *has_left && status.condition("Ready", "True").is_some() => State::Done,
         None => State::Underway(status.plan.summary.clone()),
     }
+}
+
+/// True if as many members serve in a role as the spec asks for. A future voter only observes.
+fn is_complete(ensemble: &ZooKeeperEnsemble, status: &ZooKeeperEnsembleStatus, role: &str) -> bool {
+    let (states, wanted): (&[&str], _) = match role {
+        "voter" => (&["leader", "follower"], ensemble.spec.voters.replicas),
+        _ => (&["observer"], ensemble.spec.observers.replicas),
+    };
+    let serving = status
+        .members
+        .iter()
+        .filter(|it| it.role == role && states.contains(&it.state.as_str()));
+    serving.count() as i32 >= wanted
 }
 
 /// The status, if it answers the present spec.

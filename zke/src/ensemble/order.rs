@@ -137,7 +137,7 @@ impl Order {
 
         let mut has_left = false;
         self.wait_for("request", |seen| {
-            change::replacement(seen, id, &mut has_left)
+            change::replacement(seen, member, &mut has_left)
         })
         .await
     }

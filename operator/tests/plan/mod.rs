@@ -4,6 +4,7 @@ mod never_ready;
 mod recovery;
 mod replacements;
 mod restarts;
+mod rules;
 mod sizes;
 mod standby;
 mod take_over;
@@ -139,7 +140,7 @@ fn a_pause_plans_and_does_nothing() {
 }
 
 #[test]
-fn volumes_grow_last_and_without_a_restart() {
+fn volumes_grow_first_and_without_a_restart() {
     let small = |world: &mut Observed| {
         for member in world.members.values_mut() {
             member.undersized = true;
@@ -150,16 +151,16 @@ fn volumes_grow_last_and_without_a_restart() {
         "config: {tickTime: 3000}",
         small,
         expect![[r#"
-        restart member 1
-          then start member 1
-          then restart member 2
-          then start member 2
-          then restart member 3
-          then start member 3
-          then grow the volume of member 1
-          then grow the volume of member 2
-          then grow the volume of member 3
-    "#]],
+            grow the volume of member 1
+              then grow the volume of member 2
+              then grow the volume of member 3
+              then restart member 1
+              then start member 1
+              then restart member 2
+              then start member 2
+              then restart member 3
+              then start member 3
+        "#]],
     );
     check_now(
         "",

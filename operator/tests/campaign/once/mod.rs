@@ -15,6 +15,7 @@ mod recovery;
 mod releases;
 mod reports;
 mod returned;
+mod rules;
 mod running_pods;
 mod seats;
 mod settings;

@@ -139,6 +139,11 @@ spec:
                     minimum: 1.0
                     nullable: true
                     type: integer
+                  allowGap:
+                    description: |-
+                      Let a voter be replaced or removed even if only its log has transactions that the backup
+                      lacks. The time of the backup's outage can then never be restored.
+                    type: boolean
                   ca:
                     description: The certificates of a private CA that signs the bucket's endpoint.
                     nullable: true
@@ -1146,6 +1151,14 @@ spec:
                             maxLength: 253
                             nullable: true
                             type: string
+                          volumeAttributesClass:
+                            description: |-
+                              VolumeAttributesClass of the volume, as for its IOPS. A change modifies the volumes in
+                              place. Without the field, existing volumes keep theirs. Needs Kubernetes 1.34.
+                            maxLength: 253
+                            minLength: 1
+                            nullable: true
+                            type: string
                         type: object
                       size:
                         description: Size of the volume.
@@ -1155,6 +1168,14 @@ spec:
                       storageClass:
                         description: Storage class.
                         maxLength: 253
+                        nullable: true
+                        type: string
+                      volumeAttributesClass:
+                        description: |-
+                          VolumeAttributesClass of the volume, as for its IOPS. A change modifies the volumes in
+                          place. Without the field, existing volumes keep theirs. Needs Kubernetes 1.34.
+                        maxLength: 253
+                        minLength: 1
                         nullable: true
                         type: string
                       whenDeleted:
@@ -2157,6 +2178,14 @@ spec:
                         maxLength: 253
                         nullable: true
                         type: string
+                      volumeAttributesClass:
+                        description: |-
+                          VolumeAttributesClass of the volume, as for its IOPS. A change modifies the volumes in
+                          place. Without the field, existing volumes keep theirs. Needs Kubernetes 1.34.
+                        maxLength: 253
+                        minLength: 1
+                        nullable: true
+                        type: string
                     type: object
                   size:
                     default: 10Gi
@@ -2167,6 +2196,14 @@ spec:
                   storageClass:
                     description: Storage class. Defaults to the cluster's default class. A change replaces the members one at a time.
                     maxLength: 253
+                    nullable: true
+                    type: string
+                  volumeAttributesClass:
+                    description: |-
+                      VolumeAttributesClass of the volume, as for its IOPS. A change modifies the volumes in
+                      place. Without the field, existing volumes keep theirs. Needs Kubernetes 1.34.
+                    maxLength: 253
+                    minLength: 1
                     nullable: true
                     type: string
                   whenDeleted:
@@ -2975,6 +3012,14 @@ spec:
                             maxLength: 253
                             nullable: true
                             type: string
+                          volumeAttributesClass:
+                            description: |-
+                              VolumeAttributesClass of the volume, as for its IOPS. A change modifies the volumes in
+                              place. Without the field, existing volumes keep theirs. Needs Kubernetes 1.34.
+                            maxLength: 253
+                            minLength: 1
+                            nullable: true
+                            type: string
                         type: object
                       size:
                         description: Size of the volume.
@@ -2984,6 +3029,14 @@ spec:
                       storageClass:
                         description: Storage class.
                         maxLength: 253
+                        nullable: true
+                        type: string
+                      volumeAttributesClass:
+                        description: |-
+                          VolumeAttributesClass of the volume, as for its IOPS. A change modifies the volumes in
+                          place. Without the field, existing volumes keep theirs. Needs Kubernetes 1.34.
+                        maxLength: 253
+                        minLength: 1
                         nullable: true
                         type: string
                       whenDeleted:
@@ -3035,6 +3088,12 @@ spec:
                     format: date-time
                     nullable: true
                     type: string
+                  continuedBy:
+                    description: The voters that had joined before the backup's end, so that their logs can continue it.
+                    items:
+                      format: int32
+                      type: integer
+                    type: array
                   history:
                     description: Number of its newest history.
                     format: int32
@@ -3160,6 +3219,21 @@ spec:
                       type: string
                   type: object
                 type: array
+              dataSize:
+                description: The size of the data when members last reported it. Smaller limits and volumes must hold it.
+                nullable: true
+                properties:
+                  diskBytes:
+                    default: 0
+                    description: The size of snapshots and logs.
+                    format: int64
+                    type: integer
+                  treeBytes:
+                    default: 0
+                    description: The memory of znodes and sessions.
+                    format: int64
+                    type: integer
+                type: object
               epoch:
                 description: The leader's epoch.
                 format: int64
@@ -3608,6 +3682,10 @@ spec:
                 description: The change in progress. Recorded before it begins.
                 nullable: true
                 properties:
+                  cause:
+                    description: Why a member is disturbed, for example `SpecChanged`.
+                    nullable: true
+                    type: string
                   configVersionBefore:
                     description: Version of the membership before the change.
                     nullable: true
@@ -3795,6 +3873,25 @@ spec:
                 - member
                 - phase
                 - token
+                type: object
+              serverIds:
+                description: The role that the address of each server id stands for, also after its member has left.
+                nullable: true
+                properties:
+                  observers:
+                    default: []
+                    description: The ids of present and former observers.
+                    items:
+                      format: int32
+                      type: integer
+                    type: array
+                  voters:
+                    default: []
+                    description: The ids of present and former voters.
+                    items:
+                      format: int32
+                      type: integer
+                    type: array
                 type: object
               spentConsent:
                 description: The value of `spec.repair.recoverFrom`, once it has been used or refused. It approves nothing any more.

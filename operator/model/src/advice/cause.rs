@@ -73,7 +73,9 @@ pub enum Cause {
     BackupFails,
     /// The backup has a gap, or fails its verification.
     BackupIncomplete,
-    /// A new ensemble already has a backup.
+    /// A member cannot go, because only its log may have what the backup lacks.
+BackupNeedsLog,
+/// A new ensemble already has a backup.
     BackupFound,
     /// cert-manager has not issued a certificate.
     CertificatesPending,

@@ -71,6 +71,7 @@ remedies! {
     Recreate: "delete the ensemble, create it again, and restore a backup",
     DeleteRetained: "delete the retained PVCs of former members",
     RepairBackup: "check the bucket, its keys, and the log of the pod that uses it",
+    AllowGap: "give up that part of the history with spec.backup.allowGap: true",
     RestoreBackup: "set spec.restore: {}",
     AbandonBackup: "set spec.backup.abandonHistory: {target}",
     RepairIssuer: "check cert-manager and spec.tls.issuerRef",

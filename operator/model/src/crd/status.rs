@@ -39,6 +39,14 @@ pub struct ZooKeeperEnsembleStatus {
     #[schemars(length(max = 4), inner(length(max = 16)))]
     pub bound_storage: Vec<String>,
 
+    /// The size of the data when members last reported it. Smaller limits and volumes must hold it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub data_size: Option<DataSize>,
+
+    /// The role that the address of each server id stands for, also after its member has left.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub server_ids: Option<ServerIds>,
+
     /// `Ready`, `Available`, `Reconciling`, `Stalled`, `Degraded`, `ScaleAllowed`, `ConfigInSync`. Only while they apply:
     /// `MemoryPressure`, `MemoryUnlimited`, `UpdateFailing`, `ObserversIdle`,
     /// `ExpansionPending`, `QuorumOnOneNode`, `QuorumInOneZone`, `LeaderNotMoved`, `Ephemeral`, `BackedUp`, `NotRestored`, `RecoveryRefused`,
@@ -326,6 +334,28 @@ pub struct UsageStatus {
     pub disk_free_bytes: Option<i64>,
 }
 
+/// Server ids by the role for which clients were given their addresses.
+#[derive(JsonSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct ServerIds {
+    /// The ids of present and former voters.
+    #[schemars(with = "Vec<i32>")]
+    pub voters: Vec<u32>,
+    /// The ids of present and former observers.
+    #[schemars(with = "Vec<i32>")]
+    pub observers: Vec<u32>,
+}
+
+/// The most that any member holds. A figure stays until it is off by a tenth.
+#[derive(JsonSchema, Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct DataSize {
+    /// The memory of znodes and sessions.
+    pub tree_bytes: i64,
+    /// The size of snapshots and logs.
+    pub disk_bytes: i64,
+}
+
 /// The stages of a write that took longer than `slowWriteThresholdMs`.
 #[derive(JsonSchema, Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -362,6 +392,9 @@ pub struct OperationStatus {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<i32>")]
     pub member: Option<u32>,
+    /// Why a member is disturbed, for example `SpecChanged`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub cause: Option<String>,
     /// The change in words.
     pub message: String,
     /// When it began.

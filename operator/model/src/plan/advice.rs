@@ -1,11 +1,12 @@
 //! The advice for what a plan waits for, and for the members that hold it up.
 
+use super::words::members;
 use super::safety::{self, Unsafe};
 use super::take_over::SeatWait;
 use super::{Hindrance, Reason};
 use crate::advice::{Advice, Cause, Remedy};
 use crate::crd::recovery::RecoverFrom;
-use crate::membership::{Role, ServerId};
+use crate::membership::ServerId;
 use crate::observed::certificates::Awaited;
 use crate::observed::{Instance, Member, Observed};
 
@@ -33,7 +34,8 @@ pub(crate) fn of_wait(observed: &Observed, reason: &Reason) -> Option<Advice> {
             Advice::new(Cause::CertificatesPending, reason.to_string())
                 .offer_after("if that lasts, ", &[Remedy::RepairIssuer])
         }
-        Reason::AllLost => all_lost(),
+        Reason::Backup(ids) => backup_needs(ids),
+Reason::AllLost => all_lost(),
         Reason::QuorumLost(best) => quorum_lost(best.as_ref()),
         Reason::BackupUnknown(Some(_)) | Reason::SeedFailed(_) => {
             offer(Cause::BackupFails, Remedy::RepairBackup)
@@ -57,7 +59,7 @@ pub(crate) fn of_wait(observed: &Observed, reason: &Reason) -> Option<Advice> {
         | Reason::Unsafe { .. }
         | Reason::Certificates(Awaited::Members(_))
         | Reason::BackupUnknown(None)
-        | Reason::LastPiece
+        | Reason::Deleting(_) | Reason::LastPiece
         | Reason::Seeding
         | Reason::Sessions(_)
         | Reason::Turn(_)
@@ -101,7 +103,7 @@ fn disk_full(observed: &Observed, id: ServerId, member: &Member) -> Advice {
     }
     let advice = advice.offer_after("if it is full, ", &[Remedy::FreeSpace, Remedy::GrowVolumes]);
     // A replacement is a write, which the others must be able to commit.
-    if member.role == Role::Voter && safety::may_leave(observed, &[id]).is_err() {
+    if observed.votes(id) && safety::may_leave(observed, &[id]).is_err() {
         return advice;
     }
     advice
@@ -110,6 +112,11 @@ fn disk_full(observed: &Observed, id: ServerId, member: &Member) -> Advice {
             &[Remedy::ChangeClass],
         )
         .offer_after("if it hangs, ", &[Remedy::ReplaceMember])
+}
+
+pub(super) fn backup_needs(ids: &[ServerId]) -> Advice {
+let finding = format!("waiting for the backup to get the log of {}", members(ids));
+Advice::new(Cause::BackupNeedsLog, finding).offer_after("if that lasts, ", &[Remedy::RepairBackup, Remedy::AllowGap])
 }
 
 pub(super) fn all_lost() -> Advice {

@@ -151,6 +151,7 @@ fn bootstrap(world: &mut Observed, voters: &[ServerId], observers: &[ServerId]) 
 fn settle(cluster: &Cluster, world: &mut Observed) {
     let leader = world.leader();
     settle_tasks(world);
+    world.members.retain(|_, it| !it.is_being_deleted);
     for member in world.members.values_mut() {
         member.pod.trial = Trial::Passed;
     }
@@ -209,6 +210,7 @@ fn settle(cluster: &Cluster, world: &mut Observed) {
 
 /// Lets the seed succeed and old sessions time out. A bucket that nobody has looked into is taken for empty.
 fn settle_tasks(world: &mut Observed) {
+    world.backup_sources = None;
     let recovery = &mut world.recovery;
     recovery.seed = match recovery.seed {
         Task::Absent | Task::Stopping => Task::Absent,

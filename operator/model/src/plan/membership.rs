@@ -6,7 +6,7 @@
 
 use std::cmp::Reverse;
 
-use super::{Reason, Step, Verdict, repair, rollout};
+use super::{Reason, Step, Verdict, backup, repair, rollout};
 use crate::crd::spec::Retention;
 use crate::membership::{Membership, Role, SERVER_ID_MAX, Server, ServerId};
 use crate::observed::{Instance, Member, Observed, PodFacts, State, TroubleKind};
@@ -32,17 +32,22 @@ pub(super) fn concern(cluster: &Cluster, desired: &Desired, observed: &Observed)
         create,
     ];
     let target = Target { cluster, desired };
+    let mut left_over = None;
     for concern in concerns {
         match concern(&target, observed, committed) {
             Verdict::Pass => {}
             Verdict::Do(step) => return Verdict::Do(step),
+            Verdict::Wait(reason) if reason.lets_others_pass() => left_over = Some(reason),
             Verdict::Wait(reason) => {
                 let cure = rollout::cure_lag(cluster, desired, observed);
                 return cure.map_or(Verdict::Wait(reason), Verdict::Do);
             }
         }
     }
-    super::advertise::concern(cluster, observed, committed)
+    match left_over {
+        Some(reason) => Verdict::Wait(reason),
+        None => super::advertise::concern(cluster, observed, committed),
+    }
 }
 
 /// The target: the manifest and the templates.
@@ -130,7 +135,7 @@ fn forget(target: &Target<'_>, observed: &Observed, committed: &Membership) -> V
     let lost = committed
         .servers
         .keys()
-        .filter(|id| is_given_up(observed, **id) || observed.is_copy_of_voter(**id))
+        .filter(|id| observed.is_given_up(**id) || observed.is_copy_of_voter(**id))
         .filter(|id| !stays(**id))
         .min_by_key(|id| observed.healthy(**id));
     let Some(id) = lost else {
@@ -145,11 +150,6 @@ fn forget(target: &Target<'_>, observed: &Observed, committed: &Membership) -> V
         step @ Verdict::Do(_) => step,
         Verdict::Pass | Verdict::Wait(_) => alone,
     }
-}
-
-/// True if a server has no home any more, or was written off.
-fn is_given_up(observed: &Observed, id: ServerId) -> bool {
-    observed.members.get(&id).is_none_or(|it| it.retired)
 }
 
 /// Promotes future voters that have caught up. If there are too many by now, they are removed instead.
@@ -262,7 +262,7 @@ fn shrink_voters(
         ids.sort_by_key(|id| (stays(*id), rollout::proves_template(desired, observed, *id)));
         ids.pop();
         // The last voter must not come to need one that was given up, and may never come back once it has stopped.
-        ids.extend(committed.voters().filter(|id| is_given_up(observed, *id)));
+        ids.extend(committed.voters().filter(|id| observed.is_given_up(*id)));
     }
     let vote = ids
         .iter()
@@ -273,6 +273,13 @@ fn shrink_voters(
         // One that serves may be needed until one that is down has left.
         ids.sort_by_key(|id| vote && safety::may_leave(observed, &[*id]).is_err());
         ids.truncate(1);
+    }
+    // A voter whose data is lost anyway is of no use to the backup.
+    let has_log = ids
+        .iter()
+        .any(|id| observed.votes(*id) && observed.keeps_data(*id));
+    if let Some(reason) = backup::needs(cluster, observed, &ids).filter(|_| has_log) {
+        return Verdict::Wait(reason);
     }
     match ids.is_empty() {
         true => Verdict::Pass,
@@ -347,7 +354,8 @@ fn create(
                 || cluster.external.contains(&id)
                 || observed.recovery.is_former(id)
         };
-        let Some(id) = (1..=SERVER_ID_MAX).map(ServerId).find(|id| !taken(*id)) else {
+        let free = (1..=SERVER_ID_MAX).map(ServerId).filter(|id| !taken(*id));
+        let Some(id) = observed.choose_id(role, free) else {
             return Verdict::Wait(Reason::NoFreeId);
         };
         let step = Step::Create { id, role };

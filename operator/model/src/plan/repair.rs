@@ -3,7 +3,7 @@
 //! A lost member may still run where nobody sees it, so its replacement gets another id. Once the lost member has left
 //! the membership its pod is deleted, and then its data by policy, as soon as it is certain that it no longer runs.
 
-use super::{Reason, Step, Verdict, rollout};
+use super::{Reason, Step, Verdict, backup, rollout};
 use crate::crd::spec::Retention;
 use crate::membership::{Membership, Role, ServerId};
 use crate::observed::{Condemned, Instance, Member, Observed, Outgoing};
@@ -19,8 +19,9 @@ pub(super) fn concern(cluster: &Cluster, desired: &Desired, observed: &Observed)
         Verdict::Pass => {}
         verdict => return verdict,
     }
+    let needed = |id| backup::needs(cluster, observed, &[id]);
     let replaceable = condemned(observed)
-        .chain(requested_and_down(observed))
+        .chain(outgoing_and_down(observed).filter(|(id, _)| needed(*id).is_none()))
         .filter(|(id, _)| !waits_for_rollout(desired, observed, *id))
         .find(|(id, why)| hindrance(cluster, observed, *id, why).is_none());
     match replaceable {
@@ -28,7 +29,9 @@ pub(super) fn concern(cluster: &Cluster, desired: &Desired, observed: &Observed)
             id,
             why: why.clone(),
         }),
-        None => Verdict::Pass,
+        None => outgoing_and_down(observed)
+            .find_map(|(id, _)| needed(id))
+            .map_or(Verdict::Pass, Verdict::Wait),
     }
 }
 
@@ -94,16 +97,23 @@ fn condemned(observed: &Observed) -> impl Iterator<Item = (ServerId, &Condemned)
 }
 
 /// No voter is added while another is down, so such a member leaves before its successor comes.
-fn requested_and_down(observed: &Observed) -> impl Iterator<Item = (ServerId, &Condemned)> {
-    let is_down =
-        |it: &Member| it.is_idle() || it.instance == Instance::Failed || it.is_ready_but_blocked();
-    let requested = observed.members.iter().filter(|(id, it)| {
-        let votes = observed.known().and_then(|known| known.role(**id)) == Some(Role::Voter);
-        votes && !it.retired && it.outgoing == Some(Outgoing::Requested)
-    });
-    requested
-        .filter(move |(_, it)| is_down(it))
-        .map(|(id, _)| (*id, &Condemned::Requested))
+fn outgoing_and_down(observed: &Observed) -> impl Iterator<Item = (ServerId, &Condemned)> {
+    let voters = observed
+        .members
+        .iter()
+        .filter(|(id, it)| observed.votes(**id) && !it.retired);
+    voters.filter_map(|(id, it)| {
+        let (why, is_idle) = match it.outgoing? {
+            Outgoing::Requested => (&Condemned::Requested, it.is_idle()),
+            // Nobody has singled it out, so a pod that is only being created gets its time.
+            Outgoing::Storage => (
+                &Condemned::Moving,
+                it.is_idle()
+                    && (it.answer.is_some() || it.trouble.is_some() || it.pod.restarts > 0),
+            ),
+        };
+        (is_idle || it.instance == Instance::Failed || it.is_blocked()).then_some((*id, why))
+    })
 }
 
 fn hindrance(
@@ -114,7 +124,7 @@ fn hindrance(
 ) -> Option<Hindrance> {
     let off = match why {
         // The operator only detects a lost node if the manifest asks for such repairs.
-        Condemned::NodeLost(_) | Condemned::Requested => false,
+        Condemned::NodeLost(_) | Condemned::Requested | Condemned::Moving => false,
         _ => !cluster.replace_damaged,
     };
     if off {
@@ -136,7 +146,7 @@ fn hindrance(
     }
     // One voter at a time: the last one that was written off must leave first. But if that one still serves, it may be needed
     // until a voter that is down has left.
-    let given_up = |id: &ServerId| observed.members.get(id).is_none_or(|member| member.retired);
+    let given_up = |id: &ServerId| observed.is_given_up(*id);
     let goes_first = |other: ServerId| !observed.healthy(other) || observed.healthy(id);
     if committed.voters().filter(given_up).any(goes_first) {
         return Some(Hindrance::OneAtATime);
@@ -163,6 +173,15 @@ fn stop_retired(observed: &Observed, committed: &Membership) -> Verdict {
     unsettled(observed, committed).unwrap_or(Verdict::Do(Step::Stop { ids }))
 }
 
+/// Reports claims that are deleted, but still there.
+pub(super) fn await_deletion(_: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
+    let held = observed
+        .members
+        .iter()
+        .filter(|(_, it)| it.is_being_deleted);
+    super::for_all(held, |ids| Verdict::Wait(Reason::Deleting(ids)))
+}
+
 /// Deletes the data of replaced members if the policy says so: after their replacements are complete, and once it is
 /// certain that they no longer run.
 pub(super) fn discard(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
@@ -174,11 +193,16 @@ pub(super) fn discard(cluster: &Cluster, _: &Desired, observed: &Observed) -> Ve
     let over = members.find(|(id, member)| {
         let over = matches!(member.instance, Instance::New | Instance::Stopped);
         let gone = member.replaced && over && committed.role(**id).is_none();
-        gone && policy(member) == Retention::Delete
+        gone && !member.is_being_deleted && policy(member) == Retention::Delete
     });
     let Some((id, member)) = over else {
         return Verdict::Pass;
     };
+    if let Some(reason) =
+        backup::needs(cluster, observed, &[*id]).filter(|_| member.role == Role::Voter)
+    {
+        return Verdict::Wait(reason);
+    }
     unsettled(observed, committed).unwrap_or(Verdict::Do(Step::Retire {
         id: *id,
         data: policy(member),

@@ -85,6 +85,8 @@ impl Reason {
                 ..
             } => "Restarting",
             Self::Unsafe { .. } => "MemberNotReady",
+            Self::Deleting(_) => "VolumeHeld",
+            Self::Backup(_) => "WaitsForBackup",
             Self::NoFreeId => "NoFreeServerId",
             Self::Condemned { .. } => "MemberLost",
             Self::Certificates(_) => "WaitsForCertificates",
@@ -130,7 +132,9 @@ impl fmt::Display for Reason {
                 write!(f, "waiting for {} to leave the Services", members(ids))
             }
             Self::Unsafe { step, why } => write!(f, "cannot {step} yet: {why}"),
-            Self::NoFreeId => f.write_str("no server id is free: retained data holds all of them"),
+            Self::Deleting(ids) => write!(f, "waiting for the claims of {} to go", members(ids)),
+            Self::Backup(ids) => advice::backup_needs(ids).fmt(f),
+Self::NoFreeId => f.write_str("no server id is free: retained data holds all of them"),
             Self::Condemned { id, why, hindrance } => {
                 write!(f, "member {id} needs help: {why}, and {hindrance}")
             }

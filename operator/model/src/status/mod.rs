@@ -57,6 +57,8 @@ pub fn compute(
         summary: Summary::default(),
         advice: Vec::new(),
         bound_storage: observed.bound_storage.clone(),
+        data_size: usage::data_size(observed, previous.data_size),
+        server_ids: observed.server_ids(),
         conditions: Vec::new(),
         members: observed.members.iter().map(member).collect(),
         leader: observed.leader().map(|id| id.0),
@@ -127,8 +129,8 @@ fn ready(observed: &Observed, role: Role) -> i32 {
 
 fn plan_status(plan: &Plan, trouble: Option<&str>) -> PlanStatus {
     PlanStatus {
-        summary: plan.to_string(),
-        next: plan.next.as_ref().map(ToString::to_string),
+        summary: plan.explained(),
+        next: plan.next.as_ref().map(|_| plan.explained()),
         waiting: plan.waiting.as_ref().map(ToString::to_string),
         blocked_by: plan.blocked_by.clone(),
         last_error: trouble.map(str::to_owned),
@@ -267,11 +269,12 @@ fn operation(
         let is_over = plan.at_rest() || plan.waiting == Some(Reason::Suspended);
         return previous.operation.clone().filter(|_| !is_over);
     };
-    let message = step.to_string();
+    let message = plan.explained();
     match &previous.operation {
         Some(same) if same.message == message => Some(same.clone()),
         _ => Some(OperationStatus {
             kind: step.kind().into(),
+            cause: plan.cause.as_ref().map(|it| it.name().into()),
             member: step.member().map(|id| id.0),
             message,
             started_at: Time(now),

@@ -109,7 +109,10 @@ fn cause(observed: &Observed, plan: &Plan, error: Option<&str>) -> (&'static str
     {
         return (why.name(), STALLED_AFTER_SHORT_S);
     }
-    match error {
+    if let Some(why @ Reason::Backup(_)) = &plan.waiting {
+return (why.name(), STALLED_AFTER_LONG_S);
+}
+match error {
         Some(error) if error.contains("quota") => {
             return ("QuotaOrScheduling", STALLED_AFTER_SHORT_S);
         }
@@ -173,7 +176,7 @@ fn waits_on_purpose(plan: &Plan) -> bool {
 fn is_held(observed: &Observed, plan: &Plan) -> bool {
     let mut held = observed.members.iter().filter(|(_, it)| it.held.is_some());
     held.any(|(id, member)| {
-        !member.retired || plan.next.as_ref().and_then(Step::member) == Some(*id)
+        !member.retired || matches!(&plan.waiting, Some(Reason::Deleting(ids)) if ids.contains(id))
     })
 }
 

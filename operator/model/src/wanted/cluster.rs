@@ -50,6 +50,9 @@ pub struct Cluster {
     /// Default image of the members, which comes with the operator's release.
     #[serde(skip)]
     pub release_image: Option<String>,
+    /// The classes of existing volumes that are known to be the cluster's default.
+    #[serde(skip)]
+    pub default_classes: BTreeSet<String>,
     /// Labels of all objects.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub labels: BTreeMap<String, String>,
@@ -179,6 +182,14 @@ pub fn tolerates_less(before: &[Toleration], now: &[Toleration]) -> bool {
 }
 
 impl Cluster {
+    /// The settings against which to judge new ones for a role: the voters', if it has no members.
+    pub fn holder_of_data(&self, role: Role) -> &RoleSpec {
+        match self.role(role) {
+            own if own.replicas > 0 => own,
+            _ => &self.voters,
+        }
+    }
+
     /// The source of a recovery; `None` if the manifest names none any more.
     pub fn source(&self, record: &RecoveryStatus) -> Option<Source<'_>> {
         Source::of(record, self.backup.as_ref(), self.restore.as_ref())

@@ -115,11 +115,11 @@ impl Pods {
         let mut created = Vec::new();
         // If a quota has room for only some, voters get it.
         let (voters, others): (Vec<&ServerId>, Vec<_>) =
-            ids.iter().partition(|id| votes(observed, **id));
+            ids.iter().partition(|id| observed.votes(**id));
         for id in voters.into_iter().chain(others) {
             let started = match self
                 .voter_without_room(observed)
-                .filter(|_| !votes(observed, *id))
+                .filter(|_| !observed.votes(*id))
             {
                 Some((voter, _)) => Err(BackendError::Refused(format!(
                     "member {id} waits until the quota has room for member {voter}, which votes"
@@ -161,7 +161,7 @@ impl Pods {
         };
         let mut all = self.refused.iter().map(|(id, it)| (*id, it.words.as_str()));
         all.find(|(id, words)| {
-            votes(observed, *id) && waits(*id) && Quota::exceeded(words).is_some()
+            observed.votes(*id) && waits(*id) && Quota::exceeded(words).is_some()
         })
     }
 
@@ -260,9 +260,14 @@ impl Pods {
         };
         let spared = instead.or(spared.as_ref());
         let member = observed.members.get(&id);
-        let cluster = &spared
+        let mut cluster = spared
             .unwrap_or(cx.cluster)
             .with_log_volume(member.and_then(|it| it.has_log_volume));
+        // If such a pod has failed, the former nodes may be gone.
+        if member.is_some_and(Member::is_outgoing) && !self.updating.contains(&id) {
+            cluster = Working::on_former_nodes(cx.ensemble.status.as_ref(), cluster);
+        }
+        let cluster = &cluster;
         write_config(cx, cluster.clone(), observed, id, secrets).await?;
         // Recorded before the start: a member that may have run must never be mistaken for a new one.
         claims::note_started(cx, cluster, id).await?;
@@ -344,10 +349,6 @@ impl Refused {
     }
 }
 
-fn votes(observed: &Observed, id: ServerId) -> bool {
-    observed.known().and_then(|it| it.role(id)) == Some(Role::Voter)
-}
-
 /// Checks that a pod that already exists is ours. If it was not found by its labels, someone has removed them, and
 /// they are restored.
 async fn check_pod(cx: &EnsembleApi<'_>, id: ServerId, role: Role) -> Result<(), BackendError> {
@@ -379,7 +380,7 @@ pub(crate) async fn render(
 }
 
 /// Writes a member's configuration. If it has a pod, the file names nothing that this pod does not mount.
-async fn write_config(
+pub(super) async fn write_config(
     cx: &EnsembleApi<'_>,
     mut cluster: Cluster,
     observed: &Observed,

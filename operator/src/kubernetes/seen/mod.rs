@@ -206,6 +206,7 @@ pub fn observed(
             let wanted = desired.template(role);
             member.pod.trial = updates::trial(cluster, pod, seen, now);
             updates::note_resize(&mut member, (pod, config), wanted, seen, now);
+            updates::note_size(&mut member, pod, wanted, anew);
             templates::note_outdated_pod(cluster, &mut member, pod, anew);
         }
         if !member.retired {
@@ -218,6 +219,7 @@ pub fn observed(
     }
     find_memberships(&mut observed, cluster, &reports, &parts, address_of);
     recall_voters(&mut observed, cluster, &parts, seen, now);
+    outgoing::note_deletions(&mut observed, cluster, &parts, seen);
     find_stale_files(&mut observed, cluster, seen);
     templates::note_lack_of_room(&mut observed, seen, now);
     templates::note_outdated_service(&mut observed, desired, seen, status);
@@ -277,6 +279,7 @@ fn services(
     };
     Services {
         missing,
+        roles: BTreeMap::new(),
         hosts: parts.keys().copied().chain(existing).map(host).collect(),
         has_observers: seen.services.contains(&names::observers(name)),
         observers_address: Some(names::observers_address(name, &cluster.namespace, domain)),

@@ -2,6 +2,7 @@
 
 use k8s_openapi::api::core::v1::{ContainerStateTerminated, ContainerStatus, Pod};
 
+use crate::kubernetes::objects::pod::{DATA, LOG};
 use super::condition::unscheduled;
 use crate::advice::{Advice, Cause, Remedy};
 use crate::kubernetes::objects::names;
@@ -168,7 +169,7 @@ fn crash(container: &ContainerStatus) -> Diagnosis {
             of_volume(Cause::ForeignData, "its volume was used before")
         }
         // A port below 1024 is denied in the same words, but without a path.
-        _ if line.contains("Permission denied") && line.contains("/data") => {
+        _ if line.contains("Permission denied") && [DATA, LOG].iter().any(|it| line.contains(it)) => {
             let advice = Advice::new(
                 Cause::VolumeNotWritable,
                 format!("it may not write to its volume{said}"),

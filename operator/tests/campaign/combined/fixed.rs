@@ -2,32 +2,33 @@
 
 use super::judge::Run;
 
-/// Combinations that need a rule of their own. A quick run plays only these.
-pub fn regressions() -> Vec<Run> {
+pub fn all() -> Vec<Run> { [quick(), for_rules(), for_remedies()].into_iter().flatten().collect() }
+
+/// The share of a quick run: advice that depends on more than the first error.
+pub fn quick() -> Vec<Run> { ["held-claim replace rest larger RemoveFinalizer","used-volume replace EmptyVolume","one-voter fixed-class larger RevertSize","one-voter other-user SetFsGroup","pending-observer full-memory RaiseMemory",].map(Run::parse).into() }
+
+/// Combinations that need a rule of their own in the planner.
+fn for_rules() -> Vec<Run> {
     [
-        "pending-observer full-memory RaiseMemory",
         "pod-quota add-observer full-memory RaiseMemory",
         "fixed-class full-disk ChangeClass",
-        "held-claim replace rest larger RemoveFinalizer",
         "local-class new-pool",
         "one-voter tiny-memory CorrectSpec",
         "one-voter suspend rest tiny-volumes Resume",
         "one-voter backup bucket-away rest smaller RepairBackup",
         "one-voter replace rest pending-observer MakeRoom",
         "one-voter unname-class",
-        "used-volume replace EmptyVolume",
-        "one-voter fixed-class larger RevertSize",
-        "one-voter other-user SetFsGroup",
     ]
     .map(Run::parse)
     .into()
 }
 
 /// A run for each of the other remedies, and for the other causes of some.
-pub fn for_remedies() -> Vec<Run> {
+fn for_remedies() -> Vec<Run> {
     [
         "one-voter retain all-ids add-voters DeleteRetained",
         "damage Wait",
+"backup bucket-away rest smaller AllowGap",
         "io-errors ReadLogs",
         "pause add-observer Unpause",
         "claim-quota add-observer RaiseQuota",

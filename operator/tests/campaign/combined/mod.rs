@@ -30,12 +30,11 @@ fn a_user_who_follows_the_advice_gets_out() {
     let seed = std::env::var("COMBINED_SEED")
         .ok()
         .map(|it| it.parse().unwrap());
-    let mut runs = fixed::regressions();
     if seed.is_none() && !depth::is_long() {
-        play(&runs);
+        play(&fixed::quick());
         return;
     }
-    runs.extend(fixed::for_remedies());
+    let mut runs = fixed::all();
     runs.extend(pairs::covering(seed.unwrap_or(0)));
     let Coverage { pairs, remedies } = play(&runs);
     let missing = Vec::from_iter(pairs::all().difference(&pairs).copied());
@@ -51,10 +50,7 @@ fn the_runs_aim_at_every_pair_and_every_remedy() {
         .into_iter()
         .flat_map(|it| pairs::within(&it.names));
     assert_eq!(BTreeSet::from_iter(planned), pairs::all());
-    let runs = fixed::for_remedies()
-        .into_iter()
-        .chain(fixed::regressions());
-    let aimed = BTreeSet::from_iter(runs.filter_map(|it| it.remedy));
+    let aimed = BTreeSet::from_iter(fixed::all().into_iter().filter_map(|it| it.remedy));
     assert_eq!(Vec::from_iter(aimed), Remedy::ALL);
 }
 

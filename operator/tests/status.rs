@@ -10,8 +10,8 @@ use operator::status::{blocked, compute, worth_writing};
 use operator::wanted::cluster::Cluster;
 use operator::wanted::desired::desired;
 
-use operator::advice::{Advice, Cause, Remedy};
 use crate::demo::{at_rest, cluster};
+use operator::advice::{Advice, Cause, Remedy};
 
 fn start() -> Timestamp {
     "2026-01-01T00:00:00Z".parse().unwrap()
@@ -308,24 +308,31 @@ fn a_suspension_notices_a_last_upload_that_hangs() {
 
 #[test]
 fn steps_that_succeed_without_an_effect_stall() {
-let cluster = cluster("");
-// Members that are stopped again at every look: one alone, and two in turn.
-for (ids, limit_s) in [([1, 1], 120), ([1, 2], 600)] {
-let mut status = new();
-for (seconds, id) in (0..=limit_s + 100).step_by(50).zip(ids.into_iter().cycle()) {
-let mut world = at_rest(&cluster);
-world.members.get_mut(&ServerId(id)).unwrap().instance = Instance::Stopped;
-status = status_of(&cluster, &world, &status, None, after(seconds));
-assert!(seconds > limit_s || status.condition("Stalled", "False").is_some());
-}
-let stalled = status.condition("Stalled", "True").unwrap();
-assert_eq!(stalled.message, "start member 1, which has not helped so far");
-assert_eq!(status.advice[0].cause, Cause::NoProgress);
-}
+    let cluster = cluster("");
+    // Members that are stopped again at every look: one alone, and two in turn.
+    for (ids, limit_s) in [([1, 1], 120), ([1, 2], 600)] {
+        let mut status = new();
+        for (seconds, id) in (0..=limit_s + 100).step_by(50).zip(ids.into_iter().cycle()) {
+            let mut world = at_rest(&cluster);
+            world.members.get_mut(&ServerId(id)).unwrap().instance = Instance::Stopped;
+            status = status_of(&cluster, &world, &status, None, after(seconds));
+            assert!(seconds > limit_s || status.condition("Stalled", "False").is_some());
+        }
+        let stalled = status.condition("Stalled", "True").unwrap();
+        assert_eq!(
+            stalled.message,
+            "start member 1, which has not helped so far"
+        );
+        assert_eq!(status.advice[0].cause, Cause::NoProgress);
+    }
 }
 
 #[test]
 fn the_advice_of_a_later_release_can_be_read() {
-let advice: Advice = serde_yaml::from_str("{cause: New, remedies: [Newer], message: do it}").unwrap();
-assert_eq!((advice.cause, advice.remedies), (Cause::Unknown, vec![Remedy::Unknown]));
+    let advice: Advice =
+        serde_yaml::from_str("{cause: New, remedies: [Newer], message: do it}").unwrap();
+    assert_eq!(
+        (advice.cause, advice.remedies),
+        (Cause::Unknown, vec![Remedy::Unknown])
+    );
 }

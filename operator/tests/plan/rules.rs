@@ -51,7 +51,8 @@ fn each_disruptive_step_names_its_cause() {
         create member 4 as a future voter, because the replacement of member 2 was requested
         create member 4 as a future voter, because a change of spec.storage replaces the members
         remove member 2 from the ensemble, because it has no volume of this ensemble
-    "#]].assert_eq(&lines.concat());
+    "#]]
+    .assert_eq(&lines.concat());
 }
 
 #[test]

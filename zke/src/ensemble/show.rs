@@ -210,17 +210,21 @@ pub(super) fn why(output: Output, ensemble: &ZooKeeperEnsemble) -> Result<()> {
     let rebalance = status.rebalance.as_ref().map(|it| it.message.clone());
     let replacing = replacements(ensemble, status);
     // Much of the advice already stands in another row.
-let is_new = |words: &String| !plan.summary.contains(words) && !plan.blocked_by.contains(words) && !problems(status).any(|it| it.message.contains(words));
-let advice = status.advice.iter().filter(|it| it.needs_action());
-let advice = Vec::from_iter(advice.map(ToString::to_string).filter(is_new));
-let parts = [
+    let is_new = |words: &String| {
+        !plan.summary.contains(words)
+            && !plan.blocked_by.contains(words)
+            && !problems(status).any(|it| it.message.contains(words))
+    };
+    let advice = status.advice.iter().filter(|it| it.needs_action());
+    let advice = Vec::from_iter(advice.map(ToString::to_string).filter(is_new));
+    let parts = [
         ("plan", std::slice::from_ref(&plan.summary)),
         ("underway", operation.as_slice()),
         ("replacing", &replacing),
         ("held by", &plan.blocked_by),
         ("last error", plan.last_error.as_slice()),
         ("advice", &advice),
-("then", &plan.upcoming),
+        ("then", &plan.upcoming),
         ("rebalance", rebalance.as_slice()),
     ];
     let rows = parts.into_iter().flat_map(|(name, lines)| {

@@ -74,8 +74,8 @@ pub enum Cause {
     /// The backup has a gap, or fails its verification.
     BackupIncomplete,
     /// A member cannot go, because only its log may have what the backup lacks.
-BackupNeedsLog,
-/// A new ensemble already has a backup.
+    BackupNeedsLog,
+    /// A new ensemble already has a backup.
     BackupFound,
     /// cert-manager has not issued a certificate.
     CertificatesPending,

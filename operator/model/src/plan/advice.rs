@@ -1,8 +1,8 @@
 //! The advice for what a plan waits for, and for the members that hold it up.
 
-use super::words::members;
 use super::safety::{self, Unsafe};
 use super::take_over::SeatWait;
+use super::words::members;
 use super::{Hindrance, Reason};
 use crate::advice::{Advice, Cause, Remedy};
 use crate::crd::recovery::RecoverFrom;
@@ -35,7 +35,7 @@ pub(crate) fn of_wait(observed: &Observed, reason: &Reason) -> Option<Advice> {
                 .offer_after("if that lasts, ", &[Remedy::RepairIssuer])
         }
         Reason::Backup(ids) => backup_needs(ids),
-Reason::AllLost => all_lost(),
+        Reason::AllLost => all_lost(),
         Reason::QuorumLost(best) => quorum_lost(best.as_ref()),
         Reason::BackupUnknown(Some(_)) | Reason::SeedFailed(_) => {
             offer(Cause::BackupFails, Remedy::RepairBackup)
@@ -59,7 +59,8 @@ Reason::AllLost => all_lost(),
         | Reason::Unsafe { .. }
         | Reason::Certificates(Awaited::Members(_))
         | Reason::BackupUnknown(None)
-        | Reason::Deleting(_) | Reason::LastPiece
+        | Reason::Deleting(_)
+        | Reason::LastPiece
         | Reason::Seeding
         | Reason::Sessions(_)
         | Reason::Turn(_)
@@ -115,8 +116,9 @@ fn disk_full(observed: &Observed, id: ServerId, member: &Member) -> Advice {
 }
 
 pub(super) fn backup_needs(ids: &[ServerId]) -> Advice {
-let finding = format!("waiting for the backup to get the log of {}", members(ids));
-Advice::new(Cause::BackupNeedsLog, finding).offer_after("if that lasts, ", &[Remedy::RepairBackup, Remedy::AllowGap])
+    let finding = format!("waiting for the backup to get the log of {}", members(ids));
+    Advice::new(Cause::BackupNeedsLog, finding)
+        .offer_after("if that lasts, ", &[Remedy::RepairBackup, Remedy::AllowGap])
 }
 
 pub(super) fn all_lost() -> Advice {

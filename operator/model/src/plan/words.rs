@@ -134,7 +134,7 @@ impl fmt::Display for Reason {
             Self::Unsafe { step, why } => write!(f, "cannot {step} yet: {why}"),
             Self::Deleting(ids) => write!(f, "waiting for the claims of {} to go", members(ids)),
             Self::Backup(ids) => advice::backup_needs(ids).fmt(f),
-Self::NoFreeId => f.write_str("no server id is free: retained data holds all of them"),
+            Self::NoFreeId => f.write_str("no server id is free: retained data holds all of them"),
             Self::Condemned { id, why, hindrance } => {
                 write!(f, "member {id} needs help: {why}, and {hindrance}")
             }

@@ -110,9 +110,9 @@ fn cause(observed: &Observed, plan: &Plan, error: Option<&str>) -> (&'static str
         return (why.name(), STALLED_AFTER_SHORT_S);
     }
     if let Some(why @ Reason::Backup(_)) = &plan.waiting {
-return (why.name(), STALLED_AFTER_LONG_S);
-}
-match error {
+        return (why.name(), STALLED_AFTER_LONG_S);
+    }
+    match error {
         Some(error) if error.contains("quota") => {
             return ("QuotaOrScheduling", STALLED_AFTER_SHORT_S);
         }

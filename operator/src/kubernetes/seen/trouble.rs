@@ -2,10 +2,10 @@
 
 use k8s_openapi::api::core::v1::{ContainerStateTerminated, ContainerStatus, Pod};
 
-use crate::kubernetes::objects::pod::{DATA, LOG};
 use super::condition::unscheduled;
 use crate::advice::{Advice, Cause, Remedy};
 use crate::kubernetes::objects::names;
+use crate::kubernetes::objects::pod::{DATA, LOG};
 use crate::observed::TroubleKind;
 
 /// What the planner and the user need to know about a member that does not run.
@@ -169,7 +169,9 @@ fn crash(container: &ContainerStatus) -> Diagnosis {
             of_volume(Cause::ForeignData, "its volume was used before")
         }
         // A port below 1024 is denied in the same words, but without a path.
-        _ if line.contains("Permission denied") && [DATA, LOG].iter().any(|it| line.contains(it)) => {
+        _ if line.contains("Permission denied")
+            && [DATA, LOG].iter().any(|it| line.contains(it)) =>
+        {
             let advice = Advice::new(
                 Cause::VolumeNotWritable,
                 format!("it may not write to its volume{said}"),

@@ -2,10 +2,25 @@
 
 use super::judge::Run;
 
-pub fn all() -> Vec<Run> { [quick(), for_rules(), for_remedies()].into_iter().flatten().collect() }
+pub fn all() -> Vec<Run> {
+    [quick(), for_rules(), for_remedies()]
+        .into_iter()
+        .flatten()
+        .collect()
+}
 
 /// The share of a quick run: advice that depends on more than the first error.
-pub fn quick() -> Vec<Run> { ["held-claim replace rest larger RemoveFinalizer","used-volume replace EmptyVolume","one-voter fixed-class larger RevertSize","one-voter other-user SetFsGroup","pending-observer full-memory RaiseMemory",].map(Run::parse).into() }
+pub fn quick() -> Vec<Run> {
+    [
+        "held-claim replace rest larger RemoveFinalizer",
+        "used-volume replace EmptyVolume",
+        "one-voter fixed-class larger RevertSize",
+        "one-voter other-user SetFsGroup",
+        "pending-observer full-memory RaiseMemory",
+    ]
+    .map(Run::parse)
+    .into()
+}
 
 /// Combinations that need a rule of their own in the planner.
 fn for_rules() -> Vec<Run> {
@@ -28,7 +43,7 @@ fn for_remedies() -> Vec<Run> {
     [
         "one-voter retain all-ids add-voters DeleteRetained",
         "damage Wait",
-"backup bucket-away rest smaller AllowGap",
+        "backup bucket-away rest smaller AllowGap",
         "io-errors ReadLogs",
         "pause add-observer Unpause",
         "claim-quota add-observer RaiseQuota",

@@ -136,7 +136,7 @@ fn edit(world: &World, advice: &Advice, remedy: Remedy) -> Option<String> {
         Remedy::AdoptCopies => format!("repair: {{adoptClaimsOf: '{target}'}}"),
         Remedy::Recover => format!("repair: {{recoverFrom: {target}}}"),
         Remedy::AllowGap => "backup: {allowGap: true}".into(),
-Remedy::RestoreBackup => "restore: {}".into(),
+        Remedy::RestoreBackup => "restore: {}".into(),
         Remedy::AbandonBackup => format!("backup: {{abandonHistory: {target}}}"),
         Remedy::NameSource => FOLLOW.into(),
         _ => return None,

@@ -19,7 +19,7 @@ pub(super) fn concern(cluster: &Cluster, desired: &Desired, observed: &Observed)
         Verdict::Pass => {}
         verdict => return verdict,
     }
-    let needed = |id| backup::needs(cluster, observed, &[id]);
+    let needed = |id| backup::needs(cluster, observed, &[id]).filter(|_| observed.votes(id));
     let replaceable = condemned(observed)
         .chain(outgoing_and_down(observed).filter(|(id, _)| needed(*id).is_none()))
         .filter(|(id, _)| !waits_for_rollout(desired, observed, *id))
@@ -97,12 +97,15 @@ fn condemned(observed: &Observed) -> impl Iterator<Item = (ServerId, &Condemned)
 }
 
 /// No voter is added while another is down, so such a member leaves before its successor comes.
+/// The same goes for a future voter or an observer that is down, since a move waits for those, too.
 fn outgoing_and_down(observed: &Observed) -> impl Iterator<Item = (ServerId, &Condemned)> {
-    let voters = observed
+    // An observer that cannot write still answers reads, so its successor comes first.
+    let is_of_use = |it: &Member| it.role == Role::Observer && it.serves();
+    let members = observed
         .members
         .iter()
-        .filter(|(id, it)| observed.votes(**id) && !it.retired);
-    voters.filter_map(|(id, it)| {
+        .filter(move |(_, it)| !it.retired && !is_of_use(it));
+    members.filter_map(|(id, it)| {
         let (why, is_idle) = match it.outgoing? {
             Outgoing::Requested => (&Condemned::Requested, it.is_idle()),
             // Nobody has singled it out, so a pod that is only being created gets its time.

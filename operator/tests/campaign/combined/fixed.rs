@@ -33,6 +33,8 @@ fn for_rules() -> Vec<Run> {
         "one-voter backup bucket-away rest smaller RepairBackup",
         "one-voter replace rest pending-observer MakeRoom",
         "one-voter unname-class",
+        "used-volume add-voters rest ReplaceMember",
+        "local-class observer pending-observer suspend new-pool",
     ]
     .map(Run::parse)
     .into()

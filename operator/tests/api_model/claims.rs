@@ -30,6 +30,12 @@ impl World {
         name
     }
 
+    /// The node that has a member's data, if its volume is a local one.
+    pub fn node_with_volume(&self, id: u32) -> Option<&str> {
+        let name = self.store.find(&Self::claim_key(id))?["spec"]["volumeName"].as_str()?;
+        place_of(self.store.find(&Key::new("persistentvolumes", "", name))?)
+    }
+
     /// The node for a new volume, if its class ties it to one.
     fn node_for_volume(&self, key: &Key, class: &Value) -> Option<String> {
         let volumes = |node: &&String| {

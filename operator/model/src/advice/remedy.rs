@@ -65,6 +65,7 @@ remedies! {
     MoveToOtherNode: "make room on another node, and move a voter there with kubectl zke replace",
     MoveToOtherZone: "replace member {member} by one in another zone: kubectl zke replace {target}",
     AddVoters: "raise spec.voters.replicas while it still serves",
+    GiveUpVolume: "delete {target}, so that a recovery can begin",
     AdoptCopies: "set spec.repair.adoptClaimsOf to {target}",
     Recover: "run zke recover, or set spec.repair.recoverFrom: {target}",
     BringBackCopy: "bring a member or the bucket back, and run zke recover",

@@ -8,7 +8,7 @@ use crate::advice::{Advice, Cause, Remedy};
 use crate::crd::recovery::RecoverFrom;
 use crate::membership::ServerId;
 use crate::observed::certificates::Awaited;
-use crate::observed::{Instance, Member, Observed};
+use crate::observed::{Condemned, Instance, Member, Observed};
 
 /// The advice for a wait. `None` if it ends by itself, or once the members are well.
 pub(crate) fn of_wait(observed: &Observed, reason: &Reason) -> Option<Advice> {
@@ -80,7 +80,7 @@ pub(crate) fn of_members(observed: &Observed) -> impl Iterator<Item = Advice> {
 
 fn of_member(observed: &Observed, id: ServerId, member: &Member) -> Option<Advice> {
     match (&member.advice, &member.trouble, &member.answer) {
-        (Some(advice), ..) => Some(advice.clone()),
+        (Some(advice), ..) => Some(for_quorum(observed, id, member, advice.clone())),
         (None, Some(trouble), _) => Some(Advice::new(Cause::Crashing, &trouble.words)),
         (None, None, Some(answer)) if answer.disk_blocked => Some(disk_full(observed, id, member)),
         (None, None, None) if should_answer(member) => {
@@ -88,6 +88,41 @@ fn of_member(observed: &Observed, id: ServerId, member: &Member) -> Option<Advic
         }
         (None, None, _) => None,
     }
+}
+
+/// Fits a member's advice to the state of the others, of which its own objects know nothing.
+fn for_quorum(observed: &Observed, id: ServerId, member: &Member, advice: Advice) -> Advice {
+    let is_out_of_reach = advice.cause == Cause::VolumeOnOtherNode
+        || matches!(member.condemned, Some(Condemned::NodeLost(_)));
+    let is_needed = observed.votes(id) && observed.leader().is_none();
+    match (advice.cause, is_replaceable(observed, id)) {
+        (Cause::ForeignData, true) => advice.offer_after("or ", &[Remedy::ReplaceMember]),
+        (Cause::VolumeOnOtherNode, true) => advice.offer_after(
+            "if its volume is on a node that is excluded, ",
+            &[Remedy::ReplaceMember],
+        ),
+        // Nobody can replace it, and its node may have the only copy of some writes.
+        (Cause::NodeNotReady, _) if is_needed => {
+            let node = member.pod.node.as_deref().unwrap_or_default();
+            Advice::new(advice.cause, format!("its node {node} is not ready"))
+                .about(format!("node/{node}"))
+                .offer(&[Remedy::RestoreNode])
+                .offer_after(
+                    "only if other nodes reach the volume or the node is gone for good, ",
+                    &[Remedy::DeleteNode],
+                )
+        }
+        _ if is_needed && is_out_of_reach => advice.offer_after(
+            "only if the node with its volume is gone for good, ",
+            &[Remedy::GiveUpVolume],
+        ),
+        _ => advice,
+    }
+}
+
+/// A replacement is a write, which the others must be able to commit.
+fn is_replaceable(observed: &Observed, id: ServerId) -> bool {
+    safety::may_leave(observed, &[id]).is_ok()
 }
 
 /// True if no restart explains a member's silence. A pod stays ready for a moment while its server
@@ -103,8 +138,7 @@ fn disk_full(observed: &Observed, id: ServerId, member: &Member) -> Advice {
         return advice.offer_after("if it is full, ", &[Remedy::FreeSpace]);
     }
     let advice = advice.offer_after("if it is full, ", &[Remedy::FreeSpace, Remedy::GrowVolumes]);
-    // A replacement is a write, which the others must be able to commit.
-    if observed.votes(id) && safety::may_leave(observed, &[id]).is_err() {
+    if !is_replaceable(observed, id) {
         return advice;
     }
     advice

@@ -46,10 +46,11 @@ pub(super) fn collect(
         ));
     }
     let mut all = Vec::from_iter(all.into_iter().map(completed));
+    let stalled = status.condition("Stalled", "True");
+    // By then it is no longer true that waiting helps.
+    all.retain(|it| stalled.is_none() || it.needs_action());
     // A warning does not explain a plan that is stuck, so those come later.
-    if let Some(stalled) = status.condition("Stalled", "True")
-        && !all.iter().any(Advice::needs_action)
-    {
+    if let Some(stalled) = stalled.filter(|_| all.is_empty()) {
         all.push(completed(Advice::new(Cause::NoProgress, &stalled.message)));
     }
     all.extend(

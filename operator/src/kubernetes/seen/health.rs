@@ -14,7 +14,7 @@ use crate::kubernetes::seen::storage::{self, has_volume};
 use crate::kubernetes::seen::trouble::{self, Diagnosis};
 use crate::kubernetes::seen::volume;
 use crate::kubernetes::seen::{Parts, Seen, by_name, outgoing};
-use crate::membership::{Address, Role};
+use crate::membership::Address;
 use crate::observed::{Condemned, Instance, Member, PodFacts, TroubleKind, Withdrawal};
 use crate::status::Now;
 use crate::wanted::cluster::Cluster;
@@ -60,7 +60,7 @@ pub(crate) fn member(
         ..Member::new(role, is(names::FOUNDER), address)
     };
     if let Some((kind, advice)) = trouble_of(parts, node) {
-        member.set_trouble(kind, with_volume_remedies(cluster, parts, advice));
+        member.set_trouble(kind, with_claim(parts, advice));
     }
     member
 }
@@ -110,7 +110,7 @@ pub(crate) fn condemn(
                 message: words,
                 ..advice
             },
-            None => Advice::new(Cause::DataLost, words),
+            None => with_claim(parts, Advice::new(Cause::DataLost, words)),
         };
         member.set_trouble(kind, advice);
     }
@@ -237,22 +237,16 @@ fn trouble_of(parts: &Parts<'_>, node: Option<&Node>) -> Option<Diagnosis> {
         .or_else(of_claims)
 }
 
-/// Adds the remedies that a pod's status alone cannot give.
-fn with_volume_remedies(cluster: &Cluster, parts: &Parts<'_>, advice: Advice) -> Advice {
-    // Only a quorum of the others can replace a voter that is down.
-    let is_spare = role_of(parts) == Role::Observer || cluster.voters.replicas > 2;
-    let replace = is_spare.then_some(Remedy::ReplaceMember);
-    match (advice.cause, parts.data) {
-        (Cause::VolumeOnOtherNode, _) => advice.offer_after(
-            "if its volume is on a node that is excluded, ",
-            replace.as_slice(),
-        ),
-        (Cause::ForeignData, Some(claim)) => {
-            let remedies = [&[Remedy::EmptyVolume], replace.as_slice()].concat();
-            advice
-                .about(format!("pvc/{}", claim.name_any()))
-                .offer_after("if nobody needs those files, ", &remedies)
-        }
+/// Names the claim that a remedy needs, which a pod's status does not.
+fn with_claim(parts: &Parts<'_>, advice: Advice) -> Advice {
+    let Some(claim) = parts.data.map(|it| format!("pvc/{}", it.name_any())) else {
+        return advice;
+    };
+    match advice.cause {
+        Cause::VolumeOnOtherNode | Cause::DataLost => advice.about(claim),
+        Cause::ForeignData => advice
+            .about(claim)
+            .offer_after("if nobody needs those files, ", &[Remedy::EmptyVolume]),
         _ => advice,
     }
 }

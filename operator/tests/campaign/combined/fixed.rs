@@ -78,6 +78,8 @@ fn for_remedies() -> Vec<Run> {
         "one-voter deleted-claim AddVoters",
         "one-voter copy AdoptCopies",
         "two-lost Recover",
+        "one-voter local-class backup node-gone GiveUpVolume",
+        "one-voter local-class full-nodes suspend rest new-pool ChangePlacement",
         "backup bucket-away all-lost BringBackCopy",
         "all-lost Recreate",
         "backup all-lost made-anew RestoreBackup",

@@ -42,6 +42,7 @@ pub const MISHAPS: Table = &[
         }),
     ),
     ("silence", Event(|it| silence(it, u32::MAX))),
+    ("node-gone", Event(|it| it.remove_node(&node_of(it, 1)))),
     ("damage", Event(|it| it.damage(1))),
     ("deleted-claim", Event(|it| delete_claim(it, 1))),
     ("two-lost", Event(|it| lose_volumes(it, &[2, 3]))),

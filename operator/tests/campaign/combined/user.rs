@@ -123,6 +123,16 @@ fn edit(world: &World, advice: &Advice, remedy: Remedy) -> Option<String> {
             "resources: {{limits: {{memory: {}Mi}}}}",
             twice("/resources/limits/memory")
         ),
+        Remedy::ChangePlacement
+            if advice.cause == Cause::VolumeOnOtherNode
+                && has("nodeSelector")
+                && advice
+                    .member
+                    .and_then(|id| world.node_with_volume(id))
+                    .is_some_and(|it| world.is_up(it)) =>
+        {
+            "pod: {nodeSelector: null}".into()
+        }
         Remedy::ChangePlacement => "resources: {requests: {cpu: 100m}}".into(),
         Remedy::SetAfterNodeLost => "repair: {afterNodeLost: 60s}".into(),
         Remedy::CorrectStorage if has("absent") => "storage: {storageClass: standard}".into(),
@@ -186,7 +196,19 @@ fn command(world: &mut World, advice: &Advice, remedy: Remedy) -> bool {
             });
         }
         (Remedy::RestoreNode, _) => world.set_lost(name, None),
-        (Remedy::DeleteNode, _) => world.remove_node(name),
+        (Remedy::DeleteNode, Some(id))
+            if !advice.message.contains("only if") || world.node_with_volume(id).is_none() =>
+        {
+            world.remove_node(name)
+        }
+        (Remedy::GiveUpVolume, Some(id))
+            if world
+                .node_with_volume(id)
+                .is_some_and(|it| !world.machines.contains_key(it)) =>
+        {
+            world.ensemble.robbed = true;
+            delete(world, &Key::new(CLAIMS, "ns", name));
+        }
         (Remedy::OpenNetwork, _) => silence(world, 0),
         (Remedy::AddVoters, _) => add_voters(world),
         (Remedy::Recreate, _) => recreate(world),

@@ -33,6 +33,16 @@ pub fn covering(seed: u64) -> Vec<Run> {
         while let Some(next) = best(&chosen, &open, &mut random) {
             chosen.push(next);
         }
+        // Most obstacles only show when a member comes or goes.
+        if !chosen.iter().any(|it| has(EDITS, it)) {
+            chosen.push("replace");
+        }
+        // The first few runs cover all pairs with a feature, and the others would have none.
+        let feature = random
+            .pick(FEATURES)
+            .map(|it| it.0)
+            .filter(|it| fits(&chosen, it));
+        chosen.extend(feature);
         for (name, needed) in NEEDS {
             if chosen.contains(name) && !chosen.contains(needed) {
                 chosen.push(needed);

@@ -3069,6 +3069,37 @@ spec:
                 description: The last valid spec with its defaults, as JSON. The operator follows it while `spec` is invalid.
                 nullable: true
                 type: string
+              advice:
+                description: Why the verdict is not `Healthy`, and what to do about each cause.
+                items:
+                  description: One cause of a verdict that is not `Healthy`, with its remedies.
+                  properties:
+                    cause:
+                      description: What is wrong, for example `DiskFull`. Later releases may add values.
+                      type: string
+                    member:
+                      description: The affected member, if it is a single one.
+                      format: int32
+                      nullable: true
+                      type: integer
+                    message:
+                      description: The cause and its remedies in words.
+                      type: string
+                    remedies:
+                      description: The ways to end the cause, for example `GrowVolumes`. One is enough. `Wait` needs no action.
+                      items:
+                        type: string
+                      type: array
+                    target:
+                      description: The object that the remedies act on, such as `pvc/data-demo-1`, or the value that they need.
+                      nullable: true
+                      type: string
+                  required:
+                  - cause
+                  - message
+                  - remedies
+                  type: object
+                type: array
               backup:
                 description: The state of the backup, if the manifest asks for one.
                 nullable: true
@@ -3741,6 +3772,23 @@ spec:
                     description: Why no step can be taken now.
                     nullable: true
                     type: string
+                type: object
+              progress:
+                description: The latest steps of the change in progress, which show if it goes round in circles.
+                nullable: true
+                properties:
+                  at:
+                    description: When the plan last had a step that was not among them, or waited on purpose.
+                    format: date-time
+                    type: string
+                  steps:
+                    description: The last few different steps, the oldest first.
+                    items:
+                      type: string
+                    type: array
+                required:
+                - at
+                - steps
                 type: object
               readyObservers:
                 default: 0

@@ -2,8 +2,8 @@
 
 use expect_test::expect;
 use operator::membership::{Role, SERVER_ID_MAX, ServerId};
-use operator::observed::{Observed, Outgoing, State};
-use operator::plan::{carry_out, plan};
+use operator::observed::{Instance, Observed, Outgoing, State};
+use operator::plan::{carry_out, plan, stays_behind};
 use operator::status::{Now, compute};
 use operator::wanted::desired::desired;
 use operator::wanted::memory::Limit;
@@ -51,7 +51,8 @@ fn each_disruptive_step_names_its_cause() {
         create member 4 as a future voter, because the replacement of member 2 was requested
         create member 4 as a future voter, because a change of spec.storage replaces the members
         remove member 2 from the ensemble, because it has no volume of this ensemble
-    "#]].assert_eq(&lines.concat());
+    "#]]
+    .assert_eq(&lines.concat());
 }
 
 #[test]
@@ -105,4 +106,22 @@ fn only_a_lowered_memory_limit_that_the_data_does_not_fit_is_refused() {
         let problem = limits.find_map(|it| it.check_edit(&before, &cluster(&after), &status));
         assert_eq!(problem.is_some(), is_refused, "{after}: {problem:?}");
     }
+}
+
+#[test]
+fn an_outgoing_observer_whose_volume_is_on_the_former_nodes_stops_no_move() {
+    let mut world = at_rest(&cluster("observers: {replicas: 1}"));
+    let to = cluster("observers: {replicas: 1}, pod: {nodeSelector: {pool: new}}");
+    let desired = desired(&to);
+    for id in 1..=4 {
+        member(&mut world, id).outgoing = Some(Outgoing::Storage);
+    }
+    let pending = member(&mut world, 4);
+    (pending.instance, pending.answer) = (Instance::Failed, None);
+    pending.template_hash = Some(desired.observer.hash.clone());
+    assert_eq!(
+        plan(&to, &desired, &world).to_string(),
+        "create member 5 as a future voter"
+    );
+    assert!(!stays_behind(&desired, &world, ServerId(1)));
 }

@@ -168,7 +168,7 @@ pub fn stays_behind(desired: &Desired, observed: &Observed, id: ServerId) -> boo
     }
     observed.members.iter().any(|(other, it)| {
         let counts = own.instance != Instance::New || it.trouble.is_some();
-        counts && has_it(it) && observed.keeps_data(*other) && !observed.ready(*other)
+        counts && has_it(it) && tells_of_template(it) && !observed.ready(*other)
     })
 }
 
@@ -197,6 +197,12 @@ fn may_update(
     }
 }
 
+/// True if a member's failure speaks against its template. An outgoing member may find no node only
+/// because of the volume that its successor will not have.
+fn tells_of_template(member: &Member) -> bool {
+    member.keeps_data() && (!member.is_outgoing() || member.pod.node.is_some())
+}
+
 /// True if a member says that it serves, but its pod is not ready.
 fn serves_unready(member: &Member) -> bool {
     member.serves() && member.pod.ready == Some(false)
@@ -211,7 +217,7 @@ pub(super) fn is_stopped(desired: &Desired, observed: &Observed) -> bool {
             Instance::Stopping => observed.known().is_some_and(|it| it.role(*id).is_some()),
             Instance::New | Instance::Stopped => false,
         };
-        counts && member.keeps_data() && !is_outdated(desired, member) && !observed.ready(*id)
+        counts && tells_of_template(member) && !is_outdated(desired, member) && !observed.ready(*id)
     };
     observed.members.iter().any(fails) && outdated(desired, observed).next().is_some()
 }

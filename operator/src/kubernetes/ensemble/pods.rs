@@ -286,7 +286,9 @@ impl Pods {
             tracing::warn!(
                 "the rollout has stopped: member {id} gets the last template that worked"
             );
-            let hash = cx.desired.template(role).hash.clone();
+        }
+        let hash = cx.desired.template(role).hash.clone();
+        if spared.is_some() || pod.annotations().get(names::TEMPLATE_HASH) != Some(&hash) {
             pod.annotations_mut().insert(names::SPARED.into(), hash);
         }
         match self.create_pod(cx, id, &pod).await {

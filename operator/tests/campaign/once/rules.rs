@@ -120,6 +120,23 @@ fn an_outgoing_voter_that_loses_its_pod_returns_to_the_former_nodes() {
 }
 
 #[test]
+fn a_move_to_other_nodes_may_be_ordered_during_a_suspension() {
+    play(async || {
+        let mut sim = running(json!({"storage": {"storageClass": "local"}})).await;
+        sim.edit(|spec| spec["suspended"] = json!(true));
+        sim.until_said("suspended by").await?;
+        sim.edit(move_to_other_nodes);
+        sim.edit(|spec| spec["suspended"] = json!(false));
+        sim.converge().await?;
+        assert!(
+            !sim.each("events", "/reason")
+                .contains(&json!("RestartMember"))
+        );
+        Ok(())
+    });
+}
+
+#[test]
 fn the_last_old_voter_stays_until_the_backup_has_its_log_or_a_gap_is_allowed() {
     let ways_out: [fn(&mut World); 2] = [
         |world| world.tasks.bucket_is_away = false,

@@ -2,10 +2,25 @@
 
 use super::judge::Run;
 
-pub fn all() -> Vec<Run> { [quick(), for_rules(), for_remedies()].into_iter().flatten().collect() }
+pub fn all() -> Vec<Run> {
+    [quick(), for_rules(), for_remedies()]
+        .into_iter()
+        .flatten()
+        .collect()
+}
 
 /// The share of a quick run: advice that depends on more than the first error.
-pub fn quick() -> Vec<Run> { ["held-claim replace rest larger RemoveFinalizer","used-volume replace EmptyVolume","one-voter fixed-class larger RevertSize","one-voter other-user SetFsGroup","pending-observer full-memory RaiseMemory",].map(Run::parse).into() }
+pub fn quick() -> Vec<Run> {
+    [
+        "held-claim replace rest larger RemoveFinalizer",
+        "used-volume replace EmptyVolume",
+        "one-voter fixed-class larger RevertSize",
+        "one-voter other-user SetFsGroup",
+        "pending-observer full-memory RaiseMemory",
+    ]
+    .map(Run::parse)
+    .into()
+}
 
 /// Combinations that need a rule of their own in the planner.
 fn for_rules() -> Vec<Run> {
@@ -18,6 +33,8 @@ fn for_rules() -> Vec<Run> {
         "one-voter backup bucket-away rest smaller RepairBackup",
         "one-voter replace rest pending-observer MakeRoom",
         "one-voter unname-class",
+        "used-volume add-voters rest ReplaceMember",
+        "local-class observer pending-observer suspend new-pool",
     ]
     .map(Run::parse)
     .into()
@@ -28,7 +45,7 @@ fn for_remedies() -> Vec<Run> {
     [
         "one-voter retain all-ids add-voters DeleteRetained",
         "damage Wait",
-"backup bucket-away rest smaller AllowGap",
+        "backup bucket-away rest smaller AllowGap",
         "io-errors ReadLogs",
         "pause add-observer Unpause",
         "claim-quota add-observer RaiseQuota",
@@ -61,6 +78,8 @@ fn for_remedies() -> Vec<Run> {
         "one-voter deleted-claim AddVoters",
         "one-voter copy AdoptCopies",
         "two-lost Recover",
+        "one-voter local-class backup node-gone GiveUpVolume",
+        "one-voter local-class full-nodes suspend rest new-pool ChangePlacement",
         "backup bucket-away all-lost BringBackCopy",
         "all-lost Recreate",
         "backup all-lost made-anew RestoreBackup",

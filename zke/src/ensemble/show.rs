@@ -68,18 +68,7 @@ pub(super) fn status(output: Output, ensemble: &ZooKeeperEnsemble) -> Result<()>
     }
     let status = headline(ensemble)?;
     let (summary, changes) = (&status.summary, &status.leader_changes);
-    let backup = status.backup.as_ref().map_or_else(
-        || "none".to_owned(),
-        |it| {
-            format!(
-                "{}, from {} to {}, proved {}",
-                it.url.as_deref().unwrap_or("on a volume"),
-                time(it.oldest.as_ref()),
-                time(it.complete_until.as_ref()),
-                time(it.proved_at.as_ref())
-            )
-        },
-    );
+    let backup = backup_words(status);
     let current = status.members.iter().filter(|it| it.lag == Some(0));
     let foremost = current.min_by_key(|it| Some(it.id) != status.leader);
     let rebalance = status.rebalance.as_ref();
@@ -136,6 +125,21 @@ pub(super) fn status(output: Output, ensemble: &ZooKeeperEnsemble) -> Result<()>
     output::line("")?;
     members(status)?;
     slow_writes(status)
+}
+
+fn backup_words(status: &ZooKeeperEnsembleStatus) -> String {
+    status.backup.as_ref().map_or_else(
+        || "none".to_owned(),
+        |it| {
+            format!(
+                "{}, from {} to {}, proved {}",
+                it.url.as_deref().unwrap_or("on a volume"),
+                time(it.oldest.as_ref()),
+                time(it.complete_until.as_ref()),
+                time(it.proved_at.as_ref())
+            )
+        },
+    )
 }
 
 /// The members are asked one moment apart, so their zxids would differ even without any lag.

@@ -183,10 +183,7 @@ pub fn observed(
     };
     let finished = |parts: &Parts<'_>| !health::is_unfinished(cluster, parts);
     for (id, parts) in parts.iter().filter(|(_, parts)| finished(parts)) {
-        let mut address = settings.address(cluster, *id);
-        if seen.services.contains(&names::member(&cluster.name, *id)) {
-            address.client_host = observed.services.hosts.get(id).cloned();
-        }
+        let address = member_address(cluster, settings, seen, &observed.services, *id);
         let mut member = health::member(cluster, desired, parts, seen, address, now);
         member.stages = stages::of_member(&cluster.name, *id, seen);
         let report = parts.pod.and_then(|_| reports.get(id));
@@ -224,6 +221,21 @@ pub fn observed(
     templates::note_lack_of_room(&mut observed, seen, now);
     templates::note_outdated_service(&mut observed, desired, seen, status);
     Ok(observed)
+}
+
+/// A member's address. Clients get the name of its Service once that exists.
+fn member_address(
+    cluster: &Cluster,
+    settings: &Settings,
+    seen: &Seen,
+    services: &Services,
+    id: ServerId,
+) -> Address {
+    let mut address = settings.address(cluster, id);
+    if seen.services.contains(&names::member(&cluster.name, id)) {
+        address.client_host = services.hosts.get(&id).cloned();
+    }
+    address
 }
 
 fn note_answer(member: &mut Member, report: Option<&Report>) {

@@ -88,8 +88,8 @@ fn before_stop(world: &mut World, key: &Key, pod: &Value) {
     let Some(id) = member_of(pod) else { return };
     // A member that is stopped for good must not be needed, because its claim is deleted with the pod.
     // After a loss, a pod that has found no node keeps nothing that a quorum could use.
-let is_stranded = world.ensemble.robbed && pod["spec"]["nodeName"].is_null();
-if !is_stranded && world.is_doomed(id.0) && committed.role(id) == Some(Role::Voter) {
+    let is_stranded = world.ensemble.robbed && pod["spec"]["nodeName"].is_null();
+    if !is_stranded && world.is_doomed(id.0) && committed.role(id) == Some(Role::Voter) {
         let left = world
             .holders()
             .into_iter()

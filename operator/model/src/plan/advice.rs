@@ -2,10 +2,11 @@
 
 use super::safety::{self, Unsafe};
 use super::take_over::SeatWait;
-use super::words::members;
+use super::words::{
+    all_lost, backup_found, backup_needs, quorum_lost, source_unknown, two_backups,
+};
 use super::{Hindrance, Reason};
 use crate::advice::{Advice, Cause, Remedy};
-use crate::crd::recovery::RecoverFrom;
 use crate::membership::ServerId;
 use crate::observed::certificates::Awaited;
 use crate::observed::{Condemned, Instance, Member, Observed};
@@ -147,66 +148,6 @@ fn disk_full(observed: &Observed, id: ServerId, member: &Member) -> Advice {
             &[Remedy::ChangeClass],
         )
         .offer_after("if it hangs, ", &[Remedy::ReplaceMember])
-}
-
-pub(super) fn backup_needs(ids: &[ServerId]) -> Advice {
-    let finding = format!("waiting for the backup to get the log of {}", members(ids));
-    Advice::new(Cause::BackupNeedsLog, finding)
-        .offer_after("if that lasts, ", &[Remedy::RepairBackup, Remedy::AllowGap])
-}
-
-pub(super) fn all_lost() -> Advice {
-    Advice::new(Cause::DataLost, "the data of every member is gone").offer(&[Remedy::Recreate])
-}
-
-pub(super) fn quorum_lost(best: Option<&RecoverFrom>) -> Advice {
-    let advice = Advice::new(
-        Cause::QuorumLost,
-        "too few voters have data to elect a leader",
-    )
-    .note("status.copies lists the copies");
-    match best {
-        Some(best) => advice
-            .about(best)
-            .offer_after("to go on from the best one, ", &[Remedy::Recover]),
-        None => advice
-            .note("none of them can be used now")
-            .offer(&[Remedy::BringBackCopy]),
-    }
-}
-
-pub(super) fn backup_found(history: Option<u32>) -> Advice {
-    let advice = Advice::new(
-        Cause::BackupFound,
-        "this ensemble is new, but its backup exists",
-    )
-    .offer_after("to restore that, ", &[Remedy::RestoreBackup]);
-    or_abandon(advice, "to begin empty, ", history)
-}
-
-pub(super) fn two_backups(history: Option<u32>) -> Advice {
-    let finding = "this ensemble is new, and has a backup of its own besides spec.restore.url";
-    or_abandon(
-        Advice::new(Cause::BackupFound, finding),
-        "to restore that URL, ",
-        history,
-    )
-    .offer_after("to restore its own, ", &[Remedy::RestoreBackup])
-}
-
-/// A history can be abandoned only by its number.
-fn or_abandon(advice: Advice, purpose: &str, history: Option<u32>) -> Advice {
-    match history {
-        Some(history) => advice
-            .about(history)
-            .offer_after(purpose, &[Remedy::AbandonBackup]),
-        None => advice.note(&format!("{purpose}choose another place for spec.backup")),
-    }
-}
-
-pub(super) fn source_unknown() -> Advice {
-    let finding = "the volumes are those of a standby that was never promoted";
-    Advice::new(Cause::SourceUnknown, finding).offer(&[Remedy::NameSource])
 }
 
 const DISK_BLOCKED: &str = "its disk is full or hangs, so it acknowledges no writes";

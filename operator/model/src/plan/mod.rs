@@ -340,7 +340,7 @@ pub fn plan(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Plan {
         plan.upcoming = steps.iter().map(ToString::to_string).collect();
     }
     if plan.next.is_some() || plan.waiting.is_some() {
-        plan.blocked_by = words::troubles(observed);
+        plan.blocked_by = advice::of_members(observed).map(|it| it.message).collect();
         if let Some(awaited @ Awaited::CertManager(_)) = &observed.certificates.waits_for {
             let reason = Reason::Certificates(awaited.clone());
             plan.blocked_by

@@ -3,9 +3,10 @@
 use std::fmt;
 
 use super::safety::Unsafe;
-use super::{Hindrance, Plan, Reason, advice};
+use super::{Hindrance, Plan, Reason};
+use crate::advice::{Advice, Cause, Remedy};
+use crate::crd::recovery::RecoverFrom;
 use crate::membership::ServerId;
-use crate::observed::Observed;
 use crate::observed::certificates::{Awaited, Holder};
 use crate::wanted::tls::Tls;
 
@@ -133,7 +134,7 @@ impl fmt::Display for Reason {
             }
             Self::Unsafe { step, why } => write!(f, "cannot {step} yet: {why}"),
             Self::Deleting(ids) => write!(f, "waiting for the claims of {} to go", members(ids)),
-            Self::Backup(ids) => advice::backup_needs(ids).fmt(f),
+            Self::Backup(ids) => backup_needs(ids).fmt(f),
             Self::NoFreeId => f.write_str("no server id is free: retained data holds all of them"),
             Self::Condemned { id, why, hindrance } => {
                 write!(f, "member {id} needs help: {why}, and {hindrance}")
@@ -148,21 +149,21 @@ impl fmt::Display for Reason {
                 "waiting for cert-manager to issue certificates for {}, each with its CA in ca.crt",
                 holders(late)
             ),
-            Self::AllLost => advice::all_lost().fmt(f),
-            Self::QuorumLost(best) => advice::quorum_lost(best.as_ref()).fmt(f),
+            Self::AllLost => all_lost().fmt(f),
+            Self::QuorumLost(best) => quorum_lost(best.as_ref()).fmt(f),
             Self::BackupUnknown(None) => {
                 f.write_str("waiting for the shipper to look for a backup")
             }
             Self::BackupUnknown(Some(why)) => write!(f, "cannot tell if there is a backup: {why}"),
-            Self::BackupFound(history) => advice::backup_found(*history).fmt(f),
-            Self::TwoBackups(history) => advice::two_backups(*history).fmt(f),
+            Self::BackupFound(history) => backup_found(*history).fmt(f),
+            Self::TwoBackups(history) => two_backups(*history).fmt(f),
             Self::LastPiece => f.write_str("waiting for the shipper to end"),
             Self::Seeding => f.write_str("waiting for the seed to end"),
             Self::SeedFailed(why) => write!(f, "cannot seed the first voter: {why}"),
             Self::Sessions(at) => write!(f, "waiting until {at:.0} for old sessions to time out"),
             Self::Suspended => f.write_str("suspended by spec.suspended"),
             Self::NotFollowing => f.write_str(NOT_FOLLOWING),
-            Self::SourceUnknown => advice::source_unknown().fmt(f),
+            Self::SourceUnknown => source_unknown().fmt(f),
             Self::Paused(step) => {
                 write!(f, "paused by spec.updatePolicy.pause; next: {step}")
             }
@@ -190,11 +191,6 @@ impl fmt::Display for Hindrance {
     }
 }
 
-/// Members with problems, each with what is wrong.
-pub(super) fn troubles(observed: &Observed) -> Vec<String> {
-    advice::of_members(observed).map(|it| it.message).collect()
-}
-
 impl fmt::Display for Plan {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match (&self.next, &self.waiting) {
@@ -208,6 +204,66 @@ impl fmt::Display for Plan {
             (None, None) => f.write_str("At rest"),
         }
     }
+}
+
+pub(super) fn backup_needs(ids: &[ServerId]) -> Advice {
+    let finding = format!("waiting for the backup to get the log of {}", members(ids));
+    Advice::new(Cause::BackupNeedsLog, finding)
+        .offer_after("if that lasts, ", &[Remedy::RepairBackup, Remedy::AllowGap])
+}
+
+pub(super) fn all_lost() -> Advice {
+    Advice::new(Cause::DataLost, "the data of every member is gone").offer(&[Remedy::Recreate])
+}
+
+pub(super) fn quorum_lost(best: Option<&RecoverFrom>) -> Advice {
+    let advice = Advice::new(
+        Cause::QuorumLost,
+        "too few voters have data to elect a leader",
+    )
+    .note("status.copies lists the copies");
+    match best {
+        Some(best) => advice
+            .about(best)
+            .offer_after("to go on from the best one, ", &[Remedy::Recover]),
+        None => advice
+            .note("none of them can be used now")
+            .offer(&[Remedy::BringBackCopy]),
+    }
+}
+
+pub(super) fn backup_found(history: Option<u32>) -> Advice {
+    let advice = Advice::new(
+        Cause::BackupFound,
+        "this ensemble is new, but its backup exists",
+    )
+    .offer_after("to restore that, ", &[Remedy::RestoreBackup]);
+    or_abandon(advice, "to begin empty, ", history)
+}
+
+pub(super) fn two_backups(history: Option<u32>) -> Advice {
+    let finding = "this ensemble is new, and has a backup of its own besides spec.restore.url";
+    or_abandon(
+        Advice::new(Cause::BackupFound, finding),
+        "to restore that URL, ",
+        history,
+    )
+    .offer_after("to restore its own, ", &[Remedy::RestoreBackup])
+}
+
+/// A history can be abandoned only by its number.
+fn or_abandon(advice: Advice, purpose: &str, history: Option<u32>) -> Advice {
+    match history {
+        Some(history) => advice
+            .about(history)
+            .offer_after(purpose, &[Remedy::AbandonBackup]),
+        None => advice.note(&format!("{purpose}choose another place for spec.backup")),
+    }
+}
+
+pub(super) fn source_unknown() -> Advice {
+    let finding = "the volumes are those of a standby that was never promoted";
+    Advice::new(Cause::SourceUnknown, finding).offer(&[Remedy::NameSource])
 }
 
 /// Reason of the conditions while too few voters have data.

@@ -74,10 +74,7 @@ pub fn compute(
         working_template: working_template(cluster, desired, observed)
             .or_else(|| previous.working_template.clone()),
         claims_of: observed.claims_of.clone(),
-        config_version: observed
-            .committed
-            .as_ref()
-            .map(|committed| format!("{:x}", committed.version)),
+        config_version: config_version(observed),
         ready_voters: ready(observed, Role::Voter),
         ready_observers: ready(observed, Role::Observer),
         observers_replicas: observed.with_role(Role::Observer).count() as i32,
@@ -118,6 +115,10 @@ pub fn compute(
 fn working_template(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Option<String> {
     let has_pods = observed.members.values().any(|it| it.pod.name.is_some());
     (has_pods && is_proven(desired, observed)).then(|| Working::record(cluster))
+}
+
+fn config_version(observed: &Observed) -> Option<String> {
+    Some(format!("{:x}", observed.committed.as_ref()?.version))
 }
 
 fn ready(observed: &Observed, role: Role) -> i32 {
@@ -278,10 +279,7 @@ fn operation(
             member: step.member().map(|id| id.0),
             message,
             started_at: Time(now),
-            config_version_before: observed
-                .committed
-                .as_ref()
-                .map(|committed| format!("{:x}", committed.version)),
+            config_version_before: config_version(observed),
         }),
     }
 }

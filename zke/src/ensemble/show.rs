@@ -68,18 +68,7 @@ pub(super) fn status(output: Output, ensemble: &ZooKeeperEnsemble) -> Result<()>
     }
     let status = headline(ensemble)?;
     let (summary, changes) = (&status.summary, &status.leader_changes);
-    let backup = status.backup.as_ref().map_or_else(
-        || "none".to_owned(),
-        |it| {
-            format!(
-                "{}, from {} to {}, proved {}",
-                it.url.as_deref().unwrap_or("on a volume"),
-                time(it.oldest.as_ref()),
-                time(it.complete_until.as_ref()),
-                time(it.proved_at.as_ref())
-            )
-        },
-    );
+    let backup = backup_words(status);
     let current = status.members.iter().filter(|it| it.lag == Some(0));
     let foremost = current.min_by_key(|it| Some(it.id) != status.leader);
     let rebalance = status.rebalance.as_ref();
@@ -125,12 +114,32 @@ pub(super) fn status(output: Output, ensemble: &ZooKeeperEnsemble) -> Result<()>
                 format!("the first certificate expires at {}", time(Some(at))),
             )
         }))
+        .chain(
+            replacements(ensemble, status)
+                .into_iter()
+                .map(|it| ("replacing", it)),
+        )
         .chain(rebalance.map(|it| ("rebalance", it.message.clone())))
         .map(|(name, text)| vec![name.to_owned(), text]);
     output::table(&[], facts.chain(problems(status).map(problem_row)))?;
     output::line("")?;
     members(status)?;
     slow_writes(status)
+}
+
+fn backup_words(status: &ZooKeeperEnsembleStatus) -> String {
+    status.backup.as_ref().map_or_else(
+        || "none".to_owned(),
+        |it| {
+            format!(
+                "{}, from {} to {}, proved {}",
+                it.url.as_deref().unwrap_or("on a volume"),
+                time(it.oldest.as_ref()),
+                time(it.complete_until.as_ref()),
+                time(it.proved_at.as_ref())
+            )
+        },
+    )
 }
 
 /// The members are asked one moment apart, so their zxids would differ even without any lag.
@@ -194,7 +203,7 @@ pub(super) fn why(output: Output, ensemble: &ZooKeeperEnsemble) -> Result<()> {
     if output.is_json() {
         let problems: Vec<_> = problems(status).collect();
         return output::json(
-            &json!({"name": ensemble.name_any(), "current": current(ensemble).is_some(), "reason": status.summary.reason, "plan": plan, "problems": problems, "copies": status.copies, "rebalance": status.rebalance}),
+            &json!({"name": ensemble.name_any(), "current": current(ensemble).is_some(), "reason": status.summary.reason, "advice": status.advice, "plan": plan, "operation": status.operation, "replacing": replacements(ensemble, status), "problems": problems, "copies": status.copies, "rebalance": status.rebalance}),
         );
     }
     headline(ensemble)?;
@@ -203,11 +212,22 @@ pub(super) fn why(output: Output, ensemble: &ZooKeeperEnsemble) -> Result<()> {
         .as_ref()
         .map(|it| format!("{}, since {}", it.message, time(Some(&it.started_at))));
     let rebalance = status.rebalance.as_ref().map(|it| it.message.clone());
+    let replacing = replacements(ensemble, status);
+    // Much of the advice already stands in another row.
+    let is_new = |words: &String| {
+        !plan.summary.contains(words)
+            && !plan.blocked_by.contains(words)
+            && !problems(status).any(|it| it.message.contains(words))
+    };
+    let advice = status.advice.iter().filter(|it| it.needs_action());
+    let advice = Vec::from_iter(advice.map(ToString::to_string).filter(is_new));
     let parts = [
         ("plan", std::slice::from_ref(&plan.summary)),
         ("underway", operation.as_slice()),
+        ("replacing", &replacing),
         ("held by", &plan.blocked_by),
         ("last error", plan.last_error.as_slice()),
+        ("advice", &advice),
         ("then", &plan.upcoming),
         ("rebalance", rebalance.as_slice()),
     ];
@@ -222,6 +242,27 @@ pub(super) fn why(output: Output, ensemble: &ZooKeeperEnsemble) -> Result<()> {
     }
     output::line("")?;
     copies(&status.copies)
+}
+
+/// The members that are to be replaced, each with the cause and the way to cancel that.
+fn replacements(ensemble: &ZooKeeperEnsemble, status: &ZooKeeperEnsembleStatus) -> Vec<String> {
+    let name = ensemble.name_any();
+    let lines = status.members.iter().filter_map(|member| {
+        let id = member.id;
+        Some(match member.outgoing.as_deref()? {
+            "Storage" => format!(
+                "member {id}, because spec.storage has changed; to cancel, take that edit back"
+            ),
+            _ => format!(
+                "member {id}, on request; to cancel: zke replace {name} --member {id} --cancel"
+            ),
+        })
+    });
+    let mut lines = Vec::from_iter(lines);
+    if !lines.is_empty() && status.backup.is_none() {
+        lines.push("new members lack the old logs, which `history` and `--at` read; only a backup keeps them".into());
+    }
+    lines
 }
 
 pub(super) fn copies(all: &[CopyStatus]) -> Result<()> {

@@ -10,6 +10,7 @@ use super::rebalance::RebalanceStatus;
 use super::recovery::{CopyStatus, RecoverFrom, RecoveryStatus};
 use super::standby::FollowStatus;
 use super::tls::TlsStatus;
+use crate::advice::Advice;
 use crate::membership::{Address, Membership, Server, ServerId, with_roles};
 
 /// The last observed state of the ensemble, and the operator's next steps.
@@ -29,10 +30,22 @@ pub struct ZooKeeperEnsembleStatus {
     /// The columns of `kubectl get`.
     pub summary: Summary,
 
+    /// Why the verdict is not `Healthy`, and what to do about each cause.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub advice: Vec<Advice>,
+
     /// The storage whose claims are all bound, so that `ephemeral` cannot change: `voters`, `voters.log`, `observers`, `observers.log`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 4), inner(length(max = 16)))]
     pub bound_storage: Vec<String>,
+
+    /// The size of the data when members last reported it. Smaller limits and volumes must hold it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub data_size: Option<DataSize>,
+
+    /// The role that the address of each server id stands for, also after its member has left.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub server_ids: Option<ServerIds>,
 
     /// `Ready`, `Available`, `Reconciling`, `Stalled`, `Degraded`, `ScaleAllowed`, `ConfigInSync`. Only while they apply:
     /// `MemoryPressure`, `MemoryUnlimited`, `UpdateFailing`, `ObserversIdle`,
@@ -137,6 +150,10 @@ pub struct ZooKeeperEnsembleStatus {
     /// The change in progress. Recorded before it begins.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub operation: Option<OperationStatus>,
+
+    /// The latest steps of the change in progress, which show if it goes round in circles.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub progress: Option<ProgressStatus>,
 
     /// The operator's next steps, or the reason why it is waiting.
     pub plan: PlanStatus,
@@ -317,6 +334,28 @@ pub struct UsageStatus {
     pub disk_free_bytes: Option<i64>,
 }
 
+/// Server ids by the role for which clients were given their addresses.
+#[derive(JsonSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct ServerIds {
+    /// The ids of present and former voters.
+    #[schemars(with = "Vec<i32>")]
+    pub voters: Vec<u32>,
+    /// The ids of present and former observers.
+    #[schemars(with = "Vec<i32>")]
+    pub observers: Vec<u32>,
+}
+
+/// The most that any member holds. A figure stays until it is off by a tenth.
+#[derive(JsonSchema, Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct DataSize {
+    /// The memory of znodes and sessions.
+    pub tree_bytes: i64,
+    /// The size of snapshots and logs.
+    pub disk_bytes: i64,
+}
+
 /// The stages of a write that took longer than `slowWriteThresholdMs`.
 #[derive(JsonSchema, Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -353,6 +392,9 @@ pub struct OperationStatus {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<i32>")]
     pub member: Option<u32>,
+    /// Why a member is disturbed, for example `SpecChanged`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub cause: Option<String>,
     /// The change in words.
     pub message: String,
     /// When it began.
@@ -360,6 +402,15 @@ pub struct OperationStatus {
     /// Version of the membership before the change.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub config_version_before: Option<String>,
+}
+
+/// The latest steps of a change.
+#[derive(JsonSchema, Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct ProgressStatus {
+    /// The last few different steps, the oldest first.
+    pub steps: Vec<String>,
+    /// When the plan last had a step that was not among them, or waited on purpose.
+    pub at: Time,
 }
 
 /// The operator's plan, in words.

@@ -1,4 +1,16 @@
 //! Everything that the planner needs to know, read in one go.
+//!
+//! Each of the first four predicates implies those above it. The last two are not their opposites:
+//! a member that has just started, or whose answer was lost, is none of the six.
+//!
+//! | predicate | true if the member | decides |
+//! |---|---|---|
+//! | [`Member::serves`] | says that it has a leader | if a restart costs anything |
+//! | [`Observed::in_sync`] | has caught up in its role, and can write | if a quorum has it now |
+//! | [`Observed::healthy`] | was not told to stop | if a quorum may rely on it |
+//! | [`Observed::ready`] | passes the kubelet's probe | if a rollout goes on |
+//! | [`Member::is_idle`] | has served nobody for a while | if it restarts out of turn |
+//! | [`Member::is_cut_off`] | is silent, as is its node | if it may serve though it seems idle |
 
 mod addresses;
 pub mod backup;
@@ -11,6 +23,7 @@ mod trouble;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::advice::Advice;
 use crate::membership::{Address, Membership, Role, Server, ServerId};
 use crate::stage::TlsStage;
 
@@ -41,6 +54,8 @@ pub struct Observed {
     /// The request for a volume that the cluster has just refused, for example because of a quota. Other steps then come
     /// first; one of them may even help.
     pub volume_refused: Option<VolumeRequest>,
+    /// The kinds of steps that have failed lately, under the current manifest.
+    pub failed_steps: Vec<&'static str>,
     /// True if the superuser password has been rejected for minutes, without a restart in that time. Members that know it
     /// but are not healthy are then no longer waited for.
     pub password_overdue: bool,
@@ -50,6 +65,8 @@ pub struct Observed {
     pub is_calm: bool,
     /// The roles whose template is not known to work.
     pub untried_roles: Vec<Role>,
+    /// The fields of the spec that differ from the last template that worked.
+    pub edited_fields: Vec<&'static str>,
     /// The zones that have a node for a new voter.
     pub zones: BTreeSet<String>,
     /// The state of the certificates.
@@ -58,6 +75,8 @@ pub struct Observed {
     pub bound_storage: Vec<String>,
     /// The shipper, and what it says about the backup.
     pub backup: Backup,
+    /// The voters that had joined before the backup's end. `None` if there is nothing to continue.
+    pub backup_sources: Option<Vec<ServerId>>,
     /// The state of a recovery.
     pub recovery: Recovery,
     /// The state of a standby, also after its promotion.
@@ -130,10 +149,16 @@ pub struct Member {
     /// True if it was retired because another member replaces it. Its data is then deleted by policy, once it is
     /// certain that it no longer runs.
     pub replaced: bool,
+    /// True if all its objects are deleted, and only finalizers keep its claims.
+    pub is_being_deleted: bool,
     /// Facts about its pod.
     pub pod: PodFacts,
     /// Why it does not run.
     pub trouble: Option<Trouble>,
+    /// The cause and remedies of that trouble. [`Self::set_trouble`] sets both.
+    pub advice: Option<Advice>,
+    /// A deleted pod or claim of it that another tool's finalizer keeps.
+    pub held: Option<Advice>,
     /// Why it can never come back with its data. Another member must replace it.
     pub condemned: Option<Condemned>,
     /// True if its volume was restored from a backup. The latest acknowledged writes may be missing, so an observer must
@@ -143,8 +168,8 @@ pub struct Member {
     pub disruption: Option<Disruption>,
     /// True if its volume is smaller than the manifest asks for, and its claim asks for another size.
     pub undersized: bool,
-    /// An expansion of its volume that has not succeeded yet, in words.
-    pub expansion: Option<String>,
+    /// An expansion of its volume that has not succeeded yet.
+    pub expansion: Option<Advice>,
     /// True if it has never run, and waits for a volume that the manifest no longer asks for.
     pub waits_for_wrong_volume: bool,
     /// Why it is to be replaced, once its successor has caught up.
@@ -354,22 +379,28 @@ impl Observed {
 
     /// True if a member would come back with its data after it has stopped.
     pub(crate) fn keeps_data(&self, id: ServerId) -> bool {
-        let member = self.members.get(&id);
-        member.is_some_and(|member| !member.retired && member.condemned.is_none())
+        self.members.get(&id).is_some_and(Member::keeps_data)
+    }
+
+    /// True if a server has no home any more, or was written off.
+    pub(crate) fn is_given_up(&self, id: ServerId) -> bool {
+        self.members.get(&id).is_none_or(|it| it.retired)
+    }
+
+    /// True if a server is a voter in the [known](Self::known) membership.
+    pub fn votes(&self, id: ServerId) -> bool {
+        self.known().and_then(|it| it.role(id)) == Some(Role::Voter)
     }
 
     /// True if a member is to make way for a new one.
     pub(crate) fn is_outgoing(&self, id: ServerId) -> bool {
-        self.members
-            .get(&id)
-            .is_some_and(|it| it.outgoing.is_some())
+        self.members.get(&id).is_some_and(Member::is_outgoing)
     }
 
     /// True if a voter serves without a vote, as an observer. It has lost its data, and votes again only after a while.
     pub fn lacks_vote(&self, id: ServerId) -> bool {
         let member = self.members.get(&id);
-        let role = self.known().and_then(|it| it.role(id));
-        role == Some(Role::Voter)
+        self.votes(id)
             && self.standby().is_none()
             && member.is_some_and(|member| member.state().is_some_and(State::observes))
     }
@@ -377,17 +408,15 @@ impl Observed {
     /// True if a voter lacks its vote, or if its pod is ready and the answer that would tell is missing. Silence only
     /// counts for a while, so that an operator that reaches nobody does not forbid drains for ever.
     pub fn may_lack_vote(&self, id: ServerId) -> bool {
-        let is_unheard = |member: &Member| {
-            member.answer.is_none() && member.pod.ready == Some(true) && member.pod.is_joining
-        };
-        self.lacks_vote(id) || self.members.get(&id).is_some_and(is_unheard)
+        let may_wait = |member: &Member| member.is_unheard() && member.pod.is_joining;
+        self.lacks_vote(id) || self.members.get(&id).is_some_and(may_wait)
     }
 
     /// True if a voter would start from a backup. It would use the membership of that time, in which it might be a quorum,
     /// alone or with other copies. If it was an observer then, it would vote without the writes that it has acknowledged
     /// since. So a new member takes its place.
     pub fn is_copy_of_voter(&self, id: ServerId) -> bool {
-        let votes = self.known().and_then(|it| it.role(id)) == Some(Role::Voter);
+        let votes = self.votes(id);
         self.members.get(&id).is_some_and(|member| {
             let is_down = matches!(member.instance, Instance::Stopped | Instance::Failed);
             member.restored && is_down && (votes || member.role == Role::Voter)
@@ -452,8 +481,11 @@ impl Member {
             answer: None,
             disk: None,
             replaced: false,
+            is_being_deleted: false,
             pod: PodFacts::default(),
             trouble: None,
+            advice: None,
+            held: None,
             condemned: None,
             restored: false,
             disruption: None,
@@ -463,6 +495,26 @@ impl Member {
             outgoing: None,
             has_log_volume: None,
         }
+    }
+
+    /// True if it would come back with its data after it has stopped.
+    pub fn keeps_data(&self) -> bool {
+        !self.retired && self.condemned.is_none()
+    }
+
+    /// True if it has yet to make way for a new member.
+    pub fn is_outgoing(&self) -> bool {
+        self.outgoing.is_some() && !self.retired
+    }
+
+    /// True if its pod is ready, but it did not answer. It probably serves.
+    pub(crate) fn is_unheard(&self) -> bool {
+        self.answer.is_none() && self.pod.ready == Some(true)
+    }
+
+    /// True if it says that its disk is full or hangs.
+    pub(crate) fn is_blocked(&self) -> bool {
+        self.answer.as_ref().is_some_and(|it| it.disk_blocked)
     }
 
     /// True if it is no founder, and has never been started.
@@ -514,7 +566,7 @@ impl Member {
 
     /// True if its pod is ready though it acknowledges nothing, because its disk is full or hangs.
     pub fn is_ready_but_blocked(&self) -> bool {
-        self.pod.ready == Some(true) && self.answer.as_ref().is_some_and(|it| it.disk_blocked)
+        self.pod.ready == Some(true) && self.is_blocked()
     }
 
     /// True if it says that it serves.

@@ -2,6 +2,9 @@
 
 use std::fmt;
 
+use super::Member;
+use crate::advice::Advice;
+
 /// Why the cluster ends a pod.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Disruption {
@@ -62,6 +65,17 @@ pub enum Condemned {
     NodeLost(String),
     /// A user has asked for its replacement, and it is down.
     Requested,
+    /// The manifest asks for other volumes, and it is down or cannot write.
+    Moving,
+}
+
+impl Member {
+    /// Records why it does not run: the kind for the planner, and the advice for the user.
+    pub fn set_trouble(&mut self, kind: TroubleKind, advice: Advice) {
+        let words = advice.to_string();
+        self.trouble = Some(Trouble { kind, words });
+        self.advice = Some(advice);
+    }
 }
 
 impl fmt::Display for Trouble {
@@ -77,6 +91,7 @@ impl fmt::Display for Condemned {
             Self::VolumeLost => f.write_str("its volume is lost"),
             Self::StorageDamaged => f.write_str("its data is damaged"),
             Self::Requested => f.write_str("that was requested, and it is down"),
+            Self::Moving => f.write_str("spec.storage has changed, and it is down or cannot write"),
             Self::NodeLost(node) => write!(f, "{node} is lost"),
         }
     }

@@ -2,6 +2,7 @@
 //!
 //! The planner goes through a ranked list of concerns. Each one passes, names a step or names what to wait for. The
 //! search ends at the first that does not pass, so a later concern never overtakes an earlier one.
+//! Only the waits of `Reason::lets_others_pass` do not end it.
 //!
 //! The [`Mode`] picks the list.
 //!
@@ -11,8 +12,12 @@
 //! it comes last.
 
 mod advertise;
+pub(crate) mod advice;
+pub(crate) mod backup;
+mod cause;
 mod departure;
 mod forecast;
+mod growth;
 pub(crate) mod leader;
 mod membership;
 mod mode;
@@ -24,6 +29,7 @@ mod replacement;
 mod rollout;
 pub mod safety;
 pub(crate) mod standby;
+mod steps;
 pub(crate) mod suspension;
 pub mod take_over;
 mod tls;
@@ -47,6 +53,7 @@ use forecast::forecast;
 use recovery::copies;
 
 pub use advertise::written_by;
+pub use cause::Cause;
 pub use departure::out_of_services;
 pub use forecast::carry_out;
 pub use leader::MOVE_REFUSED;
@@ -63,6 +70,8 @@ pub use words::{QUORUM_LOST, SUSPENDED, are, renewal};
 pub struct Plan {
     /// The step to take now.
     pub next: Option<Step>,
+    /// Why it is taken, if it disturbs a member. Only [`plan`] fills it in.
+    pub cause: Option<Cause>,
     /// The reason why there is no step, if anything is left to do.
     pub waiting: Option<Reason>,
     /// The steps that follow if all goes well.
@@ -222,6 +231,10 @@ pub enum Reason {
         /// Why it is unsafe.
         why: Unsafe,
     },
+    /// The claims of these former members are deleted, but finalizers keep them.
+    Deleting(Vec<ServerId>),
+    /// These voters are to go, but only their logs may have what the backup lacks.
+    Backup(Vec<ServerId>),
     /// Retained data holds every server id.
     NoFreeId,
     /// A member cannot come back with its data, and cannot be replaced either.
@@ -289,6 +302,13 @@ impl Plan {
     }
 }
 
+impl Reason {
+    /// True if later concerns go on. It may last for days, and makes none of their steps unsafe.
+    fn lets_others_pass(&self) -> bool {
+        matches!(self, Self::Deleting(_) | Self::Backup(_))
+    }
+}
+
 /// The outcome of one concern.
 enum Verdict {
     /// Nothing to do: go on with the next concern.
@@ -307,6 +327,10 @@ pub fn plan(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Plan {
     if let Some(preparation) = departure::prepare(observed, &plan) {
         plan = preparation;
     }
+    plan.cause = plan
+        .next
+        .as_ref()
+        .and_then(|it| Cause::of(cluster, desired, observed, it));
     let mut world = observed.clone();
     let mut going_on = cluster.clone();
     going_on.paused = false;
@@ -316,7 +340,7 @@ pub fn plan(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Plan {
         plan.upcoming = steps.iter().map(ToString::to_string).collect();
     }
     if plan.next.is_some() || plan.waiting.is_some() {
-        plan.blocked_by = words::troubles(observed);
+        plan.blocked_by = advice::of_members(observed).map(|it| it.message).collect();
         if let Some(awaited @ Awaited::CertManager(_)) = &observed.certificates.waits_for {
             let reason = Reason::Certificates(awaited.clone());
             plan.blocked_by
@@ -338,6 +362,7 @@ pub fn next(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Plan {
     }
     let mut plan = Plan::default();
     let (refused, mut postponed) = (observed.volume_refused, Vec::new());
+    let mut left_over = None;
     for concern in Mode::of(cluster, observed).concerns() {
         match concern(cluster, desired, observed) {
             Verdict::Pass => {}
@@ -357,11 +382,19 @@ pub fn next(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Plan {
                 plan.next = Some(step);
                 break;
             }
+            Verdict::Wait(reason) if reason.lets_others_pass() => {
+                left_over = left_over.or(Some(reason))
+            }
             Verdict::Wait(reason) => {
                 plan.waiting = Some(reason);
                 break;
             }
         }
+    }
+    // If the voter that the backup needs is down, other waits only follow from that.
+    let is_root = matches!(&left_over, Some(Reason::Backup(ids)) if ids.iter().any(|id| observed.votes(*id) && !observed.healthy(*id)));
+    if plan.at_rest() || is_root && plan.next.is_none() && !cluster.paused {
+        plan.waiting = left_over.or(plan.waiting);
     }
     // A cluster that expands no volume may still create one, and the other way round.
     let postponed = postponed.into_iter();
@@ -528,9 +561,8 @@ fn render(_: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
 
 /// Expands the volumes of members that cannot write any more. A server that fails on its node may lack the room to start.
 fn grow_full(_: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
-    let full = |member: &Member| member.answer.as_ref().is_some_and(|it| it.disk_blocked);
     let fails = |member: &Member| member.instance == Instance::Failed && member.pod.node.is_some();
-    grow_if(observed, |member| full(member) || fails(member))
+    grow_if(observed, |member| member.is_blocked() || fails(member))
 }
 
 /// Expands volumes while they are in use.
@@ -539,9 +571,7 @@ fn grow(_: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
 }
 
 fn grow_if(observed: &Observed, holds: impl Fn(&Member) -> bool) -> Verdict {
-    let small = |member: &Member| {
-        member.undersized && !member.retired && member.condemned.is_none() && holds(member)
-    };
+    let small = |member: &Member| member.undersized && member.keeps_data() && holds(member);
     let mut members = observed.members.iter();
     match members.find(|(_, member)| small(member)) {
         Some((id, _)) => Verdict::Do(Step::GrowVolume { id: *id }),
@@ -554,8 +584,7 @@ fn rest(_: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
     let has_left = |id: &ServerId| committed.is_some_and(|it| it.role(*id).is_none());
     let away = |instances: &[Instance]| -> Vec<ServerId> {
         let members = observed.members.iter().filter(|(id, _)| !has_left(id));
-        let here = |member: &Member| !member.retired && member.condemned.is_none();
-        let away = members.filter(|(id, member)| here(member) && !observed.ready(**id));
+        let away = members.filter(|(id, member)| member.keeps_data() && !observed.ready(**id));
         away.filter(|(_, member)| instances.contains(&member.instance))
             .map(|(id, _)| *id)
             .collect()

@@ -3,9 +3,10 @@
 //! time, except with a template that would keep the voters from electing a leader.
 //!
 //! A pod that lacks only new CPU or memory is resized in its turn, under the same rules: that may kill its server, too.
+//! If no limit is lowered, [`super::growth`] comes first.
 
 use super::trial::{self, is_outdated};
-use super::{Reason, Step, Verdict};
+use super::{Mode, Reason, Step, Verdict};
 use crate::membership::{Membership, Role, ServerId};
 use crate::observed::{
     Instance, LAG_MAX, Member, Observed, Resize, Trial, TroubleKind, UpdateSlot,
@@ -16,7 +17,7 @@ use crate::wanted::desired::Desired;
 
 /// Restarts a member that serves nobody before anything else is done, if it needs the new template or a `zoo.cfg` that
 /// leads it to the others. Other members may be waiting for it.
-pub(super) fn cure(_: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
+pub(super) fn cure(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
     if would_prolong_outage(desired, observed) {
         return Verdict::Pass;
     }
@@ -28,7 +29,12 @@ pub(super) fn cure(_: &Cluster, desired: &Desired, observed: &Observed) -> Verdi
     let has_quorum = safety::confirmed(observed).is_ok();
     let needs_file = |it: &Member| it.stale_file && (has_quorum || !it.is_cut_off());
     let stale = running(observed).filter(|id| member(id).is_some_and(needs_file));
-    let mut curable = outdated(desired, observed).chain(stale).filter(idle);
+    // Beside a quorum, an outgoing member that stays down is replaced.
+    let stays = |id: &ServerId| !has_quorum || !is_replaced_soon(cluster, observed, *id);
+    let mut curable = outdated(desired, observed)
+        .filter(stays)
+        .chain(stale)
+        .filter(idle);
     let id = curable.find(|id| safety::may_be_cured(observed, *id));
     id.map_or(Verdict::Pass, |id| Verdict::Do(Step::Restart { id }))
 }
@@ -86,6 +92,7 @@ pub(super) fn concern(cluster: &Cluster, desired: &Desired, observed: &Observed)
         return wait;
     }
     let due = due(desired, observed).filter(|id| !waits_for_answer(desired, observed, *id));
+    let due = due.filter(|id| !is_replaced_soon(cluster, observed, *id));
     let Some(id) = due.min_by_key(|id| rank(observed, *id)) else {
         return Verdict::Pass;
     };
@@ -101,6 +108,12 @@ pub(super) fn concern(cluster: &Cluster, desired: &Desired, observed: &Observed)
             cure_lag(cluster, desired, observed).map_or(wait, Verdict::Do)
         }
     }
+}
+
+/// True if a member's successor will get the template, which may not even fit the node of the old
+/// volume. In other modes no successor comes.
+fn is_replaced_soon(cluster: &Cluster, observed: &Observed, id: ServerId) -> bool {
+    observed.is_outgoing(id) && Mode::of(cluster, observed) == Mode::Normal
 }
 
 /// Waits until the kubelets have applied the last resize, or it has failed.
@@ -130,6 +143,10 @@ pub fn is_proven(desired: &Desired, observed: &Observed) -> bool {
         let mut observers = it.with_role(Role::Observer).peekable();
         it.voters().filter(proves).count() >= it.quorum()
             && outdated(desired, observed).next().is_none()
+            && !observed
+                .members
+                .values()
+                .any(|it| it.is_outgoing() && is_outdated(desired, it))
             && (observers.peek().is_none() || observers.any(|id| proves(&id)))
     })
 }
@@ -151,7 +168,7 @@ pub fn stays_behind(desired: &Desired, observed: &Observed, id: ServerId) -> boo
     }
     observed.members.iter().any(|(other, it)| {
         let counts = own.instance != Instance::New || it.trouble.is_some();
-        counts && has_it(it) && observed.keeps_data(*other) && !observed.ready(*other)
+        counts && has_it(it) && tells_of_template(it) && !observed.ready(*other)
     })
 }
 
@@ -180,6 +197,12 @@ fn may_update(
     }
 }
 
+/// True if a member's failure speaks against its template. An outgoing member may find no node only
+/// because of the volume that its successor will not have.
+fn tells_of_template(member: &Member) -> bool {
+    member.keeps_data() && (!member.is_outgoing() || member.pod.node.is_some())
+}
+
 /// True if a member says that it serves, but its pod is not ready.
 fn serves_unready(member: &Member) -> bool {
     member.serves() && member.pod.ready == Some(false)
@@ -194,8 +217,7 @@ pub(super) fn is_stopped(desired: &Desired, observed: &Observed) -> bool {
             Instance::Stopping => observed.known().is_some_and(|it| it.role(*id).is_some()),
             Instance::New | Instance::Stopped => false,
         };
-        let given_up = member.retired || member.condemned.is_some();
-        counts && !given_up && !is_outdated(desired, member) && !observed.ready(*id)
+        counts && tells_of_template(member) && !is_outdated(desired, member) && !observed.ready(*id)
     };
     observed.members.iter().any(fails) && outdated(desired, observed).next().is_some()
 }
@@ -267,10 +289,10 @@ fn waits_for_answer(desired: &Desired, observed: &Observed, id: ServerId) -> boo
     });
     observed.members.get(&id).is_some_and(|member| {
         let version = member.answer.as_ref().and_then(|it| it.config_version);
-        let is_unheard = member.pod.ready == Some(true) && version.is_none();
+        let lacks_version = member.pod.ready == Some(true) && version.is_none();
         match matches_manifest(desired, member) {
-            true => is_unheard || member.is_ready_but_blocked(),
-            false => is_unheard && updated.any(|id| !observed.ready(id)),
+            true => lacks_version || member.is_ready_but_blocked(),
+            false => lacks_version && updated.any(|id| !observed.ready(id)),
         }
     })
 }
@@ -297,9 +319,7 @@ fn outdated(desired: &Desired, observed: &Observed) -> impl Iterator<Item = Serv
 
 /// Members that run and would come back after a restart. Condemned members would not.
 pub(super) fn running(observed: &Observed) -> impl Iterator<Item = ServerId> {
-    let runs = |member: &Member| {
-        !member.retired && member.condemned.is_none() && member.instance == Instance::Running
-    };
+    let runs = |member: &Member| member.keeps_data() && member.instance == Instance::Running;
     let members = observed.members.iter();
     members
         .filter(move |(_, member)| runs(member))

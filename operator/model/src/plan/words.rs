@@ -1,14 +1,13 @@
-//! Steps and reasons in words.
+//! The waits of a plan in words.
 
 use std::fmt;
 
 use super::safety::Unsafe;
-use super::{Hindrance, Plan, Reason, Step};
-use crate::crd::recovery::{Phase, RecoverFrom, RecoveryStatus};
-use crate::crd::spec::Retention;
-use crate::membership::{Role, ServerId};
-use crate::observed::certificates::{Awaited, CertStep, Holder};
-use crate::observed::{Instance, Member, Observed, VolumeRequest};
+use super::{Hindrance, Plan, Reason};
+use crate::advice::{Advice, Cause, Remedy};
+use crate::crd::recovery::RecoverFrom;
+use crate::membership::ServerId;
+use crate::observed::certificates::{Awaited, Holder};
 use crate::wanted::tls::Tls;
 
 /// `member 3`, `members 3 and 4`, `members 3, 4 and 5`.
@@ -23,12 +22,6 @@ pub(crate) fn members(ids: &[ServerId]) -> String {
     }
 }
 
-/// `member 3 as voter`, `members 3 and 4 as voters`.
-fn as_role(ids: &[ServerId], role: &str) -> String {
-    let plural = if ids.len() == 1 { "" } else { "s" };
-    format!("{} as {role}{plural}", members(ids))
-}
-
 /// `member 3 is`, `members 3 and 4 are`.
 pub fn are(ids: &[ServerId]) -> String {
     format!(
@@ -38,291 +31,8 @@ pub fn are(ids: &[ServerId]) -> String {
     )
 }
 
-impl Step {
-    /// All results of [`Self::kind`].
-    pub const KINDS: [&str; 32] = [
-        "Bootstrap",
-        "StartMembers",
-        "CreateMember",
-        "ReturnMember",
-        "JoinAsObserver",
-        "PromoteToVoter",
-        "RenameMembers",
-        "RemoveFromEnsemble",
-        "StopMembers",
-        "RetireMember",
-        "RestartMember",
-        "MoveLeader",
-        "ResizeMember",
-        "WithdrawMembers",
-        "ReplaceMember",
-        "GrowVolume",
-        "RenderConfig",
-        "UpdateCertificates",
-        "ShiftTls",
-        "BeginRecovery",
-        "ConfirmStop",
-        "SeedMember",
-        "ConfirmSeed",
-        "WithdrawSeed",
-        "EndRecovery",
-        "PromoteStandby",
-        "RecordTakeOver",
-        "VacateSeat",
-        "HoldSeat",
-        "SetOldDataAside",
-        "ReleaseSeat",
-        "ScaleStatefulSet",
-    ];
-
-    /// The step's name, for status, events and metrics.
-    pub fn kind(&self) -> &'static str {
-        match self {
-            Self::Bootstrap { .. } => "Bootstrap",
-            Self::Start { .. } => "StartMembers",
-            Self::Create { .. } => "CreateMember",
-            Self::Return { .. } => "ReturnMember",
-            Self::Join { .. } => "JoinAsObserver",
-            Self::Promote { .. } => "PromoteToVoter",
-            Self::Rename { .. } => "RenameMembers",
-            Self::Remove { .. } => "RemoveFromEnsemble",
-            Self::Stop { .. } => "StopMembers",
-            Self::Retire { .. } => "RetireMember",
-            Self::Restart { .. } => "RestartMember",
-            Self::MoveLeader { .. } => "MoveLeader",
-            Self::Resize { .. } => "ResizeMember",
-            Self::Withdraw { .. } => "WithdrawMembers",
-            Self::Replace { .. } => "ReplaceMember",
-            Self::GrowVolume { .. } => "GrowVolume",
-            Self::Render { .. } => "RenderConfig",
-            Self::Certify(_) => "UpdateCertificates",
-            Self::Shift(_) => "ShiftTls",
-            Self::Recover(record) => match record.phase {
-                Phase::Stopping => "BeginRecovery",
-                Phase::Seeding => "ConfirmStop",
-                Phase::Waiting => "ConfirmSeed",
-                Phase::Done => "EndRecovery",
-            },
-            Self::Seed { .. } => "SeedMember",
-            Self::WithdrawSeed => "WithdrawSeed",
-            Self::PromoteStandby => "PromoteStandby",
-            Self::Seat(step) => step.kind(),
-        }
-    }
-
-    /// The member that it concerns, when it is one.
-    pub fn member(&self) -> Option<ServerId> {
-        match self {
-            Self::Create { id, .. }
-            | Self::Return { id }
-            | Self::Retire { id, .. }
-            | Self::Replace { id, .. }
-            | Self::GrowVolume { id }
-            | Self::Seed { id }
-            | Self::MoveLeader { to: id }
-            | Self::Resize { id }
-            | Self::Restart { id } => Some(*id),
-            Self::Start { ids }
-            | Self::Stop { ids }
-            | Self::Render { ids }
-            | Self::Withdraw { ids }
-            | Self::Join { ids, .. }
-            | Self::Promote { ids, .. }
-            | Self::Remove { ids, .. } => match ids.as_slice() {
-                [id] => Some(*id),
-                _ => None,
-            },
-            Self::Bootstrap { .. }
-            | Self::Rename { .. }
-            | Self::Certify(_)
-            | Self::Shift(_)
-            | Self::Recover(_)
-            | Self::Seat(_)
-            | Self::PromoteStandby
-            | Self::WithdrawSeed => None,
-        }
-    }
-
-    /// The members whose servers it ends.
-    pub fn ends(&self) -> &[ServerId] {
-        match self {
-            Self::Restart { id } => std::slice::from_ref(id),
-            Self::Stop { ids } => ids,
-            _ => &[],
-        }
-    }
-
-    /// The storage that this step asks the cluster for.
-    pub fn volume_request(&self) -> Option<VolumeRequest> {
-        match self {
-            Self::Create { .. } => Some(VolumeRequest::Create),
-            Self::GrowVolume { .. } => Some(VolumeRequest::Expand),
-            _ => None,
-        }
-    }
-
-    /// True if this step relies on the stored certificates, so that they must be read again first.
-    pub fn needs_certificates(&self) -> bool {
-        matches!(
-            self,
-            Self::Certify(_) | Self::Shift(_) | Self::Start { .. } | Self::Restart { .. }
-        )
-    }
-
-    /// True if this step may cause a change of leader.
-    pub fn disturbs(&self, leader: ServerId) -> bool {
-        match self {
-            Self::Restart { id } => *id == leader,
-            Self::MoveLeader { .. } => true,
-            Self::Seat(step) => step.disturbs(leader),
-            Self::Promote { ids, .. } | Self::Remove { ids, .. } | Self::Stop { ids } => {
-                ids.contains(&leader)
-            }
-            Self::Bootstrap { .. }
-            | Self::Start { .. }
-            | Self::Create { .. }
-            | Self::Return { .. }
-            | Self::Join { .. }
-            | Self::Rename { .. }
-            | Self::Retire { .. }
-            | Self::Replace { .. }
-            | Self::GrowVolume { .. }
-            | Self::Render { .. }
-            | Self::Resize { .. }
-            | Self::Withdraw { .. }
-            | Self::Certify(_)
-            | Self::Recover(_)
-            | Self::Seed { .. }
-            | Self::WithdrawSeed
-            | Self::PromoteStandby
-            | Self::Shift(_) => false,
-        }
-    }
-}
-
-impl fmt::Display for Step {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Bootstrap { voters, observers } => {
-                write!(f, "set up a new ensemble: {}", as_role(voters, "voter"))?;
-                if observers.is_empty() {
-                    return Ok(());
-                }
-                write!(f, ", {}", as_role(observers, "observer"))
-            }
-            Self::Start { ids } => write!(f, "start {}", members(ids)),
-            Self::Create {
-                id,
-                role: Role::Voter,
-            } => write!(f, "create member {id} as a future voter"),
-            Self::Create {
-                id,
-                role: Role::Observer,
-            } => write!(f, "create member {id} as an observer"),
-            Self::Return { id } => {
-                write!(f, "bring back member {id} with its retained data")
-            }
-            Self::Join { ids, .. } => write!(f, "add {} to the ensemble as observer", members(ids)),
-            Self::Promote { ids, .. } => {
-                let plural = if ids.len() == 1 { "" } else { "s" };
-                write!(f, "promote {} to voter{plural}", members(ids))
-            }
-            Self::Rename { .. } => f.write_str("update the members' addresses in the membership"),
-            Self::Remove { ids, .. } => write!(f, "remove {} from the ensemble", members(ids)),
-            Self::Stop { ids } => write!(f, "stop {}", members(ids)),
-            Self::Retire {
-                id,
-                data: Retention::Delete,
-            } => write!(f, "delete the data of member {id}"),
-            Self::Retire {
-                id,
-                data: Retention::Retain,
-            } => write!(f, "retire member {id} and keep its data"),
-            Self::Restart { id } => write!(f, "restart member {id}"),
-            Self::MoveLeader { to } => write!(f, "make member {to} the leader"),
-            Self::Resize { id } => write!(f, "resize member {id} in place"),
-            Self::Withdraw { ids } => write!(f, "take {} out of the Services", members(ids)),
-            Self::Replace { id, why } => write!(f, "replace member {id}: {why}"),
-            Self::GrowVolume { id } => write!(f, "grow the volume of member {id}"),
-            Self::Render { ids } => write!(f, "rewrite the configuration of {}", members(ids)),
-            Self::Certify(step) => f.write_str(&cert_step_words(step)),
-            Self::Shift(stage) => write!(f, "switch to: {stage}"),
-            Self::Recover(record) => f.write_str(&phase_words(record)),
-            Self::Seed { id } => write!(f, "seed member {id}"),
-            Self::Seat(step) => step.fmt(f),
-            Self::WithdrawSeed => f.write_str("withdraw the order to seed"),
-            Self::PromoteStandby => f.write_str("promote the standby"),
-        }
-    }
-}
-
-fn phase_words(record: &RecoveryStatus) -> String {
-    match (record.phase, &record.from) {
-        (Phase::Stopping, None) if record.prefers_own_backup => {
-            "restore the ensemble's own backup, in place of spec.restore.url".into()
-        }
-        (Phase::Stopping, None) => "restore a backup".into(),
-        (Phase::Stopping, Some(RecoverFrom { member, zxid })) => match member {
-            Some(id) => format!("recover from member {id} at {zxid}"),
-            None => format!("recover from the backup at {zxid}"),
-        },
-        (Phase::Seeding, _) => "record that no member runs".into(),
-        (Phase::Waiting, _) => format!("record that member {} is seeded", record.member),
-        (Phase::Done, _) => format!("begin a new history with member {}", record.member),
-    }
-}
-
-fn lost_words(best: Option<&RecoverFrom>) -> String {
-    let cure = match best {
-        Some(best) => format!(
-            "to go on from the best one, run zke recover, or set spec.repair.recoverFrom: {best}"
-        ),
-        None => {
-            "none of them can be used now; bring a member or the bucket back, and run zke recover"
-                .into()
-        }
-    };
-    format!("too few voters have data to elect a leader; status.copies lists the copies; {cure}")
-}
-
-fn found_words(history: Option<u32>) -> String {
-    let empty = history.map_or("choose another place".into(), |it| {
-        format!("set spec.backup.abandonHistory: {it}")
-    });
-    format!(
-        "this ensemble is new, but its backup exists; to restore that, set spec.restore: {{}}; to begin empty, {empty}"
-    )
-}
-
-fn two_backups_words(history: Option<u32>) -> String {
-    let other = history.map_or("choose another place for spec.backup".into(), |it| {
-        format!("set spec.backup.abandonHistory: {it}")
-    });
-    format!(
-        "this ensemble is new, and has a backup of its own besides spec.restore.url; to restore that URL, {other}; to restore its own, set spec.restore: {{}}"
-    )
-}
-
-fn cert_step_words(step: &CertStep) -> String {
-    match step {
-        CertStep::MakeCa => "make a CA and trust it".into(),
-        CertStep::Trust(_) => "update the trusted CAs".into(),
-        CertStep::Issue(orders) => format!("give new certificates to {}", holders(orders.keys())),
-        CertStep::Distrust(_) => "stop trusting the old CA".into(),
-        CertStep::Forget(gone) => format!("delete the certificates of {}", holders(gone)),
-        CertStep::Request(wanted) => format!(
-            "ask cert-manager for certificates for {}",
-            holders(wanted.keys())
-        ),
-        CertStep::Cancel(gone) => format!(
-            "stop asking cert-manager for certificates for {}",
-            holders(gone)
-        ),
-    }
-}
-
 /// `members 1 and 2, the operator, the clients`.
-fn holders<'a>(all: impl IntoIterator<Item = &'a Holder>) -> String {
+pub(super) fn holders<'a>(all: impl IntoIterator<Item = &'a Holder>) -> String {
     let (mut ids, mut others) = (Vec::new(), Vec::new());
     for holder in all {
         match holder {
@@ -376,6 +86,8 @@ impl Reason {
                 ..
             } => "Restarting",
             Self::Unsafe { .. } => "MemberNotReady",
+            Self::Deleting(_) => "VolumeHeld",
+            Self::Backup(_) => "WaitsForBackup",
             Self::NoFreeId => "NoFreeServerId",
             Self::Condemned { .. } => "MemberLost",
             Self::Certificates(_) => "WaitsForCertificates",
@@ -421,6 +133,8 @@ impl fmt::Display for Reason {
                 write!(f, "waiting for {} to leave the Services", members(ids))
             }
             Self::Unsafe { step, why } => write!(f, "cannot {step} yet: {why}"),
+            Self::Deleting(ids) => write!(f, "waiting for the claims of {} to go", members(ids)),
+            Self::Backup(ids) => backup_needs(ids).fmt(f),
             Self::NoFreeId => f.write_str("no server id is free: retained data holds all of them"),
             Self::Condemned { id, why, hindrance } => {
                 write!(f, "member {id} needs help: {why}, and {hindrance}")
@@ -435,24 +149,21 @@ impl fmt::Display for Reason {
                 "waiting for cert-manager to issue certificates for {}, each with its CA in ca.crt",
                 holders(late)
             ),
-            Self::AllLost => f.write_str(
-                "the data of every member is gone; delete the ensemble, create it again, \
-                 and restore a backup",
-            ),
-            Self::QuorumLost(best) => f.write_str(&lost_words(best.as_ref())),
+            Self::AllLost => all_lost().fmt(f),
+            Self::QuorumLost(best) => quorum_lost(best.as_ref()).fmt(f),
             Self::BackupUnknown(None) => {
                 f.write_str("waiting for the shipper to look for a backup")
             }
             Self::BackupUnknown(Some(why)) => write!(f, "cannot tell if there is a backup: {why}"),
-            Self::BackupFound(history) => f.write_str(&found_words(*history)),
-            Self::TwoBackups(history) => f.write_str(&two_backups_words(*history)),
+            Self::BackupFound(history) => backup_found(*history).fmt(f),
+            Self::TwoBackups(history) => two_backups(*history).fmt(f),
             Self::LastPiece => f.write_str("waiting for the shipper to end"),
             Self::Seeding => f.write_str("waiting for the seed to end"),
             Self::SeedFailed(why) => write!(f, "cannot seed the first voter: {why}"),
             Self::Sessions(at) => write!(f, "waiting until {at:.0} for old sessions to time out"),
             Self::Suspended => f.write_str("suspended by spec.suspended"),
             Self::NotFollowing => f.write_str(NOT_FOLLOWING),
-            Self::SourceUnknown => f.write_str(SOURCE_UNKNOWN),
+            Self::SourceUnknown => source_unknown().fmt(f),
             Self::Paused(step) => {
                 write!(f, "paused by spec.updatePolicy.pause; next: {step}")
             }
@@ -480,26 +191,6 @@ impl fmt::Display for Hindrance {
     }
 }
 
-/// Members with problems, each with what is wrong.
-pub(super) fn troubles(observed: &Observed) -> Vec<String> {
-    let words = |member: &Member| match (&member.trouble, &member.answer) {
-        (Some(trouble), _) => Some(trouble.to_string()),
-        (None, Some(answer)) if answer.disk_blocked => Some(DISK_BLOCKED.into()),
-        (None, None) if should_answer(member) => Some(UNHEARD.into()),
-        (None, _) => None,
-    };
-    let members = observed.members.iter();
-    let troubled = members.filter(|(_, member)| !member.retired);
-    troubled
-        .filter_map(|(id, member)| Some(format!("member {id}: {}", words(member)?)))
-        .collect()
-}
-
-/// True if no restart explains a member's silence. A pod stays ready for a moment while its server ends.
-fn should_answer(member: &Member) -> bool {
-    member.instance == Instance::Running && member.pod.ready == Some(true) && !member.pod.is_joining
-}
-
 impl fmt::Display for Plan {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match (&self.next, &self.waiting) {
@@ -515,15 +206,71 @@ impl fmt::Display for Plan {
     }
 }
 
+pub(super) fn backup_needs(ids: &[ServerId]) -> Advice {
+    let finding = format!("waiting for the backup to get the log of {}", members(ids));
+    Advice::new(Cause::BackupNeedsLog, finding)
+        .offer_after("if that lasts, ", &[Remedy::RepairBackup, Remedy::AllowGap])
+}
+
+pub(super) fn all_lost() -> Advice {
+    Advice::new(Cause::DataLost, "the data of every member is gone").offer(&[Remedy::Recreate])
+}
+
+pub(super) fn quorum_lost(best: Option<&RecoverFrom>) -> Advice {
+    let advice = Advice::new(
+        Cause::QuorumLost,
+        "too few voters have data to elect a leader",
+    )
+    .note("status.copies lists the copies");
+    match best {
+        Some(best) => advice
+            .about(best)
+            .offer_after("to go on from the best one, ", &[Remedy::Recover]),
+        None => advice
+            .note("none of them can be used now")
+            .offer(&[Remedy::BringBackCopy]),
+    }
+}
+
+pub(super) fn backup_found(history: Option<u32>) -> Advice {
+    let advice = Advice::new(
+        Cause::BackupFound,
+        "this ensemble is new, but its backup exists",
+    )
+    .offer_after("to restore that, ", &[Remedy::RestoreBackup]);
+    or_abandon(advice, "to begin empty, ", history)
+}
+
+pub(super) fn two_backups(history: Option<u32>) -> Advice {
+    let finding = "this ensemble is new, and has a backup of its own besides spec.restore.url";
+    or_abandon(
+        Advice::new(Cause::BackupFound, finding),
+        "to restore that URL, ",
+        history,
+    )
+    .offer_after("to restore its own, ", &[Remedy::RestoreBackup])
+}
+
+/// A history can be abandoned only by its number.
+fn or_abandon(advice: Advice, purpose: &str, history: Option<u32>) -> Advice {
+    match history {
+        Some(history) => advice
+            .about(history)
+            .offer_after(purpose, &[Remedy::AbandonBackup]),
+        None => advice.note(&format!("{purpose}choose another place for spec.backup")),
+    }
+}
+
+pub(super) fn source_unknown() -> Advice {
+    let finding = "the volumes are those of a standby that was never promoted";
+    Advice::new(Cause::SourceUnknown, finding).offer(&[Remedy::NameSource])
+}
+
 /// Reason of the conditions while too few voters have data.
 pub const QUORUM_LOST: &str = "QuorumLost";
 /// Reason of the conditions while `spec.suspended` keeps the members stopped.
 pub const SUSPENDED: &str = "Suspended";
 pub(super) const KEEPS_THREE_VOTERS: &str = "the ensemble keeps three voters until one is ready with the new image and settings; to shrink first, take that change back";
 const NOT_FOLLOWING: &str = "waiting for the source's leader; if it runs, check that the members reach its ports, that it admits them, and that both sides agree on TLS. If it has lost data, their logs say so";
-const SOURCE_UNKNOWN: &str =
-    "the volumes are those of a standby that was never promoted; put spec.follow back";
-const DISK_BLOCKED: &str = "its disk is full or hangs, so it acknowledges no writes; if it is full, free some space or increase storage.size";
-const UNHEARD: &str = "its pod is ready, but it does not answer the operator; if this lasts, a network policy may be in the way";
 /// How many problems the one-line summary names.
 const TROUBLES_MAX: usize = 3;

@@ -1,9 +1,11 @@
 //! Computes the status from what was observed and planned. Pure: the time is an argument.
 
+mod advice;
 mod availability;
 mod backup;
 mod conditions;
 mod leader_changes;
+mod stall;
 mod summary;
 mod usage;
 mod warnings;
@@ -29,8 +31,9 @@ use crate::wanted::working::Working;
 
 pub use backup::NOT_RESTORED;
 pub use conditions::blocked;
-pub use conditions::{INVALID_SPEC, NEW_NODE_WITHIN, WAITS_FOR_TURN, with_wrong_manifest};
+pub use conditions::{INVALID_SPEC, WAITS_FOR_TURN, with_wrong_manifest};
 pub use leader_changes::LastPass;
+pub use stall::NEW_NODE_WITHIN;
 pub use warnings::EPHEMERAL_RISK;
 
 /// A point in time, as the status stores it.
@@ -52,7 +55,10 @@ pub fn compute(
         observed_generation: cluster.generation,
         observed_at: Some(Time(now)),
         summary: Summary::default(),
+        advice: Vec::new(),
         bound_storage: observed.bound_storage.clone(),
+        data_size: usage::data_size(observed, previous.data_size),
+        server_ids: observed.server_ids(),
         conditions: Vec::new(),
         members: observed.members.iter().map(member).collect(),
         leader: observed.leader().map(|id| id.0),
@@ -68,10 +74,7 @@ pub fn compute(
         working_template: working_template(cluster, desired, observed)
             .or_else(|| previous.working_template.clone()),
         claims_of: observed.claims_of.clone(),
-        config_version: observed
-            .committed
-            .as_ref()
-            .map(|committed| format!("{:x}", committed.version)),
+        config_version: config_version(observed),
         ready_voters: ready(observed, Role::Voter),
         ready_observers: ready(observed, Role::Observer),
         observers_replicas: observed.with_role(Role::Observer).count() as i32,
@@ -90,6 +93,7 @@ pub fn compute(
         updating: observed.turn == UpdateSlot::Ours,
         keeper: previous.keeper.clone(),
         operation: operation(observed, plan, previous, now),
+        progress: stall::progress(cluster, plan, previous, now),
         plan: plan_status(plan, trouble),
     };
     recovery::record(cluster, observed, plan, &mut status);
@@ -103,6 +107,7 @@ pub fn compute(
     standby::amend(cluster, observed, &mut facts);
     status.conditions = conditions::dated(facts, &status, previous, now);
     status.summary = summary::summary(cluster, observed, &status, &previous.summary);
+    status.advice = advice::collect(cluster, observed, plan, &status);
     status
 }
 
@@ -110,6 +115,10 @@ pub fn compute(
 fn working_template(cluster: &Cluster, desired: &Desired, observed: &Observed) -> Option<String> {
     let has_pods = observed.members.values().any(|it| it.pod.name.is_some());
     (has_pods && is_proven(desired, observed)).then(|| Working::record(cluster))
+}
+
+fn config_version(observed: &Observed) -> Option<String> {
+    Some(format!("{:x}", observed.committed.as_ref()?.version))
 }
 
 fn ready(observed: &Observed, role: Role) -> i32 {
@@ -121,8 +130,8 @@ fn ready(observed: &Observed, role: Role) -> i32 {
 
 fn plan_status(plan: &Plan, trouble: Option<&str>) -> PlanStatus {
     PlanStatus {
-        summary: plan.to_string(),
-        next: plan.next.as_ref().map(ToString::to_string),
+        summary: plan.explained(),
+        next: plan.next.as_ref().map(|_| plan.explained()),
         waiting: plan.waiting.as_ref().map(ToString::to_string),
         blocked_by: plan.blocked_by.clone(),
         last_error: trouble.map(str::to_owned),
@@ -261,18 +270,16 @@ fn operation(
         let is_over = plan.at_rest() || plan.waiting == Some(Reason::Suspended);
         return previous.operation.clone().filter(|_| !is_over);
     };
-    let message = step.to_string();
+    let message = plan.explained();
     match &previous.operation {
         Some(same) if same.message == message => Some(same.clone()),
         _ => Some(OperationStatus {
             kind: step.kind().into(),
+            cause: plan.cause.as_ref().map(|it| it.name().into()),
             member: step.member().map(|id| id.0),
             message,
             started_at: Time(now),
-            config_version_before: observed
-                .committed
-                .as_ref()
-                .map(|committed| format!("{:x}", committed.version)),
+            config_version_before: config_version(observed),
         }),
     }
 }

@@ -41,6 +41,55 @@ impl Working {
         Some(working.within(cluster))
     }
 
+    /// The manifest for the pod of an outgoing member, which keeps the choice of nodes that worked.
+    /// Its volume may be out of reach from the nodes that its successor is meant for.
+    pub fn on_former_nodes(
+        status: Option<&ZooKeeperEnsembleStatus>,
+        mut cluster: Cluster,
+    ) -> Cluster {
+        let Some(working) = Self::of(status, &cluster) else {
+            return cluster;
+        };
+        for (role, former) in [
+            (&mut cluster.voters, working.voters),
+            (&mut cluster.observers, working.observers),
+        ] {
+            role.pod.node_selector = former.pod.node_selector;
+            role.pod.affinity = former.pod.affinity;
+            role.pod.tolerations = former.pod.tolerations;
+            role.pod.topology_spread = former.pod.topology_spread;
+        }
+        cluster
+    }
+
+    /// The fields in which a manifest differs from the record.
+    pub(crate) fn edited_fields(
+        status: &ZooKeeperEnsembleStatus,
+        new: &Cluster,
+    ) -> Vec<&'static str> {
+        let Some(old) = Self::of(Some(status), new) else {
+            return Vec::new();
+        };
+        let in_a_role = |differs: fn(&RoleSpec, &RoleSpec) -> bool| {
+            differs(&old.voters, &new.voters) || differs(&old.observers, &new.observers)
+        };
+        let fields = [
+            ("image", old.image != new.image),
+            ("config", in_a_role(|a, b| a.config != b.config)),
+            ("resources", in_a_role(|a, b| a.resources != b.resources)),
+            (
+                "pod",
+                in_a_role(|a, b| a.pod != b.pod || a.overrides != b.overrides),
+            ),
+            ("sasl", old.sasl != new.sasl),
+            ("restartedAt", old.restarted_at != new.restarted_at),
+        ];
+        fields
+            .into_iter()
+            .filter_map(|(name, differs)| differs.then_some(name))
+            .collect()
+    }
+
     /// The current manifest, with this in place of its own templates.
     pub fn within(self, cluster: &Cluster) -> Cluster {
         let role = |working: RoleSpec, current: &RoleSpec| RoleSpec {

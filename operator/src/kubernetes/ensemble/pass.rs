@@ -155,7 +155,7 @@ async fn attempt<M: Members>(
         }
         let before = ensemble.status.clone().unwrap_or_default();
         let (cluster, problems) =
-            boxed(|| manifest::in_force(ctx, &ensemble, &seen, &mut memory.verdict, now)).await?;
+            boxed(|| manifest::in_force(ctx, &ensemble, &seen, memory, now)).await?;
         let Some(cluster) = &cluster else {
             let (generation, words) = (ensemble.metadata.generation, problems.unwrap_or_default());
             let status = blocked(&before, generation, INVALID_SPEC, &words, now);
@@ -277,7 +277,7 @@ async fn finish<M: Members>(
         if let Some(step) = &plan.next {
             tracing::Span::current().record("step", step.kind());
         }
-        let words = plan.to_string();
+        let words = plan.explained();
         if previous.plan.summary != words {
             tracing::info!("{words}");
         }
@@ -289,6 +289,7 @@ async fn finish<M: Members>(
         // Only the stored conditions say that the manifest is invalid.
         outcome.status.conditions.clone_from(&stored.conditions);
         outcome.status.summary.clone_from(&stored.summary);
+        outcome.status.advice.clone_from(&stored.advice);
     }
     if outcome.plan.next.is_none() {
         memory.published_step = None;

@@ -8,6 +8,7 @@ use kube::ResourceExt;
 
 use super::admission;
 use super::stopping::{delete, end};
+use crate::advice::Advice;
 use crate::backend::{BackendError, Class};
 use crate::kubernetes::api::ensemble::EnsembleApi;
 use crate::kubernetes::api::{ApiError, call};
@@ -17,7 +18,7 @@ use crate::kubernetes::parts::claims;
 use crate::kubernetes::parts::sasl::prepare_start;
 use crate::kubernetes::parts::secrets::ServerSecrets;
 use crate::kubernetes::seen::quota::Quota;
-use crate::kubernetes::seen::{Seen, condition, health, templates, trouble};
+use crate::kubernetes::seen::{Seen, condition, health, templates};
 use crate::membership::{Role, ServerId};
 use crate::observed::{Instance, Member, Observed, TroubleKind};
 use crate::plan::{is_untried, stays_behind};
@@ -114,11 +115,11 @@ impl Pods {
         let mut created = Vec::new();
         // If a quota has room for only some, voters get it.
         let (voters, others): (Vec<&ServerId>, Vec<_>) =
-            ids.iter().partition(|id| votes(observed, **id));
+            ids.iter().partition(|id| observed.votes(**id));
         for id in voters.into_iter().chain(others) {
             let started = match self
                 .voter_without_room(observed)
-                .filter(|_| !votes(observed, *id))
+                .filter(|_| !observed.votes(*id))
             {
                 Some((voter, _)) => Err(BackendError::Refused(format!(
                     "member {id} waits until the quota has room for member {voter}, which votes"
@@ -160,7 +161,7 @@ impl Pods {
         };
         let mut all = self.refused.iter().map(|(id, it)| (*id, it.words.as_str()));
         all.find(|(id, words)| {
-            votes(observed, *id) && waits(*id) && Quota::exceeded(words).is_some()
+            observed.votes(*id) && waits(*id) && Quota::exceeded(words).is_some()
         })
     }
 
@@ -259,9 +260,14 @@ impl Pods {
         };
         let spared = instead.or(spared.as_ref());
         let member = observed.members.get(&id);
-        let cluster = &spared
+        let mut cluster = spared
             .unwrap_or(cx.cluster)
             .with_log_volume(member.and_then(|it| it.has_log_volume));
+        // If such a pod has failed, the former nodes may be gone.
+        if member.is_some_and(Member::is_outgoing) && !self.updating.contains(&id) {
+            cluster = Working::on_former_nodes(cx.ensemble.status.as_ref(), cluster);
+        }
+        let cluster = &cluster;
         write_config(cx, cluster.clone(), observed, id, secrets).await?;
         // Recorded before the start: a member that may have run must never be mistaken for a new one.
         claims::note_started(cx, cluster, id).await?;
@@ -280,7 +286,9 @@ impl Pods {
             tracing::warn!(
                 "the rollout has stopped: member {id} gets the last template that worked"
             );
-            let hash = cx.desired.template(role).hash.clone();
+        }
+        let hash = cx.desired.template(role).hash.clone();
+        if spared.is_some() || pod.annotations().get(names::TEMPLATE_HASH) != Some(&hash) {
             pod.annotations_mut().insert(names::SPARED.into(), hash);
         }
         match self.create_pod(cx, id, &pod).await {
@@ -337,13 +345,10 @@ impl Refused {
         }
         member.instance = Instance::Failed;
         member.template_hash = Some(self.template_hash.clone());
-        let trouble = || trouble::trouble(TroubleKind::Scheduling, self.words.clone());
-        member.trouble.get_or_insert_with(trouble);
+        if member.trouble.is_none() {
+            member.set_trouble(TroubleKind::Scheduling, Advice::for_refusal(&self.words));
+        }
     }
-}
-
-fn votes(observed: &Observed, id: ServerId) -> bool {
-    observed.known().and_then(|it| it.role(id)) == Some(Role::Voter)
 }
 
 /// Checks that a pod that already exists is ours. If it was not found by its labels, someone has removed them, and
@@ -377,7 +382,7 @@ pub(crate) async fn render(
 }
 
 /// Writes a member's configuration. If it has a pod, the file names nothing that this pod does not mount.
-async fn write_config(
+pub(super) async fn write_config(
     cx: &EnsembleApi<'_>,
     mut cluster: Cluster,
     observed: &Observed,

@@ -183,10 +183,7 @@ pub fn observed(
     };
     let finished = |parts: &Parts<'_>| !health::is_unfinished(cluster, parts);
     for (id, parts) in parts.iter().filter(|(_, parts)| finished(parts)) {
-        let mut address = settings.address(cluster, *id);
-        if seen.services.contains(&names::member(&cluster.name, *id)) {
-            address.client_host = observed.services.hosts.get(id).cloned();
-        }
+        let address = member_address(cluster, settings, seen, &observed.services, *id);
         let mut member = health::member(cluster, desired, parts, seen, address, now);
         member.stages = stages::of_member(&cluster.name, *id, seen);
         let report = parts.pod.and_then(|_| reports.get(id));
@@ -206,6 +203,7 @@ pub fn observed(
             let wanted = desired.template(role);
             member.pod.trial = updates::trial(cluster, pod, seen, now);
             updates::note_resize(&mut member, (pod, config), wanted, seen, now);
+            updates::note_size(&mut member, pod, wanted, anew);
             templates::note_outdated_pod(cluster, &mut member, pod, anew);
         }
         if !member.retired {
@@ -218,10 +216,26 @@ pub fn observed(
     }
     find_memberships(&mut observed, cluster, &reports, &parts, address_of);
     recall_voters(&mut observed, cluster, &parts, seen, now);
+    outgoing::note_deletions(&mut observed, cluster, &parts, seen);
     find_stale_files(&mut observed, cluster, seen);
     templates::note_lack_of_room(&mut observed, seen, now);
     templates::note_outdated_service(&mut observed, desired, seen, status);
     Ok(observed)
+}
+
+/// A member's address. Clients get the name of its Service once that exists.
+fn member_address(
+    cluster: &Cluster,
+    settings: &Settings,
+    seen: &Seen,
+    services: &Services,
+    id: ServerId,
+) -> Address {
+    let mut address = settings.address(cluster, id);
+    if seen.services.contains(&names::member(&cluster.name, id)) {
+        address.client_host = services.hosts.get(&id).cloned();
+    }
+    address
 }
 
 fn note_answer(member: &mut Member, report: Option<&Report>) {
@@ -277,6 +291,7 @@ fn services(
     };
     Services {
         missing,
+        roles: BTreeMap::new(),
         hosts: parts.keys().copied().chain(existing).map(host).collect(),
         has_observers: seen.services.contains(&names::observers(name)),
         observers_address: Some(names::observers_address(name, &cluster.namespace, domain)),

@@ -3,7 +3,7 @@
 //! A volume may differ from the manifest without anybody's wish to move: it was expanded by hand, or an earlier release has accepted
 //! a smaller size. So only an edit counts, and each claim notes the last manifest that it has fitted.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
 use kube::ResourceExt;
@@ -16,7 +16,8 @@ use crate::crd::maintenance::REPLACE_ANNOTATION;
 use crate::crd::recovery::Phase;
 use crate::kubernetes::objects::claim::{order, parse_order};
 use crate::kubernetes::objects::names;
-use crate::observed::Outgoing;
+use crate::membership::{Role, ServerId};
+use crate::observed::{Observed, Outgoing};
 use crate::wanted::cluster::Cluster;
 use crate::wanted::validate::{Problem, bytes};
 
@@ -28,6 +29,28 @@ pub(super) fn of(cluster: &Cluster, parts: &Parts<'_>) -> Option<Outgoing> {
         .claims()
         .any(|it| must_move(cluster, it))
         .then_some(Outgoing::Storage)
+}
+
+/// Notes the former members of which nothing is left to delete. Another tool's finalizer may keep
+/// their claims for days.
+pub(super) fn note_deletions(
+    observed: &mut Observed,
+    cluster: &Cluster,
+    members: &BTreeMap<ServerId, Parts<'_>>,
+    seen: &Seen,
+) {
+    for (id, parts) in members {
+        let is_deleted = observed.known().is_some_and(|it| it.role(*id).is_none())
+            && parts.pod.is_none()
+            && parts
+                .claims()
+                .all(|it| it.metadata.deletion_timestamp.is_some())
+            && seen.file(&cluster.name, *id).is_none();
+        if let Some(member) = observed.members.get_mut(id).filter(|_| is_deleted) {
+            (member.retired, member.replaced, member.is_being_deleted) = (true, true, true);
+            (member.condemned, member.trouble) = (None, None);
+        }
+    }
 }
 
 /// The value of `Member::has_log_volume`. The claims of the first release do not say it, but their pods do.
@@ -84,11 +107,18 @@ pub(crate) fn check_edit(
         .members
         .iter()
         .filter_map(|it| Some(it.usage.as_ref()?.disk_bytes))
+        .chain(status.data_size.map(|it| it.disk_bytes))
         .max()
         .unwrap_or(0);
     let needed = used + used / 4 + LOG_FILE_BYTES;
-    moving.find_map(|claim| {
-        let [old, new] = [before, cluster].map(|it| &it.role(role(claim)).storage);
+    let observers = &cluster.observers;
+    let are_first =
+        before.observers.replicas == 0 && observers.replicas > 0 && !observers.storage.ephemeral;
+    let mut roles = moving
+        .map(|it| role(it))
+        .chain(are_first.then_some(Role::Observer));
+    roles.find_map(|role| {
+        let [old, new] = [before.holder_of_data(role), cluster.role(role)].map(|it| &it.storage);
         let [old_log, new_log] = [old, new].map(|it| it.log.as_ref().map(|log| &log.size));
         // The data's volume has more to hold if the log's goes.
         let old_size = Some(&old.size).filter(|_| old_log.is_none() || new_log.is_some());
@@ -103,9 +133,8 @@ pub(crate) fn check_edit(
             Some(Problem {
                 path: format!("spec.storage.{field}"),
                 message: format!(
-                    "{} cannot hold the data of the {}s; choose at least {}Mi",
+                    "{} cannot hold the data of the {role}s; choose at least {}Mi",
                     size.0,
-                    role(claim),
                     (needed >> 20) + 1
                 ),
             })
@@ -135,6 +164,17 @@ pub(crate) fn new_classes<'a>(cluster: &'a Cluster, seen: &Seen) -> BTreeSet<&'a
         .collect()
 }
 
+/// The classes of the volumes that would move to the default class.
+pub(crate) fn unnamed_classes<'a>(cluster: &Cluster, seen: &'a Seen) -> BTreeSet<&'a str> {
+    let moving = seen.claims.iter().filter(|it| {
+        must_move(cluster, it) && wanted(cluster, it).is_some_and(|(_, class)| class.is_none())
+    });
+    moving
+        .filter_map(|it| class(it))
+        .filter(|it| !it.is_empty())
+        .collect()
+}
+
 fn must_move(cluster: &Cluster, claim: &PersistentVolumeClaim) -> bool {
     let Some((size, wanted_class)) = wanted(cluster, claim).filter(|_| has_volume(claim)) else {
         return false;
@@ -149,7 +189,9 @@ fn must_move(cluster: &Cluster, claim: &PersistentVolumeClaim) -> bool {
     };
     // To name the default class, or to stop naming it, moves nothing.
     let has_class = [fitted_class, class(claim)].contains(&wanted_class)
-        || noted(names::ORDERED).is_some_and(|(_, it)| it == wanted_class);
+        || noted(names::ORDERED).is_some_and(|(_, it)| it == wanted_class)
+        || wanted_class.is_none()
+            && class(claim).is_some_and(|it| cluster.default_classes.contains(it));
     let shrinks =
         bytes(size) < bytes(&fitted_size) && bytes(size) < capacity(claim).and_then(bytes);
     !has_class || shrinks

@@ -31,12 +31,14 @@ pub(super) const CONCERNS: &[Concern] = &[
     shift,                        // the manifest asks for another stage of TLS
     dismiss,                      // members are surplus or lost
     super::start,                 // members are down
+    super::growth::concern,       // volumes or pods can grow without a restart
     rollout::resizing,            // a kubelet has yet to resize a pod
     restart,                      // members run with an old template or source
     super::grow,                  // volumes are too small
     reach_source,                 // no member has a leader
     super::rest,                  // members are not ready
     repair::rest,                 // a member needs help
+    repair::await_deletion,       // finalizers keep the claims of former members
     tls::rest,                    // certificates wait for others
     rollout::update_slot,         // only the operator's new release is missing
 ];
@@ -131,13 +133,19 @@ fn enlist(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
     let listed = observed.initial.clone().unwrap_or_default();
     let first = first_id(cluster.follow.as_ref(), &source(&record(observed).servers));
     let has_home = |id: &ServerId| observed.members.contains_key(id);
-    let mut free = (first..=SERVER_ID_MAX)
+    let mut free: Vec<ServerId> = (first..=SERVER_ID_MAX)
         .map(ServerId)
-        .filter(|id| !has_home(id) && !cluster.external.contains(id));
+        .filter(|id| !has_home(id) && !cluster.external.contains(id))
+        .collect();
     let [voters, observers] = [Role::Voter, Role::Observer].map(|role| {
         let mut ids: Vec<ServerId> = observed.with_role(role).collect();
         ids.sort_by_key(|id| Reverse((listed.role(*id).is_some(), observed.position(*id))));
-        let all = ids.into_iter().chain(free.by_ref());
+        let new = std::iter::from_fn(|| {
+            let id = observed.choose_id(role, free.iter().copied())?;
+            free.retain(|it| *it != id);
+            Some(id)
+        });
+        let all = ids.into_iter().chain(new);
         let mut ids: Vec<ServerId> = all.take(cluster.role(role).replicas).collect();
         ids.sort();
         ids
@@ -181,6 +189,7 @@ fn dismiss(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
         let is_due = !member.retired || member.replaced && data == Retention::Delete;
         match member.instance {
             Instance::Stopping => None,
+            _ if member.is_being_deleted => None,
             _ if suspension::needs_stop(member) => Some(Step::Stop { ids: vec![id] }),
             _ => is_due.then_some(Step::Retire { id, data }),
         }

@@ -294,6 +294,7 @@ pub fn worth_writing(
     let still = |status: &ZooKeeperEnsembleStatus, with_progress: bool| {
         let mut status = status.clone();
         status.observed_at = None;
+        status.data_size = status.data_size.filter(|_| with_progress);
         for member in status.members.iter_mut().filter(|_| !with_progress) {
             (member.zxid, member.lag, member.slow_write) = (None, None, None);
             member.usage = None;

@@ -121,7 +121,7 @@ fn an_outgoing_observer_whose_volume_is_on_the_former_nodes_stops_no_move() {
     pending.template_hash = Some(desired.observer.hash.clone());
     assert_eq!(
         plan(&to, &desired, &world).to_string(),
-        "create member 5 as a future voter"
+        "replace member 4: spec.storage has changed, and it is down or cannot write"
     );
     assert!(!stays_behind(&desired, &world, ServerId(1)));
 }

@@ -80,7 +80,14 @@ fn leave(
 ) -> Verdict {
     let surplus = |role: Role| surplus(cluster, observed, committed, role).into_iter();
     let gone = surplus(Role::Voter).chain(surplus(Role::Observer));
-    let gone: Vec<ServerId> = gone.filter(|id| committed.role(*id).is_none()).collect();
+    let mut gone = Vec::from_iter(gone);
+    // A voter whose claim was labelled as an observer's must not come back under its address.
+    for id in members(observed, committed, Role::Observer) {
+        if has_run_at_voters_address(observed, id) && !gone.contains(&id) {
+            gone.push(id);
+        }
+    }
+    gone.retain(|id| committed.role(*id).is_none());
     let instance = |id: &ServerId| observed.members.get(id).map(|member| member.instance);
     let running: Vec<ServerId> = gone
         .iter()
@@ -102,6 +109,16 @@ fn leave(
     };
     let data = safety::retention(cluster, observed, member);
     Verdict::Do(Step::Retire { id, data })
+}
+
+/// True if a member has run, and clients know its address as a voter's. A new observer gets such an
+/// id only if no other is free, and must then be able to join.
+fn has_run_at_voters_address(observed: &Observed, id: ServerId) -> bool {
+    observed.services.roles.get(&id) == Some(&Role::Voter)
+        && observed
+            .members
+            .get(&id)
+            .is_some_and(|it| it.instance != Instance::New)
 }
 
 /// Retires former voters that were restored from a backup, and keeps their data. It has an old membership, in which they
@@ -393,7 +410,8 @@ fn kept(cluster: &Cluster, observed: &Observed, role: Role) -> Option<ServerId> 
     let mut members = observed
         .members
         .iter()
-        .filter(|(id, _)| !cluster.external.contains(id) && !observed.recovery.is_former(**id));
+        .filter(|(id, _)| !cluster.external.contains(id) && !observed.recovery.is_former(**id))
+        .filter(|(id, _)| !has_run_at_voters_address(observed, **id));
     let kept = members.find(|(_, member)| role == Role::Observer && returns(member));
     kept.map(|(id, _)| *id)
 }

@@ -86,7 +86,7 @@ pub(super) fn stalled(
     if plan.waiting.is_none() && error.is_none() && !is_repeated {
         return None;
     }
-    // A member that has died is no operation. Then the time counts since the ensemble was last ready.
+    // A member that has died is no operation. Then the time counts since `Ready` last held.
     let operation = status.operation.as_ref().map(|it| &it.started_at);
     let unready = previous.condition("Ready", "False");
     let since = operation.or(unready.map(|it| &it.last_transition_time))?;

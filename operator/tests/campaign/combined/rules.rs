@@ -19,8 +19,8 @@ use crate::api_model::{World, bytes, tree_limit};
 /// What the rules remember of earlier passes.
 #[derive(Default)]
 pub struct Rules {
-    /// The writes in each volume's log, by the UID of its claim. A new member gets a snapshot, so its
-    /// log begins when it joins.
+    /// The writes in each volume's log, by the UID of its claim. A new member gets a snapshot, so
+    /// its log begins when it joins.
     logs: BTreeMap<String, Range<u64>>,
     /// The members' Services that a connect string has had for a voter.
     handed_out: BTreeSet<String>,

@@ -231,7 +231,7 @@ pub enum Reason {
         /// Why it is unsafe.
         why: Unsafe,
     },
-    /// The claims of these former members are deleted, but finalizers keep them.
+    /// The pods or claims of these former members are deleted, but finalizers keep them.
     Deleting(Vec<ServerId>),
     /// These voters are to go, but only their logs may have what the backup lacks.
     Backup(Vec<ServerId>),

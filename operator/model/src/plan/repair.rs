@@ -104,7 +104,9 @@ fn outgoing_and_down(observed: &Observed) -> impl Iterator<Item = (ServerId, &Co
     let members = observed
         .members
         .iter()
-        .filter(move |(_, it)| !it.retired && !is_of_use(it));
+        .filter(move |(_, it)| !it.retired && !is_of_use(it))
+        // One that has lost its vote and is ending leaves in the usual way.
+        .filter(|(id, it)| observed.votes(**id) || it.instance != Instance::Stopping);
     members.filter_map(|(id, it)| {
         let (why, is_idle) = match it.outgoing? {
             Outgoing::Requested => (&Condemned::Requested, it.is_idle()),
@@ -176,12 +178,12 @@ fn stop_retired(observed: &Observed, committed: &Membership) -> Verdict {
     unsettled(observed, committed).unwrap_or(Verdict::Do(Step::Stop { ids }))
 }
 
-/// Reports claims that are deleted, but still there.
+/// Reports pods and claims of former members that are deleted, but still there.
 pub(super) fn await_deletion(_: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
     let held = observed
         .members
         .iter()
-        .filter(|(_, it)| it.is_being_deleted);
+        .filter(|(_, it)| it.is_being_deleted || it.retired && it.held.is_some());
     super::for_all(held, |ids| Verdict::Wait(Reason::Deleting(ids)))
 }
 

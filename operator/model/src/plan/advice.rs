@@ -16,9 +16,9 @@ pub(crate) fn of_wait(observed: &Observed, reason: &Reason) -> Option<Advice> {
     let offer = |cause, remedy| Advice::new(cause, reason.to_string()).offer(&[remedy]);
     Some(match reason {
         Reason::Unsafe {
-            why: Unsafe::TrialFailed(id, _),
+            why: Unsafe::TrialFailed(id, container),
             ..
-        } => offer(Cause::TrialFailed, Remedy::CorrectSpec).of(*id),
+        } => trial_failed(*id, container),
         Reason::NoFreeId => offer(Cause::NoFreeId, Remedy::DeleteRetained),
         Reason::Condemned { id, hindrance, .. } => {
             let remedy = match hindrance {
@@ -67,6 +67,14 @@ pub(crate) fn of_wait(observed: &Observed, reason: &Reason) -> Option<Advice> {
         | Reason::Turn(_)
         | Reason::Seats(_) => return None,
     })
+}
+
+fn trial_failed(id: ServerId, container: &str) -> Advice {
+    let finding = format!("the container {container} of member {id} has restarted lately");
+    Advice::new(Cause::TrialFailed, finding)
+        .of(id)
+        .offer(&[Remedy::CorrectSpec])
+        .offer_after("if the cause lay elsewhere, ", &[Remedy::SkipTrial])
 }
 
 /// What is wrong with each member. A retired one matters only if an object of it cannot go.

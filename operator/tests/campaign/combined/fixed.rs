@@ -45,6 +45,8 @@ fn for_remedies() -> Vec<Run> {
     [
         "one-voter retain all-ids add-voters DeleteRetained",
         "damage Wait",
+        "one-voter used-volume claim-quota new-pool 184 SkipTrial",
+        "held-pod full-disk replace RemoveFinalizer",
         "backup bucket-away rest smaller AllowGap",
         "io-errors ReadLogs",
         "pause add-observer Unpause",

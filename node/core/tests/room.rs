@@ -39,6 +39,29 @@ fn the_judge_finds_each_mutant() {
     }
 }
 
+#[test]
+fn runaways_in_several_folders_leave_room_in_the_subtree_that_they_share() {
+    let mut world = World::new(0);
+    let mut fits = |path: &str, bytes| {
+        world.reconnect();
+        world
+            .write(&create(path, bytes, CreateMode::Persistent))
+            .is_none()
+    };
+    let folders = [
+        "/apps",
+        "/apps/jobs",
+        "/apps/mail",
+        "/apps/logs",
+        "/apps/billing",
+    ];
+    assert!(folders.iter().all(|path| fits(path, 0)));
+    for folder in &folders[1..4] {
+        assert!((0..100_000).any(|n| !fits(&format!("{folder}/n{n}"), 100)));
+    }
+    assert!(fits("/apps/billing/leader", 100));
+}
+
 const LIMIT: usize = 4 << 20;
 
 /// A session's first ephemeral node takes 48 bytes that only count once it is applied.

@@ -14,6 +14,9 @@
 //! The narrower an account, the earlier it ends. So a runaway is stopped before the accounts that it shares with its neighbours.
 //! And each may only take a fraction of what is left, as the queues of a network switch share its buffer. So something is left however
 //! many run away, and however often a new leader begins with a blank ledger.
+//!
+//! The same holds within a subtree. If half of the share of `/jobs` is used, the accounts that open below it get half of theirs. Otherwise
+//! two runaways there would leave nothing for a third application.
 
 use std::collections::BTreeMap;
 use std::hash::{BuildHasher, Hasher};
@@ -35,7 +38,7 @@ pub(super) struct Ledger {
 #[derive(Clone, Copy, Debug, Default)]
 struct Balance {
     bytes: usize,
-    /// The reserve that was left at the first charge. If the share shrank with the reserve, a runaway that is stopped would come to
+    /// The reserve that was left for it at the first charge. If the share shrank with the reserve, a runaway that is stopped would come to
     /// exceed the accounts of its neighbours, too.
     left_then: usize,
 }
@@ -45,6 +48,18 @@ pub(super) struct Accounts {
     session: u64,
     /// Each with the divisor of its share.
     places: Vec<(u64, usize)>,
+}
+
+impl Balance {
+    /// The bytes that it may reach, while this much of the reserve is left for it.
+    fn share(self, divisor: usize, left: usize) -> usize {
+        self.left_then.max(left) / divisor
+    }
+
+    /// What is left of the reserve for the next narrower account.
+    fn passes_on(self, divisor: usize, left: usize) -> usize {
+        self.share(divisor, left).saturating_sub(self.bytes) * divisor
+    }
 }
 
 impl Ledger {
@@ -109,22 +124,29 @@ impl Ledger {
 
     /// True if all these accounts can take more bytes, while this much of the reserve is left.
     pub(super) fn has_added_little(&self, accounts: &Accounts, bytes: isize, left: usize) -> bool {
-        let fits = |&(account, divisor): &(u64, usize)| {
-            let balance = self.get(account);
-            let share = balance.left_then.max(left) / divisor;
+        let fits = |balance: Balance, divisor, left_here| {
+            let share = balance.share(divisor, left_here);
             balance.bytes.saturating_add_signed(bytes) <= share.min(left / 2)
         };
-        let places_fit = accounts.places.iter().all(fits) || mutant!(NewSessionIsForgiven);
-        fits(&(accounts.session, FIRST_DIVISOR)) && places_fit && !mutant!(FullTreeRefusesAll)
+        let mut places = accounts.places.iter();
+        let left_below = places.try_fold(left, |left_here, &(account, divisor)| {
+            let balance = self.get(account);
+            fits(balance, divisor, left_here).then(|| balance.passes_on(divisor, left_here))
+        });
+        let places_fit = left_below.is_some() || mutant!(NewSessionIsForgiven);
+        let session = self.get(accounts.session);
+        fits(session, FIRST_DIVISOR, left) && places_fit && !mutant!(FullTreeRefusesAll)
     }
 
     pub(super) fn charge_session(&mut self, accounts: &Accounts, bytes: isize, left: usize) {
         self.charge(accounts.session, bytes, left);
     }
 
-    pub(super) fn charge_places(&mut self, accounts: &Accounts, bytes: isize, left: usize) {
-        for (account, _) in &accounts.places {
-            self.charge(*account, bytes, left);
+    pub(super) fn charge_places(&mut self, accounts: &Accounts, bytes: isize, mut left: usize) {
+        for &(account, divisor) in &accounts.places {
+            let left_below = self.get(account).passes_on(divisor, left);
+            self.charge(account, bytes, left);
+            left = left_below;
         }
     }
 

@@ -105,7 +105,21 @@ fn can_write(observed: &Observed) -> bool {
 
 fn of_backup(status: &ZooKeeperEnsembleStatus) -> Option<Advice> {
     let condition = status.condition(BACKED_UP, "False")?;
+    let says = |words| condition.message.contains(words);
     let (cause, remedy) = match condition.reason.as_str() {
+        // A shipper without a node has no log, and has not tried the bucket.
+        SHIPPING_FAILS if says("unbound") => {
+            let advice = Advice::new(Cause::VolumePending, &condition.message);
+            return Some(advice.offer_after("for spec.backup.volume, ", &[Remedy::CorrectStorage]));
+        }
+        SHIPPING_FAILS if says("cannot be scheduled") => {
+            let advice = Advice::new(Cause::Unschedulable, &condition.message);
+            return Some(
+                advice
+                    .offer(&[Remedy::MakeRoom])
+                    .note("it asks for spec.backup.resources"),
+            );
+        }
         SHIPPING_FAILS | BEHIND => (Cause::BackupFails, Remedy::RepairBackup),
         GAP | PROOF_FAILED => (Cause::BackupIncomplete, Remedy::RepairBackup),
         // Only members that run can hand over the missing writes.

@@ -228,15 +228,15 @@ impl TaskPods<'_> {
 
 /// The claim of a backup. It has no owner, and none of the labels by which people delete an ensemble's volumes.
 pub(crate) fn backup_claim(ensemble: &str, volume: &BackupVolume) -> PersistentVolumeClaim {
+    let mut annotations =
+        BTreeMap::from(names::NOT_ARGOS.map(|(key, value)| (key.into(), value.into())));
+    let ordered = super::claim::order(&volume.size, volume.storage_class.as_deref());
+    annotations.insert(names::ORDERED.into(), ordered);
     PersistentVolumeClaim {
         metadata: ObjectMeta {
             name: Some(names::backup_claim(ensemble)),
             labels: Some(BTreeMap::from([(names::BACKUP_OF.into(), ensemble.into())])),
-            annotations: Some(
-                names::NOT_ARGOS
-                    .map(|(key, value)| (key.into(), value.into()))
-                    .into(),
-            ),
+            annotations: Some(annotations),
             ..ObjectMeta::default()
         },
         spec: Some(PersistentVolumeClaimSpec {

@@ -14,6 +14,7 @@ use crate::crd::backup::BackupVolume;
 use crate::kubernetes::api::call;
 use crate::kubernetes::api::ensemble::EnsembleApi;
 use crate::kubernetes::members::Members;
+use crate::kubernetes::objects::claim::order;
 use crate::kubernetes::objects::names;
 use crate::kubernetes::objects::task::{TaskPods, backup_claim};
 use crate::kubernetes::seen::quota::{Quota, charge};
@@ -90,6 +91,8 @@ None => Ok(()),
         };
         let state = task::state(pod, pods(cx, observed).shipper().as_ref());
         match state {
+            // The scheduler quotes a claim that is deleted. Only the start of a pod makes another.
+            Task::Failing(why) if why.contains("persistentvolumeclaim \"") => Task::Outdated,
             Task::Running | Task::Failing(_)
                 if !cx.cluster.paused && self.keys.have_changed(cx, pod).await =>
             {
@@ -142,6 +145,17 @@ async fn start_shipper(cx: &EnsembleApi<'_>, observed: &Observed) -> Result<(), 
         return create_task(cx, pod, RESOURCES).await;
     };
     let claim = find_claim(cx, volume).await?;
+    if claim.metadata.deletion_timestamp.is_some() {
+        let words = format!(
+            "claim {} is being deleted; if that lasts, see its finalizers",
+            claim.name_any()
+        );
+        return Err(BackendError::Refused(words));
+    }
+    if waits_for_wrong_volume(&claim, volume) {
+        // A later pass makes it anew.
+        return cx.delete(&claim).await;
+    }
     Box::pin(follow_volume(cx, &mut pod, &claim)).await?;
     create_task(cx, pod, RESOURCES).await?;
     if storage::requested(&claim).and_then(bytes) >= bytes(&volume.size) {
@@ -186,6 +200,18 @@ async fn follow_volume(
         pod.spec.get_or_insert_default().node_selector = None;
     }
     Ok(())
+}
+
+/// True if the manifest was corrected before the claim got a volume. It holds nothing then, unless
+/// somebody has given it a source.
+fn waits_for_wrong_volume(claim: &PersistentVolumeClaim, volume: &BackupVolume) -> bool {
+    let wanted = order(&volume.size, volume.storage_class.as_deref());
+    let has_source = claim
+        .spec
+        .iter()
+        .any(|it| it.data_source.is_some() || it.data_source_ref.is_some());
+    let ordered = claim.annotations().get(names::ORDERED);
+    ordered.is_some_and(|it| *it != wanted) && !storage::has_volume(claim) && !has_source
 }
 
 /// The backup's claim, created if there is none yet.

@@ -165,6 +165,26 @@ fn a_backup_on_a_volume_grows_is_a_copy_and_outlives_the_ensemble() {
 }
 
 #[test]
+fn a_mistyped_class_of_the_backups_volume_can_be_corrected_but_a_bound_claim_stays() {
+    play(async || {
+        let mut sim = running(json!({})).await;
+        for (class, expected) in [
+            ("absent", "absent"),
+            ("standard", "standard"),
+            ("fixed", "standard"),
+        ] {
+            sim.edit(|spec| {
+                spec["backup"]["volume"] = json!({"size": "1Gi", "storageClass": class})
+            });
+            sim.steps(30).await?;
+            let claim = sim.object("persistentvolumeclaims", "backup-demo");
+            assert_eq!(claim["spec"]["storageClassName"], expected);
+        }
+        sim.until_said("the backup is up to date").await
+    });
+}
+
+#[test]
 fn a_backup_gets_no_account_or_claim_that_is_meant_for_others() {
     play(async || {
         let mut sim = applied(

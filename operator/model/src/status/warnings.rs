@@ -129,11 +129,19 @@ fn memory_pressure(cluster: &Cluster, observed: &Observed) -> Option<Advice> {
     );
     let hint =
         format!("this shows what is large: kubectl zke du / -e {name} -n {namespace} --super");
-    Some(
-        Advice::new(cause, finding)
-            .offer(&[Remedy::RaiseMemory, Remedy::DeleteZnodes])
-            .note(&hint),
-    )
+    let advice = Advice::new(cause, finding)
+        .offer(&[Remedy::RaiseMemory, Remedy::DeleteZnodes])
+        .note(&hint);
+    // A pod gets a template as a whole, so a new limit travels with the edit that is under way.
+    let is_held_up = observed
+        .members
+        .values()
+        .any(|it| it.keeps_data() && it.trouble.is_some());
+    let other_edit = observed.edited_fields.iter().find(|it| **it != "resources");
+    Some(match other_edit.filter(|_| is_held_up) {
+        Some(field) => advice.note(&format!("if the rollout of {field} is stuck, a higher limit waits with it, so correct or take back that edit, too")),
+        None => advice,
+    })
 }
 
 /// Asks the members, because a LimitRange or `memoryLimitInMb` can set a limit that `spec.resources` does not show. Only a kubelet evicts.

@@ -28,6 +28,7 @@ fn for_rules() -> Vec<Run> {
         "pod-quota add-observer full-memory RaiseMemory",
         "fixed-class full-disk ChangeClass",
         "local-class new-pool",
+        "bad-image rest full-memory RaiseMemory",
         "one-voter tiny-memory CorrectSpec",
         "one-voter suspend rest tiny-volumes Resume",
         "one-voter backup bucket-away rest smaller RepairBackup",

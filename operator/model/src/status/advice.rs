@@ -1,7 +1,8 @@
 //! `status.advice`: collects the causes behind the verdict, and sees that each has a remedy.
 
-use super::conditions::INVALID_SPEC;
-use super::summary::{BACKED_UP, BEHIND, GAP, PROOF_FAILED, SHIPPING_FAILS, SUSPENDED_BEHIND};
+use super::summary::{
+    BACKED_UP, BEHIND, GAP, INVALID_SPEC, PROOF_FAILED, SHIPPING_FAILS, SUSPENDED_BEHIND,
+};
 use super::{availability, warnings};
 use crate::advice::{Advice, Cause, Remedy};
 use crate::crd::ZooKeeperEnsembleStatus;

@@ -4,7 +4,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 
 use super::availability::{self, ADDRESS_MISSING};
 use super::stall::{OBJECT_HELD, stalled};
-use super::summary::{UPDATE_FAILING, judged};
+use super::summary::{INVALID_SPEC, UPDATE_FAILING, judged};
 use super::{Now, advice};
 use crate::advice::Cause;
 use crate::crd::ZooKeeperEnsembleStatus;
@@ -336,8 +336,6 @@ fn all_run(observed: &Observed) -> bool {
     members.all(|member| member.instance == Instance::Running)
 }
 
-/// Reason of the conditions while the manifest is invalid.
-pub const INVALID_SPEC: &str = "InvalidSpec";
 /// Reason of `ConfigInSync` while other ensembles get a new release first.
 pub const WAITS_FOR_TURN: &str = "WaitsForTurn";
 /// Members cannot report this before they serve.

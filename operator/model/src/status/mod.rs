@@ -31,9 +31,10 @@ use crate::wanted::working::Working;
 
 pub use backup::NOT_RESTORED;
 pub use conditions::blocked;
-pub use conditions::{INVALID_SPEC, WAITS_FOR_TURN, with_wrong_manifest};
+pub use conditions::{WAITS_FOR_TURN, with_wrong_manifest};
 pub use leader_changes::LastPass;
 pub use stall::NEW_NODE_WITHIN;
+pub use summary::INVALID_SPEC;
 pub use warnings::EPHEMERAL_RISK;
 
 /// A point in time, as the status stores it.

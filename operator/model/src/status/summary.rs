@@ -122,3 +122,5 @@ pub(super) const EXPANSION_PENDING: &str = "ExpansionPending";
 pub(super) const QUORUM_ON_ONE_NODE: &str = "QuorumOnOneNode";
 pub(super) const QUORUM_IN_ONE_ZONE: &str = "QuorumInOneZone";
 pub(super) const TOO_FEW_ZONES: &str = "TooFewZones";
+/// Reason of the conditions while the manifest is invalid.
+pub const INVALID_SPEC: &str = "InvalidSpec";

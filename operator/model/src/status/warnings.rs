@@ -9,7 +9,7 @@ use super::summary::{
 use crate::advice::{Advice, Cause, Remedy};
 use crate::crd::status::Finding;
 use crate::membership::ServerId;
-use crate::observed::Observed;
+use crate::observed::{Observed, Resize};
 use crate::plan::take_over::status::{KEPT, left_behind};
 use crate::plan::{are, leader, rebalance, zones};
 use crate::wanted::cluster::Cluster;
@@ -129,19 +129,25 @@ fn memory_pressure(cluster: &Cluster, observed: &Observed) -> Option<Advice> {
     );
     let hint =
         format!("this shows what is large: kubectl zke du / -e {name} -n {namespace} --super");
-    let advice = Advice::new(cause, finding)
-        .offer(&[Remedy::RaiseMemory, Remedy::DeleteZnodes])
-        .note(&hint);
-    // A pod gets a template as a whole, so a new limit travels with the edit that is under way.
-    let is_held_up = observed
-        .members
-        .values()
-        .any(|it| it.keeps_data() && it.trouble.is_some());
-    let other_edit = observed.edited_fields.iter().find(|it| **it != "resources");
-    Some(match other_edit.filter(|_| is_held_up) {
-        Some(field) => advice.note(&format!("if the rollout of {field} is stuck, a higher limit waits with it, so correct or take back that edit, too")),
-        None => advice,
-    })
+    let advice = Advice::new(cause, finding);
+    let advice = match awaits_rollout(observed) {
+        true => advice
+            .note("a higher limit takes effect only with the rollout that is under way, so get that going first")
+            .offer_after("meanwhile, ", &[Remedy::DeleteZnodes]),
+        false => advice.offer(&[Remedy::RaiseMemory, Remedy::DeleteZnodes]),
+    };
+    Some(advice.note(&hint))
+}
+
+/// True if voters are due for a restart that an absent member holds up. A pod gets a template as a
+/// whole, so more memory would wait with the other edit.
+fn awaits_rollout(observed: &Observed) -> bool {
+    let members = || observed.members.iter().filter(|(_, it)| it.keeps_data());
+    observed.edited_fields.iter().any(|it| *it != "resources")
+        && members().any(|(_, it)| !it.serves())
+        && members().any(|(id, it)| {
+            observed.votes(*id) && it.serves() && it.pod.resize == Resize::Impossible
+        })
 }
 
 /// Asks the members, because a LimitRange or `memoryLimitInMb` can set a limit that `spec.resources` does not show. Only a kubelet evicts.

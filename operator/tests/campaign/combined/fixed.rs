@@ -28,7 +28,7 @@ fn for_rules() -> Vec<Run> {
         "pod-quota add-observer full-memory RaiseMemory",
         "fixed-class full-disk ChangeClass",
         "local-class new-pool",
-        "bad-image rest full-memory RaiseMemory",
+        "bad-image rest full-memory 2 RaiseMemory",
         "one-voter tiny-memory CorrectSpec",
         "one-voter suspend rest tiny-volumes Resume",
         "one-voter backup bucket-away rest smaller RepairBackup",

@@ -48,23 +48,17 @@ pub(crate) async fn open_quorum_ports(
     // The lookups of all members run at the same time, and beside that for this server's ports.
     acceptors.spawn(gate.clone().keep_addresses_fresh());
     let listeners = bind_all(shared.clone(), Port::Quorum, retries).await?;
-    let serve = |links: Arc<quorum::LinkNumbers>| {
+    let serve = |links: quorum::LinkNumbers| {
         let (gate, shared, report) = (gate.clone(), shared.clone(), report.clone());
         move |listener| {
             let (gate, shared, report) = (gate.clone(), shared.clone(), report.clone());
             quorum::listen(gate, listener, shared, report, links.clone(), sync_limit)
         }
     };
-    acceptors.spawn(
-        Listeners::new(
-            shared.clone(),
-            Port::Quorum,
-            listeners,
-            serve(Arc::default()),
-        )
-        .follow(),
-    );
-    let relay = serve(Arc::new(quorum::LinkNumbers::relayed()));
+    let numbers = quorum::LinkNumbers::default();
+    let relay = serve(numbers.relayed());
+    acceptors
+        .spawn(Listeners::new(shared.clone(), Port::Quorum, listeners, serve(numbers)).follow());
     acceptors
         .spawn(Listeners::new(shared.clone(), Port::ObserverMaster, Vec::new(), relay).follow());
     let elections = bind_all(shared.clone(), Port::Election, retries).await?;

@@ -144,6 +144,8 @@ known:
 - observer.election.DelayMs
 - observer.reconnectDelayMs
 - observer.syncEnabled
+- observerMaster.minObservers
+- observerMaster.nearServers
 - observerMaster.sizeLimit
 - observerMasterPort
 - oraclePath

@@ -55,6 +55,7 @@ pub(super) fn pose_as_servers(addresses: &[SocketAddr]) -> Result<String> {
         protocol: PROTOCOL_VERSION,
         config_version: Zxid::ZERO,
         late_syncs: false,
+        wants_master: false,
     };
     let observer = Packet::ObserverInfo {
         accepted_epoch: Epoch(0),

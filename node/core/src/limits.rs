@@ -307,6 +307,15 @@ pub const OUTBOX_PAUSE_BYTES: usize = 256 * 1024;
 /// Once a connection's buffer has this many bytes, further events and answers to writes begin another one.
 pub const OUTBOX_PIECE_BYTES: usize = 8 * 1024;
 
+/// From this size on, the readers of a value share one copy of the reply. A smaller one is copied sooner than it is looked up.
+pub const SHARED_REPLY_BYTES: usize = 64 * 1024;
+
+/// From this many children on, the readers of a list share its encoding. The walk takes a cache miss or two for each child.
+pub const SHARED_REPLY_CHILDREN: usize = 100;
+
+/// Shared replies may take the clients' memory divided by this.
+pub const SHARED_REPLIES_PART: usize = 8;
+
 /// The largest buffer that a connection keeps after everything is sent.
 pub const OUTBOX_KEPT_BYTES: usize = 16 * 1024;
 
@@ -449,6 +458,9 @@ pub const REFUSED_LEARNER_PAUSE: Duration = Duration::from_secs(3);
 
 /// The most bytes of a learner's first packet. The sender is still unknown.
 pub const LEARNER_INFO_BYTES: usize = 4 * 1024;
+
+/// The snapshots that one server sends to observers at once. One keeps the link busy while the receiver of the other writes to its disk.
+pub const SNAPSHOTS_AT_ONCE: usize = 2;
 
 /// Connections to the quorum port. Each learner needs one. The protocol limits how many may wait to be admitted.
 pub const QUORUM_LINKS: usize = 1_024;

@@ -19,6 +19,7 @@ fn take_in_learner(leader: &mut Rig) {
             protocol: PROTOCOL_VERSION,
             config_version: Zxid::ZERO,
             late_syncs: false,
+            wants_master: false,
         },
     });
     leader.hear(Packet::AckEpoch {

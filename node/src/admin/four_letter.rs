@@ -9,7 +9,7 @@ use node_core::replica::confinement::Confinement;
 use node_core::replica::watch::WatchCounts;
 use zoo::answers::{
     CERTIFICATE, LAST_CHANGE, MEMBERSHIP, MODE, NOT_SERVING, PROPOSED_VERSION, SERVER_ID,
-    SHUTDOWN_DELAY, TRUSTED, ZXID,
+    SHORT_CONF, SHUTDOWN_DELAY, TRUSTED, ZXID,
 };
 use zoo::server_list::{HostPort, PeerAddress};
 
@@ -93,7 +93,12 @@ fn text(command: Command, argument: &[u8], shared: &Shared) -> String {
                 status.lines_without_leader()
             )
         }
-        Command::Conf => conf(shared, &status),
+        Command::Conf if argument == SHORT_CONF.as_bytes() => conf(
+            shared,
+            &status,
+            &short_membership(&status.config, status.my_id),
+        ),
+        Command::Conf => conf(shared, &status, &status.config),
         Command::Cons => connections(shared, details) + "\n",
         Command::Crst => {
             shared.reset_connections();
@@ -253,7 +258,7 @@ fn details(connection: &Connection) -> String {
     )
 }
 
-fn conf(shared: &Shared, status: &Status) -> String {
+fn conf(shared: &Shared, status: &Status, membership: &str) -> String {
     let config = &shared.config;
     let sessions = &config.sessions;
     let [data_dir, log_dir] = facts::dir_names(config);
@@ -309,7 +314,14 @@ fn conf(shared: &Shared, status: &Status) -> String {
     {
         line(PROPOSED_VERSION, &format!("{:x}", last_seen.version.0));
     }
-    text + MEMBERSHIP + " \n" + &status.config
+    text + MEMBERSHIP + " \n" + membership
+}
+
+/// The membership without the other observers.
+fn short_membership(whole: &str, my_id: impl Display) -> String {
+    let own = format!("server.{my_id}=");
+    let is_wanted = |line: &&str| !line.contains(":observer") || line.starts_with(&own);
+    Vec::from_iter(whole.lines().filter(is_wanted)).join("\n")
 }
 
 fn fingerprints(shared: &Shared, line: &mut impl FnMut(&str, &dyn Display)) {
@@ -363,4 +375,21 @@ fn mntr(shared: &Shared) -> String {
             .map(|(key, value)| (format!("zk_{key}"), value)),
         "\t",
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_short_membership_has_the_voters_the_server_itself_and_the_version() {
+        let lines = [
+            "server.1=a:2888:3888:participant;0.0.0.0:2181",
+            "server.4=b:2888:3888:observer",
+            "server.40=c:2888:3888:observer",
+            "version=100000003",
+        ];
+        let short = short_membership(&lines.join("\n"), 4);
+        assert_eq!(short, [lines[0], lines[1], lines[3]].join("\n"));
+    }
 }

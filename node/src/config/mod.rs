@@ -12,7 +12,7 @@ use node_core::member::ClientPolicy;
 use node_core::member::ProposalOptions;
 use node_core::peer::PeerOptions;
 use node_core::zxid::{ServerId, Zxid};
-use zoo::keys::{self, LOG_LEVEL, SESSION_GRACE, ZONE};
+use zoo::keys::{self, LOG_LEVEL, NEAR_SERVERS, SESSION_GRACE, ZONE};
 use zoo::network::Origins;
 
 use self::tls::{Accepts, Tls};
@@ -458,6 +458,7 @@ pub(crate) fn log_level(path: &Path) -> Result<Option<tracing::Level>, ConfigErr
 pub struct Live {
     pub(crate) zone: Option<String>,
     pub(crate) session_grace: u32,
+    pub(crate) near_servers: Vec<ServerId>,
 }
 
 impl Live {
@@ -474,6 +475,9 @@ impl Live {
             session_grace: value(SESSION_GRACE)
                 .and_then(|it| it.parse().ok())
                 .unwrap_or(0),
+            near_servers: value(NEAR_SERVERS)
+                .and_then(|it| keys::server_ids(&it))
+                .map_or(Vec::new(), |ids| ids.into_iter().map(ServerId).collect()),
         })
     }
 }

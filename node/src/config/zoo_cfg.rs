@@ -470,6 +470,9 @@ fn peer_options(values: &mut Values, role: Role) -> PeerOptions {
         standby: standby::read(values, Some(role)),
         forces_snapshots: values.flag("forceSnapshotSync"),
         has_relays,
+        masters_from: Some(values.count(zoo::keys::MIN_OBSERVERS) as usize)
+            .filter(|least| *least > 0),
+        max_snapshots: Some(values.count("leader.maxConcurrentSnapSyncs") as usize),
         observer_delay_ms: u64::from(election_ms)
             + u64::from(values.count("observer.reconnectDelayMs")),
     }

@@ -208,7 +208,8 @@ impl Driver {
         let quorum = self.shared.config.quorum.as_ref();
         let relay_port = quorum
             .and_then(|it| it.observer_master_port)
-            .filter(|_| link.is_relayed());
+            // Only voters open that port.
+            .filter(|_| link.is_relayed() && peer.config().is_voter(leader));
         let known = &self.shared.addresses;
         let addresses = addresses.iter().map(|a| {
             (

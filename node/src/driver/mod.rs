@@ -271,6 +271,7 @@ impl Driver {
             Message::MoveLeader(to, refusal) => self.move_leader(to, refusal).await?,
             Message::Configured(live) => {
                 self.server.set_session_grace(live.session_grace);
+                self.server.set_near_servers(live.near_servers);
                 if self.shared.config.access.extensions {
                     self.shared.replica.write().zone = live.zone.map(Into::into);
                 }

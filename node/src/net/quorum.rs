@@ -36,7 +36,7 @@ pub async fn listen(
     listener: TcpListener,
     shared: Arc<Shared>,
     report: Report,
-    numbers: Arc<LinkNumbers>,
+    numbers: LinkNumbers,
     ack_timeout: Duration,
 ) {
     let places = Arc::new(Semaphore::new(limits::QUORUM_LINKS));
@@ -45,7 +45,7 @@ pub async fn listen(
         let Ok(place) = places.clone().try_acquire_owned() else {
             return tracing::warn!(%learner, "too many connections to the quorum port: closed the newest");
         };
-        let id = numbers.next();
+        let id = numbers.next(&caller.greeting);
         tracing::debug!(%learner, ?id, "a learner connects");
         if let Err(error) = super::guard(caller.wire.socket(), ack_timeout) {
             return tracing::debug!(%learner, %error, "a learner's connection broke at once");
@@ -85,25 +85,26 @@ struct Arrived {
     input: BytesMut,
 }
 
-/// Numbers the accepted links.
-#[derive(Debug, Default)]
+/// Numbers the accepted links. Clones share the count.
+#[derive(Clone, Debug, Default)]
 pub struct LinkNumbers {
-    next: AtomicU64,
+    next: Arc<AtomicU64>,
     are_relayed: bool,
 }
 
 impl LinkNumbers {
-    /// Numbers for the port of an observer master.
-    pub(crate) fn relayed() -> Self {
+    /// The same count, for the port of an observer master.
+    pub(crate) fn relayed(&self) -> Self {
         Self {
             are_relayed: true,
-            ..Self::default()
+            ..self.clone()
         }
     }
 
-    fn next(&self) -> LinkId {
+    fn next(&self, greeting: &Packet) -> LinkId {
         let link = LinkId::accepted(self.next.fetch_add(1, Ordering::Relaxed));
-        if self.are_relayed {
+        let asks = matches!(greeting, Packet::ObserverInfo { info, .. } if info.wants_master);
+        if self.are_relayed || asks {
             link.relayed()
         } else {
             link

@@ -40,6 +40,7 @@ pub(crate) fn answers(ensemble: &Ensemble, id: i64, from: Ipv4Addr) -> [bool; 2]
         protocol: PROTOCOL_VERSION,
         config_version: Zxid::ZERO,
         late_syncs: false,
+        wants_master: false,
     };
     let accepted_epoch = Epoch(0);
     Packet::FollowerInfo {

@@ -274,6 +274,8 @@ pub const PROPOSED_VERSION: &str = "proposedVersion";
 pub const SHUTDOWN_DELAY: &str = "shutdownDelayMs";
 /// The most that a server's stop takes, in addition to that delay.
 pub const STOP_TIME: std::time::Duration = std::time::Duration::from_secs(30);
+/// Asks for `conf` without the lines of other observers. Servers that do not know this read only the word, and list all.
+pub const SHORT_CONF: &str = "conf short";
 /// In `conf`: the heading of the list of servers.
 pub const MEMBERSHIP: &str = "membership:";
 /// The start of the keys for TLS with clients.

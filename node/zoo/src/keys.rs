@@ -3,7 +3,7 @@
 //! The server reads its settings with this table, and the operator checks manifests with it. So a setting that the
 //! server would refuse never reaches a pod.
 
-use Allowed::{Decimal, Interval, Number, OneOf, Origins, Text, TrueFalse, YesNo};
+use Allowed::{Decimal, Interval, Number, OneOf, Origins, ServerIds, Text, TrueFalse, YesNo};
 use Support::{Meaningless, Never, Refused, Used};
 use std::time::Duration;
 
@@ -43,6 +43,8 @@ pub enum Allowed {
     Interval,
     /// Networks and host names, separated by commas.
     Origins,
+    /// Server ids, separated by commas.
+    ServerIds,
     /// Anything.
     Text,
 }
@@ -70,7 +72,7 @@ impl Allowed {
             Self::TrueFalse => ("true", "false"),
             Self::YesNo => ("yes", "no"),
             Self::Number(..) | Self::Decimal | Self::Interval => return None,
-            Self::OneOf(_) | Self::Origins | Self::Text => return None,
+            Self::OneOf(_) | Self::Origins | Self::ServerIds | Self::Text => return None,
         };
         let is = |word: &str| text.eq_ignore_ascii_case(word);
         is(yes).then_some(true).or(is(no).then_some(false))
@@ -86,6 +88,7 @@ impl Allowed {
             Self::OneOf(words) => words.iter().any(|word| word.eq_ignore_ascii_case(text)),
             Self::Interval => interval(text).is_some(),
             Self::Origins => network::Origins::parse(text).is_some(),
+            Self::ServerIds => server_ids(text).is_some(),
             Self::Text => true,
         }
     }
@@ -112,6 +115,7 @@ impl Allowed {
                 "addresses, networks such as 10.0.0.0/8, or host names, separated by commas"
                     .to_owned()
             }
+            Self::ServerIds => "server ids, separated by commas".to_owned(),
             Self::Text => "text".to_owned(),
         }
     }
@@ -185,6 +189,13 @@ pub fn decimal(text: &str) -> Option<f64> {
     text.parse().ok().filter(|n: &f64| n.is_finite())
 }
 
+/// Parses a list such as `2, 7`.
+#[must_use]
+pub fn server_ids(text: &str) -> Option<Vec<i64>> {
+    let ids = text.split(',').map(str::trim).filter(|it| !it.is_empty());
+    ids.map(|it| it.parse().ok()).collect()
+}
+
 /// Parses a time such as `90m`. Without a unit, it is in hours.
 #[must_use]
 pub fn interval(text: &str) -> Option<Duration> {
@@ -206,6 +217,12 @@ pub fn interval(text: &str) -> Option<Duration> {
 
 /// The key of the log's level. A running server follows it.
 pub const LOG_LEVEL: &str = "logLevel";
+/// The key of the number of observers from which on they learn from observer masters.
+pub const MIN_OBSERVERS: &str = "observerMaster.minObservers";
+
+/// The key of the observer masters in an observer's zone. A running server follows it.
+pub const NEAR_SERVERS: &str = "observerMaster.nearServers";
+
 /// The key of the zone that ClickHouse reads. A running server follows it, too.
 pub const ZONE: &str = "availabilityZone";
 /// The key that gives clients more time to find another server. A running server follows it, too.
@@ -342,6 +359,8 @@ keys! {
     "observer.reconnectDelayMs", "0", "milliseconds", Number(0, INT), Used, "The longest time that an observer waits before it connects again. The observers spread evenly over it.";
     "observer.election.DelayMs", "200", "milliseconds", Number(0, INT), Used, "Added to observer.reconnectDelayMs, so that the voters synchronize first. The default counts only with observerMasterPort.";
     "observerMasterPort", "0", "", Number(0, 65535), Used, "The port on which followers serve observers, so that the leader need not. Set the same one on all servers; 0 turns it off.";
+    "observerMaster.minObservers", "8", "observers", Number(0, INT), Used, "With this many observers, they learn from followers even without observerMasterPort, at the quorum port. With fewer, only a new observer gets its tree from a follower. 0 turns both off. Apache's server does not know this key.";
+    "observerMaster.nearServers", "", "", ServerIds, Used, "The voters and the first observer in this observer's zone. It learns from a follower among them, or else from that observer, which learns from the leader. A running server follows this key within initLimit. Apache's server does not know this key.";
     "observerMaster.sizeLimit", "33554432", "bytes", Number(0, INT), Meaningless("observers catch up from the transactions of commitLogCount, and from the log"), "The memory for transactions that a follower keeps for observers.";
     "standby", "false", "", TrueFalse, Used, "If true, this server observes an ensemble that does not list it, and keeps its own list of servers. Apache's server does not know this key.";
     "standby.promoteAt", "", "", Text, Used, "The zxid from which former standbys go on as an ensemble of their own, such as `0x1000000e0`. Apache's server does not know this key.";
@@ -522,7 +541,7 @@ keys! {
     "leader.nodelay", "true", "", TrueFalse, Meaningless("small packets are never held back"), "If true, the leader sends small packets at once.";
     "follower.nodelay", "true", "", TrueFalse, Meaningless("small packets are never held back"), "If true, a learner sends small packets at once.";
     "leader.ackLoggingFrequency", "1000", "transactions", Number(1, INT), Meaningless("acknowledgements are measured, not logged"), "How often the leader logs how long acknowledgements took.";
-    "leader.maxConcurrentSnapSyncs", "10", "learners", Number(1, INT), Meaningless("a snapshot is sent in small pieces straight from the tree, so no learner is turned away"), "How many learners can get a snapshot at the same time.";
+    "leader.maxConcurrentSnapSyncs", "10", "learners", Number(1, INT), Used, "How many learners can get a snapshot from one leader or observer master at the same time. Further observers wait in a queue, and voters never do. Beyond two, a snapshot begins only beside those that have taken initLimit, so that the first observers serve early.";
     "leader.maxConcurrentDiffSyncs", "100", "learners", Number(1, INT), Meaningless("differences are read from the log files, and no learner is turned away"), "How many learners can get a difference at the same time.";
     "leaderConnectDelayDuringRetryMs", "100", "milliseconds", Number(0, INT), DIALS, "The pause between two attempts to connect to the leader.";
     "leader.maxTimeToWaitForEpoch", "-1", "milliseconds", Number(-1, INT), Meaningless("a new leader waits 1.5 s for a quorum, and twice as long after each failure, up to initLimit"), "How long a new leader waits for a quorum.";

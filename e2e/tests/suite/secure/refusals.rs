@@ -48,6 +48,7 @@ fn server_ports(server: &Server) -> [Port; 2] {
         protocol: PROTOCOL_VERSION,
         config_version: Zxid::ZERO,
         late_syncs: false,
+        wants_master: false,
     };
     let mut learner = BytesMut::new();
     Packet::ObserverInfo {

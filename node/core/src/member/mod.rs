@@ -43,7 +43,7 @@ use crate::replica::Replica;
 use crate::replica::path;
 use crate::replica::tree::{DataTree, Restored};
 use crate::replica::watch::ConnectionId;
-use crate::zxid::{SessionId, Time, Zxid};
+use crate::zxid::{ServerId, SessionId, Time, Zxid};
 use connections::Connections;
 use local_sessions::LocalSessions;
 use pipeline::Pipeline;
@@ -220,6 +220,10 @@ impl Member {
     #[must_use]
     pub fn with_policy(self, policy: ClientPolicy) -> Self {
         Self { policy, ..self }
+    }
+
+    pub(crate) fn set_near_servers(&mut self, ids: Vec<ServerId>) {
+        self.peer.set_near_servers(ids);
     }
 
     /// The half that takes part in consensus.

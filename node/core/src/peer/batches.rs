@@ -4,6 +4,7 @@ use super::{Peer, Role, Roles};
 use crate::limits;
 use crate::peer::effect::{Input, Leave, LinkId};
 use crate::peer::local::Context;
+use crate::peer::zab::relay::Relay;
 use crate::proto::quorum::Packet;
 
 impl Peer {
@@ -38,7 +39,7 @@ impl Peer {
         };
         learner.link() == link
             && learner.is_broadcasting()
-            && self.roles.relay.is_none()
+            && self.roles.relay.as_ref().is_none_or(Relay::is_idle)
             && self.local.is_whole()
             && self.local.history.bytes() <= limits::BATCH_HISTORY_BYTES
     }

@@ -23,6 +23,7 @@ impl Roles {
         match &mut self.current {
             Role::Leading(leader) => return leader.own_digests(cx, digests),
             Role::Following(learner) | Role::Observing(learner) => {
+                learner.leave_master_if_diverged(cx.local)?;
                 learner.report_digests(cx, &digests)
             }
             Role::Looking(_) | Role::Settling | Role::Halted => {}

@@ -119,6 +119,11 @@ impl Peer {
         self.local.history.keep(count);
     }
 
+    /// Names the servers in this one's zone that may be its observer master.
+    pub fn set_near_servers(&mut self, ids: Vec<ServerId>) {
+        self.local.near_servers = ids;
+    }
+
     /// Limits the recent transactions in memory, and the tree that this server can hold. Both are in bytes.
     pub fn limit_memory(&mut self, history: usize, tree: Option<usize>) {
         self.local.history.keep_bytes = history;
@@ -207,7 +212,7 @@ struct Roles {
     current: Role,
     links_dialled: u64,
     early: EarlyLearners,
-    /// Set while this server is an observer master.
+    /// Set while this server serves under the leader itself, and so can be an observer master.
     relay: Option<Relay>,
 }
 
@@ -218,7 +223,7 @@ impl Roles {
             return;
         }
         let reason = leaving::reason_for(&input, self.leader(cx.local));
-        let outcome = match cx.local.options.has_relays {
+        let outcome = match cx.local.options.has_masters() {
             true => self.route_with_relay(cx, input),
             false => self.route(cx, input),
         };

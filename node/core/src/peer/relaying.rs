@@ -7,7 +7,7 @@ use crate::peer::zab::relay::Relay;
 use crate::proto::quorum::Packet;
 
 impl Roles {
-    /// Like [`route`](Self::route). A follower has a relay from the moment when it serves, so that it sees all requests.
+    /// Like [`route`](Self::route). A learner of the leader has a relay from the moment when it serves, so that it sees all requests.
     pub(super) fn route_with_relay(
         &mut self,
         cx: &mut Context<'_>,
@@ -21,8 +21,9 @@ impl Roles {
             }
             (None, input) => {
                 self.route(cx, input)?;
-                if let Role::Following(learner) = &self.current
+                if let Role::Following(learner) | Role::Observing(learner) = &self.current
                     && learner.is_broadcasting()
+                    && learner.relay.is_none()
                 {
                     self.relay = Some(Relay::new(learner.link(), learner.dialect));
                 }
@@ -40,6 +41,10 @@ impl Roles {
                     return self.leaders_packet(cx, link, packet);
                 }
                 self.sign_of_life(cx, link);
+            }
+            (Some(relay), Input::Batch { link, packets }) => {
+                relay.note_batch(&packets);
+                return self.batch(cx, link, packets);
             }
             (Some(relay), Input::Forward(forward)) => relay.ask_for_follower(forward, cx.effects),
             (Some(relay), mut input) => {

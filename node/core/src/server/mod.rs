@@ -255,6 +255,11 @@ impl Server {
         self.member.session_grace = timeouts;
     }
 
+    /// See [`Peer::set_near_servers`](crate::peer::Peer::set_near_servers).
+    pub fn set_near_servers(&mut self, ids: Vec<ServerId>) {
+        self.member.set_near_servers(ids);
+    }
+
     /// See [`Peer::limit_memory`](crate::peer::Peer::limit_memory).
     pub fn limit_memory(&mut self, history: usize, tree: Option<usize>) {
         self.member.limit_memory(history, tree);

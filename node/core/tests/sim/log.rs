@@ -38,6 +38,10 @@ pub(crate) struct Snapshot {
 }
 
 impl Snapshot {
+    pub(crate) fn is_for_learner(&self) -> bool {
+        matches!(self.purpose, Purpose::Learner(..))
+    }
+
     /// True if it is for this learner.
     pub(crate) fn is_for(&self, link: LinkId) -> bool {
         matches!(&self.purpose, Purpose::Learner(to, _) if *to == link)

@@ -1,5 +1,5 @@
-//! The judge for recovery. Damage, repairs, planned stops, restarts of all, reconfigurations, lost calls and slow links come
-//! together, and again and again. Beside the checkers of every run, these rules hold:
+//! The judge for recovery. Damage, repairs, planned stops, restarts of all, reconfigurations, lost calls, slow links and
+//! observer masters come together, and again and again. Beside the checkers of every run, these rules hold:
 //!
 //! 1. No repair discards a right tree, or the last right copy of a node. None relies on a voter that is stopping ([`crate::damage`]).
 //!    No snapshot replaces a right copy by a wrong one, unless the old tree is kept and the alert fires ([`crate::disputes`]).
@@ -47,7 +47,8 @@ pub(crate) fn run(seed: u64, traced: bool) -> Outcome {
     let mut rng = Rng::new(seed ^ 0x4ec0_7e47);
     let setup = Setup {
         voters: rng.pick(&[3, 3, 3, 5]).unwrap(),
-        observers: rng.range(0, 2) as i64,
+        // With four, two share a zone. Such runs take longer, so they are few.
+        observers: rng.range(0, 2) as i64 + if seed % 10 == 9 { 4 } else { 0 },
         observers_keep_disk: !rng.one_in(3),
         reconfig_enabled: rng.one_in(3),
         clients: 2,
@@ -57,6 +58,9 @@ pub(crate) fn run(seed: u64, traced: bool) -> Outcome {
     };
     run_seed(seed, &setup, traced, |world| {
         world.bandwidth.is_on = true;
+        if seed % 2 == 1 {
+            world.use_masters(seed);
+        }
         settle(world);
         // Busy clients take most of a run's time.
         world.mood = if rng.one_in(6) {
@@ -237,8 +241,17 @@ fn trees_become_equal(world: &mut World) -> bool {
 fn the_next_damage_is_repaired(world: &mut World) {
     // A fault that nobody has noticed yet may still cost an election.
     world.run_for(2 * SYNC_MS);
-    assert!(is_settled_within(world, RECOVERY_MS), "it does not settle");
-    compare(world, World::is_healthy);
+    loop {
+        assert!(is_settled_within(world, RECOVERY_MS), "it does not settle");
+        compare(world, World::is_healthy);
+        if are_equal(world) {
+            break;
+        }
+        // A write that was damaged just before the faults ended has been applied since the trees were equal.
+        if !trees_become_equal(world) {
+            return;
+        }
+    }
     let (leader, mut ids) = (world.leader().unwrap(), world.ids());
     // The same leader leaves an hour between two repairs of one server.
     ids.retain(|id| !world.checkers.repaired.contains(id));

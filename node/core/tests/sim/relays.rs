@@ -1,5 +1,7 @@
 //! Observer masters: observers behind a follower keep all guarantees, and spread evenly.
 
+use std::cell::Cell;
+
 use node_core::proto::client::Request;
 use node_core::zxid::ServerId;
 
@@ -25,6 +27,19 @@ fn observer_masters_keep_all_guarantees_under_faults() {
         run_seed(seed, &scenario.setup, traced, |world| {
             world.options.has_relays = true;
             world.options.observer_delay_ms = seed % 2 * 100;
+            scenario.run(world);
+        })
+    });
+}
+
+#[test]
+fn masters_at_quorum_ports_and_in_zones_keep_all_guarantees_under_faults() {
+    let (traced, name) = (setting("SIM_TRACE").is_some(), setting("SIM_SCENARIO"));
+    run_all(seeds(0..depth::pick(6, 600)), None, |seed| {
+        let mut scenario = Scenario::of(seed, name.as_deref());
+        scenario.setup.observers += 4;
+        run_seed(seed, &scenario.setup, traced, |world| {
+            world.use_masters(seed);
             scenario.run(world);
         })
     });
@@ -115,6 +130,119 @@ fn an_observer_stays_with_the_leader_until_a_follower_takes_it() {
     world.net.heal();
     world.run_for(2500);
     assert_eq!(observers_of_voters(&world), [3, 3, 0]);
+}
+
+/// Three voters in three zones, and nine observers that know their zones.
+fn in_zones(masters_from: usize) -> World {
+    let setup = Setup {
+        observers: 9,
+        ping_ms: 20,
+        ..THREE
+    };
+    let mut world = World::new(0, setup);
+    (world.steady, world.has_zones) = (true, true);
+    world.options.masters_from = Some(masters_from);
+    settle(&mut world);
+    world.mood = Mood::Quiet;
+    world.run_for(3000);
+    world
+}
+
+/// The server that each observer learns from.
+fn masters(world: &World) -> Vec<i64> {
+    let up = (4..=12).map(ServerId).filter(|id| world.is_up(*id));
+    let peers = up.map(|id| world.peer(id));
+    let serving = peers.filter(|it| it.is_serving());
+    let upstream = serving.filter_map(|it| it.observer_master().or(it.leader()));
+    upstream.map(|id| id.0).collect()
+}
+
+#[test]
+fn a_write_enters_each_zone_once_whoever_leads() {
+    let mut world = in_zones(9);
+    assert_eq!(masters(&world), [1, 2, 3, 1, 2, 6, 1, 2, 6]);
+    world.crash(LEADER);
+    world.run_for(3000);
+    assert_eq!(world.leader(), Some(ServerId(2)));
+    world.start(LEADER);
+    world.run_for(5000);
+    assert_eq!(masters(&world), [1, 2, 3, 1, 5, 3, 1, 5, 3]);
+}
+
+#[test]
+fn a_zone_falls_back_to_the_followers_while_its_first_observer_is_down() {
+    let mut world = in_zones(9);
+    world.crash(ServerId(6));
+    world.run_for(1500);
+    assert!(masters(&world).iter().all(|id| [1, 2].contains(id)));
+    assert_eq!(masters(&world).len(), 8);
+    world.start(ServerId(6));
+    world.run_for(5000);
+    assert_eq!(masters(&world), [1, 2, 3, 1, 2, 6, 1, 2, 6]);
+}
+
+#[test]
+fn a_few_observers_stay_with_the_leader() {
+    assert_eq!(masters(&in_zones(10)), [3; 9]);
+}
+
+/// Empties all observers, and starts them at once. Returns the most snapshots that each voter has sent at a time.
+fn join_at_once(world: &mut World) -> [usize; 3] {
+    // The recent transactions in memory must not reach back to the beginning.
+    for _ in 0..600 {
+        world.propose(LEADER);
+        world.run_for(2);
+    }
+    (4..=12).for_each(|id| world.empty_disk(ServerId(id)));
+    (4..=12).for_each(|id| world.start(ServerId(id)));
+    let most = Cell::new([0; 3]);
+    let all_serve = world.run_until(world.now + 5000, |it| {
+        let sending = |id| {
+            it.nodes[&ServerId(id)]
+                .snapshots
+                .iter()
+                .filter(|it| it.is_for_learner())
+                .count()
+        };
+        most.set([1, 2, 3].map(|id| most.get()[id as usize - 1].max(sending(id))));
+        it.is_healthy()
+    });
+    assert!(all_serve);
+    most.get()
+}
+
+#[test]
+fn new_observers_queue_for_the_followers_snapshots() {
+    for (allowed, at_once) in [(10, 2), (1, 1)] {
+        let mut world = World::new(
+            0,
+            Setup {
+                observers: 9,
+                ..THREE
+            },
+        );
+        world.steady = true;
+        world.options.masters_from = Some(100);
+        world.options.max_snapshots = Some(allowed);
+        settle(&mut world);
+        world.mood = Mood::Quiet;
+        assert_eq!(join_at_once(&mut world), [at_once, at_once, 0]);
+    }
+}
+
+#[test]
+fn without_masters_they_queue_at_the_leader() {
+    let mut world = World::new(
+        0,
+        Setup {
+            observers: 9,
+            ..THREE
+        },
+    );
+    world.steady = true;
+    settle(&mut world);
+    world.mood = Mood::Quiet;
+    assert_eq!(join_at_once(&mut world), [0, 0, 2]);
 }
 
 #[test]

@@ -29,6 +29,7 @@ pub(crate) fn run(seed: u64, traced: bool) -> Outcome {
     run_seed(seed, &scenario.setup, traced, |world| {
         world.note(|| format!("{scenario:?}"));
         world.options.has_relays = seed % 4 == 3;
+        world.options.masters_from = (seed % 4 == 1).then_some(1);
         begin(world);
         scenario.run(world);
         world.mood = Mood::Wild;

@@ -106,6 +106,8 @@ pub(crate) struct World {
     pub(crate) owed: Owed,
     /// The options of the servers that start from now on.
     pub(crate) options: PeerOptions,
+    /// True if the servers know that those with the same id modulo three share a zone.
+    pub(crate) has_zones: bool,
     policies: BTreeMap<ServerId, ClientPolicy>,
 }
 
@@ -176,6 +178,7 @@ impl World {
             last_requests: BTreeMap::new(),
             owed: Owed::default(),
             options: PeerOptions::default(),
+            has_zones: false,
             policies: BTreeMap::new(),
         };
         for id in (1..=all).map(ServerId) {
@@ -195,6 +198,15 @@ impl World {
         for (index, client) in self.clients.iter_mut().enumerate() {
             client.accepts_read_only = index % 3 != 2;
         }
+    }
+
+    /// Lets observers learn through the quorum ports of others, before they start. The seed chooses how.
+    pub(crate) fn use_masters(&mut self, seed: u64) {
+        let mut rng = Rng::new(seed ^ 0x0b5e_77e2);
+        // With the largest number, only empty observers call a master.
+        self.options.masters_from = rng.pick(&[1, 1, 3, 100]);
+        self.options.max_snapshots = rng.pick(&[1, 10]);
+        self.has_zones = !rng.one_in(3);
     }
 
     pub(crate) fn policy(&self, id: ServerId) -> ClientPolicy {
@@ -256,6 +268,10 @@ impl World {
             ..self.options
         };
         let mut peer = Peer::with_options(config, options, recovered, now);
+        if self.has_zones {
+            let all = (1..=self.setup.voters + self.setup.observers).map(ServerId);
+            peer.set_near_servers(all.filter(|it| it.0 % 3 == id.0 % 3).collect());
+        }
         if self.keeps_little {
             peer.keep_recent(3);
             // So learners also apply commits before UPTODATE.

@@ -102,6 +102,7 @@ impl LearnerInfo {
             protocol: Dialect::LATEST.protocol(),
             config_version,
             late_syncs: false,
+            wants_master: false,
         }
     }
 

@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 
-use super::client::write_frame;
+use super::client::{OpCode, write_frame};
 use super::data::{Id, SessionTimeout};
 use super::txn::TxnHeader;
 use crate::jute::{self, DecodeError, Jute, Reader};
@@ -84,17 +84,23 @@ pub struct LearnerInfo {
     pub config_version: Zxid,
     /// True if `sync` is appended, as in release `f096d7d7`.
     pub late_syncs: bool,
+    /// True if `mstr` is appended: this observer knows that it calls no leader, and asks for an observer master. Without that, a
+    /// follower must not answer at its quorum port, because the caller would take it for the leader.
+    pub wants_master: bool,
 }
 
 impl Jute for LearnerInfo {
     const MIN_LEN: usize = 20;
 
     fn read(input: &mut Reader) -> Result<Self, DecodeError> {
+        let (id, protocol, config_version) = (input.read()?, input.read()?, input.read()?);
+        let rest = input.rest();
         Ok(Self {
-            id: input.read()?,
-            protocol: input.read()?,
-            config_version: input.read()?,
-            late_syncs: input.rest() == LATE_SYNCS.to_be_bytes()[..],
+            id,
+            protocol,
+            config_version,
+            late_syncs: rest == LATE_SYNCS.to_be_bytes()[..],
+            wants_master: rest == WANTS_MASTER.to_be_bytes()[..],
         })
     }
 
@@ -104,9 +110,13 @@ impl Jute for LearnerInfo {
         self.config_version.write(out);
         if self.late_syncs {
             LATE_SYNCS.write(out);
+        } else if self.wants_master {
+            WANTS_MASTER.write(out);
         }
     }
 }
+
+const WANTS_MASTER: i32 = i32::from_be_bytes(*b"mstr");
 
 /// A proposed transaction, with the exact bytes of its log entry.
 #[derive(Clone, PartialEq, Eq)]
@@ -125,6 +135,8 @@ impl std::fmt::Debug for Proposal {
 
 /// The type of a reconfiguration in a transaction's header.
 const RECONFIG: [u8; 4] = 16i32.to_be_bytes();
+/// The same for the end of a session.
+const CLOSE_SESSION: [u8; 4] = (OpCode::CloseSession as i32).to_be_bytes();
 /// The length of a transaction's header. Its last field is the type.
 const TXN_HEADER_LEN: usize = 32;
 
@@ -132,6 +144,14 @@ impl Proposal {
     /// The transaction's header.
     pub fn header(&self) -> Result<TxnHeader, DecodeError> {
         Reader::new(self.data.clone()).read()
+    }
+
+    /// The session that the transaction ends, if it ends one. This decodes nothing else.
+    #[must_use]
+    pub fn closed_session(&self) -> Option<SessionId> {
+        let header: &[u8; TXN_HEADER_LEN] = self.data.first_chunk()?;
+        let session = SessionId(i64::from_be_bytes(*header.first_chunk()?));
+        header.ends_with(&CLOSE_SESSION).then_some(session)
     }
 
     /// The text of the new configuration, if this is a reconfiguration. This is all that the protocol itself needs to

@@ -72,8 +72,20 @@ pub struct PeerOptions {
     pub forces_snapshots: bool,
     /// True if followers serve the observers ("observerMasterPort").
     pub has_relays: bool,
+    /// The number of observers from which on they learn from observer masters even without that port, at their quorum ports. With
+    /// any number, an empty observer gets its tree from one.
+    pub masters_from: Option<usize>,
+    /// The most learners that get a snapshot at the same time ("leader.maxConcurrentSnapSyncs"). Voters never wait.
+    pub max_snapshots: Option<usize>,
     /// The longest time that an observer waits before it connects again.
     pub observer_delay_ms: u64,
+}
+
+impl PeerOptions {
+    /// True if this server may be an observer master, or learn from one.
+    pub(crate) fn has_masters(&self) -> bool {
+        self.has_relays || self.masters_from.is_some()
+    }
 }
 
 /// The surroundings of one step of a role.
@@ -163,6 +175,8 @@ pub(crate) struct Local {
     pub(crate) noted_mismatch: Option<bool>,
     /// True once this server was told to stop.
     pub(crate) is_stopping: bool,
+    /// The servers in this one's zone that may be its observer master.
+    pub(crate) near_servers: Vec<ServerId>,
     /// The lists that the others have sent with their votes.
     lists: BTreeMap<ServerId, List>,
     /// The last warning about each other server.
@@ -187,6 +201,7 @@ impl Local {
         } = recovered;
         let observer = config.is_observer();
         let keeps_disk = config.keeps_disk(last_seen_config.as_ref());
+        let copied_to = copied_before_start(&config, options, accepted_epoch, last_zxid);
         // If its disk was lost, so were the promises it made before the restart. It then waits until no leader can
         // still rely on one.
         let remembers = keeps_disk && standing == Standing::Whole;
@@ -234,9 +249,10 @@ impl Local {
             has_served: false,
             options,
             tree_limits: BTreeMap::new(),
-            copied_to: copied_before_start(options, accepted_epoch, last_zxid),
+            copied_to,
             noted_mismatch: None,
             is_stopping: false,
+            near_servers: Vec::new(),
             lists: BTreeMap::new(),
             warned: BTreeMap::new(),
         }
@@ -247,6 +263,11 @@ impl Local {
         if self.warned.insert(about, line.clone()).as_ref() != Some(&line) {
             effects.push(Effect::Warn(line));
         }
+    }
+
+    /// True if the last digest in a transaction was not this server's.
+    pub(crate) fn has_mismatch(&self) -> bool {
+        self.noted_mismatch == Some(true)
     }
 
     /// Notes the successor in a farewell. It is waited for as long as a silent leader would be, even if it has led a moment ago.
@@ -444,11 +465,20 @@ impl Local {
 }
 
 /// The part of a history on disk that may be a copy. Only the last leader's own transactions are certain to have come from it,
-/// unless an observer master has passed them on.
-fn copied_before_start(options: PeerOptions, accepted: Epoch, last: Zxid) -> Zxid {
-    match options.has_relays {
-        _ if mutant!(RestartForgetsCopies) => Zxid::ZERO,
-        true => last,
-        false => last.min(accepted.start()),
+/// unless an observer master has passed them on. A voter can have had one only before the last reconfiguration.
+fn copied_before_start(
+    config: &PeerConfig,
+    options: PeerOptions,
+    accepted: Epoch,
+    last: Zxid,
+) -> Zxid {
+    let relayed_to = match options.has_masters() {
+        true if options.has_relays || config.is_observer() => last,
+        true => config.config.version,
+        false => Zxid::ZERO,
+    };
+    match mutant!(RestartForgetsCopies) {
+        true => Zxid::ZERO,
+        false => last.min(accepted.start().max(relayed_to)),
     }
 }

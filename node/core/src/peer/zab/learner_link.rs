@@ -56,8 +56,8 @@ pub(crate) struct LearnerLink {
     pub(crate) silent_at: Time,
     /// The last transaction that it had when it connected, if it has told that.
     pub(crate) last_txn: Option<TxnHeader>,
-    /// True if it gets a snapshot, or a long DIFF instead. It cannot answer pings until it has loaded that.
-    pub(crate) gets_snapshot: bool,
+    /// Since when it gets a snapshot, or a long DIFF instead. It cannot answer pings until it has loaded that.
+    pub(crate) snapshot_since: Option<Time>,
     /// The last proposal that it acknowledged before NEWLEADER.
     pub(crate) early_ack: Option<Zxid>,
     /// Watches its answers to pings, once it serves.
@@ -95,7 +95,7 @@ impl LearnerLink {
             state,
             silent_at,
             last_txn: None,
-            gets_snapshot: false,
+            snapshot_since: None,
             early_ack: None,
             silence: Silence::new(now),
             pings: VecDeque::new(),
@@ -247,7 +247,8 @@ impl LearnerLink {
     /// True if it does not answer pings though it has little to do before this leader serves. Then the leader may need others,
     /// or others its followers. With each setback it gets more time.
     pub(crate) fn is_mute(&self, now: Time, local: &Local) -> bool {
-        let is_loading = self.state == LearnerState::AwaitingNewLeaderAck && self.gets_snapshot;
+        let is_loading =
+            self.state == LearnerState::AwaitingNewLeaderAck && self.snapshot_since.is_some();
         let answers =
             self.dialect.has(Extension::EarlyPings) && self.expects_pings() && !is_loading;
         let ms = local

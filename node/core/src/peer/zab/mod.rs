@@ -12,6 +12,7 @@ pub(crate) mod learner_link;
 mod lease;
 pub(crate) mod proposals;
 pub(crate) mod relay;
+mod snapshot_queue;
 pub(crate) mod sync;
 
 /// The configuration in a proposal, or `None` if it is no reconfiguration.

@@ -3,8 +3,8 @@
 use super::history::History;
 use super::learner_link::{LearnerLink, LearnerState};
 use crate::peer::effect::{Effect, LinkId};
-use crate::peer::local::Context;
 use crate::peer::local::standing::NO_HISTORY;
+use crate::peer::local::{Context, Local};
 use crate::proto::dialect::Extension;
 use crate::proto::quorum::Packet;
 use crate::proto::txn::TxnHeader;
@@ -108,6 +108,13 @@ pub(crate) fn plan_sync(
     SyncPlan::Snapshot
 }
 
+/// True if the transactions in memory do not bring a learner up to date.
+pub(crate) fn needs_snapshot(local: &Local, last_zxid: Zxid, committed: Zxid) -> bool {
+    let start = local.current_epoch.start();
+    local.options.forces_snapshots
+        || plan_sync(last_zxid, &local.history, committed, start) == SyncPlan::Snapshot
+}
+
 /// Sends a learner what its history lacks. Committed transactions go with their commits; uncommitted ones go only to
 /// followers.
 pub(crate) fn send_history(
@@ -188,7 +195,7 @@ fn send_snapshot(
     committed: Zxid,
 ) -> Zxid {
     let (history, start) = (&cx.local.history, cx.local.current_epoch.start());
-    learner.gets_snapshot = true;
+    learner.snapshot_since = Some(cx.now);
     let applied = history.applied();
     // Apache's learners keep their log, and their next start replays whatever follows the snapshot's zxid. The start of
     // our epoch names the same tree, and comes after all that they have from earlier leaders.

@@ -8,6 +8,7 @@ use crate::peer::effect::{Effect, Leave, LinkId, Notice, RoleInfo};
 use crate::peer::local::{Context, Local};
 use crate::peer::zab::learner_link::{LearnerLink, LearnerState};
 use crate::peer::zab::proposals::Proposals;
+use crate::peer::zab::snapshot_queue::SnapshotSlots;
 use crate::peer::zab::sync::{send_history, send_new_leader};
 use crate::proto::election::PeerState;
 use crate::proto::quorum::Packet;
@@ -193,13 +194,20 @@ impl Leader {
                 _ => None,
             })
             .collect();
+        let mut slots = SnapshotSlots::left_by(cx, self.learners.values());
         for (link, last_zxid) in waiting {
-            self.synchronize(cx, link, last_zxid);
+            self.synchronize(cx, link, last_zxid, &mut slots);
         }
     }
 
-    /// Sends a learner what it lacks, then NEWLEADER. From then on it gets every new proposal.
-    fn synchronize(&mut self, cx: &mut Context<'_>, link: LinkId, last_zxid: Zxid) {
+    /// Sends a learner what it lacks, then NEWLEADER, unless it must queue for a snapshot. From then on it gets every new proposal.
+    fn synchronize(
+        &mut self,
+        cx: &mut Context<'_>,
+        link: LinkId,
+        last_zxid: Zxid,
+        slots: &mut SnapshotSlots,
+    ) {
         let Some(learner) = self.learners.get_mut(&link) else {
             return;
         };
@@ -210,6 +218,9 @@ impl Leader {
         } else {
             history.last()
         };
+        if !slots.admit(cx, learner, (last_zxid, committed)) {
+            return;
+        }
         let give_up_at = cx.now.after(cx.local.timing.init_ms());
         send_history(cx, link, learner, last_zxid, committed, give_up_at);
         // Likewise, the last seen configuration takes effect when the leader is established. A later one must be

@@ -259,7 +259,7 @@ impl Leader {
         }
         self.drop_overdue(cx)?;
         self.check_hearing(cx.now, cx.local)?;
-        if matches!(self.phase, Phase::Synchronization) {
+        if matches!(self.phase, Phase::Synchronization | Phase::Broadcast(_)) {
             self.synchronize_waiting(cx);
         }
         if self.ping_at <= cx.now {
@@ -477,6 +477,7 @@ impl Leader {
                 return self.advance(cx);
             }
             self.activate_learner(cx, link);
+            self.synchronize_waiting(cx);
             return match early_ack {
                 Some(zxid) => self.ack(cx, link, zxid),
                 None => Ok(()),

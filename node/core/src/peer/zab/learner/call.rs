@@ -58,8 +58,8 @@ impl Learner {
     }
 
     pub(crate) fn link_up(&mut self, cx: &mut Context<'_>, link: LinkId) {
-        if let Some(follower) = self.search.probed_by(link) {
-            let packet = self.greeting(cx.local, follower);
+        if let Some(probed) = self.search.probed_by(link) {
+            let packet = self.greeting(cx.local, probed);
             return cx.effects.send(link, packet);
         }
         if link != self.link || self.state != State::AwaitingLink {
@@ -90,10 +90,11 @@ impl Learner {
     }
 
     fn greeting(&self, local: &Local, to: ServerId) -> Packet {
-        let (accepted_epoch, info) = (
-            local.accepted_epoch,
-            LearnerInfo::offer(local.my_id, local.version_for(to)),
-        );
+        let accepted_epoch = local.accepted_epoch;
+        let info = LearnerInfo {
+            wants_master: to != self.leader,
+            ..LearnerInfo::offer(local.my_id, local.version_for(to))
+        };
         match self.observer {
             true => Packet::ObserverInfo {
                 accepted_epoch,

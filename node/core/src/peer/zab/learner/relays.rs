@@ -1,24 +1,29 @@
 //! An observer's choice among the observer masters.
 //!
-//! The followers get the observers in turn, by the order of their ids. So each observer has its own follower without asking
-//! anybody. If that one does not take it, it tries the others, and then the leader. Later it moves to its own. That disconnects
-//! its clients, so it first asks on a second connection if it would be taken.
+//! Each observer has its own master without asking anybody: see [`own_master`]. If that one does not take it, it tries the
+//! followers, and then the leader. Later it moves to its own. That disconnects its clients, so it first asks on a second connection
+//! if it would be taken.
+//!
+//! An empty observer gets the tree from a master, too, but does not serve there. Only the leader can confirm that a history is
+//! whole, so it goes on to the leader, which has no more to send than the last few writes.
 
 use super::Learner;
 use crate::peer::cause::LeaveCause;
 use crate::peer::effect::{Effect, Effects, Leave, LinkId};
 use crate::peer::local::{Context, Local};
 use crate::proto::quorum::Packet;
-use crate::zxid::{ServerId, Time};
+use crate::zxid::{ServerId, Time, Zxid};
 
-/// The search for a follower to learn from.
+/// The search for a master to learn from.
 #[derive(Debug)]
 pub(super) struct Search {
     /// The time of the first call.
     since: Time,
     /// The number of calls that went to the followers in turn.
     turns: usize,
-    /// The second connection, and the follower at its other end.
+    /// True until an observer that has begun empty has a master's tree.
+    pub(super) wants_tree: bool,
+    /// The second connection, and the server at its other end.
     probe: Option<(LinkId, ServerId)>,
     /// When to look for a better server next.
     pub(super) probe_at: Time,
@@ -26,20 +31,24 @@ pub(super) struct Search {
 
 impl Search {
     pub(super) fn new(since: Time, local: &Local) -> Self {
-        let probe_at = match local.options.has_relays && local.only_observes() {
+        let has_masters = local.options.has_masters() && local.only_observes();
+        let probe_at = match has_masters {
             true if local.is_whole() => since.after(local.timing.init_ms()),
             true => since.after(local.timing.beat_ms()),
             false => Time(u64::MAX),
         };
+        let is_empty = !local.is_whole() && local.history.last() == Zxid::ZERO;
         Self {
             since,
             turns: 0,
+            // A standby checks its source, which takes the leader's word.
+            wants_tree: has_masters && is_empty && !local.is_standby(),
             probe: None,
             probe_at,
         }
     }
 
-    /// The follower to call now; `None` for the leader. That also gets every second attempt after a setback, because it may need this
+    /// The master to call now; `None` for the leader. That also gets every second attempt after a setback, because it may need this
     /// server's promise.
     pub(super) fn choose(
         &mut self,
@@ -48,26 +57,31 @@ impl Search {
         leader: ServerId,
     ) -> Option<ServerId> {
         let search_ms = local.timing.connect_ms;
-        if !may_use_relay(local) || local.setbacks % 2 == 1 || self.since.after(search_ms) <= now {
+        let wants_master = may_use_relay(local) && (self.wants_tree || prefers_master(local));
+        if !wants_master || local.setbacks % 2 == 1 || self.since.after(search_ms) <= now {
             return None;
         }
         let (all, rank) = (followers(local, leader), rank(local));
         let is_up = |id: &ServerId| local.links.get(id) != Some(&false) && !local.avoids(now, *id);
         let up: Vec<_> = all.iter().copied().filter(is_up).collect();
-        // Right after an election, its own follower may need a moment until it serves.
+        // Right after an election, its own master may need a moment until it serves.
         if self.since.after(search_ms / 2) <= now {
             self.turns += 1;
             return in_turn(&up, rank + self.turns);
         }
-        Some(in_turn(&all, rank)?)
-            .filter(is_up)
-            .or_else(|| in_turn(&up, rank / all.len()))
+        let own = own_master(local, leader);
+        if own == leader && !self.wants_tree && local.setbacks == 0 {
+            return None;
+        }
+        Some(own)
+            .filter(|id| *id != leader && is_up(id))
+            .or_else(|| in_turn(&up, rank.checked_div(all.len())?))
     }
 
     pub(super) fn probed_by(&self, link: LinkId) -> Option<ServerId> {
         self.probe
             .filter(|(own, _)| *own == link)
-            .map(|(_, follower)| follower)
+            .map(|(_, master)| master)
     }
 
     pub(super) fn close(&self, effects: &mut Effects) {
@@ -76,27 +90,41 @@ impl Search {
 }
 
 impl Learner {
-    /// Calls a follower that would be better than the present server, if there is one.
+    /// Calls a server that would be better than the present one, if there is one.
     pub(super) fn probe(&mut self, cx: &mut Context<'_>, new_link: LinkId) {
         self.search.close(cx.effects);
         self.search.probe = None;
-        if !self.is_broadcasting() || !may_use_relay(cx.local) {
+        if !self.is_broadcasting() || !may_use_relay(cx.local) || !prefers_master(cx.local) {
             self.search.probe_at = cx.now.after(cx.local.timing.beat_ms());
             return;
         }
         self.search.probe_at = cx.now.after(cx.local.timing.init_ms());
-        // Any follower is better than the leader.
-        let turn = self.relay.map_or(self.search.turns, |_| 0);
-        self.search.turns += 1;
-        let better = in_turn(&followers(cx.local, self.leader), rank(cx.local) + turn);
-        if let Some(follower) = better.filter(|it| Some(*it) != self.relay) {
-            let link = new_link.relayed();
-            self.search.probe = Some((link, follower));
-            cx.effects.push(Effect::Dial {
-                leader: follower,
-                link,
-            });
+        let (own, present) = (
+            own_master(cx.local, self.leader),
+            self.relay.unwrap_or(self.leader),
+        );
+        if own == present {
+            return;
         }
+        // Any follower is better than the leader, so every second probe from there goes to one of them in turn.
+        let turns = self.search.turns;
+        self.search.turns += 1;
+        let other = in_turn(
+            &followers(cx.local, self.leader),
+            rank(cx.local) + turns / 2 + 1,
+        );
+        let better = other
+            .filter(|_| self.relay.is_none() && turns % 2 == 1)
+            .unwrap_or(own);
+        let link = match better == self.leader {
+            true => new_link,
+            false => new_link.relayed(),
+        };
+        self.search.probe = Some((link, better));
+        cx.effects.push(Effect::Dial {
+            leader: better,
+            link,
+        });
     }
 
     /// Handles a packet on another connection than the one that this server learns from.
@@ -107,29 +135,61 @@ impl Learner {
         packet: &Packet,
     ) -> Result<(), Leave> {
         match (self.search.probed_by(link), packet) {
-            (Some(follower), Packet::LeaderInfo { epoch, .. }) if *epoch >= self.epoch => {
+            (Some(better), Packet::LeaderInfo { epoch, .. }) if *epoch >= self.epoch => {
                 // An observer opens its election connections only in an election, so what it knows of this one is outdated.
-                cx.local.links.retain(|id, is_up| *id != follower || *is_up);
-                Err(Leave::Look(
-                    LeaveCause::NewRole,
-                    format!("moves to observer master {follower}"),
-                ))
+                cx.local.links.retain(|id, is_up| *id != better || *is_up);
+                let why = match better == self.leader {
+                    true => "moves to the leader, to be its zone's observer master".into(),
+                    false => format!("moves to observer master {better}"),
+                };
+                Err(Leave::Look(LeaveCause::NewRole, why))
             }
             _ => Ok(()),
         }
     }
+
+    /// Leaves an observer master if this server's tree differs. Only the leader compares trees, and orders a repair.
+    pub(crate) fn leave_master_if_diverged(&self, local: &Local) -> Result<(), Leave> {
+        if self.relay.is_some() && self.is_broadcasting() && local.has_mismatch() {
+            let why = "its tree differs, so it asks the leader";
+            return Err(Leave::look(LeaveCause::NewRole, why));
+        }
+        Ok(())
+    }
 }
 
-/// True if a follower can stand in for the leader. Only the leader can confirm a history, or give a server its vote.
+/// True if a master can stand in for the leader. Only the leader can give a server its vote.
 pub(super) fn may_use_relay(local: &Local) -> bool {
-    local.options.has_relays && local.only_observes() && local.is_whole()
+    local.only_observes() && !local.configs.is_voter(local.my_id)
+}
+
+/// True if this observer is to serve behind a master.
+fn prefers_master(local: &Local) -> bool {
+    let are_many = |least: usize| observers(local).count() >= least && !local.is_standby();
+    let is_wanted = local.options.has_relays || local.options.masters_from.is_some_and(are_many);
+    is_wanted && local.is_whole() && !local.has_mismatch()
+}
+
+/// The server that this observer should learn from. The followers in its zone get the observers in turn, by the order of their ids.
+///
+/// Suppose voters 1, 2 and 3 have a zone each, and 3 leads. Its zone has no follower, and its observers 6, 9 and 12 must neither
+/// burden the leader nor each fetch the writes from another zone. So 6 learns from the leader, and 9 and 12 learn from 6.
+fn own_master(local: &Local, leader: ServerId) -> ServerId {
+    let (all, rank) = (followers(local, leader), rank(local));
+    let is_near = |id: &ServerId| local.near_servers.contains(id);
+    let near: Vec<_> = all.iter().copied().filter(is_near).collect();
+    let first_near = observers(local).find(is_near);
+    let near_observer = first_near.map(|id| if id == local.my_id { leader } else { id });
+    in_turn(&near, rank)
+        .or(near_observer)
+        .or_else(|| in_turn(&all, rank))
+        .unwrap_or(leader)
 }
 
 /// How long a server waits before it calls again. Observers spread evenly over the configured delay.
 pub(super) fn delay_ms(local: &Local) -> u64 {
-    let config = local.configs.committed();
-    let observers = config.members().count() - config.voters().count();
-    match local.has_served && local.only_observes() && !local.configs.is_voter(local.my_id) {
+    let observers = observers(local).count();
+    match local.has_served && may_use_relay(local) {
         true => local.options.observer_delay_ms * (rank(local) as u64 + 1) / (observers as u64 + 1),
         false => 0,
     }
@@ -144,13 +204,15 @@ fn followers(local: &Local, leader: ServerId) -> Vec<ServerId> {
         .collect()
 }
 
+fn observers(local: &Local) -> impl Iterator<Item = ServerId> {
+    let config = local.configs.committed();
+    let ids = config.members().map(|(id, _)| id);
+    ids.filter(|id| !config.is_voter(*id))
+}
+
 /// The number of observers with a lower id.
 fn rank(local: &Local) -> usize {
-    let config = local.configs.committed();
-    config
-        .members()
-        .filter(|(id, _)| *id < local.my_id && !config.is_voter(*id))
-        .count()
+    observers(local).filter(|id| *id < local.my_id).count()
 }
 
 fn in_turn(servers: &[ServerId], turn: usize) -> Option<ServerId> {

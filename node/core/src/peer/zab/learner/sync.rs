@@ -282,6 +282,12 @@ impl Learner {
     }
 
     pub(super) fn up_to_date(&mut self, cx: &mut Context<'_>) -> Result<(), Leave> {
+        if self.relay.is_some() && !cx.local.is_whole() {
+            // It has only fetched the tree.
+            self.search.wants_tree = false;
+            self.reconnect(cx);
+            return Ok(());
+        }
         self.state = State::Broadcasting;
         #[cfg(feature = "mutants")]
         let applied = cx.local.history.applied();

@@ -3,12 +3,13 @@
 use super::{Observer, Relay, Sessions, Turns};
 use crate::peer::cause::DropCause;
 use crate::peer::effect::LinkId;
-use crate::peer::local::Context;
+use crate::peer::local::{Context, Local};
 use crate::peer::zab::learner_link::{LearnerLink, LearnerState};
+use crate::peer::zab::snapshot_queue::SnapshotSlots;
 use crate::peer::zab::sync::{send_history, send_new_leader, shared_end};
 use crate::proto::dialect::Extension;
 use crate::proto::quorum::{LearnerInfo, Packet};
-use crate::zxid::Epoch;
+use crate::zxid::{Epoch, Zxid};
 
 impl Relay {
     /// Takes the next step with an observer, or closes its connection if the packet does not fit.
@@ -56,6 +57,7 @@ impl Relay {
                 if learner.dialect.has(Extension::Leases) {
                     observer.ping(cx, link);
                 }
+                self.synchronize_waiting(cx);
             }
             // Learners ack NEWLEADER again after UPTODATE.
             (LearnerState::Active, Packet::Ack(_)) => {}
@@ -95,28 +97,57 @@ impl Relay {
         );
     }
 
-    /// Sends the history to the observers that wait for it. One that has more of this epoch waits until the follower has caught
-    /// up. Otherwise it would have to drop committed transactions.
+    /// Sends the history to the observers that wait for it, as far as the queue for snapshots allows.
     pub(super) fn synchronize_waiting(&mut self, cx: &mut Context<'_>) {
-        let committed = cx.local.history.applied();
-        for (&link, Observer { learner, .. }) in &mut self.observers {
-            if let LearnerState::AwaitingEpochQuorum { last_zxid, .. } = learner.state
-                && last_zxid <= committed.max(cx.local.current_epoch.start())
-            {
-                let (give_up_at, config) =
-                    (learner.silent_at, cx.local.configs.committed().clone());
-                send_history(cx, link, learner, last_zxid, committed, give_up_at);
+        let learners = || self.observers.iter().map(|(link, it)| (*link, &it.learner));
+        let waits = |(link, it)| Some((link, awaits_history(it, cx.local)?));
+        let waiting: Vec<_> = learners().filter_map(waits).collect();
+        if waiting.is_empty() {
+            return;
+        }
+        let mut slots = SnapshotSlots::left_by(cx, learners().map(|(_, it)| it));
+        let (committed, config) = (
+            cx.local.history.applied(),
+            cx.local.configs.committed().clone(),
+        );
+        for (link, last_zxid) in waiting {
+            let Some(Observer { learner, .. }) = self.observers.get_mut(&link) else {
+                continue;
+            };
+            // It has got a vote while it waited.
+            if cx.local.configs.is_voter(learner.id) {
+                self.drop_link(link, DropCause::NeedsLeader, cx.effects);
+            } else if slots.admit(cx, learner, (last_zxid, committed)) {
+                send_history(cx, link, learner, last_zxid, committed, learner.silent_at);
                 send_new_leader(cx, link, learner, &config);
             }
         }
     }
 }
 
-/// True if an observer can learn from this follower. A voter needs the leader, and one that knows more needs another server.
+/// The end of an observer's history, if it waits for the rest. One that has more of this epoch waits until the follower has caught
+/// up. Otherwise it would have to drop committed transactions.
+pub(super) fn awaits_history(learner: &LearnerLink, local: &Local) -> Option<Zxid> {
+    let LearnerState::AwaitingEpochQuorum { last_zxid, .. } = learner.state else {
+        return None;
+    };
+    (last_zxid <= local.history.applied().max(local.current_epoch.start())).then_some(last_zxid)
+}
+
+/// True if an observer can learn from this server. A voter needs the leader, and one that knows more needs another server.
 fn admits(cx: &mut Context<'_>, accepted: Epoch, info: &LearnerInfo) -> bool {
-    let configs = &cx.local.configs;
-    configs.committed().is_voter(cx.local.my_id)
-        && !configs.is_voter(info.id)
+    can_be_master(cx.local)
+        && info.id != cx.local.my_id
+        && !cx.local.configs.is_voter(info.id)
         && accepted <= cx.local.current_epoch
         && !cx.local.is_behind_list_of(info, cx.effects)
+}
+
+/// A master reads its log for an observer that falls behind, and must not spread a tree that differs from the leader's.
+fn can_be_master(local: &Local) -> bool {
+    local.configs.committed().member(local.my_id).is_some()
+        && local.is_whole()
+        && local.keeps_disk
+        && !local.is_standby()
+        && !local.has_mismatch()
 }

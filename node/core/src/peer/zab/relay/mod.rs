@@ -1,4 +1,5 @@
-//! An observer master: a follower that serves observers, so that the leader need not (docs/reference/protocol.md §4.10).
+//! An observer master: a follower that serves observers, so that the leader need not (docs/reference/protocol.md §4.10). An observer
+//! that learns from the leader itself can do the same, and counts as a follower here.
 //!
 //! ```text
 //!   leader ──PROPOSAL, COMMIT, PING──► follower ──INFORM, PING──► observers
@@ -63,6 +64,11 @@ impl Relay {
         self.upstream
     }
 
+    /// True if no observer needs to hear of each commit.
+    pub(crate) fn is_idle(&self) -> bool {
+        self.observers.is_empty()
+    }
+
     /// The observers that serve clients.
     pub(crate) fn active(&self) -> impl Iterator<Item = &LearnerLink> {
         self.observers
@@ -98,11 +104,11 @@ impl Relay {
         effects.extend(links.map(Effect::CloseLink));
     }
 
-    /// Extends the deadline of an observer that has been sent the history. One that is ahead of the whole ensemble would wait for
-    /// that forever, and answer pings. Once it is dropped, it asks the leader.
+    /// Extends the deadline of an observer that has been sent the history, or is in the queue for it. One that is ahead of the whole
+    /// ensemble would wait for that forever, and answer pings. Once it is dropped, it asks the leader.
     pub(crate) fn sign_of_life(&mut self, now: Time, local: &Local, link: LinkId) {
         if let Some(Observer { learner, .. }) = self.observers.get_mut(&link)
-            && learner.forwarding()
+            && (learner.forwarding() || joining::awaits_history(learner, local).is_some())
         {
             learner.silent_at = now.after(learner.limit_ms(local));
         }
@@ -130,9 +136,16 @@ impl Relay {
     /// Tells the observers of a packet from the leader, which the follower has handled.
     pub(crate) fn pass_on(&mut self, cx: &mut Context<'_>, packet: &Packet) {
         match *packet {
-            Packet::Commit(zxid) => self.inform(cx, zxid, Packet::Inform),
-            Packet::CommitAndActivate { zxid, leader } => self.inform(cx, zxid, |proposal| {
-                Packet::InformAndActivate { proposal, leader }
+            Packet::Commit(zxid) | Packet::Inform(Proposal { zxid, .. }) => {
+                self.inform(cx, zxid, Packet::Inform)
+            }
+            Packet::CommitAndActivate { zxid, leader }
+            | Packet::InformAndActivate {
+                proposal: Proposal { zxid, .. },
+                leader,
+            } => self.inform(cx, zxid, |proposal| Packet::InformAndActivate {
+                proposal,
+                leader,
             }),
             Packet::Ping { .. } => self.ping(cx),
             Packet::Farewell(_) => {
@@ -178,6 +191,7 @@ impl Relay {
         for link in silent.map(|(link, _)| *link).collect::<Vec<_>>() {
             self.drop_link(link, DropCause::Silent, cx.effects);
         }
+        self.synchronize_waiting(cx);
         for (link, observer) in &mut self.observers {
             observer.ping(cx, *link);
         }

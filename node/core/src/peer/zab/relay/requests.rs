@@ -133,6 +133,18 @@ impl Relay {
         true
     }
 
+    /// Notes packets that the follower takes in one step, while there are no observers. A session whose end is proposed can write
+    /// no more, so its owner need not wait for the commit to be forgotten.
+    pub(crate) fn note_batch(&mut self, packets: &[Packet]) {
+        for packet in packets {
+            if let Packet::Proposal(it) | Packet::Inform(it) = packet
+                && let Some(session) = it.closed_session()
+            {
+                self.requests.owners.remove(&session);
+            }
+        }
+    }
+
     /// Notes a transaction of which the observers have been informed.
     pub(super) fn committed(&mut self, cx: &mut Context<'_>, proposal: Proposal) {
         // The member halts this server if a transaction cannot be decoded.

@@ -155,6 +155,10 @@ mutants! {
     SnapshotIsNeverDisputed,
     /// A restart ends the alert about a mismatch.
     MismatchForgotten,
+    /// An observer without a disk gets a vote, and its new disk lacks the note of its mismatch.
+    NewDiskLacksMismatch,
+    /// An order to start over counts as a repair, although it has never arrived.
+    LostOrderCounts,
     /// A server that was told to stop answers the question for its digest.
     StoppingVoterVouches,
     /// Its earlier answer still counts.

@@ -29,7 +29,7 @@ pub(crate) struct Damage {
     /// True once a leader has asked for digests.
     pub(crate) was_asked: bool,
     /// The last transaction for which each server has told its digest while nobody had told it to stop.
-    vouched: BTreeMap<ServerId, Zxid>,
+    pub(crate) vouched: BTreeMap<ServerId, Zxid>,
 }
 
 /// A transaction as it was before any damage.
@@ -129,13 +129,18 @@ impl World {
         self.start(id);
     }
 
+    fn is_master_of(&self, master: ServerId, other: ServerId) -> bool {
+        self.is_up(other) && self.peer(other).observer_master() == Some(master)
+    }
+
     /// Follows the comparison of trees, by the packets that a server sends.
     pub(crate) fn watch_repairs(&mut self, from: ServerId, to: ServerId, packet: &Packet) {
         match *packet {
             Packet::Health(Health::Digest(zxid, _)) if !self.nodes[&from].is_stopping => {
                 self.damage.vouched.insert(from, zxid);
             }
-            Packet::Ping { .. } => {
+            // An observer master also sends pings of its own.
+            Packet::Ping { .. } if !self.is_master_of(from, to) => {
                 let node = self.nodes.get_mut(&from).unwrap();
                 node.knows_of_mismatch |= node.differs && node.serving && !node.leads;
             }

@@ -191,6 +191,16 @@ fn a_repair_leaves_the_ensemble_able_to_make_the_next() {
     tell(&repairs::ONE_AFTER_THE_OTHER);
 }
 
+#[test]
+fn an_observer_that_gets_a_disk_notes_its_mismatch_there() {
+    tell(&repairs::PROMOTED_WHILE_ODD);
+}
+
+#[test]
+fn an_order_to_start_over_that_is_lost_is_given_again() {
+    tell(&repairs::LOST_ORDER);
+}
+
 fn only_alerts(world: &mut World) {
     assert!(world.run_until(world.now + 70_000, |it| !it.checkers.mismatched.is_empty()));
     world.run_for(3000);

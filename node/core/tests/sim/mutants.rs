@@ -75,6 +75,8 @@ const BY_STORY: &[(Mutant, Story)] = &[
         repairs::ONE_AFTER_THE_OTHER,
     ),
     (Mutant::OneWitnessRepairs, repairs::ONE_AGAINST_ONE),
+    (Mutant::LostOrderCounts, repairs::LOST_ORDER),
+    (Mutant::NewDiskLacksMismatch, repairs::PROMOTED_WHILE_ODD),
 ];
 
 /// One of four followers acknowledges a proposal, restarts, and is told to truncate its log. It loses power, under some

@@ -1,9 +1,11 @@
 //! Stories about repairs, most of which must not begin. Each is a test in `digests.rs`, and `mutants.rs` runs some with the bug they are about.
 
+use node_core::peer::cause::DropCause;
 use node_core::zxid::ServerId;
 
 use crate::client::Mood;
 use crate::network::Port;
+use crate::reconfig::Part;
 use crate::recovery::{announce_stop, compare, is_settled_within, restart_all, write_until};
 use crate::scenario::{THREE, settle};
 use crate::stories::{Story, come_to};
@@ -98,6 +100,59 @@ pub(crate) const ONE_AGAINST_ONE: Story = Story {
         assert!(write_until(world, 20_000, |w| w.nodes[&leader].has_named_a_tie));
         let line = &world.nodes[&leader].warning;
         assert!(line.contains("different trees: 1 against 2."), "{line}");
+    },
+};
+
+/// An observer without a disk knows that its tree differs, gets a vote and with it a disk, and restarts.
+pub(crate) const PROMOTED_WHILE_ODD: Story = Story {
+    setup: Setup {
+        observers: 1,
+        observers_keep_disk: false,
+        reconfig_enabled: true,
+        ..SETUP
+    },
+    tell: |world| {
+        let odd = ServerId(4);
+        let (_, followers) = begin::<2>(world);
+        // Without witnesses there is no repair.
+        for id in followers {
+            announce_stop(world, id);
+        }
+        assert!(world.damage_memory(odd));
+        assert!(write_until(world, 20_000, |w| w.nodes[&odd].knows_of_mismatch));
+        assert!(world.reconfigure(&[(odd, Part::Votes)]));
+        world.run_for(300);
+        world.stop(odd, false);
+        world.start(odd);
+        assert_eq!(world.checkers.repaired, []);
+    },
+};
+
+/// The order to start over is lost with the connection.
+pub(crate) const LOST_ORDER: Story = Story {
+    setup: Setup {
+        observers: 1,
+        ..SETUP
+    },
+    tell: |world| {
+        let (odd, (leader, _)) = (ServerId(4), begin::<2>(world));
+        assert!(world.damage_memory(odd));
+        assert!(write_until(world, 20_000, |w| w
+            .damage
+            .vouched
+            .contains_key(&odd)));
+        world.net.block(leader, odd);
+        let order = (Some(odd), DropCause::Diverged);
+        assert!(world.run_until(world.now + 1000, |w| {
+            w.nodes[&leader].dropped.contains(&order)
+        }));
+        world.net.heal();
+        assert_eq!(world.checkers.repaired, []);
+        let is_repaired = |w: &World| w.checkers.repaired == [odd];
+        assert!(
+            write_until(world, 20_000, is_repaired),
+            "{odd} is not repaired"
+        );
     },
 };
 

@@ -361,6 +361,10 @@ impl Local {
         }
         self.keeps_disk = true;
         effects.push(Effect::KeepData);
+        // There was no disk to note it on, and the wrong tree is about to be written to this one.
+        if self.has_mismatch() && !mutant!(NewDiskLacksMismatch) {
+            effects.push(Effect::NoteMismatch(true));
+        }
         effects.push(Effect::SaveAcceptedEpoch(self.accepted_epoch));
         (self.owes_epoch, self.is_restored) = (true, false);
         effects.push(LogCommand::Replace(self.history.applied()));

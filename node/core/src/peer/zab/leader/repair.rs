@@ -28,8 +28,8 @@ use crate::zxid::{ServerId, Time, Zxid};
 #[derive(Debug, Default)]
 pub(super) struct Repairs {
     survey: Option<Survey>,
-    /// When each server was told to start over.
-    ordered: BTreeMap<ServerId, Time>,
+    /// When each server was told to start over, and the transaction after which it differed.
+    ordered: BTreeMap<ServerId, (Time, Zxid)>,
 }
 
 /// The digests after one transaction.
@@ -61,6 +61,12 @@ struct Tree<'a> {
 }
 
 impl Answer {
+    /// True if this tree had stopped to agree by `zxid`. So an order to start over then was lost with its connection.
+    fn is_older_than(&self, zxid: Zxid) -> bool {
+        let mut agreed = self.provenance.agreed.iter();
+        agreed.any(|it| *it.end() <= zxid) && !mutant!(LostOrderCounts)
+    }
+
     /// True if this tree was equal to the `odd` one, and has copied nothing since.
     fn is_witness_against(&self, odd: &Self) -> bool {
         let has_no_copy_after = |zxid| self.provenance.copied_to <= zxid || mutant!(CopiesOutvote);
@@ -129,7 +135,7 @@ impl Leader {
             return Ok(());
         };
         self.repairs.survey = None;
-        self.repairs.ordered.insert(odd, cx.now);
+        self.repairs.ordered.insert(odd, (cx.now, zxid));
         let Some((&link, _)) = self.learners.iter().find(|(_, l)| l.id == odd) else {
             // It hands nothing over: each further proposal would be checked against the wrong tree.
             cx.effects.push(Effect::StartOver(zxid));
@@ -197,11 +203,14 @@ impl Leader {
         let is_in_place = |l: &LearnerLink| {
             l.state == LearnerState::Active && !(l.observer && local.configs.is_voter(l.id))
         };
-        let is_over =
-            |(id, at): (&ServerId, &Time)| match self.learners.values().find(|l| l.id == *id) {
-                Some(learner) => is_in_place(learner),
-                None => at.after(local.timing.init_ms()) <= now,
-            };
+        let is_over = |(id, (at, _)): (&ServerId, &(Time, Zxid))| match self
+            .learners
+            .values()
+            .find(|l| l.id == *id)
+        {
+            Some(learner) => is_in_place(learner),
+            None => at.after(local.timing.init_ms()) <= now,
+        };
         // Until the first write, the same tree can also go by the start of the epoch.
         self.next_zxid()
             .is_some_and(|next| next.epoch() == local.history.applied().epoch())
@@ -256,14 +265,13 @@ impl Leader {
             return Some(own.id);
         }
         // If a repair has not helped, another would only replace the evidence.
-        let is_untried = |id: &ServerId| {
-            self.repairs
-                .ordered
-                .get(id)
-                .is_none_or(|at| at.after(AGAIN_AFTER_MS) <= now)
+        let is_untried = |odd: &&Tree<'_>| {
+            self.repairs.ordered.get(&odd.id).is_none_or(|(at, zxid)| {
+                at.after(AGAIN_AFTER_MS) <= now || odd.answer.is_older_than(*zxid)
+            })
         };
-        let outvoted = others.iter().filter(|other| is_outvoted(other, own));
-        outvoted.map(|it| it.id).find(is_untried)
+        let mut outvoted = others.iter().filter(|other| is_outvoted(other, own));
+        outvoted.find(is_untried).map(|it| it.id)
     }
 }
 

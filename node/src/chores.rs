@@ -66,7 +66,7 @@ fn repeat(shared: &Arc<Shared>, pause: Duration, work: impl Fn(&Shared) + Clone 
     });
 }
 
-/// Closes connections that have been silent for too long.
+/// Closes connections that have been silent for too long, and gives back the memory that the others no longer need.
 fn watch_the_clock(shared: &Arc<Shared>) {
     let idle = shared.clone();
     tokio::spawn(async move {
@@ -74,6 +74,7 @@ fn watch_the_clock(shared: &Arc<Shared>) {
         loop {
             every.tick().await;
             idle.count_watches();
+            idle.replies.clear();
             let grace = u64::from(idle.config.sessions.tick_time_ms);
             for connection in idle.connections.lock().values() {
                 let timeout = connection

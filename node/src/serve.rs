@@ -249,6 +249,7 @@ fn load(
         write_queue: Default::default(),
         long_reports: Arc::default(),
         long_reads: Default::default(),
+        replies: Default::default(),
         readers: Default::default(),
         sampler: Sampler::new(started),
         was_snapshot_overtaken: false.into(),

@@ -23,6 +23,7 @@ use crate::certificates::Certificates;
 use crate::clients::admission::Admission;
 use crate::clients::memory::{Memory, Part};
 use crate::clients::outbox::Connection;
+use crate::clients::replies::Replies;
 use crate::clients::sampler::Sampler;
 use crate::clients::unanswered::Outstanding;
 use crate::clients::write_queue::WriteQueue;
@@ -75,6 +76,8 @@ pub struct Shared {
     pub admission: Admission,
     /// Memory that clients take up.
     pub memory: Memory,
+    /// Large replies that several of them read.
+    pub replies: Replies,
     /// The status that the driver last published.
     pub status: Mutex<Status>,
     /// Signals that the status has other configurations.

@@ -17,9 +17,11 @@ use node_core::proto::data::{Acl, Id, perms};
 use node_core::proto::txn::{CreateOp, CreateTxn, Txn, TxnHeader};
 use node_core::replica::Replica;
 use node_core::replica::cost::{self, Growth};
-use node_core::replica::read::{Caller, is_long_list, needs_watches, read, read_plainly};
+use node_core::replica::read::{
+    Caller, PlainRead, is_long_list, needs_watches, read, read_plainly,
+};
 use node_core::replica::tree::TreeOptions;
-use node_core::replica::watch::{ConnectionId, WatchTable};
+use node_core::replica::watch::{ConnectionId, WatchKind, WatchTable, WatcherType};
 use node_core::zxid::{SessionId, Zxid};
 
 const SESSION: SessionId = SessionId(7);
@@ -136,6 +138,46 @@ fn the_short_way_says_the_same_as_the_long_one() {
                 let mut reply = BytesMut::from(&b"before"[..]);
                 assert!(read_plainly(&replica, ids, &frame, &mut reply));
                 assert_eq!(reply, expected, "{request:?}");
+            }
+        }
+    }
+}
+
+#[test]
+fn the_short_way_asks_for_the_watch_that_the_long_one_sets() {
+    let replica = replica();
+    for path in ["/", "/a", "/a/null", "/bob", "/none", "/a/", "a"] {
+        let (path, watch) = (|| path.to_owned(), true);
+        for request in [
+            Request::Exists {
+                path: path(),
+                watch,
+            },
+            Request::GetData {
+                path: path(),
+                watch,
+            },
+            Request::GetChildren {
+                path: path(),
+                watch,
+            },
+            Request::GetChildren2 {
+                path: path(),
+                watch,
+            },
+        ] {
+            for ids in [&[][..], &[bob()]] {
+                let (mut long, frame) = (WatchTable::new(), frame(5, &request));
+                let result = ask(&replica, &mut long, ids, &request);
+                let short = PlainRead::look_up(&replica, ids, &frame).unwrap();
+                assert_eq!(short.node.err(), result.err(), "{request:?}");
+                for (kind, watcher) in [
+                    (WatchKind::Data, WatcherType::Data),
+                    (WatchKind::Child, WatcherType::Children),
+                ] {
+                    let is_set = long.has(ConnectionId(1), &path(), watcher);
+                    assert_eq!(short.watch() == Some(kind), is_set, "{request:?}");
+                }
             }
         }
     }

@@ -3,6 +3,7 @@
 //! It counts, for each connection, answers and events that the client has not read, a partly received request,
 //! identities and watches. If they take up too much together, those that hold the most are closed at once.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering, fence};
 
 use node_core::limits;
@@ -49,8 +50,20 @@ impl Held {
 #[derive(Debug)]
 pub struct Memory {
     limit: AtomicUsize,
-    held: AtomicUsize,
+    held: Arc<AtomicUsize>,
     in_sockets: AtomicUsize,
+}
+
+/// Bytes that count for no connection in particular, until this is dropped.
+pub(super) struct Charge {
+    held: Arc<AtomicUsize>,
+    bytes: usize,
+}
+
+impl Drop for Charge {
+    fn drop(&mut self) {
+        self.held.fetch_sub(self.bytes, Ordering::Relaxed);
+    }
 }
 
 impl Memory {
@@ -59,7 +72,7 @@ impl Memory {
     pub fn new(limit: usize) -> Self {
         Self {
             limit: limit.into(),
-            held: AtomicUsize::new(0),
+            held: Arc::default(),
             in_sockets: AtomicUsize::new(0),
         }
     }
@@ -85,6 +98,14 @@ impl Memory {
     #[must_use]
     pub fn held(&self) -> usize {
         self.held.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn charge(&self, bytes: usize) -> Charge {
+        self.held.fetch_add(bytes, Ordering::Relaxed);
+        Charge {
+            held: self.held.clone(),
+            bytes,
+        }
     }
 
     /// Notes how much of one kind a connection holds now. Returns false if all connections hold too much together.

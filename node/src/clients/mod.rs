@@ -6,6 +6,7 @@ pub(crate) mod handshakes;
 pub mod memory;
 pub mod outbox;
 pub(crate) mod release;
+pub mod replies;
 pub(crate) mod sampler;
 pub mod unanswered;
 pub(crate) mod warnings;

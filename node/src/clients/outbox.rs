@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, AtomicI32, AtomicI64, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
-use bytes::BytesMut;
+use bytes::{Bytes, BytesMut};
 use node_core::proto::data::{Id, SessionTimeout};
 use node_core::replica::watch::ConnectionId;
 use node_core::zxid::{SessionId, Zxid};
@@ -25,7 +25,7 @@ const FIRST_BYTES: usize = 128;
 /// Frames that wait to be sent, and the answers that are still to come.
 #[derive(Debug, Default)]
 pub struct Outbox {
-    /// The newest bytes, up to the end of a frame. Empty only if nothing waits.
+    /// The newest bytes, up to the end of a frame.
     pub bytes: BytesMut,
     /// Older frames, in pieces. One buffer would be copied whenever it grows, and those of all watchers grow in the same step.
     older: Option<Box<Pieces>>,
@@ -46,13 +46,52 @@ pub struct Outbox {
 /// Boxed, because few connections ever have any.
 #[derive(Debug, Default)]
 struct Pieces {
-    all: VecDeque<BytesMut>,
+    all: VecDeque<Piece>,
     bytes: usize,
+    /// The part of them that other connections have, too.
+    shared: usize,
     /// The part of them up to the end of a long reply. It does not count towards [`limits::OUTBOX_CLOSE_BYTES`].
     requested: usize,
 }
 
+#[derive(Debug)]
+enum Piece {
+    Own(BytesMut),
+    /// The body of a [reply that many read](super::replies).
+    Shared(Bytes),
+}
+
 impl Outbox {
+    /// True if nothing waits.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.bytes.is_empty() && self.older.is_none()
+    }
+
+    /// The bytes that wait, and that only this connection has.
+    pub(crate) fn held(&self) -> usize {
+        self.older.as_ref().map_or(0, |it| it.bytes - it.shared) + self.bytes.len()
+    }
+
+    /// Appends the rest of a frame without copying it, unless it is small enough to go out in one write with its neighbours.
+    pub(crate) fn push_shared(&mut self, body: Bytes) {
+        if body.len() < limits::SHARED_REPLY_BYTES {
+            return self.bytes.extend_from_slice(&body);
+        }
+        self.begin_piece();
+        let older = self.older.get_or_insert_default();
+        older.bytes += body.len();
+        older.shared += body.len();
+        older.all.push_back(Piece::Shared(body));
+    }
+
+    fn begin_piece(&mut self) {
+        let older = self.older.get_or_insert_default();
+        older.bytes += self.bytes.len();
+        let newest = std::mem::take(&mut self.bytes);
+        older.all.push_back(Piece::Own(newest));
+    }
+
     /// The bytes that wait.
     #[must_use]
     pub fn waiting(&self) -> usize {
@@ -69,21 +108,25 @@ impl Outbox {
     /// Takes out all that waits, to [put it back](Self::put_first) with a long reply behind it.
     pub(crate) fn take_all(&mut self) -> Vec<BytesMut> {
         let older = self.older.take().unwrap_or_default().all;
-        let all = older.into_iter().chain([std::mem::take(&mut self.bytes)]);
+        let older = older.into_iter().map(|piece| match piece {
+            Piece::Own(bytes) => bytes,
+            Piece::Shared(bytes) => bytes.into(),
+        });
+        let all = older.chain([std::mem::take(&mut self.bytes)]);
         all.filter(|piece| !piece.is_empty()).collect()
     }
 
     /// Puts pieces before all that waits.
     pub(crate) fn put_first(&mut self, pieces: impl DoubleEndedIterator<Item = BytesMut>) {
         for piece in pieces.rev() {
-            if self.bytes.is_empty() {
+            if self.is_empty() {
                 self.bytes = piece;
                 continue;
             }
             let older = self.older.get_or_insert_default();
             older.bytes += piece.len();
             older.requested += piece.len();
-            older.all.push_front(piece);
+            older.all.push_front(Piece::Own(piece));
         }
     }
 
@@ -92,11 +135,18 @@ impl Outbox {
         older + self.bytes.len() > most
     }
 
-    fn take_oldest(&mut self) -> Option<BytesMut> {
+    fn take_oldest(&mut self) -> Option<Piece> {
         let older = self.older.as_mut()?;
         let piece = older.all.pop_front()?;
-        older.bytes -= piece.len();
-        older.requested = older.requested.saturating_sub(piece.len());
+        let len = match &piece {
+            Piece::Own(bytes) => bytes.len(),
+            Piece::Shared(bytes) => {
+                older.shared -= bytes.len();
+                bytes.len()
+            }
+        };
+        older.bytes -= len;
+        older.requested = older.requested.saturating_sub(len);
         if older.all.is_empty() {
             self.older = None;
         }
@@ -114,17 +164,29 @@ impl Outbox {
 #[derive(Debug, Default)]
 pub struct Unsent {
     bytes: BytesMut,
+    /// A shared body that follows them.
+    shared: Option<Bytes>,
     sent: usize,
 }
 
 impl Unsent {
-    /// The part that the socket has not taken yet.
+    /// The two parts that the socket has not taken yet.
     #[must_use]
-    pub fn rest(&self) -> &[u8] {
-        &self.bytes[self.sent..]
+    pub fn rest(&self) -> [&[u8]; 2] {
+        let shared = self.shared.as_deref().unwrap_or_default();
+        match self.bytes.get(self.sent..) {
+            Some(own) => [own, shared],
+            None => [&[], &shared[self.sent - self.bytes.len()..]],
+        }
     }
 
-    /// The bytes in memory. Sent bytes are freed only when the whole buffer has been sent.
+    /// Their length.
+    #[must_use]
+    pub fn left(&self) -> usize {
+        self.bytes.len() + self.shared.as_ref().map_or(0, Bytes::len) - self.sent
+    }
+
+    /// The bytes in memory that only this connection has. Sent bytes are freed only when the whole buffer has been sent.
     #[must_use]
     pub fn held(&self) -> usize {
         self.bytes.len()
@@ -133,37 +195,43 @@ impl Unsent {
     /// True if the socket has taken everything.
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        self.sent == self.bytes.len()
+        self.left() == 0
     }
 
     /// Notes that the socket has taken `n` more bytes.
     pub fn advance(&mut self, n: usize) {
-        self.sent = (self.sent + n).min(self.bytes.len());
+        self.sent += n.min(self.left());
     }
 
     /// Takes the next frames from the outbox, if everything taken before has been sent.
     pub fn take(&mut self, outbox: &mut Outbox) {
-        if !self.is_empty() || outbox.bytes.is_empty() {
+        if !self.is_empty() || outbox.is_empty() {
             return;
         }
+        self.clear();
+        if outbox.older.is_none() {
+            return std::mem::swap(&mut self.bytes, &mut outbox.bytes);
+        }
+        while self.bytes.len() < limits::OUTBOX_PAUSE_BYTES && self.shared.is_none() {
+            match outbox.take_oldest() {
+                Some(Piece::Own(next)) if self.bytes.is_empty() => self.bytes = next,
+                Some(Piece::Own(next)) => self.bytes.extend_from_slice(&next),
+                Some(Piece::Shared(body)) => self.shared = Some(body),
+                None => break,
+            }
+        }
+    }
+
+    fn clear(&mut self) {
         self.sent = 0;
         self.bytes.clear();
-        let Some(oldest) = outbox.take_oldest() else {
-            return std::mem::swap(&mut self.bytes, &mut outbox.bytes);
-        };
-        self.bytes = oldest;
-        while self.bytes.len() < limits::OUTBOX_PAUSE_BYTES
-            && let Some(next) = outbox.take_oldest()
-        {
-            self.bytes.extend_from_slice(&next);
-        }
+        self.shared = None;
     }
 
     /// Returns the empty buffer to the outbox once everything has been sent. The buffer is warm, and an idle connection
     /// keeps one instead of two. A large buffer is dropped, because it may not be needed again for long.
     pub fn give_back(&mut self, outbox: &mut Outbox) {
-        self.sent = 0;
-        self.bytes.clear();
+        self.clear();
         if self.bytes.capacity() > limits::OUTBOX_KEPT_BYTES {
             self.bytes = BytesMut::new();
         }
@@ -268,13 +336,13 @@ impl Connection {
         ms.saturating_sub(self.heard_ms.load(Ordering::Relaxed))
     }
 
-    /// Appends frames. Returns the number of bytes that wait now.
+    /// Appends frames. Returns the number of bytes that its outbox holds now.
     pub fn push(&self, fill: impl FnOnce(&mut BytesMut)) -> usize {
         self.append(&mut self.outbox.lock(), |it| fill(&mut it.bytes))
     }
 
     /// Appends the answer to the oldest write, which has this xid and zxid. Returns the number of
-    /// bytes that wait now, and that write with the time that it took.
+    /// bytes that its outbox holds now, and that write with the time that it took.
     pub fn answer(
         &self,
         (xid, zxid): (i32, Zxid),
@@ -295,12 +363,10 @@ impl Connection {
     /// answer would make it believe that it has seen everything before.
     pub(crate) fn append(&self, outbox: &mut Outbox, fill: impl FnOnce(&mut Outbox)) -> usize {
         if outbox.closing {
-            return outbox.waiting();
+            return outbox.held();
         }
         if outbox.bytes.len() >= limits::OUTBOX_PIECE_BYTES {
-            let older = outbox.older.get_or_insert_default();
-            older.bytes += outbox.bytes.len();
-            older.all.push_back(std::mem::take(&mut outbox.bytes));
+            outbox.begin_piece();
         }
         if outbox.bytes.capacity() == 0 {
             outbox.bytes = BytesMut::with_capacity(FIRST_BYTES);
@@ -311,7 +377,7 @@ impl Connection {
             outbox.has_overflowed = true;
         }
         self.sent.fetch_add(1, Ordering::Relaxed);
-        outbox.waiting()
+        outbox.held()
     }
 
     /// The connection has ended, and nobody waits for its requests any more. Returns them.
@@ -361,7 +427,7 @@ mod tests {
     fn kept_after(unsent: &mut Unsent, outbox: &mut Outbox, len: usize) -> usize {
         outbox.bytes.extend_from_slice(&vec![7; len]);
         unsent.take(outbox);
-        assert_eq!(unsent.rest().len(), len);
+        assert_eq!(unsent.left(), len);
         unsent.advance(len);
         assert!(unsent.is_empty());
         unsent.give_back(outbox);
@@ -392,14 +458,14 @@ mod tests {
         unsent.advance(3);
         unsent.take(&mut outbox);
         assert_eq!(
-            (unsent.rest(), &outbox.bytes[..]),
+            (unsent.rest()[0], &outbox.bytes[..]),
             (&b"st"[..], &b"second"[..])
         );
         unsent.advance(2);
         unsent.give_back(&mut outbox);
         assert_eq!(&outbox.bytes[..], b"second");
         unsent.take(&mut outbox);
-        assert_eq!(unsent.rest(), b"second");
+        assert_eq!(unsent.rest()[0], b"second");
     }
 
     #[test]
@@ -412,14 +478,36 @@ mod tests {
         }
         let (mut outbox, all) = (connection.outbox.lock(), frames.concat());
         let (mut unsent, mut sent) = (Unsent::default(), Vec::new());
-        while !outbox.bytes.is_empty() {
+        while !outbox.is_empty() {
             assert_eq!(sent.len() + outbox.waiting(), all.len());
             unsent.take(&mut outbox);
-            sent.extend_from_slice(unsent.rest());
+            sent.extend(unsent.rest().concat());
             unsent.advance(usize::MAX / 2);
             unsent.give_back(&mut outbox);
         }
         assert!(sent == all);
+    }
+
+    #[test]
+    fn shared_bodies_keep_their_place_wherever_the_socket_stops_and_are_not_held() {
+        let body = Bytes::from_iter((0..limits::SHARED_REPLY_BYTES).map(|n| n as u8));
+        for step in [1_000, 4, limits::SHARED_REPLY_BYTES + 4, usize::MAX / 2] {
+            let (mut unsent, mut outbox) = (Unsent::default(), Outbox::default());
+            let mut sent: Vec<u8> = Vec::new();
+            for head in [b"1111", b"2222"] {
+                outbox.bytes.extend_from_slice(head);
+                outbox.push_shared(body.clone());
+            }
+            assert_eq!((outbox.held(), outbox.waiting()), (8, 8 + 2 * body.len()));
+            while !(outbox.is_empty() && unsent.is_empty()) {
+                unsent.take(&mut outbox);
+                sent.extend(unsent.rest().into_iter().flatten().take(step));
+                unsent.advance(step);
+            }
+            unsent.give_back(&mut outbox);
+            assert!(sent == [&b"1111"[..], &body, b"2222", &body].concat());
+            assert!(body.is_unique());
+        }
     }
 
     #[test]

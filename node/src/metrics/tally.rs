@@ -127,14 +127,6 @@ impl Reads {
         }
     }
 
-    /// Adds the request in a frame that `read_plainly` has answered.
-    pub(crate) fn add_plain(&mut self, metrics: &Metrics, frame: &[u8], answer: &[u8]) {
-        if let ([xid, op, ..], Some(path)) = (frame.as_chunks().0, frame.get(12..frame.len() - 1)) {
-            let request = (i32::from_be_bytes(*xid), i32::from_be_bytes(*op));
-            self.add(metrics, request, path, answer);
-        }
-    }
-
     /// Counts them all. They took this long.
     pub(crate) fn hand_in(&mut self, metrics: &Metrics, took: Duration) {
         self.hand_in_operations(metrics);

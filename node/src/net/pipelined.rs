@@ -9,7 +9,7 @@ use bytes::Bytes;
 use node_core::limits::{self, Limit};
 use node_core::replica::cost::{self, Growth};
 use node_core::replica::watch::WatchTable;
-use node_core::replica::{Replica, ahead, read};
+use node_core::replica::{Replica, ahead};
 
 use super::request::{BATCH, OneRequest, TIME_SLICE, caller};
 use crate::clients::outbox::Connection;
@@ -21,7 +21,7 @@ use crate::shared::Shared;
 #[derive(Debug, Default)]
 pub(crate) struct Overdraft(usize);
 
-/// Answers the reads behind a write whose answer `took` this long. Returns the bytes that wait in the outbox.
+/// Answers the reads behind a write whose answer `took` this long. Returns the bytes that the outbox holds.
 pub(crate) fn answer(
     shared: &Shared,
     replica: &Replica,
@@ -65,7 +65,7 @@ pub(crate) fn answer(
     outbox.unanswered.reads_answered(write);
     overdraft.0 = overdraft.0.saturating_add(run.spent.saturating_sub(room));
     run.reads.hand_in(&shared.metrics, took);
-    outbox.waiting()
+    outbox.held()
 }
 
 /// The reads behind one write, as far as they are answered.
@@ -86,16 +86,10 @@ impl Run {
         frame: &[u8],
     ) -> Option<()> {
         let op = ahead::operation(frame)?;
-        let start = request.outbox.bytes.len();
-        let is_plain = read::read_plainly(replica, request.ids, frame, &mut request.outbox.bytes);
-        if is_plain {
-            self.reads.add_plain(
-                &request.shared.metrics,
-                frame,
-                &request.outbox.bytes[start..],
-            );
-        } else if request.read(op, Bytes::copy_from_slice(frame), replica, &mut self.reads)
-            != Ok(true)
+        let start = request.outbox.waiting();
+        let is_plain = request.read_plainly(frame, replica, &mut self.reads);
+        if !is_plain
+            && request.read(op, Bytes::copy_from_slice(frame), replica, &mut self.reads) != Ok(true)
         {
             return None;
         }
@@ -110,7 +104,7 @@ impl Run {
                 cost::of_read(replica, &caller, op, &frame[8..], Growth::default())
                     .unwrap_or(limits::LIST_BYTES)
             }
-            false => request.outbox.bytes.len() - start,
+            false => request.outbox.waiting() - start,
         };
         Some(())
     }

@@ -16,7 +16,7 @@ use node_core::proto::code::ErrorCode;
 use node_core::proto::data::{Acl, AclList, Id};
 use node_core::replica::Replica;
 use node_core::replica::click_house::FLAGS_PATH;
-use node_core::replica::read::{self, Caller};
+use node_core::replica::read::{self, Caller, PlainRead};
 use node_core::replica::watch::WatchTable;
 use node_core::zxid::Zxid;
 
@@ -98,6 +98,55 @@ impl OneRequest<'_> {
         write_reply(ReplyHeader { xid, zxid, err }, None, &mut self.outbox.bytes);
         self.connection.sent.fetch_add(1, Ordering::Relaxed);
         self.shared.metrics.counted.sent.add(1);
+    }
+
+    /// Answers a read of one node on the fast path. Returns false, with nothing done, if that cannot.
+    #[inline]
+    pub(super) fn read_plainly(
+        &mut self,
+        frame: &[u8],
+        replica: &Replica,
+        reads: &mut Reads,
+    ) -> bool {
+        let Some(read) = PlainRead::look_up(replica, self.ids, frame) else {
+            return false;
+        };
+        let (shared, start) = (self.shared, self.outbox.waiting());
+        let generation = || shared.generation.load(Ordering::Relaxed);
+        if let Some(body) = shared.replies.body(&shared.memory, generation, &read) {
+            read.write_head(body.len(), &mut self.outbox.bytes);
+            self.outbox.push_shared(body);
+        } else if !read.write(&mut self.outbox.bytes) {
+            return false;
+        }
+        if let Some(kind) = read.watch() {
+            let id = self.connection.id;
+            self.with_watches(|watches| watches.add(id, read.path, kind));
+        }
+        // A path that does not exist could be anything, and would use up the keys.
+        let path = read.node.map_or("", |_| read.path).as_bytes();
+        let bytes = self.outbox.waiting() - start;
+        reads.add_sized(&shared.metrics, (read.xid, read.op as i32), path, bytes);
+        true
+    }
+
+    /// Changes the watches, and counts the memory of this connection's.
+    fn with_watches<T>(&mut self, change: impl FnOnce(&mut WatchTable) -> T) -> T {
+        let mut locked;
+        let watches = match &mut self.watches {
+            Some(watches) => &mut **watches,
+            None => {
+                locked = self.shared.watches.lock();
+                &mut *locked
+            }
+        };
+        let outcome = change(watches);
+        // If this is too much, it is noticed once the locks are free.
+        let bytes = watches.bytes(self.connection.id);
+        self.shared
+            .memory
+            .note(&self.connection.held, Part::Watches, bytes);
+        outcome
     }
 
     /// Answers a read. The caller counts it with the other `reads`. Returns false, with nothing done, if the reply must be made in pieces.
@@ -203,25 +252,10 @@ impl OneRequest<'_> {
 
     /// Answers from the tree and the watches. Events that a returning client has missed are sent before the answer.
     fn look_up(&mut self, request: &Request, replica: &Replica) -> Result<Response, ErrorCode> {
-        let connection = self.connection;
-        let caller = caller(connection, self.ids);
+        let caller = caller(self.connection, self.ids);
         let mut missed = Vec::new();
         let answer = if read::needs_watches(request) {
-            let mut locked;
-            let watches = match &mut self.watches {
-                Some(watches) => &mut **watches,
-                None => {
-                    locked = self.shared.watches.lock();
-                    &mut *locked
-                }
-            };
-            let answer = read::read(replica, watches, &caller, request, &mut missed);
-            // If this is too much, it is noticed once the locks are free.
-            let bytes = watches.bytes(connection.id);
-            self.shared
-                .memory
-                .note(&connection.held, Part::Watches, bytes);
-            answer
+            self.with_watches(|watches| read::read(replica, watches, &caller, request, &mut missed))
         } else {
             let mut none = WatchTable::new();
             read::read(replica, &mut none, &caller, request, &mut missed)

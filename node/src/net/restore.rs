@@ -284,8 +284,9 @@ impl<'a> Session<'a> {
             (self.connection.outbox.lock(), Unsent::default(), Vec::new());
         while outbox.waiting() > 0 {
             unsent.take(&mut outbox);
-            all.extend_from_slice(unsent.rest());
-            unsent.advance(unsent.rest().len());
+            let rest = unsent.rest().concat();
+            unsent.advance(rest.len());
+            all.extend(rest);
         }
         all
     }

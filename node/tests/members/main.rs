@@ -45,6 +45,7 @@ mod quorum_port;
 mod regrowth;
 mod restore;
 mod rounds;
+mod shared_replies;
 mod shedding;
 mod shipping;
 mod slow_line;

@@ -1,18 +1,16 @@
 //! Answers reads from the current tree (docs/reference/protocol.md §2.6–§2.8).
 //!
-//! [`read`] answers every read request and registers its watch in the same step. [`read_plainly`] is the fast path: it
-//! answers the most common reads directly from request bytes to reply bytes.
+//! [`read`] answers every read request and registers its watch in the same step. [`PlainRead`] is the fast path.
 
+mod plain;
 mod reply;
 
-use bytes::{BufMut, Bytes, BytesMut};
+use bytes::Bytes;
 
-use crate::jute::{self, Jute};
+use crate::jute;
 use crate::limits;
 use crate::proto::client::multi::MultiResult;
-use crate::proto::client::{
-    EventType, Names, OpCode, ReplyHeader, Request, Response, SetWatches, write_frame,
-};
+use crate::proto::client::{EventType, Names, OpCode, Request, Response, SetWatches};
 use crate::proto::code::ErrorCode;
 use crate::proto::data::{Id, Stat, perms};
 use crate::replica::Replica;
@@ -20,6 +18,7 @@ use crate::replica::tree::Node;
 use crate::replica::watch::{Access, ConnectionId, WatchKind, WatchTable, WatcherType};
 use crate::replica::{acl, click_house};
 use crate::zxid::{SessionId, Zxid};
+pub use plain::{PlainRead, read_plainly};
 pub(super) use reply::Reply;
 
 /// The error for a list of too many children. Every client knows this one.
@@ -452,46 +451,6 @@ fn add_watch(
     Ok(Response::Code(ErrorCode::OK))
 }
 
-/// A request that [`read_plainly`] can answer: its body is a possible path and an unset watch flag.
-struct PlainRead<'a> {
-    xid: i32,
-    op: OpCode,
-    path: &'a str,
-}
-
-const EXISTS: i32 = OpCode::Exists as i32;
-const GET_DATA: i32 = OpCode::GetData as i32;
-const GET_CHILDREN: i32 = OpCode::GetChildren as i32;
-const GET_CHILDREN2: i32 = OpCode::GetChildren2 as i32;
-
-impl<'a> PlainRead<'a> {
-    #[inline]
-    fn parse(replica: &Replica, frame: &'a [u8]) -> Option<Self> {
-        let (xid, rest) = frame.split_first_chunk()?;
-        let (op, rest) = rest.split_first_chunk()?;
-        let (len, rest) = rest.split_first_chunk()?;
-        let op = match i32::from_be_bytes(*op) {
-            EXISTS => OpCode::Exists,
-            GET_DATA => OpCode::GetData,
-            GET_CHILDREN => OpCode::GetChildren,
-            GET_CHILDREN2 => OpCode::GetChildren2,
-            _ => return None,
-        };
-        let len = usize::try_from(i32::from_be_bytes(*len)).ok()?;
-        let (path, watch) = rest.split_at_checked(len)?;
-        if watch != [0] || path.contains(&0) {
-            return None;
-        }
-        let path = std::str::from_utf8(path).ok()?;
-        let is_stored = click_house::setting(replica, path).is_none();
-        is_stored.then_some(Self {
-            xid: i32::from_be_bytes(*xid),
-            op,
-            path,
-        })
-    }
-}
-
 /// True if the body of a `getChildren` request names a node with more than [`limits::LONG_LIST`] children.
 #[must_use]
 pub fn is_long_list(replica: &Replica, body: &[u8]) -> bool {
@@ -500,68 +459,4 @@ pub fn is_long_list(replica: &Replica, body: &[u8]) -> bool {
     let path = path.and_then(|(len, rest)| rest.get(..i32::from_be_bytes(*len).max(0) as usize));
     let node = path.and_then(|path| replica.tree().get(&jute::text(path)));
     node.is_some_and(|node| node.num_children() > limits::LONG_LIST)
-}
-
-/// Answers a request frame (without its length) that reads one node and sets no watch, by appending the whole reply to
-/// `out`. Returns false, with nothing appended, for any other request and for a long list; use [`read`] for those.
-pub fn read_plainly(replica: &Replica, ids: &[Id], frame: &[u8], out: &mut BytesMut) -> bool {
-    let Some(PlainRead { xid, op, path }) = PlainRead::parse(replica, frame) else {
-        return false;
-    };
-    let node = replica.tree().get(path);
-    // A long list may turn out to be too long only at its end, and would then be made twice.
-    let is_list = matches!(op, OpCode::GetChildren | OpCode::GetChildren2);
-    if is_list && node.is_some_and(|node| node.num_children() > limits::LONG_LIST) {
-        return false;
-    }
-    let reach = replica.reach(ids);
-    let result = match node {
-        _ if !reach.may_read(path) => Err(ErrorCode::NO_AUTH),
-        None => Err(ErrorCode::NO_NODE),
-        Some(node) if !reach.permits(node, perms::READ) => Err(ErrorCode::NO_AUTH),
-        Some(node) => Ok(node),
-    };
-    let err = result.as_ref().err().map_or(0, |code| code.0);
-    let sent = result.as_ref().ok().filter(|_| op == OpCode::GetData);
-    out.reserve(96 + sent.and_then(Node::data).unwrap_or_default().len());
-    let (start, mut fits) = (out.len(), true);
-    write_frame(out, |out| {
-        ReplyHeader {
-            xid,
-            zxid: replica.last_zxid(),
-            err,
-        }
-        .write(out);
-        if let Ok(node) = result {
-            fits = write_body(op, &node, out).is_some();
-        }
-    });
-    if !fits {
-        // Truncating would keep megabytes that no limit counts, until the client reads its answers.
-        *out = BytesMut::from(&out[..start]);
-    }
-    fits
-}
-
-#[inline]
-fn write_body(op: OpCode, node: &Node<'_>, out: &mut BytesMut) -> Option<()> {
-    match op {
-        OpCode::GetData => {
-            let data = node.data();
-            out.put_i32(data.map_or(-1, |data| data.len() as i32));
-            out.put_slice(data.unwrap_or_default());
-        }
-        OpCode::GetChildren | OpCode::GetChildren2 => {
-            out.put_i32(node.num_children() as i32);
-            list(node, limits::LIST_BYTES, |name| {
-                out.put_i32(name.len() as i32);
-                out.put_slice(name);
-            })?;
-        }
-        _ => {}
-    }
-    if op != OpCode::GetChildren {
-        node.stat().write(out);
-    }
-    Some(())
 }

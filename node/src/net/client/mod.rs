@@ -383,12 +383,12 @@ impl Task {
 
     /// Sends what is in the outbox, as far as the socket takes it.
     fn deliver(&mut self, unsent: &mut Unsent, pause: Pause) -> Delivery {
-        let left_over = unsent.rest().len();
+        let left_over = unsent.left();
         unsent.take(&mut self.connection.outbox.lock());
         if !self.send(unsent) {
             return Delivery::Over;
         }
-        if unsent.rest().len() < left_over {
+        if unsent.left() < left_over {
             // A client that reads is alive, even if its pings wait behind other requests.
             self.connection.touch();
         }
@@ -399,7 +399,7 @@ impl Task {
             }
             if unsent.is_empty() {
                 unsent.give_back(&mut outbox);
-                if !outbox.bytes.is_empty() || pause == Pause::Sending {
+                if !outbox.is_empty() || pause == Pause::Sending {
                     return Delivery::More;
                 }
                 if outbox.closing {
@@ -412,7 +412,7 @@ impl Task {
                 false if outbox.closing => Output::Closing,
                 false => Output::Blocked,
             };
-            (output, outbox.waiting())
+            (output, outbox.held())
         };
         match self.may_hold(waiting, unsent) {
             true => Delivery::Rest(output),

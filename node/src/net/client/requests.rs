@@ -11,6 +11,7 @@ use node_core::proto::client::{ConnectRequest, OpCode, ReplyHeader, write_reply}
 use node_core::proto::code::ErrorCode;
 use node_core::replica::{Replica, ahead, read};
 use node_core::zxid::Zxid;
+use zoo::answers::SHORT_CONF;
 
 use super::superuser::{self, may_send};
 use super::{Pause, State, Task, pause_in_line, set_watches, sleep};
@@ -84,7 +85,10 @@ impl Task {
         let Some(argument) = self.input.get(4..4 + command.argument_bytes()) else {
             return Pause::Input;
         };
-        let argument = argument.to_vec();
+        let argument = match self.input.starts_with(SHORT_CONF.as_bytes()) {
+            true => SHORT_CONF.into(),
+            false => argument.to_vec(),
+        };
         // Whatever follows the word would count as the clients' memory while the caller waits for its turn.
         self.input = BytesMut::new();
         self.shared
@@ -443,12 +447,7 @@ impl Task {
             }
         };
         let whole = &self.input[4..][..8 + self.body_len()];
-        let start = request.outbox.bytes.len();
-        if read::read_plainly(replica, request.ids, whole, &mut request.outbox.bytes) {
-            let answer = &request.outbox.bytes[start..];
-            taken
-                .reads
-                .add_plain(&request.shared.metrics, whole, answer);
+        if request.read_plainly(whole, replica, &mut taken.reads) {
             taken.plain += 1;
             self.leave_frame(whole.len());
             return Ok(());
@@ -579,7 +578,7 @@ fn is_list(op: OpCode) -> bool {
 /// The end of a batch that has `taken` some requests, and whose next one must wait in the slow line. The answers of the batch do not
 /// wait there. Events do, because there may always be another.
 fn before_slow_line(taken: usize, outbox: &Outbox) -> Batch {
-    match taken > 0 && !outbox.bytes.is_empty() {
+    match taken > 0 && !outbox.is_empty() {
         true => Batch::Paused(Pause::Sending),
         false => Batch::Costly,
     }

@@ -138,13 +138,16 @@ impl Socket {
         }
     }
 
-    /// Writes the start of `bytes` if there is any room. After `WouldBlock`, the next call must begin with the same bytes.
-    pub(super) fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+    /// Writes the start of two parts if there is any room. After `WouldBlock`, the next call must begin with the same bytes.
+    pub(super) fn write(&mut self, parts @ [first, second]: [&[u8]; 2]) -> io::Result<usize> {
         let Some(tls) = &mut self.tls else {
-            return Eager(&self.stream).write(bytes);
+            return match second.is_empty() {
+                true => Eager(&self.stream).write(first),
+                false => Eager(&self.stream).write_vectored(&parts.map(IoSlice::new)),
+            };
         };
         if tls.sealed == 0 {
-            tls.seal(bytes)?;
+            tls.seal(if first.is_empty() { second } else { first })?;
         }
         tls.flush(&self.stream)
             .map(|()| std::mem::take(&mut tls.sealed))

@@ -105,6 +105,7 @@ pub struct Disk {
     notes: Notes,
     /// Transactions that the log has not been given yet.
     appends: Vec<Proposal>,
+    append_bytes: usize,
     options: StoreOptions,
     /// Last attempt to write the epoch files, if they still lag behind the marks.
     epochs_behind: Option<Instant>,
@@ -155,6 +156,7 @@ impl Disk {
             epochs,
             log,
             appends: Vec::new(),
+            append_bytes: 0,
             options,
             epochs_behind: None,
             epochs_unflushed: None,
@@ -211,20 +213,25 @@ impl Disk {
             self.submit();
         }
         match command {
-            LogCommand::Append(proposal) => self.appends.push(proposal),
+            LogCommand::Append(proposal) => {
+                self.append_bytes += proposal.data.len();
+                self.appends.push(proposal);
+            }
             LogCommand::Truncate(to) => self.log.truncate(to),
             LogCommand::Replace(_) => self.write_in_background(Purpose::Replacement),
         }
     }
 
-    pub(crate) fn has_appends(&self) -> bool {
-        !self.appends.is_empty()
+    /// The size of the appends that wait for [`submit`](Self::submit).
+    pub(crate) fn append_bytes(&self) -> usize {
+        self.append_bytes
     }
 
     /// Passes the waiting appends to the log's thread. If it got them one by one, it would flush the first one alone.
     pub fn submit(&mut self) {
         if !self.appends.is_empty() {
             self.log.append(std::mem::take(&mut self.appends));
+            self.append_bytes = 0;
         }
     }
 

@@ -394,10 +394,9 @@ impl Driver {
     /// Passes the appends of this batch to the log's thread, unless they are to wait.
     fn submit(&mut self, now: Instant) {
         let member = self.server.member();
-        let may_wait = member.is_serving()
-            && member.peer().state() == PeerState::Observing
-            && self.disk.as_ref().is_some_and(Disk::has_appends);
-        if !self.pacing.holds_appends(now, may_wait) {
+        let may_wait = member.is_serving() && member.peer().state() == PeerState::Observing;
+        let disk = self.disk.as_ref().filter(|_| may_wait);
+        if !self.pacing.holds_appends(now, disk.map(Disk::append_bytes)) {
             self.disk.iter_mut().for_each(Disk::submit);
         }
     }

@@ -6,8 +6,12 @@ use std::time::{Duration, Instant};
 /// The longest that requests wait for the commit of earlier ones. Timers add up to a millisecond.
 const REQUESTS_WAIT: Duration = Duration::from_millis(1);
 
-/// The longest that an observer keeps transactions from its log. They are committed, and nobody waits for its flush.
-const OBSERVER_WAIT: Duration = Duration::from_millis(10);
+/// The longest that an observer keeps transactions from its log. They are committed, and nobody waits for its flush. With few
+/// writes, a flush for each would be most of its work.
+const OBSERVER_WAIT: Duration = Duration::from_millis(250);
+
+/// So much is worth a flush of its own, and no memory budget counts it before the log has it.
+const OBSERVER_BYTES: usize = 256 * 1024;
 
 /// If a commit takes longer, as across regions or on slow disks, the wait would end before it and only add delay.
 const QUICK_COMMIT: Duration = Duration::from_millis(3);
@@ -34,8 +38,9 @@ impl Pacing {
         holds(&mut self.requests, now, may_wait.then_some(REQUESTS_WAIT))
     }
 
-    /// True if appends that `may_wait` are left for later.
-    pub(super) fn holds_appends(&mut self, now: Instant, may_wait: bool) -> bool {
+    /// True if appends of so many `bytes` are left for later. `None` stands for those that may not wait.
+    pub(super) fn holds_appends(&mut self, now: Instant, bytes: Option<usize>) -> bool {
+        let may_wait = bytes.is_some_and(|it| (1..OBSERVER_BYTES).contains(&it));
         holds(&mut self.appends, now, may_wait.then_some(OBSERVER_WAIT))
     }
 
@@ -81,15 +86,25 @@ mod tests {
     }
 
     #[test]
+    fn only_few_appends_of_an_observer_wait() {
+        let (mut pacing, now) = (Pacing::default(), Instant::now());
+        for bytes in [None, Some(0), Some(OBSERVER_BYTES)] {
+            assert!(pacing.holds_appends(now, Some(OBSERVER_BYTES - 1)));
+            assert!(!pacing.holds_appends(now, bytes));
+            assert_eq!(pacing.deadline(), None);
+        }
+    }
+
+    #[test]
     fn later_arrivals_do_not_prolong_a_wait() {
         let (mut pacing, start) = (Pacing::default(), Instant::now());
-        assert!(pacing.holds_appends(start, true));
+        assert!(pacing.holds_appends(start, Some(1)));
         assert!(pacing.holds_requests(start, 1, 9));
         assert!(pacing.holds_requests(start + REQUESTS_WAIT / 2, 2, 9));
         assert_eq!(pacing.deadline(), Some(start + REQUESTS_WAIT));
         assert!(!pacing.holds_requests(start + REQUESTS_WAIT, 3, 9));
-        assert!(pacing.holds_appends(start + REQUESTS_WAIT, true));
+        assert!(pacing.holds_appends(start + REQUESTS_WAIT, Some(1)));
         assert_eq!(pacing.deadline(), Some(start + OBSERVER_WAIT));
-        assert!(!pacing.holds_appends(start + OBSERVER_WAIT, true));
+        assert!(!pacing.holds_appends(start + OBSERVER_WAIT, Some(1)));
     }
 }

@@ -175,7 +175,8 @@ fn observers_come_and_go_without_a_restart_of_any_voter() {
                 | Step::Stop { ids }
                 | Step::Promote { ids, .. }
                 | Step::Remove { ids, .. } => ids.clone(),
-                Step::Restart { id } | Step::Retire { id, .. } => vec![*id],
+                Step::Restart { id } => vec![*id],
+                Step::Retire { ids, .. } => ids.clone(),
                 _ => Vec::new(),
             });
             assert!(touched.into_iter().all(|id| id.0 > 3), "{step:?}");

@@ -11,7 +11,7 @@ use operator::observed::query::ask;
 use operator::observed::{Condemned, Instance, Member, Observed, State, Trouble, TroubleKind};
 use operator::plan::{next, plan};
 use operator::wanted::desired::desired;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpListener;
 
 use crate::demo::cluster;
@@ -209,9 +209,12 @@ async fn serve(listener: TcpListener, srvr: &str, version: u64) {
     let conf = format!("membership: \nserver.1=a:1:2:participant\nversion={version:x}");
     loop {
         let (mut stream, _) = listener.accept().await.unwrap();
-        let mut word = [0; 5];
-        stream.read_exact(&mut word).await.unwrap();
-        let answer = if &word == b"srvr\n" { srvr } else { &conf };
+        let mut word = String::new();
+        BufReader::new(&mut stream)
+            .read_line(&mut word)
+            .await
+            .unwrap();
+        let answer = if word == "srvr\n" { srvr } else { &conf };
         stream.write_all(answer.as_bytes()).await.unwrap();
     }
 }

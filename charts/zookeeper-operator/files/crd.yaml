@@ -1195,8 +1195,8 @@ spec:
                     type: object
                   viaFollowers:
                     description: |-
-                      Let the followers serve the observers, on port 2191, to spare the leader. ZooKeeper calls this "observer masters". Changing it
-                      restarts the members one by one. It has no effect with `local`, whose members cannot share a port.
+                      Let the followers serve the observers however few they are, on port 2191. Eight or more use them anyway. ZooKeeper calls this
+                      "observer masters". Changing it restarts the members one by one. It has no effect with `local`, whose members cannot share a port.
                     type: boolean
                 type: object
               pod:
@@ -3994,6 +3994,36 @@ spec:
                     default: ''
                     description: The same for observers.
                     type: string
+                  observersOverview:
+                    description: The observers at a glance, if there are more than ten.
+                    nullable: true
+                    properties:
+                      moreNotable:
+                        default: 0
+                        description: The number of further ones.
+                        format: int32
+                        type: integer
+                      notable:
+                        description: Up to five that do not serve, lag behind or have restarted, the most urgent first.
+                        items:
+                          description: An observer that stands out.
+                          properties:
+                            id:
+                              default: 0
+                              description: Its server id.
+                              format: int32
+                              type: integer
+                            why:
+                              default: ''
+                              description: What sets it apart.
+                              type: string
+                          type: object
+                        type: array
+                      summary:
+                        default: ''
+                        description: 'Their numbers by state and by zone: `98 serving, 2 starting; 50 in a, 50 in b`.'
+                        type: string
+                    type: object
                   reason:
                     default: ''
                     description: The reason of the most urgent condition; `AtRest` if all is well.

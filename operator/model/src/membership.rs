@@ -84,6 +84,15 @@ pub struct Address {
 }
 
 impl Membership {
+    /// The part that an observer needs to find the leader, from which it gets the rest. With all the other observers in each
+    /// one's file, the files would grow with the square of their number.
+    #[must_use]
+    pub fn for_observer(mut self, id: ServerId) -> Self {
+        self.servers
+            .retain(|other, it| *other == id || it.role == Role::Voter);
+        self
+    }
+
     /// Parses the text of `/zookeeper/config`, or the end of an answer to `conf`.
     pub fn parse(text: &str) -> Result<Self, String> {
         let mut membership = Self::default();

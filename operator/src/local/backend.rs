@@ -159,6 +159,12 @@ impl LocalBackend {
         std::mem::take(&mut self.notes)
     }
 
+    /// True if a member has died since the last pass.
+    pub(super) fn has_news(&mut self) -> bool {
+        self.check_processes();
+        !self.notes.is_empty()
+    }
+
     /// The ports that no member has or will get.
     pub(super) fn ports(&self) -> Ports {
         let taken = self.members.values().map(|member| &member.record);
@@ -534,8 +540,10 @@ impl Backend for LocalBackend {
                 let started = ids.iter().map(|id| self.start(desired, observed, *id));
                 started.reduce(Result::and).unwrap_or(Ok(()))
             }
-            Step::Create { id, role } => self.create(*id, *role, false),
-            Step::Return { id } => self.set_retired(*id, false),
+            Step::Create { ids, role } => {
+                ids.iter().try_for_each(|id| self.create(*id, *role, false))
+            }
+            Step::Return { ids } => ids.iter().try_for_each(|id| self.set_retired(*id, false)),
             Step::Join { version, .. }
             | Step::Promote { version, .. }
             | Step::Rename { version } => {
@@ -564,7 +572,7 @@ impl Backend for LocalBackend {
                 let ways = observed.leader().and_then(|id| self.contacts().remove(&id));
                 Ok(move_leader(&ways.unwrap_or_default(), &self.super_password, *to).await?)
             }
-            Step::Retire { id, data } => self.retire(*id, *data),
+            Step::Retire { ids, data } => ids.iter().try_for_each(|id| self.retire(*id, *data)),
             Step::Replace { id, .. } => self.retire(*id, Retention::Retain),
             // This backend cannot limit the size of a folder.
             Step::GrowVolume { .. } => Ok(()),

@@ -131,7 +131,7 @@ impl Console {
             "{:>4}  {:<9} {:<10} {:<14} CLIENTS",
             "ID", "ROLE", "STATE", "ZXID"
         ));
-        for member in &status.members {
+        for member in status.listed_members() {
             let MemberStatus {
                 id,
                 role,
@@ -144,6 +144,9 @@ impl Console {
             row(format!(
                 "{id:>4}  {role:<9} {state:<10} {zxid:<14} {client_address}"
             ));
+        }
+        if let Some(overview) = &status.summary.observers_overview {
+            row(format!("observers: {}", overview.summary));
         }
         if let Some(connect) = &status.connect_string {
             row(format!("connect: {connect}"));
@@ -185,10 +188,11 @@ fn ready_line(status: &ZooKeeperEnsembleStatus) -> String {
         true => "standby".into(),
         false => format!("leader {}", with("leader").join(" ")),
     };
-    let (followers, observers) = (
-        part("followers", with("follower")),
-        part("observers", with("observer")),
-    );
+    let followers = part("followers", with("follower"));
+    let observers = match status.summary.observers_overview {
+        Some(_) => format!(", {} observers", status.ready_observers),
+        None => part("observers", with("observer")),
+    };
     let connect = status.connect_string.as_deref().unwrap_or_default();
     format!("ready: {leader}{followers}{observers}; connect to {connect}")
 }

@@ -92,5 +92,8 @@ fn membership_source(
         address: record.address.clone(),
     };
     membership.servers.entry(id).or_insert(own);
+    if record.role == Role::Observer {
+        membership = membership.for_observer(id);
+    }
     MembershipSource::Servers(membership)
 }

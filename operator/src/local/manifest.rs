@@ -70,6 +70,11 @@ impl Manifest {
         &self.cluster
     }
 
+    /// True if [`poll`](Self::poll) would find another text.
+    pub(super) fn has_changed(&self) -> bool {
+        fs::read(&self.file).is_ok_and(|bytes| decode(&bytes) != self.text)
+    }
+
     /// Reads the file again. A file that is missing may just be being replaced, so it is ignored.
     pub(super) fn poll(&mut self, status: &ZooKeeperEnsembleStatus) -> Option<Edit> {
         let text = decode(&fs::read(&self.file).ok()?);

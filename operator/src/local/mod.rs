@@ -103,7 +103,7 @@ pub async fn run(options: Options) -> Result<(), StartError> {
             () = signals.recv() => break,
         };
         tokio::select! {
-            () = tokio::time::sleep(pause) => {}
+            () = wait(pause, &manifest, &mut backend) => {}
             () = signals.recv() => break,
         }
     }
@@ -118,6 +118,17 @@ pub async fn run(options: Options) -> Result<(), StartError> {
         () = signals.recv() => console.line("stopped again: killing the members"),
     }
     Ok(())
+}
+
+/// Waits for the next pass. An edit or a dead member ends a long pause early.
+async fn wait(pause: Duration, manifest: &Manifest, backend: &mut LocalBackend) {
+    let end = Instant::now() + pause;
+    while let Some(left) = end.checked_duration_since(Instant::now()) {
+        tokio::time::sleep(left.min(PAUSE_AT_REST)).await;
+        if manifest.has_changed() || backend.has_news() {
+            return;
+        }
+    }
 }
 
 /// Applies an edit of the manifest, or reports what is wrong with it.
@@ -188,6 +199,8 @@ async fn one_pass(
     if let (Some(step), Some(done)) = (&plan.next, &done) {
         board.step(name, step, plan.cause.as_ref(), done, now);
     }
+    // A pass asks every member, and all share this machine. So the questions of a second stay about as many as for ten members.
+    let slower = (observed.members.len() as u32).div_ceil(10).clamp(1, 15);
     match (done, plan.waiting) {
         (Some(Err(error)), _) => {
             metrics.pass_failed(error.class().name());
@@ -198,8 +211,8 @@ async fn one_pass(
             *trouble = None;
             Duration::ZERO
         }
-        (None, Some(_)) => PAUSE_WAITING,
-        (None, None) => PAUSE_AT_REST,
+        (None, Some(_)) => PAUSE_WAITING * slower.div_ceil(2),
+        (None, None) => PAUSE_AT_REST * slower,
     }
 }
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 use futures::FutureExt;
 use futures::future::select_ok;
 use tokio::time::timeout;
-use zoo::answers::{CLIENT_TLS, Conf, Mode, QUORUM_TLS, SHUTDOWN_DELAY, Srvr};
+use zoo::answers::{CLIENT_TLS, Conf, Mode, QUORUM_TLS, SHORT_CONF, SHUTDOWN_DELAY, Srvr};
 use zoo::usage::Usage;
 
 use super::standby::Position;
@@ -22,7 +22,7 @@ pub struct Report {
     pub id: Option<ServerId>,
     /// Its state.
     pub answer: Answer,
-    /// The membership that it has.
+    /// The membership that it has. An observer may leave out the other observers.
     pub membership: Option<Membership>,
     /// The certificates that it uses, for each kind of connections that has TLS.
     pub certificates: Vec<Loaded>,
@@ -44,12 +44,16 @@ impl Report {
 
 /// Queries one member. `None` if it does not answer in time and in full.
 pub async fn ask(contact: &Contact) -> Option<Report> {
-    let (srvr, conf) = tokio::join!(
-        four_letter_word(contact, "srvr"),
-        four_letter_word(contact, "conf")
-    );
-    let srvr = srvr?;
+    let srvr = four_letter_word(contact, "srvr").await?;
     let (state, zxid) = parse_srvr(&srvr)?;
+    // If each observer listed all the others, a pass would grow with the square of their number. Apache's servers may cut their
+    // answer short if more than the word arrives.
+    let is_observer = matches!(state, State::Observer | State::Unconfirmed);
+    let word = match is_observer && srvr.contains(OWN_VERSION) {
+        true => SHORT_CONF,
+        false => "conf",
+    };
+    let conf = four_letter_word(contact, word).await;
     // A read-only member answers `conf`, but its membership may be outdated.
     let current = conf.as_deref().filter(|_| state != State::NotServing);
     let membership = current.and_then(membership_in);
@@ -146,13 +150,13 @@ fn version_in(srvr: &str) -> Option<&str> {
     let (full, _) = srvr
         .strip_prefix("Zookeeper version: ")?
         .split_once([',', '\n'])?;
-    let own = full.split_once("-zookeeper-node-").map(|(_, own)| own);
+    let own = full.split_once(OWN_VERSION).map(|(_, own)| own);
     own.or_else(|| full.split('-').next())
 }
 
 fn moves_leader(srvr: &str) -> bool {
     let is_recent = |version: &str| !["0.1.", "0.2."].iter().any(|it| version.starts_with(it));
-    srvr.contains("-zookeeper-node-") && version_in(srvr).is_some_and(is_recent)
+    srvr.contains(OWN_VERSION) && version_in(srvr).is_some_and(is_recent)
 }
 
 fn position_in(srvr: &str) -> Option<Position> {
@@ -200,6 +204,8 @@ fn membership_in(answer: &str) -> Option<Membership> {
     Membership::parse(Conf(answer).membership()?).ok()
 }
 
+/// In `srvr`, this stands between the version of the protocol and that of our server.
+const OWN_VERSION: &str = "-zookeeper-node-";
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(4);
 const ANSWER_TIMEOUT: Duration = Duration::from_millis(800);
 const ASK_AGAIN_AFTER: Duration = Duration::from_millis(300);

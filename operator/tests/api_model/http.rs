@@ -190,6 +190,7 @@ impl tower::Service<Request<Body>> for Api {
         Box::pin(async move {
             let (parts, body) = request.into_parts();
             let body = body.collect_bytes().await.map_err(std::io::Error::other)?;
+            life.world.lock().request_bytes += body.len();
             let mut call = Call::read(&parts, &body).map_err(std::io::Error::other)?;
             if let Some(mutant) = life.world.lock().mutant {
                 mutant.alter(&mut call.body);

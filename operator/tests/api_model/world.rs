@@ -74,6 +74,8 @@ pub struct World {
     /// True if servers may fail to understand each other, because their certificates were lost or have expired.
     pub tls_may_break: bool,
     pub requests: u64,
+    /// The bodies of all requests to the API.
+    pub request_bytes: usize,
     pub writes: u64,
     /// Verbs and resources that were called.
     pub calls: BTreeSet<(String, String)>,
@@ -170,6 +172,7 @@ impl World {
             cert_manager_is_down: false,
             tls_may_break: false,
             requests: 0,
+            request_bytes: 0,
             writes: 0,
             calls: BTreeSet::new(),
             recorder: None,

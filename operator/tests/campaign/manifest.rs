@@ -164,6 +164,8 @@ fn known(path: &str, random: &mut Random) -> Option<Value> {
             random,
             &[json!(1), json!(2), json!(3), json!(3), json!(4), json!(5)],
         ),
+        // From eight on they learn from masters, and from eleven on the status sums them up.
+        ("spec.observers.replicas", _) if random.chance(10) => Some(json!(8 + random.below(5))),
         ("spec.observers.replicas", _) => Some(json!(random.below(4))),
         ("spec.image", _) => one(random, &[json!("node:1"), json!("node:2"), json!("node:3")]),
         (_, "certificateLifetime") => one(random, &[json!("24h"), json!("1000h")]),

@@ -168,8 +168,12 @@ impl World {
                 self.initial = Some(self.committed.clone());
             }
             Step::Start { ids } => ids.iter().for_each(|id| self.start(&desired, *id)),
-            Step::Create { id, role } => self.create(*id, *role, false),
-            Step::Return { id } => self.members.get_mut(id).unwrap().retired = false,
+            Step::Create { ids, role } => ids.iter().for_each(|id| self.create(*id, *role, false)),
+            Step::Return { ids } => {
+                for id in ids {
+                    self.members.get_mut(id).unwrap().retired = false;
+                }
+            }
             Step::Join { ids, version } => self.reconfigure(*version, |servers| {
                 servers.extend(ids.iter().map(|id| (*id, server(*id, Role::Observer))));
             }),
@@ -202,7 +206,7 @@ impl World {
                 }
             }
             Step::Restart { id } => self.stop(*id),
-            Step::Retire { id, data } => self.retire(*id, *data),
+            Step::Retire { ids, data } => ids.iter().for_each(|id| self.retire(*id, *data)),
             Step::Replace { id, .. } => {
                 let voters = self.committed.voters().count();
                 let others = self.committed.voters().filter(|other| other != id);

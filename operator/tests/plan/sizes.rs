@@ -76,23 +76,19 @@ fn observers_come_and_go_without_touching_voters() {
         "observers: {replicas: 1}",
         "observers: {replicas: 3}",
         expect![[r#"
-        create member 5 as an observer
-        add member 5 to the ensemble as observer
-        start member 5
-        create member 6 as an observer
-        add member 6 to the ensemble as observer
-        start member 6
-    "#]],
+            create members 5 and 6 as observers
+            add members 5 and 6 to the ensemble as observer
+            start members 5 and 6
+        "#]],
     );
     check(
         "observers: {replicas: 3}",
         "observers: {replicas: 1}",
         expect![[r#"
-        remove members 6 and 5 from the ensemble
-        stop members 6 and 5
-        delete the data of member 6
-        delete the data of member 5
-    "#]],
+            remove members 6 and 5 from the ensemble
+            stop members 6 and 5
+            delete the data of members 6 and 5
+        "#]],
     );
 }
 
@@ -200,7 +196,7 @@ fn the_only_copy_is_not_left_on_a_node_that_is_not_ready() {
 fn copies_of_former_voters_do_not_join_a_single_voter() {
     let (three, one) = (cluster(""), cluster("voters: {replicas: 1}"));
     let mut world = at_rest(&three);
-    let backup = world.members.clone();
+    let backup = (*world.members).clone();
     carry_out(&one, &desired(&one), &mut world);
     for (id, mut copy) in backup.into_iter().take(2) {
         (copy.instance, copy.answer, copy.restored) = (Instance::Stopped, None, true);
@@ -279,7 +275,7 @@ fn the_voters_that_stay_do_not_share_a_node_or_a_zone() {
 fn copies_whose_pods_were_refused_do_not_join_a_single_voter() {
     let one = cluster("voters: {replicas: 1}");
     let mut world = at_rest(&cluster(""));
-    let backup = world.members.clone();
+    let backup = (*world.members).clone();
     carry_out(&one, &desired(&one), &mut world);
     for (id, mut copy) in backup.into_iter().take(2) {
         (copy.instance, copy.answer, copy.restored) = (Instance::Failed, None, true);

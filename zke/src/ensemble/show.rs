@@ -124,6 +124,7 @@ pub(super) fn status(output: Output, ensemble: &ZooKeeperEnsemble) -> Result<()>
     output::table(&[], facts.chain(problems(status).map(problem_row)))?;
     output::line("")?;
     members(status)?;
+    observers(status)?;
     slow_writes(status)
 }
 
@@ -145,7 +146,7 @@ fn backup_words(status: &ZooKeeperEnsembleStatus) -> String {
 /// The members are asked one moment apart, so their zxids would differ even without any lag.
 fn members(status: &ZooKeeperEnsembleStatus) -> Result<()> {
     let size = |bytes: i64| output::size(bytes.unsigned_abs());
-    let rows = status.members.iter().map(|it| {
+    let rows = status.listed_members().map(|it| {
         let usage = it.usage.as_ref();
         vec![
             it.id.to_string(),
@@ -171,8 +172,38 @@ fn members(status: &ZooKeeperEnsembleStatus) -> Result<()> {
     output::table(&Vec::from_iter(header.split(' ')), rows)
 }
 
+/// Sums up the observers if the table has left them out.
+fn observers(status: &ZooKeeperEnsembleStatus) -> Result<()> {
+    let Some(overview) = &status.summary.observers_overview else {
+        return Ok(());
+    };
+    let all = || status.members.iter().filter(|it| it.role == "observer");
+    let usage = || all().filter_map(|it| it.usage.as_ref());
+    let load = format!(
+        "{} sessions, {} reads/s, lag up to {}",
+        usage().map(|it| it.sessions).sum::<i64>(),
+        usage().map(|it| it.reads_per_second).sum::<i64>(),
+        cell(all().filter_map(|it| it.lag).max())
+    );
+    let mut rows = vec![
+        vec!["observers".to_owned(), overview.summary.clone()],
+        vec!["their load".to_owned(), load],
+    ];
+    let notable = overview.notable.iter();
+    rows.extend(notable.map(|it| vec![format!("member {}", it.id), it.why.clone()]));
+    if overview.more_notable > 0 {
+        let more = format!(
+            "{} more stand out; --output json has all",
+            overview.more_notable
+        );
+        rows.push(vec![String::new(), more]);
+    }
+    output::line("")?;
+    output::table(&[], rows)
+}
+
 fn slow_writes(status: &ZooKeeperEnsembleStatus) -> Result<()> {
-    let rows = status.members.iter().filter_map(|member| {
+    let rows = status.listed_members().filter_map(|member| {
         let it = member.slow_write.as_ref()?;
         let mut row = vec![member.id.to_string(), time(Some(&it.at))];
         row.extend(

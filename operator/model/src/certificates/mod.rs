@@ -4,6 +4,7 @@
 //! Members always load what is in their Secret, also if cert-manager has issued it. So a change of the issuer is a change of the CA
 //! like any other, and needs no restart. `review` decides on the next step, and [`Store::after`] carries it out.
 
+mod member_services;
 mod mint;
 mod pem;
 mod review;

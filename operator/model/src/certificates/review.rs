@@ -16,6 +16,7 @@ use std::time::Duration;
 
 use k8s_openapi::jiff::Timestamp;
 
+use super::member_services::MemberServices;
 use super::mint::backdating;
 use super::pem::{Certificate, Credential};
 use super::{Offer, Request, Store};
@@ -43,11 +44,16 @@ pub fn review(
         |it: &Member| !it.retired && it.may_run() && it.stages.iter().any(|it| it.has_tls());
     let users = observed.members.iter().filter(|(_, it)| uses_tls(it));
     let report = |id: &ServerId| reports.get(id).map_or(&[][..], Vec::as_slice);
+    let holders = holders(cluster, store, observed, services);
     let cx = Review {
         cluster,
         store,
-        holders: holders(cluster, store, observed, services),
-        member_services: member_services(cluster, observed),
+        hosts: holders
+            .values()
+            .filter_map(|it| it.first().cloned())
+            .collect(),
+        holders,
+        member_services: MemberServices::of(cluster, observed),
         users: users.map(|(id, _)| (*id, report(id))).collect(),
         now: now.as_second(),
     };
@@ -91,8 +97,10 @@ struct Review<'a> {
     store: &'a Store,
     /// The holders that need a certificate, with its host names.
     holders: BTreeMap<Holder, Vec<String>>,
-    /// Further names for every member. A certificate that lacks one is renewed, but serves until then.
-    member_services: Vec<String>,
+    /// The members' own hosts.
+    hosts: BTreeSet<String>,
+    /// Further names. A certificate that lacks one is renewed, but serves until then.
+    member_services: MemberServices<'a>,
     /// The members that may have certificates loaded, with their reports. That of a silent member is empty.
     users: BTreeMap<ServerId, &'a [Loaded]>,
     now: i64,
@@ -226,17 +234,31 @@ impl Review<'_> {
             tls.certificates_renewed_at.is_some() && tls.certificates_renewed_at != *done;
         // The clock was ahead, or is behind now. A CA is not replaced for that, because its grace period would be wrong, too.
         let is_early = leaf.certificate.not_before > self.now;
-        let lacks = |name: &String| !leaf.certificate.names.contains(name);
         // cert-manager renews by itself when it is asked for other names.
-        let lacks_name = tls.issuer.is_none() && self.names(holder).iter().any(lacks);
-        is_asked || is_early || lacks_name || self.is_due(leaf, tls.certificate_lifetime)
+        let has_wrong_names = tls.issuer.is_none() && self.has_wrong_names(holder, leaf);
+        is_asked || is_early || has_wrong_names || self.is_due(leaf, tls.certificate_lifetime)
+    }
+
+    /// True if it lacks a name, or if it is an observer's and has far too many. Release 0.4.0 names every member in each
+    /// certificate, and seventy of those leave the Secret no room for another.
+    fn has_wrong_names(&self, holder: Holder, leaf: &Credential) -> bool {
+        let (wanted, named) = (
+            self.names(holder),
+            BTreeSet::from_iter(&leaf.certificate.names),
+        );
+        let is_observer = holder
+            .id()
+            .is_some_and(|id| self.member_services.observes(id));
+        wanted.iter().any(|it| !named.contains(it)) || is_observer && named.len() > 2 * wanted.len()
     }
 
     /// The names for a holder's next certificate.
     fn names(&self, holder: Holder) -> Vec<String> {
-        match self.holders[&holder].split_at_checked(1) {
-            Some((own, shared)) => [own, &self.member_services, shared].concat(),
-            None => Vec::new(),
+        match (holder.id(), self.holders[&holder].split_at_checked(1)) {
+            (Some(id), Some((own, shared))) => {
+                [own, &self.member_services.names(id), shared].concat()
+            }
+            _ => Vec::new(),
         }
     }
 
@@ -384,9 +406,7 @@ impl Review<'_> {
     /// True if a certificate has not expired, has its holder's names, and could not pass for another member.
     fn fits(&self, holder: Holder, leaf: &Credential) -> bool {
         let (names, own) = (&leaf.certificate.names, &self.holders[&holder]);
-        let is_anothers = |name: &String| {
-            !own.contains(name) && self.holders.values().any(|it| it.first() == Some(name))
-        };
+        let is_anothers = |name: &String| self.hosts.contains(name) && !own.contains(name);
         self.left(leaf) > 0
             && own.iter().all(|it| names.contains(it))
             && !names.iter().any(is_anothers)
@@ -442,17 +462,6 @@ fn holders(
         holders.extend([Holder::Operator, Holder::Client].map(|it| (it, Vec::new())));
     }
     holders
-}
-
-/// The names of the members' own Services, with and without namespace and domain. Each may come to lead to any member.
-fn member_services(cluster: &Cluster, observed: &Observed) -> Vec<String> {
-    let forms = |host: &String| {
-        let ends = host.match_indices('.').map(|(at, _)| at).take(3);
-        Vec::from_iter(ends.chain([host.len()]).map(|end| host[..end].to_owned()))
-    };
-    let hosts = observed.services.hosts.values();
-    let needed = hosts.filter(|_| cluster.tls.is_used_by_clients());
-    needed.flat_map(forms).collect()
 }
 
 /// Sorted, and each once.

@@ -276,8 +276,8 @@ pub struct ObserversSpec {
     #[schemars(length(max = 64), inner(range(min = 1, max = SERVER_ID_MAX)))]
     pub external: Vec<i32>,
 
-    /// Let the followers serve the observers, on port 2191, to spare the leader. ZooKeeper calls this "observer masters". Changing it
-    /// restarts the members one by one. It has no effect with `local`, whose members cannot share a port.
+    /// Let the followers serve the observers however few they are, on port 2191. Eight or more use them anyway. ZooKeeper calls this
+    /// "observer masters". Changing it restarts the members one by one. It has no effect with `local`, whose members cannot share a port.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub via_followers: bool,
 

@@ -11,7 +11,7 @@ use super::recovery::{CopyStatus, RecoverFrom, RecoveryStatus};
 use super::standby::FollowStatus;
 use super::tls::TlsStatus;
 use crate::advice::Advice;
-use crate::membership::{Address, Membership, Server, ServerId, with_roles};
+use crate::membership::{Address, Membership, Role, Server, ServerId, with_roles};
 
 /// The last observed state of the ensemble, and the operator's next steps.
 #[derive(JsonSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -166,6 +166,16 @@ impl ZooKeeperEnsembleStatus {
         all.find(|it| it.type_ == kind && it.status == status)
     }
 
+    /// The members for a table: all, or without the observers that [`Summary::observers_overview`] sums up.
+    pub fn listed_members(&self) -> impl Iterator<Item = &MemberStatus> + Clone {
+        let overview = self.summary.observers_overview.as_ref();
+        self.members.iter().filter(move |member| {
+            let is_notable =
+                |it: &ObserversOverview| it.notable.iter().any(|it| it.id == member.id);
+            member.role != Role::Observer.to_string() || overview.is_none_or(is_notable)
+        })
+    }
+
     /// True if the ensemble follows a source, and is not promoted yet.
     pub fn is_standby(&self) -> bool {
         self.follow.as_ref().is_some_and(FollowStatus::is_standby)
@@ -180,6 +190,9 @@ pub struct Summary {
     pub voters: String,
     /// The same for observers.
     pub observers: String,
+    /// The observers at a glance, if there are more than ten.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub observers_overview: Option<ObserversOverview>,
     /// Server id of the leader, while one is observed.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<i32>")]
@@ -192,6 +205,30 @@ pub struct Summary {
     pub message: String,
     /// The verdict that follows from it.
     pub health: Health,
+}
+
+/// Many observers at a glance. `members` has the details of each.
+#[derive(JsonSchema, Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct ObserversOverview {
+    /// Their numbers by state and by zone: `98 serving, 2 starting; 50 in a, 50 in b`.
+    pub summary: String,
+    /// Up to five that do not serve, lag behind or have restarted, the most urgent first.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub notable: Vec<NotableObserver>,
+    /// The number of further ones.
+    pub more_notable: i32,
+}
+
+/// An observer that stands out.
+#[derive(JsonSchema, Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct NotableObserver {
+    /// Its server id.
+    #[schemars(with = "i32")]
+    pub id: u32,
+    /// What sets it apart.
+    pub why: String,
 }
 
 /// The verdict that follows from the most urgent condition.

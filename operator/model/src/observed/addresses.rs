@@ -32,14 +32,18 @@ impl Observed {
         joined(members.map(|(_, it)| it.address.client()))
     }
 
-    /// The id for a new member, out of the `free` ones. Clients may still have the address of a
+    /// The ids for up to `count` new members, out of the `free` ones. Clients may still have the address of a
     /// former voter as their only way to a voter, so an id keeps its role while there is another.
-    pub(crate) fn choose_id(
+    pub(crate) fn choose_ids(
         &self,
         role: Role,
         free: impl Iterator<Item = ServerId>,
-    ) -> Option<ServerId> {
-        free.min_by_key(|id| self.services.roles.get(id).is_some_and(|it| *it != role))
+        count: usize,
+    ) -> Vec<ServerId> {
+        let mut ids: Vec<ServerId> = free.collect();
+        ids.sort_by_key(|id| self.services.roles.get(id).is_some_and(|it| *it != role));
+        ids.truncate(count);
+        ids
     }
 
     /// True if the Service of an id is to lead to that member alone, because the member has the

@@ -15,13 +15,14 @@
 mod addresses;
 pub mod backup;
 pub mod certificates;
+mod members;
 mod pod;
 pub mod recovery;
 pub mod standby;
 pub mod take_over;
 mod trouble;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use crate::advice::Advice;
 use crate::membership::{Address, Membership, Role, Server, ServerId};
@@ -32,6 +33,7 @@ use self::certificates::Certificates;
 use self::recovery::{Disk, Recovery};
 use self::standby::{Follow, Position};
 
+pub use self::members::MemberMap;
 pub use self::pod::{PodFacts, Resize, Services, Trial, Withdrawal};
 pub use self::trouble::{Condemned, Disruption, Outgoing, Trouble, TroubleKind};
 pub use self::{standby as follow, take_over as seats};
@@ -48,7 +50,7 @@ pub struct Observed {
     /// UID of the earlier ensemble whose volumes this one has taken over; `None` if they are its own.
     pub claims_of: Option<String>,
     /// Every member that has a home (a folder, a volume), running or not.
-    pub members: BTreeMap<ServerId, Member>,
+    pub members: MemberMap,
     /// The ensemble's slot in the update to the operator's new release.
     pub turn: UpdateSlot,
     /// The request for a volume that the cluster has just refused, for example because of a quota. Other steps then come
@@ -284,34 +286,7 @@ impl Observed {
     /// in a newer epoch: then the leader we see is deposed, and the current one did not answer. Also `None` if the
     /// leader has changed the membership since it answered.
     pub fn leader(&self) -> Option<ServerId> {
-        let members = self.members.iter();
-        let serving = members.filter(|(_, member)| member.serves());
-        let newest = serving.clone().map(|(_, member)| member.epoch()).max()?;
-        let mut leaders = serving.filter(|(_, member)| member.state() == Some(State::Leader));
-        leaders
-            .find(|(_, member)| epoch(member.zxid()) == newest)
-            .filter(|(_, leader)| !self.has_reconfigured(leader))
-            .map(|(id, _)| *id)
-    }
-
-    /// True if a follower has a newer membership than the leader reported. Only versions of the leader's epoch count, since
-    /// others may be left from before a restore.
-    fn has_reconfigured(&self, leader: &Member) -> bool {
-        let version = |member: &Member| member.answer.as_ref()?.config_version;
-        let members = self.members.values();
-        let followers = members.filter(|it| it.state() == Some(State::Follower));
-        let mut versions = followers.filter_map(version);
-        version(leader)
-            .is_some_and(|own| versions.any(|it| it > own && epoch(it) == leader.epoch()))
-    }
-
-    /// The epoch of a deposed leader that has not noticed yet.
-    fn deposed(&self) -> Option<u64> {
-        let leader = self.leader();
-        let members = self.members.iter();
-        let others = members
-            .filter(|(id, member)| member.state() == Some(State::Leader) && leader != Some(**id));
-        others.map(|(_, member)| epoch(member.zxid())).max()
+        self.members.leadership().leader
     }
 
     /// True if the leader has proposed another membership. A quorum of that one is needed, too, and its voters are unknown.
@@ -366,7 +341,10 @@ impl Observed {
             // A deposed leader may be silent. So a member that reports no epoch must have some of what is written in the
             // current one.
             let reports_none = member.answer.as_ref().is_some_and(|it| it.epoch.is_none());
-            self.deposed().is_none_or(|old| member.epoch() > old)
+            self.members
+                .leadership()
+                .deposed
+                .is_none_or(|old| member.epoch() > old)
                 && (is_in_epoch || (reports_none && self.lag(id) == Some(0)))
         })
     }

@@ -88,7 +88,7 @@ impl Cause {
                 why: Condemned::Moving,
             } => Some(Self::Replacement(*id, Outgoing::Storage)),
             Step::Replace { .. } => Some(Self::DataLost),
-            Step::Retire { id, .. } => Some(leaves(id)),
+            Step::Retire { ids, .. } => ids.first().map(leaves),
             Step::Create { role, .. } => of_successor(cluster, observed, *role),
             Step::Seat(_) => Some(Self::TakeOver),
             Step::Bootstrap { .. }

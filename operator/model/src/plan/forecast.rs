@@ -100,20 +100,20 @@ fn after(world: &mut Observed, desired: &Desired, step: &Step) {
         Step::Resize { id } => change(world, &[*id], |member| {
             member.template_hash = Some(desired.template(member.role).hash.clone());
         }),
-        Step::Create { id, role } => {
-            let newcomer = Member::new(*role, false, Address::imagined(*id));
-            world.members.insert(*id, newcomer);
+        Step::Create { ids, role } => {
+            let newcomer = |id: &ServerId| (*id, Member::new(*role, false, Address::imagined(*id)));
+            world.members.extend(ids.iter().map(newcomer));
         }
-        Step::Return { id } => change(world, &[*id], |it| it.retired = false),
+        Step::Return { ids } => change(world, ids, |it| it.retired = false),
         Step::Join { .. } | Step::Promote { .. } | Step::Rename { .. } => {}
         Step::Remove { ids, .. } => {
             reconfigure(world, |servers| servers.retain(|id, _| !ids.contains(id)))
         }
         Step::Stop { ids } => change(world, ids, stop),
         Step::Restart { id } => change(world, &[*id], stop),
-        Step::Retire { id, data } => match data {
-            Retention::Delete => drop(world.members.remove(id)),
-            Retention::Retain => change(world, &[*id], |it| it.retired = true),
+        Step::Retire { ids, data } => match data {
+            Retention::Delete => world.members.retain(|id, _| !ids.contains(id)),
+            Retention::Retain => change(world, ids, |it| it.retired = true),
         },
         Step::Replace { id, .. } => change(world, &[*id], |member| {
             (member.retired, member.replaced) = (true, true);

@@ -1,4 +1,4 @@
-//! Adds and removes members: always through the membership first, and one voter at a time.
+//! Adds and removes members: always through the membership first. Voters come and go one at a time, and observers all at once.
 //!
 //! A future voter joins as an observer, catches up and is promoted. Only the first two that join a single voter are
 //! different, see [`join_single`]. A voter that leaves is first removed from the membership, then stopped, and then its data is dealt
@@ -108,7 +108,11 @@ fn leave(
         return Verdict::Pass;
     };
     let data = safety::retention(cluster, observed, member);
-    Verdict::Do(Step::Retire { id, data })
+    if member.role == Role::Voter {
+        return Verdict::Do(Step::retire(id, data));
+    }
+    // Former voters come first, so only observers are left, and they share their policy.
+    Verdict::Do(Step::Retire { ids: gone, data })
 }
 
 /// True if a member has run, and clients know its address as a voter's. A new observer gets such an
@@ -132,7 +136,7 @@ fn set_copies_aside(_: &Target<'_>, observed: &Observed, committed: &Membership)
         return Verdict::Pass;
     };
     let data = Retention::Retain;
-    safety::unsettled(observed, committed).unwrap_or(Verdict::Do(Step::Retire { id, data }))
+    safety::unsettled(observed, committed).unwrap_or(Verdict::Do(Step::retire(id, data)))
 }
 
 /// Removes a server from the membership if its data is gone, or is a voter's copy from a backup. A new member will
@@ -356,11 +360,15 @@ fn create(
     committed: &Membership,
 ) -> Verdict {
     for role in [Role::Voter, Role::Observer] {
-        if members(observed, committed, role).count() >= cluster.role(role).replicas {
-            continue;
-        }
-        if let Some(id) = kept(cluster, observed, role) {
-            return Verdict::Do(Step::Return { id });
+        let present = members(observed, committed, role).count();
+        let count = match (cluster.role(role).replicas.saturating_sub(present), role) {
+            (0, _) => continue,
+            (_, Role::Voter) => 1,
+            (missing, Role::Observer) => missing,
+        };
+        let ids: Vec<ServerId> = kept(cluster, observed, role).take(count).collect();
+        if !ids.is_empty() {
+            return Verdict::Do(Step::Return { ids });
         }
         if let Some(id) = frees_its_node(observed).filter(|_| role == Role::Voter) {
             return Verdict::Wait(Reason::Stopping(vec![id]));
@@ -372,10 +380,11 @@ fn create(
                 || observed.recovery.is_former(id)
         };
         let free = (1..=SERVER_ID_MAX).map(ServerId).filter(|id| !taken(*id));
-        let Some(id) = observed.choose_id(role, free) else {
+        let ids = observed.choose_ids(role, free, count);
+        if ids.is_empty() {
             return Verdict::Wait(Reason::NoFreeId);
-        };
-        let step = Step::Create { id, role };
+        }
+        let step = Step::Create { ids, role };
         return match safety::may_grow(observed) {
             Err(why) if role == Role::Voter => Verdict::Wait(Reason::Unsafe {
                 step: step.to_string(),
@@ -396,9 +405,9 @@ fn frees_its_node(observed: &Observed) -> Option<ServerId> {
     ending.map(|(id, _)| *id)
 }
 
-/// An observer that was scaled down and has kept its data. Voters do not return: their data has an old membership, in
+/// The observers that were scaled down and have kept their data. Voters do not return: their data has an old membership, in
 /// which they might form a quorum.
-fn kept(cluster: &Cluster, observed: &Observed, role: Role) -> Option<ServerId> {
+fn kept(cluster: &Cluster, observed: &Observed, role: Role) -> impl Iterator<Item = ServerId> {
     let returns = |member: &Member| {
         let away = matches!(member.instance, Instance::New | Instance::Stopped);
         member.role == Role::Observer
@@ -407,12 +416,12 @@ fn kept(cluster: &Cluster, observed: &Observed, role: Role) -> Option<ServerId> 
             && away
             && member.outgoing.is_none()
     };
-    let mut members = observed
+    let members = observed
         .members
         .iter()
         .filter(|(id, _)| !cluster.external.contains(id) && !observed.recovery.is_former(**id))
         .filter(|(id, _)| !has_run_at_voters_address(observed, **id));
-    let kept = members.find(|(_, member)| role == Role::Observer && returns(member));
+    let kept = members.filter(move |(_, member)| role == Role::Observer && returns(member));
     kept.map(|(id, _)| *id)
 }
 
@@ -469,7 +478,7 @@ fn surplus(
 fn ranked(observed: &Observed, committed: &Membership, role: Role) -> Vec<ServerId> {
     let mut ids: Vec<ServerId> = members(observed, committed, role).collect();
     let leader = observed.leader();
-    ids.sort_by_key(|id| {
+    ids.sort_by_cached_key(|id| {
         let known = committed.role(*id).is_some();
         let full = committed.role(*id) == Some(role);
         let member = observed.members.get(id);

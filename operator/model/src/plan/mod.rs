@@ -96,17 +96,17 @@ pub enum Step {
         /// The members to start.
         ids: Vec<ServerId>,
     },
-    /// Create the home of a new member, without starting it.
+    /// Create the homes of new members, without starting them.
     Create {
-        /// The new member.
-        id: ServerId,
-        /// The role it should have. A future voter, too, begins as an observer.
+        /// One future voter, or any number of observers.
+        ids: Vec<ServerId>,
+        /// The role they should have. A future voter, too, begins as an observer.
         role: Role,
     },
-    /// Bring back an observer that was scaled down, with its retained data.
+    /// Bring back observers that were scaled down, with their retained data.
     Return {
-        /// The observer.
-        id: ServerId,
+        /// The observers.
+        ids: Vec<ServerId>,
     },
     /// Reconfigure: add members as observers.
     Join {
@@ -139,11 +139,11 @@ pub enum Step {
         /// The members to stop.
         ids: Vec<ServerId>,
     },
-    /// Retire a member that has left the membership.
+    /// Retire members that have left the membership.
     Retire {
-        /// The member.
-        id: ServerId,
-        /// The policy for its data.
+        /// One member, or any number of observers.
+        ids: Vec<ServerId>,
+        /// The policy for their data.
         data: Retention,
     },
     /// Stop a member so that it starts again with its new configuration. A leader hands over first.
@@ -467,7 +467,7 @@ fn begin_anew(cluster: &Cluster, observed: &Observed, initial: &Membership) -> V
         .find(|id| *id != proof)
         .unwrap_or(proof);
     let data = Retention::Delete;
-    Verdict::Do(Step::Retire { id, data })
+    Verdict::Do(Step::retire(id, data))
 }
 
 fn first_members(cluster: &Cluster) -> Step {

@@ -44,7 +44,7 @@ pub(super) fn cancel_wrong_volumes(_: &Cluster, _: &Desired, observed: &Observed
     });
     let data = Retention::Delete;
     wrong.map_or(Verdict::Pass, |(id, _)| {
-        Verdict::Do(Step::Retire { id: *id, data })
+        Verdict::Do(Step::retire(*id, data))
     })
 }
 
@@ -209,7 +209,7 @@ pub(super) fn discard(cluster: &Cluster, _: &Desired, observed: &Observed) -> Ve
         return Verdict::Wait(reason);
     }
     unsettled(observed, committed).unwrap_or(Verdict::Do(Step::Retire {
-        id: *id,
+        ids: vec![*id],
         data: policy(member),
     }))
 }

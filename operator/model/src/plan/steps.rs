@@ -47,6 +47,12 @@ impl Step {
         "ScaleStatefulSet",
     ];
 
+    /// The step that retires one member.
+    pub(super) fn retire(id: ServerId, data: Retention) -> Self {
+        let ids = vec![id];
+        Self::Retire { ids, data }
+    }
+
     /// The step's name, for status, events and metrics.
     pub fn kind(&self) -> &'static str {
         match self {
@@ -85,16 +91,16 @@ impl Step {
     /// The member that it concerns, when it is one.
     pub fn member(&self) -> Option<ServerId> {
         match self {
-            Self::Create { id, .. }
-            | Self::Return { id }
-            | Self::Retire { id, .. }
-            | Self::Replace { id, .. }
+            Self::Replace { id, .. }
             | Self::GrowVolume { id }
             | Self::Seed { id }
             | Self::MoveLeader { to: id }
             | Self::Resize { id }
             | Self::Restart { id } => Some(*id),
-            Self::Start { ids }
+            Self::Create { ids, .. }
+            | Self::Return { ids }
+            | Self::Retire { ids, .. }
+            | Self::Start { ids }
             | Self::Stop { ids }
             | Self::Render { ids }
             | Self::Withdraw { ids }
@@ -183,16 +189,21 @@ impl fmt::Display for Step {
                 write!(f, ", {}", as_role(observers, "observer"))
             }
             Self::Start { ids } => write!(f, "start {}", members(ids)),
-            Self::Create {
-                id,
-                role: Role::Voter,
-            } => write!(f, "create member {id} as a future voter"),
-            Self::Create {
-                id,
-                role: Role::Observer,
-            } => write!(f, "create member {id} as an observer"),
-            Self::Return { id } => {
-                write!(f, "bring back member {id} with its retained data")
+            Self::Create { ids, role } => {
+                let role = match (role, ids.len()) {
+                    (Role::Voter, _) => "a future voter",
+                    (Role::Observer, 1) => "an observer",
+                    (Role::Observer, _) => "observers",
+                };
+                write!(f, "create {} as {role}", members(ids))
+            }
+            Self::Return { ids } => {
+                write!(
+                    f,
+                    "bring back {} with {} retained data",
+                    members(ids),
+                    its(ids)
+                )
             }
             Self::Join { ids, .. } => write!(f, "add {} to the ensemble as observer", members(ids)),
             Self::Promote { ids, .. } => {
@@ -202,14 +213,12 @@ impl fmt::Display for Step {
             Self::Rename { .. } => f.write_str("update the members' addresses in the membership"),
             Self::Remove { ids, .. } => write!(f, "remove {} from the ensemble", members(ids)),
             Self::Stop { ids } => write!(f, "stop {}", members(ids)),
-            Self::Retire {
-                id,
-                data: Retention::Delete,
-            } => write!(f, "delete the data of member {id}"),
-            Self::Retire {
-                id,
-                data: Retention::Retain,
-            } => write!(f, "retire member {id} and keep its data"),
+            Self::Retire { ids, data } => match data {
+                Retention::Delete => write!(f, "delete the data of {}", members(ids)),
+                Retention::Retain => {
+                    write!(f, "retire {} and keep {} data", members(ids), its(ids))
+                }
+            },
             Self::Restart { id } => write!(f, "restart member {id}"),
             Self::MoveLeader { to } => write!(f, "make member {to} the leader"),
             Self::Resize { id } => write!(f, "resize member {id} in place"),
@@ -260,6 +269,10 @@ fn cert_step_words(step: &CertStep) -> String {
             holders(gone)
         ),
     }
+}
+
+fn its(ids: &[ServerId]) -> &'static str {
+    if ids.len() == 1 { "its" } else { "their" }
 }
 
 /// `member 3 as voter`, `members 3 and 4 as voters`.

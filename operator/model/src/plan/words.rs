@@ -10,15 +10,18 @@ use crate::membership::ServerId;
 use crate::observed::certificates::{Awaited, Holder};
 use crate::wanted::tls::Tls;
 
-/// `member 3`, `members 3 and 4`, `members 3, 4 and 5`.
+/// `member 3`, `members 3, 4 and 5`, `members 1 and 4 to 103`.
 pub(crate) fn members(ids: &[ServerId]) -> String {
-    match ids {
+    let runs = ids.chunk_by(|one, next| one.0 + 1 == next.0);
+    let parts = runs.flat_map(|run| match run {
+        [first, .., last] if run.len() > LISTED_RUN_MAX => vec![format!("{first} to {last}")],
+        _ => run.iter().map(ToString::to_string).collect(),
+    });
+    match Vec::from_iter(parts).as_slice() {
         [] => "no member".into(),
-        [one] => format!("member {one}"),
-        [first @ .., last] => {
-            let first: Vec<String> = first.iter().map(ToString::to_string).collect();
-            format!("members {} and {last}", first.join(", "))
-        }
+        [one] if ids.len() == 1 => format!("member {one}"),
+        [run] => format!("members {run}"),
+        [first @ .., last] => format!("members {} and {last}", first.join(", ")),
     }
 }
 
@@ -272,5 +275,7 @@ pub const QUORUM_LOST: &str = "QuorumLost";
 pub const SUSPENDED: &str = "Suspended";
 pub(super) const KEEPS_THREE_VOTERS: &str = "the ensemble keeps three voters until one is ready with the new image and settings; to shrink first, take that change back";
 const NOT_FOLLOWING: &str = "waiting for the source's leader; if it runs, check that the members reach its ports, that it admits them, and that both sides agree on TLS. If it has lost data, their logs say so";
+/// So many ids in a row are listed one by one, as those of the largest usual ensemble.
+const LISTED_RUN_MAX: usize = 7;
 /// How many problems the one-line summary names.
 const TROUBLES_MAX: usize = 3;

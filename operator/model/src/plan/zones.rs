@@ -1,9 +1,14 @@
 //! The spread of the voters over the zones. The scheduler places them, so this only judges and advises.
+//! Also which servers an observer finds in its own zone.
 
 use std::collections::BTreeMap;
 
+use zoo::keys::MIN_OBSERVERS;
+
 use crate::membership::{Role, ServerId};
 use crate::observed::Observed;
+use crate::wanted::cluster::Cluster;
+use crate::wanted::desired::Desired;
 
 /// The zones with the fewest other voters, in which the pod of this member should be. Empty if any will do.
 pub fn emptiest(observed: &Observed, id: ServerId) -> Vec<String> {
@@ -63,4 +68,46 @@ fn by_zone(
         }
     }
     zones
+}
+
+/// For each zone, the servers there that can be observer masters: its voters, and its first observer, as `zoo.cfg` lists them.
+/// Empty while observers learn from the leader, and if all members share a zone.
+pub fn near_servers(
+    cluster: &Cluster,
+    desired: &Desired,
+    observed: &Observed,
+) -> BTreeMap<String, String> {
+    let Some(known) = observed
+        .known()
+        .filter(|_| uses_masters(cluster, desired, observed))
+    else {
+        return BTreeMap::new();
+    };
+    let mut near: BTreeMap<String, (Vec<ServerId>, Option<ServerId>)> = BTreeMap::new();
+    for (id, member) in &observed.members {
+        let (Some(zone), Some(role)) = (&member.pod.zone, known.role(*id)) else {
+            continue;
+        };
+        let (voters, first_observer) = near.entry(zone.clone()).or_default();
+        match role {
+            Role::Voter => voters.push(*id),
+            Role::Observer => *first_observer = first_observer.or(Some(*id)),
+        }
+    }
+    if near.len() == 1 {
+        near.clear();
+    }
+    let listed = |(zone, (voters, first_observer)): (String, (Vec<ServerId>, Option<ServerId>))| {
+        let ids = voters.into_iter().chain(first_observer);
+        (zone, Vec::from_iter(ids.map(|id| id.to_string())).join(","))
+    };
+    near.into_iter().map(listed).collect()
+}
+
+fn uses_masters(cluster: &Cluster, desired: &Desired, observed: &Observed) -> bool {
+    let key = zoo::keys::find(MIN_OBSERVERS).expect("the key is in the table");
+    let least = desired.observer.keys.get(key.name);
+    let least = zoo::keys::number(least.map_or(key.default, String::as_str)).unwrap_or_default();
+    let are_many = (1..=observed.with_role(Role::Observer).count() as i64).contains(&least);
+    observed.standby().is_none() && (are_many || cluster.observer_port().is_some())
 }

@@ -35,6 +35,7 @@ pub fn blocked(
         summary: Summary {
             voters: "?".into(),
             observers: "?".into(),
+            observers_overview: None,
             leader: None,
             version: previous.summary.version.clone(),
             reason: reason.into(),

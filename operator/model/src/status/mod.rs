@@ -5,6 +5,7 @@ mod availability;
 mod backup;
 mod conditions;
 mod leader_changes;
+mod observers;
 mod stall;
 mod summary;
 mod usage;

@@ -25,6 +25,7 @@ pub(super) fn summary(
     let figures = Summary {
         voters: format!("{}/{}", healthy_voters(observed), cluster.voters.replicas),
         observers: format!("{}/{}", status.ready_observers, cluster.observers.replicas),
+        observers_overview: super::observers::overview(&status.members),
         leader: status.leader,
         version: match versions.is_empty() {
             true => previous.version.clone(),

@@ -6,7 +6,7 @@ use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use sha1::{Digest, Sha1};
 use zoo::answers::{CLIENT_TLS, QUORUM_TLS};
-use zoo::keys::{LOG_LEVEL, SESSION_GRACE, ZONE};
+use zoo::keys::{LOG_LEVEL, NEAR_SERVERS, SESSION_GRACE, ZONE};
 
 use crate::membership::{Membership, Role};
 use crate::stage::{Clients, Servers, TlsStage};
@@ -120,6 +120,19 @@ pub fn with_zone(zoo_cfg: &str, template: &Template, zone: &String) -> Option<St
     let extensions = template.keys.get("clickHouseExtensions")?;
     let is_wanted = extensions.eq_ignore_ascii_case("true") && !template.keys.contains_key(ZONE);
     is_wanted.then(|| with_key(zoo_cfg, ZONE, Some(zone)))?
+}
+
+/// The same with the observer masters in its zone, unless the manifest names them. A pod has no zone while it is made again. So
+/// a file that has the key changes only in an ensemble that `is_whole`, and a restart does not rewrite the files of a whole zone.
+pub fn with_near_servers(
+    zoo_cfg: &str,
+    template: &Template,
+    near: Option<&String>,
+    is_whole: bool,
+) -> Option<String> {
+    let has_key = zoo_cfg.lines().any(|it| it.starts_with(NEAR_SERVERS));
+    let may_change = !template.keys.contains_key(NEAR_SERVERS) && (is_whole || !has_key);
+    may_change.then(|| with_key(zoo_cfg, NEAR_SERVERS, near))?
 }
 
 /// The same with a grace for sessions during a take-over, unless the manifest sets one. The addresses of all the old pods die, and a

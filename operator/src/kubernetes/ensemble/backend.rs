@@ -159,8 +159,14 @@ impl<M: Members> KubernetesBackend<'_, M> {
                     boxed(|| memory.certificates.server_secrets(cx, &mut memory.session)).await?;
                 boxed(|| memory.pods.start(cx, observed, ids, &secrets)).await
             }
-            Step::Create { id, role } => boxed(|| claims::create_home(cx, *id, *role)).await,
-            Step::Return { id } => boxed(|| claims::set_retired(cx, *id, None)).await,
+            Step::Create { ids, role } => {
+                // A quota that refuses one claim would refuse the others, too.
+                for id in ids {
+                    boxed(|| claims::create_home(cx, *id, *role)).await?;
+                }
+                Ok(())
+            }
+            Step::Return { ids } => for_each(ids, |id| claims::set_retired(cx, id, None)).await,
             Step::Join { version, .. }
             | Step::Promote { version, .. }
             | Step::Rename { version }
@@ -176,13 +182,9 @@ impl<M: Members> KubernetesBackend<'_, M> {
             }
             Step::Stop { ids } => {
                 boxed(|| self.void_late_promotion(observed, ids)).await?;
-                let mut outcome = Ok(());
-                for id in ids {
-                    outcome = outcome.and(boxed(|| stopping::delete(cx, *id)).await);
-                }
-                outcome
+                for_each(ids, |id| stopping::delete(cx, id)).await
             }
-            Step::Retire { id, data } => boxed(|| stopping::retire(cx, *id, *data)).await,
+            Step::Retire { ids, data } => for_each(ids, |id| stopping::retire(cx, id, *data)).await,
             Step::Replace { id, why } => {
                 let why = names::retired_value(&why.to_string());
                 boxed(|| claims::set_retired(cx, *id, Some(&why))).await
@@ -316,4 +318,16 @@ impl<M: Members> KubernetesBackend<'_, M> {
         self.cx.fence.check("changing the membership")?;
         Ok(best.collect())
     }
+}
+
+/// Sends the requests for each member. A failure does not hold up the others.
+async fn for_each<F: Future<Output = Result<(), BackendError>>>(
+    ids: &[ServerId],
+    requests: impl Fn(ServerId) -> F,
+) -> Result<(), BackendError> {
+    let mut outcome = Ok(());
+    for id in ids {
+        outcome = outcome.and(boxed(|| requests(*id)).await);
+    }
+    outcome
 }

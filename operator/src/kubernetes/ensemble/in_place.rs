@@ -10,10 +10,11 @@ use crate::kubernetes::api::ApiError;
 use crate::kubernetes::api::ensemble::EnsembleApi;
 use crate::kubernetes::objects::{names, pod, requests};
 use crate::kubernetes::seen::by_name;
-use crate::membership::ServerId;
+use crate::membership::{Role, ServerId};
 use crate::observed::{Member, Observed, Withdrawal};
 use crate::plan::out_of_services;
-use crate::wanted::render::{with_log_level, with_session_grace, with_zone};
+use crate::plan::zones::near_servers;
+use crate::wanted::render::{with_log_level, with_near_servers, with_session_grace, with_zone};
 
 /// Gives a pod the CPU and memory that a new one would get, and then its hashes. If the cluster refuses that, the pod loses its
 /// claim to the current shape, and the next pass restarts it.
@@ -84,13 +85,24 @@ pub(crate) async fn update_live_keys(
     cx: &EnsembleApi<'_>,
     observed: &Observed,
 ) -> Result<(), BackendError> {
+    let (near, is_whole) = (
+        near_servers(cx.cluster, cx.desired, observed),
+        observed.is_whole(),
+    );
     edit_files(cx, observed, |file, member| {
-        let wanted = cx.desired.template(member.role);
-        let edited = with_log_level(file, wanted);
-        let graced = with_session_grace(edited.as_deref().unwrap_or(file), wanted, cx.cluster);
-        let edited = graced.or(edited);
-        let (file, zone) = (edited.as_deref().unwrap_or(file), member.pod.zone.as_ref());
-        zone.and_then(|it| with_zone(file, wanted, it)).or(edited)
+        let (wanted, zone) = (cx.desired.template(member.role), member.pod.zone.as_ref());
+        let near = zone
+            .and_then(|it| near.get(it))
+            .filter(|_| member.role == Role::Observer);
+        let edits: [Edit<'_>; 4] = [
+            &|file| with_log_level(file, wanted),
+            &|file| with_session_grace(file, wanted, cx.cluster),
+            &|file| with_zone(file, wanted, zone?),
+            &|file| with_near_servers(file, wanted, near, is_whole),
+        ];
+        edits.iter().fold(None, |edited: Option<String>, edit| {
+            edit(edited.as_deref().unwrap_or(file)).or(edited)
+        })
     })
     .await
 }
@@ -177,3 +189,6 @@ async fn mark(cx: &EnsembleApi<'_>, pod: &Pod, stays: bool) -> Result<(), Backen
     });
     cx.patch_pod(pod, &json!({ "metadata": metadata })).await
 }
+
+/// Returns the changed file, or `None` if it is right already.
+type Edit<'a> = &'a dyn Fn(&str) -> Option<String>;

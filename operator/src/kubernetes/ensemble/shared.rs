@@ -1,7 +1,7 @@
 //! Manages the objects that all members share: Services, budgets, the network policy, the ConfigMap for applications.
 //! They are applied when their content changes or when the cluster shows something else. Otherwise nothing is sent.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use k8s_openapi::api::core::v1::{ConfigMap, Service};
@@ -46,15 +46,15 @@ impl SharedObjects {
         let wanted = shared(&cx.ensemble, cx.cluster, cx.settings, observed);
         let unwanted = absent(&cx.ensemble, cx.cluster, cx.settings, observed);
         let (mut outcome, mut awaits_service) = (Ok(()), false);
+        let own = |id: &_| names::member(&cx.cluster.name, *id);
+        let mut listed = BTreeSet::from_iter(observed.members.keys().map(own));
+        listed.insert(names::observers(&cx.cluster.name));
         for object in wanted {
             let applied = match &object {
                 Object::Service(it) => {
                     let applied = self.keep(cx, &**it, owned).await;
                     let is_refused = |it: &BackendError| it.class() == Class::Refused;
-                    let is_own = |id| names::member(&cx.cluster.name, id) == it.name_any();
-                    let is_listed = observed.members.keys().any(is_own)
-                        || it.name_any() == names::observers(&cx.cluster.name);
-                    awaits_service |= is_listed
+                    awaits_service |= listed.contains(&it.name_any())
                         && !cx.seen.services.contains(&it.name_any())
                         && !applied.as_ref().is_err_and(is_refused);
                     applied

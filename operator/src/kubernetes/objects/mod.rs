@@ -204,6 +204,9 @@ pub fn member_config(
     // must start from the membership that it keeps itself, even if this file is never rewritten.
     let member = observed.members.get(&id);
     let meant = member.map_or(Role::Observer, |member| member.role);
+    if meant == Role::Observer {
+        membership = membership.for_observer(id);
+    }
     let own = cluster.with_log_volume(member.and_then(|it| it.has_log_volume));
     let log = own.role(meant).storage.log.as_ref();
     let place = Place {

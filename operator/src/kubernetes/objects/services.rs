@@ -5,7 +5,7 @@
 //!
 //! | Service | leads to | otherwise |
 //! |---|---|---|
-//! | `NAME-ID` | its member | refuses while the member is away; leads to all members once it is gone for good |
+//! | `NAME-ID` | its member | refuses while the member is away; leads to all members once it is gone for good, or to the voters if clients have TLS |
 //! | `NAME-observers` | the observers | leads to all members while the last observers leave, and if none is wanted |
 //! | `NAME-client` | all members | |
 
@@ -41,8 +41,13 @@ impl Scope<'_> {
         let role = keeps_observers(self.cluster, observed).then_some(Role::Observer);
         let observers = self.service(names::observers(name), select(role, None), &own.observers);
         let mut all = vec![self.headless(), client, observers];
+        // Only the voters' certificates name the Services of others.
+        let heirs = self.cluster.tls.is_used_by_clients().then_some(Role::Voter);
         for id in observed.services.hosts.keys().copied() {
-            let selector = select(None, observed.owns_address(id).then_some(id));
+            let selector = match observed.owns_address(id) {
+                true => select(None, Some(id)),
+                false => select(heirs, None),
+            };
             all.push(self.service(
                 names::member(name, id),
                 selector,

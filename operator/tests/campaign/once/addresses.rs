@@ -11,7 +11,7 @@ use crate::campaign::scenarios::{observers, someone, spec, voters};
 use crate::campaign::sim::Sim;
 
 impl Sim {
-    fn behind(&self, service: &str) -> Vec<String> {
+    pub(super) fn behind(&self, service: &str) -> Vec<String> {
         self.world.lock().behind(service)
     }
 

@@ -9,6 +9,7 @@ mod foreign_servers;
 mod in_place;
 mod moves;
 mod neighbours;
+mod observers;
 mod policies;
 mod rebalance;
 mod recovery;

@@ -17,7 +17,7 @@ fn edit_node(sim: &Sim, number: usize, change: impl FnOnce(&mut Value)) {
 }
 
 /// Gives each of the five nodes a zone. Member N runs on node N.
-fn label(sim: &Sim, zones: &str) {
+pub(super) fn label(sim: &Sim, zones: &str) {
     for (at, zone) in zones.chars().enumerate() {
         edit_node(sim, at + 1, |node| {
             node["metadata"]["labels"]["topology.kubernetes.io/zone"] = json!(zone)

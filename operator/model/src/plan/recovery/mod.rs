@@ -78,7 +78,7 @@ pub(super) fn clear_away(_: &Cluster, _: &Desired, observed: &Observed) -> Verdi
     });
     let data = Retention::Retain;
     unmarked.map_or(Verdict::Pass, |(&id, _)| {
-        Verdict::Do(Step::Retire { id, data })
+        Verdict::Do(Step::retire(id, data))
     })
 }
 
@@ -122,7 +122,7 @@ pub(super) fn restore(cluster: &Cluster, _: &Desired, observed: &Observed) -> Ve
         let data = Retention::Delete;
         return match member.lost_its_volume() {
             true => Verdict::Wait(Reason::Stopping(vec![id])),
-            false => Verdict::Do(Step::Retire { id, data }),
+            false => Verdict::Do(Step::retire(id, data)),
         };
     }
     let (backup, shipper) = (cluster.backup.as_ref(), observed.backup.shipper.as_ref());
@@ -175,7 +175,7 @@ fn decide(cluster: &Cluster, observed: &Observed, from: Option<RecoverFrom>) -> 
         .with_role(Role::Voter)
         .find(|id| Some(id.0) == source);
     let free = all_ids().filter(|id| !former.contains(id) && !cluster.external.contains(id));
-    let Some(first) = in_place.or(observed.choose_id(Role::Voter, free)) else {
+    let Some(first) = in_place.or(observed.choose_ids(Role::Voter, free, 1).pop()) else {
         return Verdict::Wait(Reason::NoFreeId);
     };
     former.remove(&first);
@@ -226,14 +226,17 @@ fn seed(cluster: &Cluster, observed: &Observed, record: &RecoveryStatus) -> Verd
     }
     let Some(member) = observed.members.get(&id) else {
         let role = Role::Voter;
-        return Verdict::Do(Step::Create { id, role });
+        return Verdict::Do(Step::Create {
+            ids: vec![id],
+            role,
+        });
     };
     let data = Retention::Delete;
     match &observed.recovery.seed {
         Task::Stopping | Task::Outdated => Verdict::Wait(Reason::Seeding),
         // Only the claim of its log may be left.
-        Task::Absent if member.retired => Verdict::Do(Step::Retire { id, data }),
-        _ if member.waits_for_wrong_volume => Verdict::Do(Step::Retire { id, data }),
+        Task::Absent if member.retired => Verdict::Do(Step::retire(id, data)),
+        _ if member.waits_for_wrong_volume => Verdict::Do(Step::retire(id, data)),
         _ if member.lost_its_volume() => Verdict::Wait(Reason::Stopping(vec![id])),
         Task::Absent => Verdict::Do(Step::Seed { id }),
         Task::Failing(_) if member.undersized => Verdict::Do(Step::GrowVolume { id }),

@@ -140,13 +140,10 @@ fn enlist(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
     let [voters, observers] = [Role::Voter, Role::Observer].map(|role| {
         let mut ids: Vec<ServerId> = observed.with_role(role).collect();
         ids.sort_by_key(|id| Reverse((listed.role(*id).is_some(), observed.position(*id))));
-        let new = std::iter::from_fn(|| {
-            let id = observed.choose_id(role, free.iter().copied())?;
-            free.retain(|it| *it != id);
-            Some(id)
-        });
-        let all = ids.into_iter().chain(new);
-        let mut ids: Vec<ServerId> = all.take(cluster.role(role).replicas).collect();
+        let wanted = cluster.role(role).replicas;
+        ids.truncate(wanted);
+        ids.extend(observed.choose_ids(role, free.iter().copied(), wanted - ids.len()));
+        free.retain(|id| !ids.contains(id));
         ids.sort();
         ids
     });
@@ -191,7 +188,7 @@ fn dismiss(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
             Instance::Stopping => None,
             _ if member.is_being_deleted => None,
             _ if suspension::needs_stop(member) => Some(Step::Stop { ids: vec![id] }),
-            _ => is_due.then_some(Step::Retire { id, data }),
+            _ => is_due.then_some(Step::retire(id, data)),
         }
     });
     step.map_or(Verdict::Pass, Verdict::Do)

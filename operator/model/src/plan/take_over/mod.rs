@@ -227,7 +227,10 @@ fn keep_homes(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
         (None, Some(Occupant::Sealed(Task::Succeeded | Task::Failing(_))))
             if cx.record.ordinal(id) >= cx.to_leave =>
         {
-            Verdict::Do(Step::Create { id, role })
+            Verdict::Do(Step::Create {
+                ids: vec![id],
+                role,
+            })
         }
         _ => Verdict::Pass,
     };
@@ -414,7 +417,7 @@ impl<'a> Move<'a> {
             Instance::Running => self.without(id, Step::Stop { ids: vec![id] }),
             Instance::Stopping => Verdict::Wait(Reason::Stopping(vec![id])),
             Instance::New | Instance::Stopped | Instance::Failed => {
-                self.without(id, Step::Retire { id, data })
+                self.without(id, Step::retire(id, data))
             }
         }
     }

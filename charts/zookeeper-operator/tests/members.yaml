@@ -23,6 +23,64 @@ tests:
               description: "The observer is 4s behind the leader. Its clients read old data, and their writes are slow."
               runbook_url: docs/runbooks/ZooKeeperMemberLagging.md
 
+  - name: many observers lag, after one did, and a follower still has its own alert
+    interval: 1m
+    input_series:
+      - {series: 'zookeeper_node_learner_lag_seconds{namespace="shop",ensemble="demo",member="1",learner="4",kind="observer"}', values: '0.2x2 9x20'}
+      - {series: 'zookeeper_node_learner_lag_seconds{namespace="shop",ensemble="demo",member="1",learner="5",kind="observer"}', values: '_x10 0.2 4x11'}
+      - {series: 'zookeeper_node_learner_lag_seconds{namespace="shop",ensemble="demo",member="1",learner="6",kind="observer"}', values: '_x10 0.2 4x11'}
+      - {series: 'zookeeper_node_learner_lag_seconds{namespace="shop",ensemble="demo",member="1",learner="7",kind="observer"}', values: '_x10 0.2 4x11'}
+      - {series: 'zookeeper_node_learner_lag_seconds{namespace="shop",ensemble="demo",member="1",learner="8",kind="observer"}', values: '_x10 0.2 4x11'}
+      - {series: 'zookeeper_node_learner_lag_seconds{namespace="shop",ensemble="demo",member="1",learner="9",kind="observer"}', values: '_x10 0.2 4x11'}
+      - {series: 'zookeeper_node_learner_lag_seconds{namespace="shop",ensemble="demo",member="3",learner="2",kind="follower"}', values: '0.2x17 4x5'}
+    promql_expr_test:
+      - expr: *minutes
+        eval_time: 23m
+        exp_samples:
+          - {labels: '{alertname="ZooKeeperMemberLagging"}', value: 9}
+          - {labels: '{alertname="ZooKeeperObserversLagging"}', value: 8}
+    alert_rule_test:
+      - eval_time: 20m
+        alertname: ZooKeeperObserversLagging
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: shop, ensemble: demo, kind: observer}
+            exp_annotations:
+              summary: Many observers of ZooKeeper ensemble shop/demo lag behind
+              description: "Six or more are at least 4s behind. Their clients read old data, and their writes are slow."
+              runbook_url: docs/runbooks/ZooKeeperObserversLagging.md
+
+  - name: many observers are down, after five were, and a voter still has its own alert
+    interval: 1m
+    input_series:
+      - {series: 'up{namespace="shop",ensemble="demo",member="1"}', values: '1x35'}
+      - {series: 'zookeeper_node_without_leader_seconds{namespace="shop",ensemble="demo",member="1"}', values: '0x35'}
+      - {series: 'up{namespace="shop",ensemble="demo",member="2"}', values: '1x35'}
+      - {series: 'zookeeper_node_without_leader_seconds{namespace="shop",ensemble="demo",member="2"}', values: '0x35'}
+      - {series: 'up{namespace="shop",ensemble="demo",member="3"}', values: '1x2 0x32'}
+      - {series: 'zookeeper_node_role{namespace="shop",ensemble="demo",member="3",role="follower"}', values: '1x2 stale'}
+      - {series: 'up{namespace="shop",ensemble="demo",member="4"}', values: '1x2 0x32'}
+      - {series: 'up{namespace="shop",ensemble="demo",member="5"}', values: '1x2 0x32'}
+      - {series: 'up{namespace="shop",ensemble="demo",member="6"}', values: '1x2 0x32'}
+      - {series: 'up{namespace="shop",ensemble="demo",member="7"}', values: '1x2 0x32'}
+      - {series: 'up{namespace="shop",ensemble="demo",member="8"}', values: '1x2 0x32'}
+      - {series: 'up{namespace="shop",ensemble="demo",member="9"}', values: '1x14 0x20'}
+    promql_expr_test:
+      - expr: *minutes
+        eval_time: 30m
+        exp_samples:
+          # The voter for 18 minutes, and five observers for 12 each.
+          - {labels: '{alertname="ZooKeeperMemberDown"}', value: 78}
+          - {labels: '{alertname="ZooKeeperObserversDown"}', value: 6}
+    alert_rule_test:
+      - eval_time: 30m
+        alertname: ZooKeeperObserversDown
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: shop, ensemble: demo}
+            exp_annotations:
+              summary: 6 observers of ZooKeeper ensemble shop/demo are down
+              description: "The ensemble has a leader. The clients of these observers have moved to the other members, which carry more load."
+              runbook_url: docs/runbooks/ZooKeeperObserversDown.md
+
   - name: one disk is slow, and another is not
     interval: 1m
     input_series:

@@ -60,14 +60,18 @@ bare_quorum | 150s | 1s | failed scrapes of the leader
 bare_quorum | time() - 120 | 0 | whose passes fail
 bare_quorum | } == 2 | } == 0 | a replacement that is stuck
 bare_quorum | role="follower"} | role="none"} | a former leader that follows
-MemberDown | and min_over_time(up[5m]) == 0 and up |  | is forgotten when it ends
-MemberDown | < 0.5 | < 1 | only serves now and then
+zookeeper_down:seconds | and min_over_time(up[5m]) == 0 and up |  | is forgotten when it ends
+zookeeper_down:seconds | < 0.5 | < 1 | only serves now and then
 missing_members | time() - 120 | 0 | outdated figures
 bare_quorum | == floor | >= floor | five voters
 returned_voters | offset 1m |  | four minutes for each pod
 returned_voters | uptime < 300000 | uptime | despite a crash loop
 returned_voters | seconds == 0 | seconds | despite a crash loop
-MemberDown | seconds == 0 | seconds | a lost quorum
+zookeeper_down:seconds | seconds == 0 | seconds | a lost quorum
+down_observer | == 1 | == 2 | many observers are down
+MemberDown | ZooKeeperObserversDown | Other | many observers are down
+MemberLagging | ZooKeeperObserversLagging | Other | many observers lag
+ObserversLagging | >= 6 | >= 1 | many observers lag
 EpochsDisagree | and zookeeper_node_without_leader_seconds == 0 |  | is no disagreement
 writes_available | 1 - max | max | count against availability
 DiskFillingUp | / 2 |  | one disk fills up

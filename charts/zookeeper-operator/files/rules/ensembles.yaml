@@ -280,7 +280,7 @@ groups:
 
       # Without a leader no member serves, and that has an alert of its own. A member in a crash loop counts as down if it is
       # mostly away.
-      - alert: ZooKeeperMemberDown
+      - record: member:zookeeper_down:seconds
         expr: |-
           ( max by (namespace, ensemble, member) (up{ensemble!="", member!=""}) == 0
             or min by (namespace, ensemble, member) (zookeeper_node_without_leader_seconds) > 0
@@ -290,6 +290,30 @@ groups:
             )
           ) and on (namespace, ensemble) ensemble:zookeeper_without_leader:seconds == 0
           unless on (namespace, ensemble) ensemble:zookeeper_suspended:bool == 1
+
+      # A member that is down reports no role, so its past has to tell.
+      - record: member:zookeeper_down_observer:seconds
+        expr: |-
+          member:zookeeper_down:seconds
+          unless on (namespace, ensemble, member) max_over_time(zookeeper_node_role{role=~"leader|follower"}[6h]) == 1
+
+      - alert: ZooKeeperObserversDown
+        expr: |-
+          count by (namespace, ensemble) (member:zookeeper_down_observer:seconds) > 5
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $value }} observers of ZooKeeper ensemble {{ $labels.namespace }}/{{ $labels.ensemble }} are down'
+          description: The ensemble has a leader. The clients of these observers have moved to the other members, which carry more load.
+          runbook_url: docs/runbooks/ZooKeeperObserversDown.md
+
+      # The alert above stands for all its observers. If it is turned off, each has its own.
+      - alert: ZooKeeperMemberDown
+        expr: |-
+          member:zookeeper_down:seconds unless (
+            member:zookeeper_down_observer:seconds
+            and on (namespace, ensemble) ALERTS{alertname="ZooKeeperObserversDown", alertstate="firing"}
+          )
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -336,11 +360,28 @@ groups:
         expr: |-
           histogram_quantile(0.99, sum by (namespace, ensemble, le) (rate(zookeeper_node_write_gap_seconds_bucket[1h]))) >= 0
 
+      - record: member:zookeeper_lag:seconds
+        expr: |-
+          max by (namespace, ensemble, member, kind) (
+            label_replace(zookeeper_node_learner_lag_seconds, "member", "$1", "learner", "(.*)")
+          ) unless on (namespace, ensemble) ensemble:zookeeper_suspended:bool == 1
+
+      # The lag of the sixth slowest, so that the threshold is a time, as for one member.
+      - alert: ZooKeeperObserversLagging
+        expr: |-
+          (min by (namespace, ensemble, kind) (topk by (namespace, ensemble) (6, member:zookeeper_lag:seconds{kind="observer"}))
+            and count by (namespace, ensemble, kind) (member:zookeeper_lag:seconds) >= 6) > 2
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Many observers of ZooKeeper ensemble {{ $labels.namespace }}/{{ $labels.ensemble }} lag behind
+          description: Six or more are at least {{ $value | humanizeDuration }} behind. Their clients read old data, and their writes are slow.
+          runbook_url: docs/runbooks/ZooKeeperObserversLagging.md
+
       - alert: ZooKeeperMemberLagging
         expr: |-
-          (max by (namespace, ensemble, member, kind) (
-            label_replace(zookeeper_node_learner_lag_seconds, "member", "$1", "learner", "(.*)")
-          ) unless on (namespace, ensemble) ensemble:zookeeper_suspended:bool == 1) > 2
+          (member:zookeeper_lag:seconds
+            unless on (namespace, ensemble, kind) ALERTS{alertname="ZooKeeperObserversLagging", alertstate="firing"}) > 2
         for: 5m
         labels: {severity: warning}
         annotations:

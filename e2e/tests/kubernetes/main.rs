@@ -30,6 +30,7 @@ mod many;
 mod memory;
 mod monitor;
 mod nodes;
+mod observers;
 mod operator;
 mod pager;
 mod plugin;

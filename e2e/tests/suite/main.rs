@@ -14,6 +14,7 @@ mod images;
 mod kazoo;
 mod kill;
 mod mixed;
+mod observers;
 mod operator;
 mod operator_tls;
 mod outside;

@@ -1,8 +1,8 @@
 // The server's allocator, jemalloc, gets one arena. Hardly more than two threads of a server allocate memory, and each arena
 // keeps some that is free. Large allocations get no extra page: the tree consists of them.
-// Free memory counts against a container's limit, so it goes back within a quarter of a second. With the default of ten seconds,
-// a tree that replaces another would be resident beside it.
-#define SETTINGS "narenas:1,cache_oblivious:false,dirty_decay_ms:250"
+// Free memory counts against a container's limit, so it goes back within 50 ms. With the default of ten seconds, a tree that
+// replaces another would be resident beside it. The replay of a log frees 40 MiB within a quarter of a second, in pieces too small to use.
+#define SETTINGS "narenas:1,cache_oblivious:false,dirty_decay_ms:50"
 
 #ifdef __linux__
 #include <sys/prctl.h>

@@ -289,7 +289,6 @@ groups:
               and min_over_time(up[5m]) == 0 and up
             )
           ) and on (namespace, ensemble) ensemble:zookeeper_without_leader:seconds == 0
-          unless on (namespace, ensemble) ensemble:zookeeper_suspended:bool == 1
 
       # A member that is down reports no role, so its past has to tell.
       - record: member:zookeeper_down_observer:seconds
@@ -299,7 +298,8 @@ groups:
 
       - alert: ZooKeeperObserversDown
         expr: |-
-          count by (namespace, ensemble) (member:zookeeper_down_observer:seconds) > 5
+          (count by (namespace, ensemble) (member:zookeeper_down_observer:seconds)
+            unless on (namespace, ensemble) ensemble:zookeeper_suspended:bool == 1) > 5
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -313,7 +313,7 @@ groups:
           member:zookeeper_down:seconds unless (
             member:zookeeper_down_observer:seconds
             and on (namespace, ensemble) ALERTS{alertname="ZooKeeperObserversDown", alertstate="firing"}
-          )
+          ) unless on (namespace, ensemble) ensemble:zookeeper_suspended:bool == 1
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -364,13 +364,14 @@ groups:
         expr: |-
           max by (namespace, ensemble, member, kind) (
             label_replace(zookeeper_node_learner_lag_seconds, "member", "$1", "learner", "(.*)")
-          ) unless on (namespace, ensemble) ensemble:zookeeper_suspended:bool == 1
+          )
 
       # The lag of the sixth slowest, so that the threshold is a time, as for one member.
       - alert: ZooKeeperObserversLagging
         expr: |-
           (min by (namespace, ensemble, kind) (topk by (namespace, ensemble) (6, member:zookeeper_lag:seconds{kind="observer"}))
-            and count by (namespace, ensemble, kind) (member:zookeeper_lag:seconds) >= 6) > 2
+            and count by (namespace, ensemble, kind) (member:zookeeper_lag:seconds) >= 6
+            unless on (namespace, ensemble) ensemble:zookeeper_suspended:bool == 1) > 2
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -381,7 +382,8 @@ groups:
       - alert: ZooKeeperMemberLagging
         expr: |-
           (member:zookeeper_lag:seconds
-            unless on (namespace, ensemble, kind) ALERTS{alertname="ZooKeeperObserversLagging", alertstate="firing"}) > 2
+            unless on (namespace, ensemble, kind) ALERTS{alertname="ZooKeeperObserversLagging", alertstate="firing"}
+            unless on (namespace, ensemble) ensemble:zookeeper_suspended:bool == 1) > 2
         for: 5m
         labels: {severity: warning}
         annotations:

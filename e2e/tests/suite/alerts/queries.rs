@@ -11,7 +11,7 @@ use serde_json::Value;
 use e2e::prometheus::{Stack, chart, items};
 
 /// Parts of selectors that nothing in this test matches, each with a replacement that must have data, and the reason.
-const STAND_INS: [(&str, &str, &str); 11] = [
+const STAND_INS: [(&str, &str, &str); 15] = [
     (
         r#"reason="Gap""#,
         r#"reason="AtRest""#,
@@ -61,6 +61,26 @@ const STAND_INS: [(&str, &str, &str); 11] = [
         r#"alertname="ZooKeeperMembersMissing""#,
         r#"alertname="ZooKeeperUnplannedLeaderChange""#,
         "no member is missing for half an hour",
+    ),
+    (
+        r#"alertname="ZooKeeperObserversDown""#,
+        r#"alertname="ZooKeeperUnplannedLeaderChange""#,
+        "no ensemble has six observers",
+    ),
+    (
+        r#"alertname="ZooKeeperObserversLagging""#,
+        r#"alertname="ZooKeeperUnplannedLeaderChange""#,
+        "no ensemble has six observers",
+    ),
+    (
+        "member:zookeeper_down:seconds",
+        "quorum_size",
+        "a member is down only for moments",
+    ),
+    (
+        "member:zookeeper_down_observer:seconds",
+        "quorum_size",
+        "no observer is down",
     ),
     (
         "ensemble:zookeeper_bare_quorum:voters",

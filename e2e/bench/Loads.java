@@ -14,9 +14,14 @@ import org.apache.curator.framework.CuratorFrameworkFactory;
 import org.apache.curator.framework.recipes.locks.InterProcessMutex;
 import org.apache.curator.retry.RetryNTimes;
 import org.apache.zookeeper.AsyncCallback.ChildrenCallback;
+import org.apache.zookeeper.AsyncCallback.DataCallback;
+import org.apache.zookeeper.CreateMode;
 import org.apache.zookeeper.KeeperException;
 import org.apache.zookeeper.Op;
+import org.apache.zookeeper.WatchedEvent;
+import org.apache.zookeeper.Watcher;
 import org.apache.zookeeper.Watcher.Event.KeeperState;
+import org.apache.zookeeper.ZooDefs.Ids;
 import org.apache.zookeeper.ZooKeeper;
 
 /**
@@ -29,6 +34,8 @@ public final class Loads {
     private static final int TIMEOUT_MS = 30_000;
     private static final int PARENTS = 100;
     private static final int CHILDREN = 10;
+    private static final int TABLES = 4_000;
+    private static final int PARTED_TABLES = 10;
 
     private static final LongAdder finished = new LongAdder();
     private static volatile boolean running;
@@ -56,25 +63,35 @@ public final class Loads {
         int sessions = Integer.parseInt(words[2]);
         int depth = Integer.parseInt(words[3]) / sessions;
         Mix mix = new Mix(words[4], Integer.parseInt(words[5]), new byte[Integer.parseInt(words[6])]);
-        List<Thread> threads = new ArrayList<>();
-        for (int n = 0; n < sessions; n++) {
-            String address = addresses[n % addresses.length];
-            Callable<Void> work = mix.kind.equals("lock") ? contender(address) : pipeline(address, depth, mix);
-            threads.add(new Thread(() -> {
-                try {
-                    work.call();
-                } catch (Exception error) {
-                    fail(error);
+        List<Callable<Void>> works = new ArrayList<>();
+        switch (mix.kind) {
+            case "state" -> works.add(watchers(addresses, sessions, "/java/state", mix.data, 0));
+            case "tables" -> works.add(watchers(addresses, sessions, "/java/tables", mix.data, TABLES));
+            default -> {
+                for (int n = 0; n < sessions; n++) {
+                    String address = addresses[n % addresses.length];
+                    Sender sender = mix.kind.equals("parts") ? new Replica(n % PARTED_TABLES, mix) : mix;
+                    works.add(mix.kind.equals("lock") ? contender(address) : pipeline(address, depth, sender));
                 }
-            }));
+            }
         }
+        List<Thread> threads = works.stream().map(Loads::thread).toList();
         running = true;
         threads.forEach(Thread::start);
         return threads;
     }
 
-    /** Keeps requests in flight on one session, as the threads of an application do that share it. */
-    private static Callable<Void> pipeline(String address, int depth, Mix mix) throws Exception {
+    private static Thread thread(Callable<Void> work) {
+        return new Thread(() -> {
+            try {
+                work.call();
+            } catch (Exception error) {
+                fail(error);
+            }
+        });
+    }
+
+    private static ZooKeeper connect(String address) throws Exception {
         CountDownLatch connected = new CountDownLatch(1);
         ZooKeeper client = new ZooKeeper(address, TIMEOUT_MS, event -> {
             if (event.getState() == KeeperState.SyncConnected) {
@@ -84,11 +101,17 @@ public final class Loads {
         if (!connected.await(TIMEOUT_MS, TimeUnit.MILLISECONDS)) {
             fail(new IllegalStateException("no session at " + address));
         }
+        return client;
+    }
+
+    /** Keeps requests in flight on one session, as the threads of an application do that share it. */
+    private static Callable<Void> pipeline(String address, int depth, Sender sender) throws Exception {
+        ZooKeeper client = connect(address);
         return () -> {
             Semaphore room = new Semaphore(depth);
             while (running) {
                 room.acquire();
-                mix.send(client, room);
+                sender.send(client, room);
             }
             room.acquire(depth);
             client.close();
@@ -116,8 +139,95 @@ public final class Loads {
         };
     }
 
-    private record Mix(String kind, int writesPercent, byte[] data) {
-        void send(ZooKeeper client, Semaphore room) {
+    /** One session changes a node, and waits until all others have read it again, and so many tables. An operation is a read. */
+    private static Callable<Void> watchers(String[] addresses, int sessions, String path, byte[] data, int tables) throws Exception {
+        Semaphore reads = new Semaphore(0);
+        List<Reader> readers = new ArrayList<>();
+        for (int n = 0; n < sessions; n++) {
+            readers.add(new Reader(connect(addresses[n % addresses.length]), path, tables, reads));
+        }
+        ZooKeeper writer = connect(addresses[0]);
+        return () -> {
+            readers.forEach(Reader::read);
+            for (reads.acquire(sessions * (1 + tables)); running; reads.acquire(sessions * (1 + tables))) {
+                writer.setData(path, data, -1);
+            }
+            // Each close sleeps for a tenth of a second.
+            List<Thread> closing = readers.stream().map(reader -> thread(reader::close)).toList();
+            closing.forEach(Thread::start);
+            for (Thread thread : closing) {
+                thread.join();
+            }
+            writer.close();
+            return null;
+        };
+    }
+
+    private record Reader(ZooKeeper client, String path, int tables, Semaphore reads) implements Watcher {
+        @Override
+        public void process(WatchedEvent event) {
+            if (event.getType() == Event.EventType.NodeDataChanged) {
+                read();
+            }
+        }
+
+        void read() {
+            DataCallback count = (code, name, context, bytes, stat) -> done(code, reads);
+            client.getData(path, this, count, null);
+            for (int table = 0; table < tables; table++) {
+                client.getData(path + "/" + table, true, count, null);
+            }
+        }
+
+        Void close() throws InterruptedException {
+            client.close();
+            return null;
+        }
+    }
+
+    private interface Sender {
+        /** Sends one request, whose answer gives back its room. */
+        void send(ZooKeeper client, Semaphore room);
+    }
+
+    /** A replica of ClickHouse. A write replaces a part of its table. A third of the reads list the parts of any table. */
+    private static final class Replica implements Sender {
+        private final String table;
+        private final Mix mix;
+        // No part of an earlier run has such a number.
+        private long block = System.nanoTime();
+        private String lastPart;
+
+        Replica(int table, Mix mix) {
+            this.table = "/java/parts/" + table;
+            this.mix = mix;
+        }
+
+        @Override
+        public void send(ZooKeeper client, Semaphore room) {
+            ThreadLocalRandom random = ThreadLocalRandom.current();
+            if (random.nextInt(100) < mix.writesPercent) {
+                String part = table + "/all_" + block++ + "_0";
+                List<Op> ops = new ArrayList<>();
+                ops.add(Op.create(part, mix.data, Ids.OPEN_ACL_UNSAFE, CreateMode.PERSISTENT));
+                ops.add(Op.setData(mix.key(), mix.data, -1));
+                if (lastPart != null) {
+                    ops.add(Op.delete(lastPart, -1));
+                }
+                lastPart = part;
+                client.multi(ops, (code, path, context, results) -> done(code, room), null);
+            } else if (random.nextInt(3) == 0) {
+                String any = "/java/parts/" + random.nextInt(PARTED_TABLES);
+                client.getChildren(any, false, (ChildrenCallback) (code, path, context, names) -> done(code, room), null);
+            } else {
+                client.getData(mix.key(), false, (code, path, context, bytes, stat) -> done(code, room), null);
+            }
+        }
+    }
+
+    private record Mix(String kind, int writesPercent, byte[] data) implements Sender {
+        @Override
+        public void send(ZooKeeper client, Semaphore room) {
             boolean writes = ThreadLocalRandom.current().nextInt(100) < writesPercent;
             if (kind.equals("multi")) {
                 List<Op> ops = Stream.generate(() -> writes ? Op.setData(key(), data, -1) : Op.getData(key())).limit(5).toList();

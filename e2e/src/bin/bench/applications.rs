@@ -66,6 +66,25 @@ pub(crate) fn recipes(cx: &mut Rounds<'_>) -> Result<()> {
     )
 }
 
+/// The part `field`.
+pub(crate) fn field(cx: &mut Rounds<'_>) -> Result<()> {
+    let cases = [
+        (
+            "Solr: 500 watchers read 500 kB again",
+            java("state", 0, 500, 500),
+        ),
+        (
+            "Pinot: 100 clients read 4,000 nodes again",
+            java("tables", 0, 100, 400_000),
+        ),
+        (
+            "ClickHouse: multis, gets and lists of 1,000",
+            java("parts", 33, 10, 200),
+        ),
+    ];
+    compare(cx, 0, &cases)
+}
+
 const fn java(kind: &'static str, writes_percent: u32, sessions: usize, in_flight: usize) -> Work {
     Work::Java(java::Load {
         kind,

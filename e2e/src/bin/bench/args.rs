@@ -104,6 +104,8 @@ pub(crate) enum Part {
     Java,
     /// Large values, a contended lock, 5,000 watchers, short sessions, and an observer
     Recipes,
+    /// The Java client with the loads of Solr, Pinot and ClickHouse
+    Field,
     /// Gets, sets and creates
     Loads,
     /// The loads of RaftKeeper and keeper-bench
@@ -143,7 +145,7 @@ pub(crate) enum Part {
     Scrapes,
     /// Our server with more and more nodes, voters, observers and sessions
     Growth,
-    /// The CPU time of our leader for a write, with and without observer masters
+    /// What up to 100 observers cost our leader for a write, with and without observer masters
     Observers,
     /// Backup, restore, `find` and `du` of a large tree, and the cost of shipping for writers
     Backup,

@@ -13,7 +13,7 @@ use node_core::proto::data::Stat;
 /// What the Java client does.
 #[derive(Clone, Copy)]
 pub(crate) struct Load {
-    /// `get`, `watch`, `list`, `multi`, `large` or `lock`.
+    /// `get`, `watch`, `list`, `multi`, `large`, `lock`, `state`, `tables` or `parts`.
     pub(crate) kind: &'static str,
     pub(crate) writes_percent: u32,
     pub(crate) sessions: usize,
@@ -52,10 +52,10 @@ impl Java {
             in_flight,
         } = load;
         let addresses = Vec::from_iter(addresses.iter().map(ToString::to_string)).join(",");
-        let bytes = if kind == "large" {
-            LARGE_BYTES
-        } else {
-            mix::DATA.len()
+        let bytes = match kind {
+            "large" => LARGE_BYTES,
+            "state" => STATE_BYTES,
+            _ => mix::DATA.len(),
         };
         self.ask(&format!(
             "start {addresses} {sessions} {in_flight} {kind} {writes_percent} {bytes}"
@@ -94,7 +94,17 @@ pub(crate) fn prepare(client: &mut Client) -> Result<()> {
         paths.push(format!("/java/{parent}"));
         paths.extend((0..10).map(|child| format!("/java/{parent}/{child}")));
     }
+    paths.extend(["state", "tables", "parts"].map(|name| format!("/java/{name}")));
+    paths.extend((0..4000).map(|table| format!("/java/tables/{table}")));
+    for table in 0..10 {
+        paths.push(format!("/java/parts/{table}"));
+        // ClickHouse names a part after its partition, its first and last block, and its level.
+        let part = |block| format!("/java/parts/{table}/202701_{block}_{block}_0");
+        paths.extend((10_000..11_000).map(part));
+    }
     mix::create_all(client, paths.into_iter())?;
+    let state = Request::set("/java/state", &vec![0; STATE_BYTES], -1);
+    client.call(&state)?.read::<Stat>()?;
     for child in 0..10 {
         let set = Request::set(&format!("/java/large/{child}"), &vec![0; LARGE_BYTES], -1);
         client.call(&set)?.read::<Stat>()?;
@@ -104,3 +114,5 @@ pub(crate) fn prepare(client: &mut Client) -> Result<()> {
 
 /// The state of a large collection of Solr, or of a table of Pinot.
 const LARGE_BYTES: usize = 200_000;
+/// The same with thousands of shards or segments.
+const STATE_BYTES: usize = 500_000;

@@ -87,6 +87,7 @@ fn run(args: &Args) -> Result<()> {
         match part {
             Part::Java => applications::shared_sessions(&mut cx)?,
             Part::Recipes => applications::recipes(&mut cx)?,
+            Part::Field => applications::field(&mut cx)?,
             Part::Loads => loads::compare(&mut cx, &loads::OWN)?,
             Part::Published => loads::compare(&mut cx, &loads::PUBLISHED)?,
             Part::Keys => keys::table(&mut cx)?,

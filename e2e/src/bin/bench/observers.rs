@@ -1,64 +1,109 @@
-//! The leader's CPU time for a write: without observers, with eight of its own, and with eight behind observer masters.
+//! What observers cost the leader for a write, in CPU time and bytes: if they learn from it, and behind observer masters.
 //!
-//! A write costs less in a larger batch, and eight more servers on the same cores change the batches. So one client of the leader
-//! sends batches of a fixed size at a fixed pace, and the three ensembles take turns.
+//! A write costs less in a larger batch, and more servers on the same cores change the batches. So one client of the leader sends
+//! batches of a fixed size at a fixed pace, which two cores carry with a hundred observers.
 
+use std::fs;
+use std::process::Command;
 use std::time::{Duration, Instant};
 
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
 
 use e2e::client::Request;
-use e2e::servers::{Ensemble, Kind, Spec};
+use e2e::servers::{Ensemble, Spec};
 
-use crate::args::{Args, System};
+use crate::args::System;
 use crate::results::Sample;
 use crate::rounds::Rounds;
 use crate::setup;
 
 pub(crate) fn table(cx: &mut Rounds<'_>) {
     let args = cx.args;
-    for (batch, pace_ms) in [(1, 2), (100, 20)] {
-        let case = format!("set, {batch} every {pace_ms} ms");
-        cx.run(&case, &[System::Ours], |_| {
-            compare(args, batch, Duration::from_millis(pace_ms))
-        });
+    let time = Duration::from_secs(3 * args.seconds);
+    let ours = args.systems.iter().copied().filter(|it| !it.is_java());
+    let ours = Vec::from_iter(ours);
+    for batch in [1, 100] {
+        for (observers, masters_from) in ENSEMBLES {
+            let place = match (observers, masters_from) {
+                (0, _) => "",
+                (_, 0) => " on the leader",
+                _ => " behind masters",
+            };
+            let case = format!("sets, {batch} at a time: {observers} observers{place}");
+            cx.run(&case, &ours, |system: System| {
+                let spec = setup::spec_of(args, system, 3, observers)
+                    .setting(format!("observerMaster.minObservers={masters_from}"));
+                measure(&spec, batch, time)
+            });
+        }
     }
 }
 
-fn compare(args: &Args, batch: usize, pace: Duration) -> Result<Sample> {
-    let spec = |observers| Spec::new(Kind::Ours, 3, observers).under(args.conditions);
-    let time = Duration::from_secs(3 * args.seconds);
-    let measure = |ensemble| leader_us(ensemble, batch, pace, time);
-    let alone = measure(Ensemble::start(&spec(0))?)?;
-    let direct = measure(Ensemble::start(&spec(8))?)?;
-    let mut ensemble = Ensemble::start(&spec(8).with_observer_masters()?)?;
-    ensemble.wait_observer_masters()?;
-    let relayed = measure(ensemble)?;
+/// The numbers of observers, each with its `observerMaster.minObservers`.
+const ENSEMBLES: [(usize, usize); 9] = [
+    (0, 0),
+    (2, 0),
+    (2, 1),
+    (4, 0),
+    (4, 1),
+    (8, 0),
+    (8, 1),
+    (100, 0),
+    (100, 1),
+];
+const PACE: Duration = Duration::from_millis(50);
+
+fn measure(spec: &Spec, batch: usize, time: Duration) -> Result<Sample> {
+    let ensemble = Ensemble::start(spec)?;
+    let leader = &ensemble.servers[ensemble.wait_leader()? as usize - 1];
+    let pid = leader.pid().context("the leader has ended")?;
+    let mut client = setup::connect(leader.address())?;
+    let requests = Vec::from_iter((0..batch).map(|_| Request::set("/", &[0; 100], -1)));
+    let mut write_for = |time| {
+        let (begun, mut writes) = (Instant::now(), 0);
+        while begun.elapsed() < time {
+            let sent = Instant::now();
+            let replies = client.pipeline(&requests)?;
+            ensure!(replies.iter().all(|it| it.err == 0), "a write has failed");
+            writes += batch;
+            std::thread::sleep(PACE.saturating_sub(sent.elapsed()));
+        }
+        Ok(writes as f64)
+    };
+    // Observers that started before their masters move to them meanwhile.
+    write_for(Duration::from_secs(3))?;
+    let (bytes_before, cpu_before) = (bytes_sent(pid)?, cpu_us(pid)?);
+    let writes = write_for(time)?;
+    let (cpu, bytes) = (cpu_us(pid)? - cpu_before, bytes_sent(pid)? - bytes_before);
+    ensemble.passed()?;
     Ok(vec![
-        ("leader µs/op, no observers", alone),
-        ("8 on the leader", direct),
-        ("8 behind masters", relayed),
-        ("that in % of no observers", 100.0 * relayed / alone),
+        ("leader's CPU µs/op", cpu / writes),
+        ("leader's bytes/op", bytes / writes),
     ])
 }
 
-fn leader_us(ensemble: Ensemble, batch: usize, pace: Duration, time: Duration) -> Result<f64> {
-    let leader = &ensemble.servers[ensemble.wait_leader()? as usize - 1];
-    let mut client = setup::connect(leader.address())?;
-    let requests: Vec<_> = (0..batch)
-        .map(|_| Request::set("/", &[0; 100], -1))
-        .collect();
-    let (begun, cpu_before, mut writes) = (Instant::now(), leader.cpu()?, 0);
-    while begun.elapsed() < time {
-        let sent = Instant::now();
-        ensure!(
-            client.pipeline(&requests)?.iter().all(|it| it.err == 0),
-            "a write has failed"
-        );
-        writes += batch;
-        std::thread::sleep(pace.saturating_sub(sent.elapsed()));
+/// The time for which the living threads have run. The process's own count has steps of 10 ms, too coarse for so few writes.
+fn cpu_us(pid: u32) -> Result<f64> {
+    let mut nanoseconds = 0.0;
+    for thread in fs::read_dir(format!("/proc/{pid}/task"))? {
+        let counts = fs::read_to_string(thread?.path().join("schedstat"))?;
+        nanoseconds += counts
+            .split(' ')
+            .next()
+            .unwrap_or_default()
+            .parse::<f64>()?;
     }
-    let cpu = leader.cpu()?.saturating_sub(cpu_before);
-    ensemble.passed()?;
-    Ok(cpu.as_micros() as f64 / writes as f64)
+    Ok(nanoseconds / 1000.0)
+}
+
+/// The payload that a process has sent on its open connections.
+fn bytes_sent(pid: u32) -> Result<f64> {
+    let listed = Command::new("ss").arg("-HOtinp").output();
+    let listed = listed.context("cannot run ss; install iproute2")?;
+    ensure!(listed.status.success(), "ss has failed: {listed:?}");
+    let (sockets, owner) = (String::from_utf8(listed.stdout)?, format!("pid={pid},"));
+    let own = sockets.lines().filter(|line| line.contains(&owner));
+    let counts = own.flat_map(str::split_whitespace);
+    let sent = counts.filter_map(|word| word.strip_prefix("bytes_sent:"));
+    Ok(sent.map(str::parse::<f64>).sum::<Result<f64, _>>()?)
 }

@@ -61,8 +61,9 @@ fn no_session_ends_in_a_leaders_crash_a_rollout_and_the_way_back_to_none() -> Re
 
 /// The time that Kubernetes itself takes for as many pods, which have neither a volume nor a probe.
 fn bare_pods(namespace: &Namespace<'_>) -> Result<Duration> {
-    let image = namespace.cluster.image(Image::Bed)?;
-    let mut template: Value = serde_yaml::from_str(&pod("bare", &image, &["/bin/sleep", "600"]))?;
+    let image = namespace.cluster.image(Image::Busybox)?;
+    let mut template: Value = serde_yaml::from_str(&pod("bare", &image, &["600"]))?;
+    template["spec"]["containers"][0]["command"] = json!(["sleep"]);
     template["spec"]["restartPolicy"] = "Always".into();
     template["spec"]["terminationGracePeriodSeconds"] = 0.into();
     let labels = json!({"app": "bare"});

@@ -1,5 +1,7 @@
 //! Observers by the hundred.
 
+use std::time::{Duration, Instant};
+
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use operator::certificates::Certificate;
@@ -41,6 +43,17 @@ impl Sim {
         Ok(self.world.lock().request_bytes - before)
     }
 
+    /// Only for a person to read, because times depend on the machine.
+    async fn fastest_pass(&mut self) -> Duration {
+        let mut fastest = Duration::MAX;
+        for _ in 0..5 {
+            let begun = Instant::now();
+            self.operator.pass().await.unwrap().unwrap();
+            fastest = fastest.min(begun.elapsed());
+        }
+        fastest
+    }
+
     fn assert_each_pod_can_prove_the_names_that_lead_to_it(&self) {
         let files = self.certificates();
         let services = self.each("services", "/metadata/name");
@@ -64,13 +77,11 @@ fn ten_times_the_observers_take_no_more_passes_and_about_ten_times_the_bytes() {
             let mut sim = running(json!({"tls": {}})).await;
             let up = sim.cost_of(count).await?;
             let largest = sim.largest_object();
+            println!("{count}: a pass takes {:?}", sim.fastest_pass().await);
             let down = sim.cost_of(0).await?;
             // The voters name the Services of those that are gone.
             let largest = largest.max(sim.largest_object());
-            println!(
-                "{count}: largest {largest}, up {up}, down {down}, {:?}",
-                sim.counts
-            );
+            println!("{count}: largest object {largest}, sent {up} to grow and {down} to shrink");
             assert!(largest < 1 << 20, "Kubernetes refuses {largest} bytes");
             costs.push((sim.counts.passes, [largest, up, down]));
         }

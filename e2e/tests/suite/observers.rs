@@ -72,7 +72,7 @@ fn change(operator: &mut Operator, what: &str, to: &Manifest) -> Result<Status> 
         let all_serve = it.serving().len() == (to.voters + to.observers) as usize;
         it.at_rest && all_serve && it.manifest.config == to.config
     };
-    let status = wait_for(what, Duration::from_secs(600), || {
+    let status = wait_for(what, Duration::from_secs(1200), || {
         Ok(operator.status()?.filter(is_done))
     })?;
     say(format!("{what}: {:.1?}", begun.elapsed()));

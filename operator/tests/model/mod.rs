@@ -195,16 +195,7 @@ impl World {
             Step::Remove { ids, version } => self.reconfigure(*version, |servers| {
                 servers.retain(|id, _| !ids.contains(id));
             }),
-            Step::Stop { ids } => {
-                for id in ids {
-                    assert_eq!(
-                        self.committed.role(*id),
-                        None,
-                        "member {id} was stopped before it left"
-                    );
-                    self.stop(*id);
-                }
-            }
+            Step::Stop { ids } => ids.iter().for_each(|id| self.stop_removed(*id)),
             Step::Restart { id } => self.stop(*id),
             Step::Retire { ids, data } => ids.iter().for_each(|id| self.retire(*id, *data)),
             Step::Replace { id, .. } => {
@@ -227,6 +218,12 @@ impl World {
             _ => unreachable!("this model has no pods, TLS or recoveries: {step}"),
         }
         self.elect();
+    }
+
+    fn stop_removed(&mut self, id: ServerId) {
+        let role = self.committed.role(id);
+        assert_eq!(role, None, "member {id} was stopped before it left");
+        self.stop(id);
     }
 
     fn retire(&mut self, id: ServerId, data: Retention) {

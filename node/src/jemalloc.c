@@ -1,7 +1,7 @@
 // The server's allocator, jemalloc, gets one arena. Hardly more than two threads of a server allocate memory, and each arena
 // keeps some that is free. Large allocations get no extra page: the tree consists of them.
 // Free memory counts against a container's limit, so it goes back within 50 ms. With the default of ten seconds, a tree that
-// replaces another would be resident beside it. The replay of a log frees 40 MiB within a quarter of a second, in pieces too small to use.
+// replaces another would be resident beside it. A load is faster still, and so pauses near the limit: see node/storage/src/free_memory.rs.
 #define SETTINGS "narenas:1,cache_oblivious:false,dirty_decay_ms:50"
 
 #ifdef __linux__

@@ -18,6 +18,7 @@ use node_core::zxid::{Epoch, Zxid};
 use rustix::io::Errno;
 
 mod disk;
+mod free_memory;
 mod huge_pages;
 mod log;
 mod notes;

@@ -11,6 +11,7 @@ use parking_lot::Mutex;
 use super::loader::Loader;
 use super::{Fed, SnapshotBody, body};
 use crate::disk::files::{Dir, Open, Stream};
+use crate::free_memory::Pace;
 use crate::{StorageError, huge_pages};
 
 /// A snapshot's body in a file without a name, so that nothing is left of it however the process ends.
@@ -88,9 +89,12 @@ impl Spool {
 
     /// Builds the tree, on several cores.
     pub fn load(mut self, options: TreeOptions) -> Result<Restored, StorageError> {
+        // The tree that this one replaces has just been freed.
+        let mut pace = Pace::new(options.memory);
         let (_load, mut loader) = (huge_pages::Load::begin(), Loader::new(options));
         let mut chunk = vec![0; limits::SNAPSHOT_CHUNK_BYTES];
         loop {
+            pace.keep();
             let len = self
                 .reader
                 .read(&mut chunk)

@@ -7,6 +7,8 @@ use node_core::proto::txn::TxnEntry;
 use node_core::replica::Replica;
 use parking_lot::Mutex;
 
+use crate::free_memory::Pace;
+
 /// Large enough to be worth waking a thread, and small enough for its cache.
 const BATCH_BYTES: usize = 256 * 1024;
 /// Batches that may wait for the thread.
@@ -21,6 +23,7 @@ pub(super) struct Replayer<'scope, 'env> {
     batch: Batch,
     bytes: usize,
     thread: Thread,
+    pace: Pace,
 }
 
 enum Thread {
@@ -32,6 +35,7 @@ enum Thread {
 
 /// Applies all that `read` adds.
 pub(super) fn run<T>(replica: &mut Replica, read: impl FnOnce(&mut Replayer<'_, '_>) -> T) -> T {
+    let pace = Pace::new(replica.tree().options().memory);
     let replica = Mutex::new(replica);
     let apply = |batch: &[TxnEntry]| {
         let mut replica = replica.lock();
@@ -47,6 +51,7 @@ pub(super) fn run<T>(replica: &mut Replica, read: impl FnOnce(&mut Replayer<'_, 
             batch: Vec::new(),
             bytes: 0,
             thread: Thread::Unstarted,
+            pace,
         };
         (read(&mut replayer), replayer.batch)
     });
@@ -76,6 +81,7 @@ impl Replayer<'_, '_> {
         }
         self.batch.clear();
         self.bytes = 0;
+        self.pace.keep();
     }
 
     fn start(&self) -> Thread {

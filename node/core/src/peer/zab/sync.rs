@@ -49,8 +49,7 @@ pub(crate) fn shared_end(
     history: &History,
 ) -> Zxid {
     let was_alone = last_zxid.epoch() == Epoch(0) && current_epoch.is_none_or(|e| e == Epoch(0));
-    let both = last_txn.zip(history.txn_at(last_zxid));
-    let differs = both.is_some_and(|(theirs, ours)| theirs != ours);
+    let differs = ends_differently(last_zxid, last_txn, history);
     let end = history.last();
     let has_other_name = end.counter() == 0
         && (Zxid(1)..history.base()).contains(&last_zxid)
@@ -59,6 +58,12 @@ pub(crate) fn shared_end(
         true => NO_HISTORY,
         false => last_zxid,
     }
+}
+
+/// True if we have another transaction where a learner's history ends.
+pub(crate) fn ends_differently(last: Zxid, last_txn: Option<TxnHeader>, history: &History) -> bool {
+    let both = last_txn.zip(history.txn_at(last));
+    both.is_some_and(|(theirs, ours)| theirs != ours)
 }
 
 /// Decides how to bring a learner up to date whose history ends at `peer_last`. `committed` is the end of our committed

@@ -3,10 +3,11 @@
 use super::{Observer, Relay, Sessions, Turns};
 use crate::peer::cause::DropCause;
 use crate::peer::effect::LinkId;
+use crate::peer::local::standing::NO_HISTORY;
 use crate::peer::local::{Context, Local};
 use crate::peer::zab::learner_link::{LearnerLink, LearnerState};
 use crate::peer::zab::snapshot_queue::SnapshotSlots;
-use crate::peer::zab::sync::{send_history, send_new_leader, shared_end};
+use crate::peer::zab::sync::{ends_differently, send_history, send_new_leader, shared_end};
 use crate::proto::dialect::Extension;
 use crate::proto::quorum::{LearnerInfo, Packet};
 use crate::zxid::{Epoch, Zxid};
@@ -131,7 +132,12 @@ pub(super) fn awaits_history(learner: &LearnerLink, local: &Local) -> Option<Zxi
     let LearnerState::AwaitingEpochQuorum { last_zxid, .. } = learner.state else {
         return None;
     };
-    (last_zxid <= local.history.applied().max(local.current_epoch.start())).then_some(last_zxid)
+    // This server may have reached that zxid only while the observer waited, and with another transaction.
+    let shared = match ends_differently(last_zxid, learner.last_txn, &local.history) {
+        true => NO_HISTORY,
+        false => last_zxid,
+    };
+    (last_zxid <= local.history.applied().max(local.current_epoch.start())).then_some(shared)
 }
 
 /// True if an observer can learn from this server. A voter needs the leader, and one that knows more needs another server.

@@ -45,6 +45,10 @@ spec:
       name: Operation
       priority: 1
       type: string
+    - jsonPath: .status.summary.sites
+      name: Sites
+      priority: 1
+      type: string
     - jsonPath: .metadata.creationTimestamp
       name: Age
       type: date
@@ -265,11 +269,14 @@ spec:
                 maxProperties: 200
                 type: object
               follow:
-                description: 'Be a standby of an ensemble elsewhere: copy its data and serve clients, without voting. Only a new ensemble can begin this.'
+                description: 'Be a site or a standby of an ensemble elsewhere: copy its data and serve clients, without voting. Only a new ensemble can begin this.'
                 nullable: true
                 properties:
+                  allowPromotion:
+                    description: 'With `secretName`: also run `spec.voters`, without a vote, so that the site can be promoted. Otherwise it has only observers.'
+                    type: boolean
                   firstId:
-                    description: The lowest server id for new members. Defaults to 51, 101 and so on, above the source's. Two standbys must not share ids.
+                    description: 'With `servers`: the lowest server id for new members. Defaults to 51, 101 and so on, above the source''s. Two standbys must not share ids.'
                     format: int32
                     maximum: 254.0
                     minimum: 1.0
@@ -281,15 +288,19 @@ spec:
                     nullable: true
                     pattern: ^(latest|0x[0-9a-f]+)$
                     type: string
+                  secretName:
+                    description: The Secret that the source has made for this site, copied into this namespace. With `local`, a folder beside the manifest.
+                    maxLength: 253
+                    minLength: 1
+                    nullable: true
+                    type: string
                   servers:
                     additionalProperties:
                       maxLength: 4096
                       type: string
-                    description: All voters of the source by server id, each as `host:2888:3888`. Add `;PORT` if its client port is not 2181.
+                    description: 'In place of a Secret: all voters of the source by server id, each as `host:2888:3888`. Add `;PORT` if its client port is not 2181.'
                     maxProperties: 100
                     type: object
-                required:
-                - servers
                 type: object
               image:
                 description: Container image of the members. Defaults to the image that this operator was released with.
@@ -1993,7 +2004,7 @@ spec:
                 - secretName
                 type: object
               services:
-                description: The Services for clients.
+                description: The Services for clients and for sites.
                 properties:
                   advertiseMembers:
                     description: |-
@@ -2143,7 +2154,108 @@ spec:
                       rule: '!has(self.externalTrafficPolicy) || self.type != ''ClusterIP'''
                     - message: 'nodePort needs type: LoadBalancer or NodePort'
                       rule: '!has(self.nodePort) || self.type != ''ClusterIP'''
+                  sites:
+                    description: '`NAME-sites`: the voters that are ready, on port 2889, for `spec.sites`. It takes only TLS, and only the keys of those sites.'
+                    properties:
+                      annotations:
+                        additionalProperties:
+                          maxLength: 4096
+                          type: string
+                        description: Additional annotations, for example for a load balancer.
+                        maxProperties: 100
+                        type: object
+                      externalTrafficPolicy:
+                        description: Where a node sends traffic from outside the cluster.
+                        enum:
+                        - Cluster
+                        - Local
+                        nullable: true
+                        type: string
+                      labels:
+                        additionalProperties:
+                          maxLength: 4096
+                          type: string
+                        description: Additional labels.
+                        maxProperties: 100
+                        type: object
+                      loadBalancerClass:
+                        description: Class of the load balancer.
+                        maxLength: 253
+                        nullable: true
+                        type: string
+                      loadBalancerSourceRanges:
+                        description: Client address ranges that the load balancer accepts, for example `10.0.0.0/8`.
+                        items:
+                          maxLength: 64
+                          type: string
+                        maxItems: 64
+                        type: array
+                      nodePort:
+                        description: The port on every node, from the cluster's range (usually 30000 to 32767). By default Kubernetes chooses one.
+                        format: int32
+                        maximum: 65535.0
+                        minimum: 1.0
+                        nullable: true
+                        type: integer
+                      trafficDistribution:
+                        description: The members that a Service prefers.
+                        enum:
+                        - PreferClose
+                        - PreferSameZone
+                        nullable: true
+                        type: string
+                      type:
+                        default: ClusterIP
+                        description: 'Reachability: only from the cluster, or also from outside through a port on every node or a load balancer.'
+                        enum:
+                        - ClusterIP
+                        - NodePort
+                        - LoadBalancer
+                        type: string
+                    type: object
+                    x-kubernetes-validations:
+                    - message: 'loadBalancerClass needs type: LoadBalancer'
+                      rule: '!has(self.loadBalancerClass) || self.type == ''LoadBalancer'''
+                    - message: 'externalTrafficPolicy needs type: LoadBalancer or NodePort'
+                      rule: '!has(self.externalTrafficPolicy) || self.type != ''ClusterIP'''
+                    - message: 'nodePort needs type: LoadBalancer or NodePort'
+                      rule: '!has(self.nodePort) || self.type != ''ClusterIP'''
                 type: object
+              sites:
+                description: Observers in other clusters. Each site gets a Secret to copy there. Adding or removing one restarts no member.
+                items:
+                  description: A group of observers in another cluster.
+                  properties:
+                    address:
+                      description: |-
+                        `HOST:PORT` under which the site reaches `services.sites`, or several with commas. Defaults to the address of that
+                        Service's load balancer, or to its name. A `NodePort` needs this field.
+                      maxLength: 1024
+                      minLength: 1
+                      nullable: true
+                      type: string
+                    keyRenewedAt:
+                      description: Change this value to revoke the site's Secret, and to get a new one; the current time is a good value.
+                      maxLength: 64
+                      nullable: true
+                      type: string
+                    maxMembers:
+                      default: 20
+                      description: The most members that the site may have. So many server ids are reserved for it.
+                      format: int32
+                      maximum: 254.0
+                      minimum: 1.0
+                      type: integer
+                    name:
+                      description: The site's name. Its Secret is `ENSEMBLE-site-NAME`.
+                      maxLength: 20
+                      pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                      type: string
+                  required:
+                  - name
+                  type: object
+                maxItems: 64
+                type: array
               storage:
                 default:
                   size: 10Gi
@@ -3173,7 +3285,7 @@ spec:
                   `Ready`, `Available`, `Reconciling`, `Stalled`, `Degraded`, `ScaleAllowed`, `ConfigInSync`. Only while they apply:
                   `MemoryPressure`, `MemoryUnlimited`, `UpdateFailing`, `ObserversIdle`,
                   `ExpansionPending`, `QuorumOnOneNode`, `QuorumInOneZone`, `LeaderNotMoved`, `Ephemeral`, `BackedUp`, `NotRestored`, `RecoveryRefused`,
-                  `OldStatefulSet`, `Standby`, `PromotionRefused`, `FollowIgnored`, `SourceReturned`.
+                  `OldStatefulSet`, `Standby`, `PromotionRefused`, `FollowIgnored`, `SourceReturned`, `SiteTrouble`.
                 items:
                   description: Condition contains details for one aspect of the current state of this API Resource.
                   properties:
@@ -3279,6 +3391,33 @@ spec:
                     format: date-time
                     nullable: true
                     type: string
+                  home:
+                    description: 'On a site: what its Secret has said.'
+                    nullable: true
+                    properties:
+                      address:
+                        default: ''
+                        description: The address that the members call.
+                        type: string
+                      edition:
+                        default: ''
+                        description: The edition of the Secret.
+                        type: string
+                      ids:
+                        default: ''
+                        description: The server ids that they may have.
+                        type: string
+                      settings:
+                        additionalProperties:
+                          type: string
+                        default: {}
+                        description: Home's settings of `zoo.cfg` that all servers must share. They count unless `spec.config` has them, also after a promotion.
+                        type: object
+                      site:
+                        default: ''
+                        description: The site's name at home.
+                        type: string
+                    type: object
                   servers:
                     additionalProperties:
                       type: string
@@ -3941,6 +4080,68 @@ spec:
                       type: integer
                     type: array
                 type: object
+              sites:
+                description: The sites of this ensemble. A site lists itself.
+                items:
+                  description: A site as last observed. Home lists each of its sites, and a site lists itself.
+                  properties:
+                    address:
+                      description: The address that it calls.
+                      nullable: true
+                      type: string
+                    completeUntil:
+                      description: The site is known to have every write up to this time.
+                      format: date-time
+                      nullable: true
+                      type: string
+                    edition:
+                      description: The edition of the Secret that its members last had.
+                      nullable: true
+                      type: string
+                    ids:
+                      description: 'The server ids that are reserved for it: `235-254`.'
+                      nullable: true
+                      type: string
+                    lag:
+                      description: Number of transactions that the slowest of them lacks.
+                      format: int64
+                      nullable: true
+                      type: integer
+                    lastContact:
+                      description: When one of its members and home last heard each other.
+                      format: date-time
+                      nullable: true
+                      type: string
+                    members:
+                      default: 0
+                      description: Number of its members that serve, and are in contact with home.
+                      format: int32
+                      type: integer
+                    message:
+                      default: ''
+                      description: Its state in a sentence.
+                      type: string
+                    name:
+                      default: ''
+                      description: The site's name.
+                      type: string
+                    secretName:
+                      default: ''
+                      description: The name of its Secret.
+                      type: string
+                    state:
+                      default: Waiting
+                      description: Its state in one word.
+                      enum:
+                      - InSync
+                      - Behind
+                      - NotFollowing
+                      - NoContact
+                      - NeedsSecret
+                      - Waiting
+                      type: string
+                  type: object
+                type: array
               spentConsent:
                 description: The value of `spec.repair.recoverFrom`, once it has been used or refused. It approves nothing any more.
                 nullable: true
@@ -4027,6 +4228,10 @@ spec:
                   reason:
                     default: ''
                     description: The reason of the most urgent condition; `AtRest` if all is well.
+                    type: string
+                  sites:
+                    description: The state, the lag and the last contact of each site.
+                    nullable: true
                     type: string
                   version:
                     default: ''

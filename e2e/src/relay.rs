@@ -5,7 +5,7 @@ use std::net::{Shutdown, TcpListener, TcpStream};
 use std::sync::atomic::{AtomicU16, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::Result;
 
@@ -22,6 +22,8 @@ pub enum Way {
     Hangs,
     /// Drops everything that the server sends to its caller.
     Mute,
+    /// Forwards everything, but ends a connection on which one side is silent for this long, as load balancers do.
+    DropsIdle(Duration),
     /// The relay has ended.
     Ended,
 }
@@ -132,7 +134,13 @@ fn carry(
     way: &Mutex<Way>,
 ) -> std::io::Result<()> {
     let mut piece = vec![0; 64 << 10];
-    while passes(way) != Way::Ended {
+    let mut heard_at = Instant::now();
+    loop {
+        match passes(way) {
+            Way::Ended => break,
+            Way::DropsIdle(after) if heard_at.elapsed() > after => break,
+            _ => {}
+        }
         let len = match from.read(&mut piece) {
             Ok(0) => break,
             Ok(len) => len,
@@ -144,6 +152,7 @@ fn carry(
         if passes(way) != Way::Mute || !is_answer {
             to.write_all(&piece[..len])?;
         }
+        heard_at = Instant::now();
     }
     Ok(())
 }

@@ -168,7 +168,7 @@ pub fn mutant(name: &str) -> Result<PathBuf> {
 }
 
 /// Builds the program in `e2e/porcupine`, which records a history and checks it.
-pub(crate) fn porcupine() -> Result<PathBuf> {
+pub fn porcupine() -> Result<PathBuf> {
     let program = cache_dir()?.join("porcupine");
     let lock = File::create(program.with_extension("lock"))?;
     lock.lock()?;

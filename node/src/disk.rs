@@ -60,7 +60,8 @@ pub fn store_options(config: &Config, tree: TreeOptions) -> StoreOptions {
             .filter(|server| server.role == Role::Participant)
             .any(|server| server.id != quorum.my_id)
     };
-    let others = config.quorum.as_ref().is_some_and(is_other);
+    // A site lists none of its home's voters.
+    let others = config.quorum.as_ref().is_some_and(is_other) || config.site_dir().is_some();
     // The only voter may have told new voters of the commit, and crashed before it saved their list.
     let may_have_others = !others
         && config

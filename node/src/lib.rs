@@ -17,6 +17,7 @@ pub mod certificates;
 mod memory_limit;
 pub mod shared;
 mod signals;
+mod sites;
 mod stopping;
 
 pub mod clients;

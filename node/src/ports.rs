@@ -18,6 +18,8 @@ use crate::inbox::Report;
 use crate::net::election::{self, ElectionCommand};
 use crate::net::gate::Gate;
 use crate::net::listeners::{Listeners, Port};
+use crate::net::sites::calls;
+use crate::net::sites::port::SitePort;
 use crate::net::{self, EVERYWHERE, admin_port, client, metrics_port, quorum};
 use crate::shared::Shared;
 
@@ -56,6 +58,19 @@ pub(crate) async fn open_quorum_ports(
         }
     };
     let numbers = quorum::LinkNumbers::default();
+    let first = listeners.first().context("a quorum port")?;
+    let sites = SitePort {
+        shared: shared.clone(),
+        gate: gate.clone(),
+        report: report.clone(),
+        numbers: numbers.clone(),
+        host: first.local_addr()?.ip(),
+        patience: sync_limit,
+    };
+    match quorum.site_dir {
+        Some(_) => acceptors.spawn(calls::keep_in_touch(shared.clone())),
+        None => acceptors.spawn(sites.run()),
+    };
     let relay = serve(numbers.relayed());
     acceptors
         .spawn(Listeners::new(shared.clone(), Port::Quorum, listeners, serve(numbers)).follow());

@@ -6,7 +6,8 @@ use std::io::{self, ErrorKind};
 use std::time::Duration;
 
 use node_client::blocking::four_letter_word;
-use zoo::answers::Srvr;
+use zoo::answers::{READ_ONLY, Srvr};
+use zoo::site::HomeContact;
 
 /// Maximum duration of a probe. Orchestrators wait longer, so that they show the probe's message.
 pub const TIMEOUT: Duration = Duration::from_secs(3);
@@ -18,7 +19,7 @@ const ANSWER_BYTES: usize = 64 * 1024;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Question {
     /// Does it serve clients? It does if it leads, follows, observes or runs standalone, and was not told to stop.
-    /// A voter must also have its vote, because a rolling restart takes the next one down then.
+    /// A voter must also have its vote, because a rolling restart takes the next one down then. At a site, reads are enough.
     Ready,
     /// Does it answer at all? It need not have a leader.
     Alive,
@@ -51,6 +52,10 @@ pub(crate) fn readiness(srvr: &str) -> Result<String, String> {
         _ if Srvr(srvr).is_shutting_down() => Err("is shutting down".into()),
         Some(_) if Srvr(srvr).lacks_vote() => Err("serves, but may not vote yet".into()),
         Some(mode) => Ok(mode.word().to_owned()),
+        // Without its link, no member of a site can do more, and a Service must still lead to them.
+        None if Srvr(srvr).is_read_only() && HomeContact::find(srvr).is_some() => {
+            Ok(READ_ONLY.into())
+        }
         None => Err(format!("does not serve: {}", in_one_line(srvr))),
     }
 }

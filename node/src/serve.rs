@@ -228,10 +228,8 @@ fn load(
     let keeps_disk = peer_config.keeps_disk(proposed.as_ref());
     peer_config.observer_keeps_disk |= keeps_disk;
     let memory = MemoryUse::of(memory_limit::at_start(&**files, config.sessions.memory));
-    let mut start = match keeps_disk {
-        true => Start::read(files, &config, tree_options, memory.budget)?,
-        false => Start::empty(tree_options),
-    };
+    let read = keeps_disk.then(|| Start::read(files, &config, tree_options, memory.budget));
+    let mut start = read.unwrap_or_else(|| Ok(Start::empty(tree_options)))?;
     find_addresses(&mut start.peer, &ensemble.config, proposed.as_ref());
     let recalled = dynamic::recall_committed(zoo_cfg, &mut peer_config, &start.peer)?;
     log_loaded(&ensemble, &start, started);
@@ -257,6 +255,9 @@ fn load(
         outstanding: Default::default(),
         status: Mutex::new(first_status(&config, &server, memory)),
         reconfigured: Default::default(),
+        admitted_sites: Default::default(),
+        visits: Mutex::default(),
+        home: Mutex::new(crate::sites::Home::new(started)),
         addresses: Addresses::new(resolver),
         metrics: metrics(started, start.effort),
         admission: Admission::new(&config.sessions),

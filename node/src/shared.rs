@@ -27,8 +27,10 @@ use crate::clients::replies::Replies;
 use crate::clients::sampler::Sampler;
 use crate::clients::unanswered::Outstanding;
 use crate::clients::write_queue::WriteQueue;
+use crate::config::site::AdmittedSites;
 use crate::config::{Config, Passwords, Quorum};
 use crate::metrics::Metrics;
+use crate::sites::{Home, Visits};
 use crate::status::Status;
 use crate::storage::files::FileSystem;
 use node_core::limits::{self, Limit};
@@ -82,6 +84,12 @@ pub struct Shared {
     pub status: Mutex<Status>,
     /// Signals that the status has other configurations.
     pub reconfigured: watch::Sender<()>,
+    /// At home: the sites that may call.
+    pub(crate) admitted_sites: watch::Sender<AdmittedSites>,
+    /// At home: their last lines.
+    pub(crate) visits: Mutex<Visits>,
+    /// At a site: its view of home.
+    pub(crate) home: Mutex<Home>,
     /// The addresses of the other servers.
     pub addresses: Arc<Addresses>,
     /// Counters.

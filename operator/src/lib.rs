@@ -53,7 +53,16 @@ pub fn plan_between(from: Option<&Path>, to: &Path) -> Result<String, Vec<String
 }
 
 fn steps_between(from: Option<Cluster>, mut to: Cluster) -> String {
-    let resume = |it| resolve::resume(it, None, &[], Default::default());
+    let resume = |mut it: Cluster| {
+        // The steps of a site are the same for any Secret with enough ids, but for their numbers.
+        if it.site_secret(None).is_some() {
+            it.set_home(Ok(crd::sites::Home {
+                ids: "1-254".into(),
+                ..Default::default()
+            }));
+        }
+        resolve::resume(it, None, &[], Default::default())
+    };
     // Only a new ensemble becomes a standby.
     to.follow
         .take_if(|_| from.iter().any(|it| it.follow.is_none()));

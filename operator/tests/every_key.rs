@@ -25,6 +25,7 @@ fn values(allowed: Allowed) -> Vec<String> {
         Allowed::OneOf(words) => words.iter().map(|word| (*word).to_owned()).collect(),
         Allowed::Decimal => vec!["0.5".into(), "NaN".into()],
         Allowed::ServerIds => vec!["2, 7".into(), "two".into()],
+        Allowed::Sites => vec![format!("eu/9-12/{}", "ab".repeat(32)), "eu".into()],
         Allowed::Origins => vec!["10.0.0.0/8, zk-{id}".into(), "10.0.0.0/33".into()],
         Allowed::TrueFalse | Allowed::YesNo | Allowed::Interval | Allowed::Text => vec![],
     };

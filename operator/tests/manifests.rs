@@ -117,7 +117,7 @@ fn fields_that_do_not_exist() {
     check(
         &spec("{voters: {replica: 3}, observer: {replicas: 2}, colour: blue}"),
         expect![[r#"
-            spec.colour: unknown field; known fields: access, aliases, allowEvenVoters, annotations, backup, config, follow, image, imagePullPolicy, imagePullSecrets, labels, moveLeaderOfEpoch, moveLeaderTo, networkPolicy, observers, pod, podDisruptionBudget, podMonitor, preferredLeaderZone, rebalance, repair, resources, restartedAt, restore, sasl, services, storage, suspended, takeOver, tls, updatePolicy, voters
+            spec.colour: unknown field; known fields: access, aliases, allowEvenVoters, annotations, backup, config, follow, image, imagePullPolicy, imagePullSecrets, labels, moveLeaderOfEpoch, moveLeaderTo, networkPolicy, observers, pod, podDisruptionBudget, podMonitor, preferredLeaderZone, rebalance, repair, resources, restartedAt, restore, sasl, services, sites, storage, suspended, takeOver, tls, updatePolicy, voters
             spec.observer: unknown field; did you mean "observers"?
             spec.voters.replica: unknown field; did you mean "replicas"?
         "#]],
@@ -259,7 +259,7 @@ fn another_kind_of_object() {
             apiVersion: is "apps/v1"; write "zookeeper.ensemble.dev/v1alpha1"
             kind: is "Deployment"; write "ZooKeeperEnsemble"
             metadata.name: "Demo_1" cannot be part of a host name; use lower-case letters, digits and "-", and start with a letter
-            spec.replicas: unknown field; known fields: access, aliases, allowEvenVoters, annotations, backup, config, follow, image, imagePullPolicy, imagePullSecrets, labels, moveLeaderOfEpoch, moveLeaderTo, networkPolicy, observers, pod, podDisruptionBudget, podMonitor, preferredLeaderZone, rebalance, repair, resources, restartedAt, restore, sasl, services, storage, suspended, takeOver, tls, updatePolicy, voters
+            spec.replicas: unknown field; known fields: access, aliases, allowEvenVoters, annotations, backup, config, follow, image, imagePullPolicy, imagePullSecrets, labels, moveLeaderOfEpoch, moveLeaderTo, networkPolicy, observers, pod, podDisruptionBudget, podMonitor, preferredLeaderZone, rebalance, repair, resources, restartedAt, restore, sasl, services, sites, storage, suspended, takeOver, tls, updatePolicy, voters
         "#]],
     );
 }

@@ -179,6 +179,7 @@ fn there_is_no_budget_for_one_voter_and_nothing_for_no_observers() {
         Service demo-observers
         ConfigMap demo
         NetworkPolicy demo
+        no Service demo-sites
         no PodDisruptionBudget demo-voters
         no PodDisruptionBudget demo-observers
         no PodMonitor demo
@@ -194,6 +195,7 @@ fn there_is_no_budget_for_one_voter_and_nothing_for_no_observers() {
         ConfigMap demo
         PodDisruptionBudget demo-voters
         PodDisruptionBudget demo-observers
+        no Service demo-sites
         no NetworkPolicy demo
         no PodMonitor demo
         no NetworkPolicy demo.backup

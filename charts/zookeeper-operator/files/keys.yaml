@@ -176,6 +176,9 @@ known:
 - sessionSecret
 - sessionSecretPath
 - shutdownDelayMs
+- site.dir
+- sites
+- sites.port
 - skipACL
 - skipLearnerRequestToNextProcessor
 - slowWriteThresholdMs
@@ -301,6 +304,9 @@ owned:
   server.: members join and leave with spec.voters.replicas and spec.observers.replicas
   sessionSecret: it creates one for each ensemble
   sessionSecretPath: it creates one for each ensemble
+  site.dir: spec.sites and spec.follow connect a site and its home
+  sites: spec.sites and spec.follow connect a site and its home
+  sites.port: spec.sites and spec.follow connect a site and its home
   ssl.: spec.tls turns TLS on and off in safe steps
   sslQuorum: spec.tls turns TLS on and off in safe steps
   standaloneEnabled: one voter is a quorum of one, so that it can grow

@@ -46,6 +46,34 @@ tests:
               description: "One zone has too many of its voters, although the cluster has enough zones. `kubectl zke why demo -n shop` says which member to replace."
               runbook_url: docs/runbooks/ZooKeeperQuorumInOneZone.md
 
+  - name: a site is cut off for ten minutes, which both sides report, and another for one
+    interval: 1m
+    input_series:
+      - {series: 'zookeeper_operator_lease_held{namespace="zk",job="zk/operator",pod="a"}', values: '1x20'}
+      - {series: 'zookeeper_operator_site_healthy{namespace="shop",ensemble="demo",site="eu",side="home"}', values: '1 0x9 1x9'}
+      - {series: 'zookeeper_operator_site_healthy{namespace="shop",ensemble="demo",site="us",side="home"}', values: '1 0 1x18'}
+      - {series: 'zookeeper_operator_site_healthy{namespace="eu",ensemble="demo",site="eu",side="site"}', values: '1 0x9 1x9'}
+      - {series: 'zookeeper_node_epoch{namespace="eu",ensemble="demo",member="235"}', values: '1x20'}
+      - {series: 'zookeeper_node_without_leader_seconds{namespace="eu",ensemble="demo",member="235"}', values: '0 30+60x9 0x9'}
+    promql_expr_test:
+      - expr: *minutes
+        eval_time: 20m
+        exp_samples: [{labels: '{alertname="ZooKeeperSiteBehind"}', value: 16}]
+    alert_rule_test:
+      - eval_time: 5m
+        alertname: ZooKeeperSiteBehind
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: shop, ensemble: demo, site: eu}
+            exp_annotations:
+              summary: Site eu of ZooKeeper ensemble shop/demo needs attention
+              description: "It is cut off from its home, does not keep up, or needs a new Secret. `kubectl zke why demo -n shop` says which."
+              runbook_url: docs/runbooks/ZooKeeperSiteBehind.md
+          - exp_labels: {severity: warning, namespace: eu, ensemble: demo, site: eu}
+            exp_annotations:
+              summary: Site eu of ZooKeeper ensemble eu/demo needs attention
+              description: "It is cut off from its home, does not keep up, or needs a new Secret. `kubectl zke why demo -n eu` says which."
+              runbook_url: docs/runbooks/ZooKeeperSiteBehind.md
+
   - name: no pod is ready, and another ensemble has no leader, which has its own alert
     interval: 1m
     input_series:

@@ -5,8 +5,9 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::fs;
 use std::io::{BufRead, BufReader, Write};
+use std::net::SocketAddr;
 use std::ops::Range;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStdout, Command, Stdio};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -94,6 +95,44 @@ pub fn run(histories: &Histories) -> Result<()> {
         )),
     }
     Ok(())
+}
+
+/// Checks one history of servers that the caller runs, the last of which is an observer. `fault` returns when it is mended, with
+/// its description.
+pub fn around(
+    recorder: &Path,
+    servers: &[SocketAddr],
+    seed: u64,
+    mut fault: impl FnMut() -> Result<String>,
+) -> Result<()> {
+    let servers = Vec::from_iter(servers.iter().map(ToString::to_string)).join(",");
+    for attempt in 1..=ATTEMPTS {
+        let name = format!("around-{seed}-{attempt}");
+        let keep = tools::work_dir()?.join(&name);
+        let mut command = Command::new(recorder);
+        command.args([format!("-servers={servers}"), format!("-writers={servers}")]);
+        command.args([format!("-seed={seed}"), format!("-root=/{name}")]);
+        let mut recorder = Recorder::start(command.arg("-keep").arg(&keep))?;
+        std::thread::sleep(CALM);
+        recorder.tell("")?;
+        let fault = fault()?;
+        recorder.tell(&fault)?;
+        std::thread::sleep(CALM);
+        let Report { verdict, counts } = recorder.finish(|time| {
+            std::thread::sleep(time);
+            Ok(())
+        })?;
+        say(format!(
+            "history {seed}: {verdict:?}; {} answered; {fault}",
+            counts.answered
+        ));
+        match verdict {
+            Verdict::Linearizable => return Ok(()),
+            Verdict::Illegal | Verdict::Timeout => bail!("see {}.html", keep.display()),
+            Verdict::Thin => {}
+        }
+    }
+    bail!("{ATTEMPTS} attempts proved too little")
 }
 
 /// The state that all labs share.
@@ -222,7 +261,7 @@ impl Run {
         campaign::heal(stage)?;
         recover(stage)?;
         stage.watch(CALM)?;
-        Ok((recorder.finish(stage)?, faults))
+        Ok((recorder.finish(|time| stage.watch(time))?, faults))
     }
 }
 
@@ -318,11 +357,11 @@ impl Recorder {
         writeln!(input, "{line}").context("the recorder has failed; see above")
     }
 
-    /// Ends the history. A server may still exit from a fault of its disk, so the stage keeps watch.
-    fn finish(mut self, stage: &mut Stage<'_>) -> Result<Report> {
+    /// Ends the history. A server may still exit from a fault of its disk, so the caller can keep `watch`.
+    fn finish(mut self, mut watch: impl FnMut(Duration) -> Result<()>) -> Result<Report> {
         drop(self.child.stdin.take());
         while self.child.try_wait()?.is_none() {
-            stage.watch(Duration::from_millis(20))?;
+            watch(Duration::from_millis(20))?;
         }
         ensure!(
             self.child.wait()?.success(),

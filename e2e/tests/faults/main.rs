@@ -7,6 +7,7 @@ mod conditions;
 mod linearizable;
 mod memory;
 mod memory_histories;
+mod sites;
 mod slow;
 
 use std::process::{Child, Command, Stdio};

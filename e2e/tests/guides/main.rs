@@ -7,6 +7,7 @@
 extern crate e2e_attribute;
 
 mod page;
+mod sample;
 mod stage;
 mod terminal;
 mod znodes;
@@ -23,6 +24,7 @@ mod moving_in;
 mod readme;
 mod sasl;
 mod sharing;
+mod sites;
 mod snapshots;
 mod tls;
 mod troubleshooting;

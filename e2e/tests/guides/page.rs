@@ -21,6 +21,7 @@ pub(crate) struct Block {
     pub(crate) line: usize,
     pub(crate) text: String,
     is_shell: bool,
+    is_sample: bool,
 }
 
 impl Page {
@@ -29,9 +30,16 @@ impl Page {
         Ok(Self::parse(path, &read(path)?))
     }
 
-    /// The only block that contains `words`.
+    /// The sample of what a block prints, if one follows it.
+    pub(crate) fn sample_of(&self, block: &Block) -> Option<&Block> {
+        let next = self.blocks.iter().find(|it| it.line > block.line);
+        next.filter(|it| it.is_sample)
+    }
+
+    /// The only block that contains `words`, apart from samples.
     pub(crate) fn block(&self, words: &str) -> Result<&Block> {
-        let mut found = self.blocks.iter().filter(|it| it.text.contains(words));
+        let all = self.blocks.iter();
+        let mut found = all.filter(|it| !it.is_sample && it.text.contains(words));
         match (found.next(), found.next()) {
             (Some(block), None) => Ok(block),
             (None, _) => bail!("{}: no block contains {words:?}", self.path),
@@ -56,6 +64,7 @@ impl Page {
                 line,
                 text,
                 is_shell,
+                is_sample: language == "output",
             });
         }
         Self {

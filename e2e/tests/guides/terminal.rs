@@ -35,6 +35,8 @@ pub(crate) struct Terminal {
     /// The line of the last block that was used.
     line: usize,
     replacements: Vec<(String, String)>,
+    /// Words in the test's output, and those that a reader would see.
+    disguises: Vec<(String, String)>,
     /// Ports on the page and ports in the test, both without their last digit.
     ports: Vec<(u16, u16)>,
 }
@@ -71,6 +73,7 @@ impl Terminal {
             page: Page::default(),
             line: 0,
             replacements: Vec::new(),
+            disguises: Vec::new(),
             ports: Vec::new(),
         };
         terminal.send("set -euo pipefail; trap 'kill -KILL 0' EXIT")?;
@@ -111,11 +114,20 @@ impl Terminal {
             .push((placeholder.to_owned(), value.to_owned()));
     }
 
-    /// Runs the block that contains `words`, and returns its output.
+    /// Names the word that samples of output have for one of the test's own.
+    pub(crate) fn show_as(&mut self, own: &str, shown: &str) {
+        self.disguises.push((own.to_owned(), shown.to_owned()));
+    }
+
+    /// Runs the block that contains `words`, compares its output with the page's sample, and returns it.
     pub(crate) fn run(&mut self, words: &str) -> Result<String> {
         let block = self.advance(words)?;
-        self.shell(&block)
-            .with_context(|| format!("{}:{}", self.page.path, self.line))
+        let output = self.shell(&block);
+        let output = output.with_context(|| format!("{}:{}", self.page.path, self.line))?;
+        let disguises = self.disguises.iter();
+        let shown = disguises.fold(output.clone(), |text, (own, it)| text.replace(own, it));
+        crate::sample::check(&self.page.path, words, &shown)?;
+        Ok(output)
     }
 
     /// Starts a block that runs until `Ctrl-C`, as if in another terminal.

@@ -472,7 +472,10 @@ pub const LEARNER_QUEUE_BYTES: usize = 256 * 1024 * 1024;
 /// The most bytes of a DIFF from the log, unless the tree is larger and the learner applies it while it arrives.
 pub const LOGGED_DIFF_BYTES: usize = 64 * 1024 * 1024;
 
-/// How long that may take. The learner hears nothing meanwhile, and gives up after twice this time.
+/// A site gets a DIFF of this size however small the tree is, because it must hold a snapshot beside its own tree.
+pub const SITE_DIFF_BYTES: usize = 8 * 1024 * 1024;
+
+/// How long reading a DIFF may take. The learner hears nothing meanwhile, and gives up after twice this time.
 pub const LOGGED_DIFF_TIME: Duration = Duration::from_millis(600);
 
 /// A transaction of this size is sent from the history's own buffer. That costs two system calls more than a copy. But a DIFF can

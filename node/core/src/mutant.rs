@@ -135,6 +135,8 @@ mutants! {
     StandbyTakesAnySnapshot,
     /// A leader gives a standby its history before a quorum has that.
     StandbyGetsProposals,
+    /// Home takes a site's packets like those of its own servers.
+    SitesAreTrusted,
     /// A leader checks writes against the grants that it has applied, not those that it has proposed.
     GrantsLag,
     /// A restore goes on when a new leader does not know it.

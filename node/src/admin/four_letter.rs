@@ -89,7 +89,8 @@ fn text(command: Command, argument: &[u8], shared: &Shared) -> String {
         Command::Isro => isro(shared, &status).into(),
         _ if !shared.is_serving() => {
             format!(
-                "This ZooKeeper instance is {NOT_SERVING} requests\n{}",
+                "This ZooKeeper instance is {NOT_SERVING} requests\n{}{}",
+                site_lines(shared, &status),
                 status.lines_without_leader()
             )
         }
@@ -218,7 +219,19 @@ fn summary(shared: &Shared, status: &Status) -> String {
     if !status.standalone {
         text += &super::usage::usage(shared, status).line();
     }
-    text + &status.own_lines()
+    text + &site_lines(shared, status) + &status.own_lines()
+}
+
+/// The line of a site about its home, or those of a home about its sites.
+fn site_lines(shared: &Shared, status: &Status) -> String {
+    let now = std::time::Instant::now();
+    match shared.config.site_dir() {
+        Some(_) => shared.home.lock().contact(now, status.serving).to_string(),
+        None => {
+            let admitted = shared.admitted_sites.borrow();
+            shared.visits.lock().lines(now, &admitted.sites)
+        }
+    }
 }
 
 /// A line for each connection: its counters, then its `details`.

@@ -155,6 +155,10 @@ fn is_standalone(path: &Path, membership: &Membership, values: &mut Values, soun
         .filter(|server| server.role == Role::Observer)
         .count();
     let voters = membership.servers.len() - observers;
+    // A site knows no server but itself.
+    if observers > 0 && values.text(zoo::site::SITE_DIR).is_some() {
+        return false;
+    }
     let mut problem = |text: &str| {
         if sound {
             values.problems.push(Problem::at(path, None, text));

@@ -14,6 +14,7 @@ use node_core::peer::PeerOptions;
 use node_core::zxid::{ServerId, Zxid};
 use zoo::keys::{self, LOG_LEVEL, NEAR_SERVERS, SESSION_GRACE, ZONE};
 use zoo::network::Origins;
+use zoo::site::{Admission, SITES, SITES_PORT};
 
 use self::tls::{Accepts, Tls};
 use crate::storage::StorageError;
@@ -35,6 +36,7 @@ mod passwords;
 pub mod properties;
 mod rule;
 mod servers;
+pub(crate) mod site;
 pub(crate) mod standby;
 pub mod tls;
 mod values;
@@ -382,6 +384,8 @@ pub struct Quorum {
     pub observer_sync_enabled: bool,
     /// True if the quorum and election ports listen on every address.
     pub listen_on_all_ips: bool,
+    /// At a site: the folder with the files for calling home.
+    pub site_dir: Option<PathBuf>,
     /// Other places than their hosts from which servers may call these ports.
     pub allow_from: Origins,
     /// Number of attempts to open the election port; 0 for no limit.
@@ -459,6 +463,7 @@ pub struct Live {
     pub(crate) zone: Option<String>,
     pub(crate) session_grace: u32,
     pub(crate) near_servers: Vec<ServerId>,
+    pub(crate) sites: site::AdmittedSites,
 }
 
 impl Live {
@@ -478,6 +483,14 @@ impl Live {
             near_servers: value(NEAR_SERVERS)
                 .and_then(|it| keys::server_ids(&it))
                 .map_or(Vec::new(), |ids| ids.into_iter().map(ServerId).collect()),
+            sites: site::AdmittedSites {
+                port: value(SITES_PORT)
+                    .and_then(|it| keys::number(&it)?.try_into().ok())
+                    .unwrap_or(zoo::site::PORT),
+                sites: value(SITES)
+                    .and_then(|it| Admission::parse_all(&it))
+                    .unwrap_or_default(),
+            },
         })
     }
 }
@@ -486,6 +499,10 @@ impl Config {
     /// Reads `zoo.cfg` at `path`, the dynamic file that it names, and `myid`.
     pub fn read(path: &Path) -> Result<Self, ConfigError> {
         zoo_cfg::read(path)
+    }
+
+    pub(crate) fn site_dir(&self) -> Option<&Path> {
+        self.quorum.as_ref()?.site_dir.as_deref()
     }
 
     pub(crate) fn proposal_options(&self) -> ProposalOptions {

@@ -226,6 +226,7 @@ const RAISED: &[(&str, &str)] = &[
 const PROTECTING: &[&str] = &[
     "oraclePath",
     "standby",
+    "sites",
     "confinement",
     "quorum.allowFrom",
     "quorum.auth.enableSasl",

@@ -4,6 +4,7 @@ use std::path::Path;
 
 use node_core::peer::Standby;
 use node_core::zxid::Zxid;
+use zoo::site::SITE_DIR;
 
 use super::Role;
 use super::dynamic::bare_key;
@@ -46,6 +47,10 @@ impl Stage {
 /// Reads both keys. `role` is `None` for a standalone server.
 pub(super) fn read(values: &mut Values, role: Option<Role>) -> Standby {
     let (key, problem) = match (values.flag(FOLLOWS), values.text(PROMOTE_AT), role) {
+        (false, ..) if values.text(SITE_DIR).is_some() => (
+            SITE_DIR,
+            "needs standby=true, and a list with this server as an observer; remove it for a promotion",
+        ),
         (false, None, _) => return Standby::No,
         (true, None, Some(Role::Observer)) => return Standby::Following,
         (true, None, _) => (

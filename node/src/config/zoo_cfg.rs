@@ -7,6 +7,7 @@ use node_core::member::{ClientPolicy, SessionKind};
 use node_core::peer::PeerOptions;
 use zoo::answers::SHUTDOWN_DELAY;
 use zoo::server_list::is_member_key;
+use zoo::site::SITE_DIR;
 
 use super::access::{access, sasl};
 use super::ensemble::{self, Ensemble, Mode};
@@ -468,6 +469,7 @@ fn peer_options(values: &mut Values, role: Role) -> PeerOptions {
     };
     PeerOptions {
         standby: standby::read(values, Some(role)),
+        is_site: values.text(SITE_DIR).is_some(),
         forces_snapshots: values.flag("forceSnapshotSync"),
         has_relays,
         masters_from: Some(values.count(zoo::keys::MIN_OBSERVERS) as usize)
@@ -521,6 +523,7 @@ fn quorum(values: &mut Values, ensemble: Ensemble) -> Quorum {
         init_limit,
         sync_limit,
         observer_sync_enabled: values.flag(sync_key) || values.flag(standby::FOLLOWS),
+        site_dir: values.text(SITE_DIR).map(PathBuf::from),
         allow_from: values.origins("quorum.allowFrom"),
         listen_on_all_ips: values.flag("quorumListenOnAllIPs"),
         election_port_bind_retry: values.count("electionPortBindRetry"),

@@ -15,7 +15,7 @@ impl Driver {
         let shared = self.shared.clone();
         let (snapshot, diff) = (
             SnapshotFeed::begin(shared.clone()),
-            diff.and_then(|it| logged::read_diff(&shared, *it)),
+            diff.and_then(|it| logged::read_diff(&shared, *it, link.is_of_site())),
         );
         let diff = Box::pin(async move {
             let packets = match diff {

@@ -4,9 +4,9 @@ use std::time::Instant;
 
 use anyhow::anyhow;
 use node_core::member::work::Clients;
-use node_core::peer::Peer;
 use node_core::peer::cause::DropCause;
 use node_core::peer::effect::{Effect, LinkId, RoleInfo};
+use node_core::peer::{HOME, Peer};
 
 use node_core::limits;
 use node_core::proto::quorum::Packet;
@@ -22,6 +22,7 @@ use crate::metrics::Metrics;
 use crate::restart::Diverged;
 
 use crate::net::election::ElectionCommand;
+use crate::net::sites::calls;
 use crate::net::{listeners, quorum};
 use crate::storage::pulse::Pulse;
 use crate::storage::{StorageError, store};
@@ -33,6 +34,9 @@ impl Driver {
                 self.elect(ElectionCommand::Send(to, notification));
             }
             Effect::Probe(to) => self.elect(ElectionCommand::Probe(to)),
+            Effect::Dial { leader: HOME, link } => {
+                tokio::spawn(calls::dial(link, self.shared.clone(), self.report.clone()));
+            }
             Effect::Dial { leader, link } => self.dial(leader, link),
             Effect::CloseLink(link) => self.links.close(link),
             Effect::Send { link, packet } => self.send(link, &packet),
@@ -259,9 +263,11 @@ impl Driver {
     }
 
     fn role_changed(&mut self, role: &RoleInfo) {
-        let leader = role
-            .leader
-            .map_or("none".to_owned(), |leader| leader.to_string());
+        let leader = match role.leader {
+            None => "none".to_owned(),
+            Some(HOME) => "home".to_owned(),
+            Some(leader) => leader.to_string(),
+        };
         let cause = self.gauges.left.take();
         cause.inspect(|cause| self.shared.metrics.counted.leaves.add(*cause));
         let cause = cause.map(|cause| tracing::field::display(cause.name()));

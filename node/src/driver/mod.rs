@@ -272,6 +272,7 @@ impl Driver {
             Message::Configured(live) => {
                 self.server.set_session_grace(live.session_grace);
                 self.server.set_near_servers(live.near_servers);
+                self.shared.admitted_sites.send_replace(live.sites);
                 if self.shared.config.access.extensions {
                     self.shared.replica.write().zone = live.zone.map(Into::into);
                 }

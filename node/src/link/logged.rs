@@ -179,11 +179,13 @@ pub(crate) type Pieces = mpsc::Receiver<io::Result<BytesMut>>;
 pub(crate) fn read_diff(
     shared: &Shared,
     diff: LoggedDiff,
+    is_for_site: bool,
 ) -> Option<impl Future<Output = Option<Pieces>> + use<>> {
     let config = &shared.config;
     let snapshot_bytes = shared.replica.read().tree().snapshot_bytes();
     let share = snapshot_bytes.saturating_mul(config.storage.diff_per_mille.into()) / 1000;
-    let max_bytes = (share as usize).min(match diff.is_streamed() {
+    let least = usize::from(is_for_site) * limits::SITE_DIFF_BYTES;
+    let max_bytes = least.max(share as usize).min(match diff.is_streamed() {
         true => limits::LOGGED_DIFF_BYTES.max(snapshot_bytes as usize),
         // The learner holds all of it, and probably has as much memory as this server.
         false => shared.budget().of(Share::Learners),

@@ -6,10 +6,11 @@
 //! ```
 //!
 //! A change is counted when the server serves in another epoch than before. So its first election is none, and neither is its
-//! return to the same leader.
+//! return to the same leader. A site counts none: it cannot tell a planned one, and home reports them.
 
 use std::time::{Duration, Instant};
 
+use node_core::peer::HOME;
 use node_core::peer::effect::Reason;
 use node_core::zxid::{Epoch, ServerId};
 
@@ -114,7 +115,7 @@ impl Leadership {
         let (outage, before) = (self.outage.take()?, self.term.replace(term));
         self.serving_since = now;
         let change = before
-            .filter(|before| *before != term)
+            .filter(|before| *before != term && term.1 != HOME)
             .map(|previous| Change {
                 reason: outage.reason,
                 previous,
@@ -169,5 +170,11 @@ mod tests {
         assert_eq!(account.changes, [1, 1, 0, 1, 0, 0, 0]);
         assert_eq!(account.last.unwrap().previous, (Epoch(3), ServerId(3)));
         assert_eq!(account.without_leader(at(9999)), Duration::ZERO);
+        account.lost(Reason::Disconnected, at(10_000), at(10_000));
+        account.follows((Epoch(0), HOME), at(10_010));
+        assert_eq!(
+            account.follows((Epoch(5), HOME), at(10_020)).unwrap().gap,
+            None
+        );
     }
 }

@@ -91,8 +91,21 @@ impl Gate {
     pub(super) async fn listen<G: Greeting>(
         self: Arc<Self>,
         listener: TcpListener,
-        mut enter: impl FnMut(Admitted<G>),
+        enter: impl FnMut(Admitted<G>),
     ) {
+        let check = |stream, from| self.clone().check(stream, from);
+        self.accept_checked(listener, check, enter).await;
+    }
+
+    /// The same with any `check`. It gets a limited time, and only so many run at once.
+    pub(super) async fn accept_checked<T: Send + 'static, F>(
+        &self,
+        listener: TcpListener,
+        check: impl Fn(TcpStream, SocketAddr) -> F,
+        mut enter: impl FnMut(T),
+    ) where
+        F: Future<Output = Option<T>> + Send + 'static,
+    {
         let (mut checks, mut waiting) = (JoinSet::new(), Vec::new());
         loop {
             tokio::select! {
@@ -105,7 +118,7 @@ impl Gate {
                 accepted = super::accept(&listener) => {
                     let Some((stream, from)) = accepted else { continue };
                     self.make_room(&mut waiting);
-                    let check = tokio::time::timeout(self.timeout, self.clone().check(stream, from));
+                    let check = tokio::time::timeout(self.timeout, check(stream, from));
                     waiting.push((from.ip(), checks.spawn(check)));
                     // If many servers call at once, each is heard before later ones push it out.
                     tokio::task::yield_now().await;

@@ -13,6 +13,7 @@ mod request;
 mod restore;
 mod shipping;
 mod sightings;
+pub(crate) mod sites;
 mod wire;
 
 use std::io::{self, ErrorKind};

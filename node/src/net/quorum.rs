@@ -80,9 +80,9 @@ impl Greeting for Packet {
 
 /// Packets and bytes that were read from a connection and are not passed on yet.
 #[derive(Default)]
-struct Arrived {
-    packets: Vec<Packet>,
-    input: BytesMut,
+pub(super) struct Arrived {
+    pub(super) packets: Vec<Packet>,
+    pub(super) input: BytesMut,
 }
 
 /// Numbers the accepted links. Clones share the count.
@@ -101,8 +101,16 @@ impl LinkNumbers {
         }
     }
 
+    pub(super) fn next_of_site(&self) -> LinkId {
+        self.take().of_site()
+    }
+
+    fn take(&self) -> LinkId {
+        LinkId::accepted(self.next.fetch_add(1, Ordering::Relaxed))
+    }
+
     fn next(&self, greeting: &Packet) -> LinkId {
-        let link = LinkId::accepted(self.next.fetch_add(1, Ordering::Relaxed));
+        let link = self.take();
         let asks = matches!(greeting, Packet::ObserverInfo { info, .. } if info.wants_master);
         if self.are_relayed || asks {
             link.relayed()
@@ -149,7 +157,24 @@ pub async fn dial(id: LinkId, addresses: Vec<(String, u16)>, shared: Arc<Shared>
 }
 
 /// Sends and receives until the connection ends.
-async fn run(id: LinkId, wire: Wire, arrived: Arrived, shared: Arc<Shared>, report: Report) {
+pub(super) async fn run(
+    id: LinkId,
+    wire: Wire,
+    arrived: Arrived,
+    shared: Arc<Shared>,
+    report: Report,
+) {
+    run_until(id, wire, arrived, (shared, report), std::future::pending()).await;
+}
+
+/// The same, but the connection is cut when `end` completes. Nothing more of its queue goes out.
+pub(super) async fn run_until(
+    id: LinkId,
+    wire: Wire,
+    arrived: Arrived,
+    (shared, report): (Arc<Shared>, Report),
+    end: impl Future<Output = ()>,
+) {
     let link = Arc::new(Link::default());
     let (read, write) = wire.split();
     report.send(Message::LinkUp(id, link.clone()));
@@ -164,6 +189,7 @@ async fn run(id: LinkId, wire: Wire, arrived: Arrived, shared: Arc<Shared>, repo
     tokio::pin!(writer, reader);
     let ended = tokio::select! {
         ended = &mut reader => ended,
+        () = end => Ok(()),
         () = &mut writer => {
             // Everything was sent. The other side has a limited time to close, too.
             let timeout = Duration::from_millis(limits::LINK_CLOSE_MS);

@@ -5,18 +5,18 @@ use std::sync::Arc;
 use rustls::client::Resumption;
 use rustls::crypto::{CryptoProvider, ring};
 use rustls::pki_types::{CertificateDer, UnixTime};
-use rustls::server::NoServerSessionStorage;
 use rustls::server::danger::ClientCertVerifier;
+use rustls::server::{NoClientAuth, NoServerSessionStorage};
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::version::{TLS12, TLS13};
 use rustls::{
     ClientConfig, ServerConfig, SignatureAlgorithm, SupportedCipherSuite, SupportedProtocolVersion,
 };
-use sha2::{Digest, Sha256};
 use x509_parser::prelude::{ASN1Time, ParsedExtension, X509Certificate};
 
 use crate::keys::with_point;
 use crate::names::{parse, subject};
+use crate::pinned::{AnyKey, fingerprint};
 use crate::trust::Trust;
 use crate::{Error, Store};
 
@@ -25,6 +25,8 @@ use crate::{Error, Store};
 pub struct Endpoint {
     /// For accepting connections.
     pub server: Arc<ServerConfig>,
+    /// The same, but any caller that proves a key gets through the handshake. Compare its [`fingerprint`] then.
+    pub for_pinned_callers: Arc<ServerConfig>,
     /// For dialling; `None` without a trust store.
     pub client: Option<Arc<ClientConfig>>,
     /// The certificate that this side shows.
@@ -94,22 +96,26 @@ impl Endpoint {
         let own_summary = summary(&own.cert[0])?;
         let own = Arc::new(SingleCertAndKey::from(own));
 
-        let server = ServerConfig::builder_with_provider(provider.clone())
-            .with_protocol_versions(&versions)
-            .map_err(|_| Error::NoSuite)?;
-        let server = match rules.client_auth {
-            ClientAuth::None => server.with_no_client_auth(),
-            ClientAuth::Need | ClientAuth::Want => server.with_client_cert_verifier(
-                trust
-                    .clone()
-                    .ok_or_else(|| Error::Trust("has no certificate".into()))?,
-            ),
+        let server = |callers: Arc<dyn ClientCertVerifier>| {
+            let mut server = ServerConfig::builder_with_provider(provider.clone())
+                .with_protocol_versions(&versions)
+                .map_err(|_| Error::NoSuite)?
+                .with_client_cert_verifier(callers)
+                .with_cert_resolver(own.clone());
+            server.session_storage = Arc::new(NoServerSessionStorage {});
+            server.send_tls13_tickets = 0;
+            // The supported suites begin with AES, which processors do fastest.
+            server.ignore_client_order = true;
+            Ok(Arc::new(server))
         };
-        let mut server = server.with_cert_resolver(own.clone());
-        server.session_storage = Arc::new(NoServerSessionStorage {});
-        server.send_tls13_tickets = 0;
-        // The supported suites begin with AES, which processors do fastest.
-        server.ignore_client_order = true;
+        let for_pinned_callers =
+            server(Arc::new(AnyKey(provider.signature_verification_algorithms)))?;
+        let server = server(match rules.client_auth {
+            ClientAuth::None => Arc::new(NoClientAuth),
+            ClientAuth::Need | ClientAuth::Want => trust
+                .clone()
+                .ok_or_else(|| Error::Trust("has no certificate".into()))?,
+        })?;
 
         let client = ClientConfig::builder_with_provider(provider)
             .with_protocol_versions(&versions)
@@ -123,7 +129,8 @@ impl Endpoint {
             Arc::new(client)
         });
         Ok(Self {
-            server: Arc::new(server),
+            server,
+            for_pinned_callers,
             client,
             own: own_summary,
             trusted: summaries,
@@ -263,7 +270,7 @@ fn summary(certificate: &CertificateDer<'_>) -> Result<Summary, Error> {
         parse(certificate).ok_or_else(|| Error::Malformed("a certificate is not X.509".into()))?;
     Ok(Summary {
         subject: subject(certificate).unwrap_or_default(),
-        fingerprint: hex::encode(Sha256::digest(certificate)),
+        fingerprint: fingerprint(certificate),
         not_before_s: parsed.validity().not_before.timestamp(),
         not_after_s: parsed.validity().not_after.timestamp(),
     })

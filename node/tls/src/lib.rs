@@ -5,11 +5,13 @@ mod endpoint;
 mod jks;
 mod keys;
 mod names;
+mod pinned;
 mod store;
 mod trust;
 
 pub use endpoint::{ClientAuth, Endpoint, Rules, Summary, Version, is_supported_suite};
 pub use names::{holder, names_host, subject};
+pub use pinned::fingerprint;
 pub use store::Store;
 
 /// The reason why stores cannot be used. No text holds a password or a key.

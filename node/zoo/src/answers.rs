@@ -35,7 +35,13 @@ impl Srvr<'_> {
     /// True if the server says explicitly that it does not serve clients, or serves only reads. Either way it has no quorum.
     #[must_use]
     pub fn is_not_serving(self) -> bool {
-        self.0.contains(NOT_SERVING) || field(self.0, MODE) == Some(READ_ONLY)
+        self.0.contains(NOT_SERVING) || self.is_read_only()
+    }
+
+    /// True if it serves only reads.
+    #[must_use]
+    pub fn is_read_only(self) -> bool {
+        field(self.0, MODE) == Some(READ_ONLY)
     }
 
     /// True if one of our servers began this answer, and the line with the epoch is missing or incomplete. A member of an

@@ -3,11 +3,13 @@
 //! The server reads its settings with this table, and the operator checks manifests with it. So a setting that the
 //! server would refuse never reaches a pod.
 
-use Allowed::{Decimal, Interval, Number, OneOf, Origins, ServerIds, Text, TrueFalse, YesNo};
+use Allowed::{
+    Decimal, Interval, Number, OneOf, Origins, ServerIds, Sites, Text, TrueFalse, YesNo,
+};
 use Support::{Meaningless, Never, Refused, Used};
 use std::time::Duration;
 
-use crate::{network, words};
+use crate::{network, site, words};
 
 /// One key.
 #[derive(Debug)]
@@ -45,6 +47,8 @@ pub enum Allowed {
     Origins,
     /// Server ids, separated by commas.
     ServerIds,
+    /// The sites of a home, separated by commas.
+    Sites,
     /// Anything.
     Text,
 }
@@ -72,7 +76,9 @@ impl Allowed {
             Self::TrueFalse => ("true", "false"),
             Self::YesNo => ("yes", "no"),
             Self::Number(..) | Self::Decimal | Self::Interval => return None,
-            Self::OneOf(_) | Self::Origins | Self::ServerIds | Self::Text => return None,
+            Self::OneOf(_) | Self::Origins | Self::ServerIds | Self::Sites | Self::Text => {
+                return None;
+            }
         };
         let is = |word: &str| text.eq_ignore_ascii_case(word);
         is(yes).then_some(true).or(is(no).then_some(false))
@@ -89,6 +95,7 @@ impl Allowed {
             Self::Interval => interval(text).is_some(),
             Self::Origins => network::Origins::parse(text).is_some(),
             Self::ServerIds => server_ids(text).is_some(),
+            Self::Sites => site::Admission::parse_all(text).is_some(),
             Self::Text => true,
         }
     }
@@ -116,6 +123,7 @@ impl Allowed {
                     .to_owned()
             }
             Self::ServerIds => "server ids, separated by commas".to_owned(),
+            Self::Sites => "entries such as eu/235-254/SHA256, separated by commas".to_owned(),
             Self::Text => "text".to_owned(),
         }
     }
@@ -364,6 +372,9 @@ keys! {
     "observerMaster.sizeLimit", "33554432", "bytes", Number(0, INT), Meaningless("observers catch up from the transactions of commitLogCount, and from the log"), "The memory for transactions that a follower keeps for observers.";
     "standby", "false", "", TrueFalse, Used, "If true, this server observes an ensemble that does not list it, and keeps its own list of servers. Apache's server does not know this key.";
     "standby.promoteAt", "", "", Text, Used, "The zxid from which former standbys go on as an ensemble of their own, such as `0x1000000e0`. Apache's server does not know this key.";
+    "site.dir", "", "", Text, Used, "The folder with the address of this standby's source, and the keys for it. That makes the standby a site, which lists no other server. Apache's server does not know this key.";
+    "sites", "", "", Sites, Used, "The sites that this server lets in, each with its name, its server ids, and the SHA-256 of its certificate. A running server follows this key. Apache's server does not know it.";
+    "sites.port", "2889", "", Number(1, 65535), Used, "The port for sites, at the host of the quorum port. It is open while there are `sites`. Apache's server does not know this key.";
     "dynamicConfigFile", "", "", Text, Used, "The file with the server, group and weight lines. They must not be in zoo.cfg as well.";
     "standaloneEnabled", "true", "", TrueFalse, Used, "If true, a server list with a single voter means a standalone server.";
     "reconfigEnabled", "false", "", TrueFalse, Used, "If true, the membership can be changed while the ensemble runs.";

@@ -4,5 +4,6 @@ pub mod answers;
 pub mod keys;
 pub mod network;
 pub mod server_list;
+pub mod site;
 pub mod usage;
 pub mod words;

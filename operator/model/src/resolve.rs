@@ -50,6 +50,8 @@ pub fn resume(
     running: &[TlsStage],
     progress: Progress,
 ) -> Cluster {
+    cluster.place_sites(status);
+    cluster.join_home(status);
     cluster.fit_tls_to_source(status);
     cluster.tls.resume(status, running);
     cluster.resume_take_over(progress);
@@ -64,11 +66,13 @@ pub fn resolve(cluster: &Cluster, status: &ZooKeeperEnsembleStatus, facts: &Fact
     observed.recovery.seed = facts.seed.clone();
     let marks = Vec::from_iter(facts.marks.iter().map(String::as_str));
     observed.set_follow(cluster.follow.as_ref(), status.follow.as_ref(), &marks);
+    observed.set_home(cluster);
+    observed.sites.records.clone_from(&status.sites);
     for (id, file) in &facts.files {
         observed.note_standby_file(*id, file);
     }
-    if let Some(answers) = &facts.source {
-        observed.set_source(answers);
+    if let Some(answers) = observed.answers_of_home().or_else(|| facts.source.clone()) {
+        observed.set_source(&answers);
     }
     for (id, member) in &mut observed.members {
         member.disk = facts.disks.get(id).copied();

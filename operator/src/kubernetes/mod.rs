@@ -14,6 +14,7 @@ mod parts;
 mod recovery;
 mod schedule;
 pub mod seen;
+mod sites;
 mod solr;
 mod standby;
 mod take_over;

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant};
 
 use crate::backend::{Backend, BackendError, ask_all, leader_first, removal, rewrite};
 use crate::contact::Contact;
@@ -21,12 +20,13 @@ use crate::plan::{Step, rebalance::Round, written_by};
 use crate::reconfigure::{Change, reconfigure};
 use crate::resolve::{Facts, resolve};
 use crate::shed;
-use crate::stage::TlsStage;
 use crate::status::Now;
 use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::{Desired, desired};
 use crate::wanted::earlier::keep_sessions;
-use crate::wanted::render::{NO_NEW_HISTORY, kept_session_secret, peer_type, with_log_level};
+use crate::wanted::render::{
+    NO_NEW_HISTORY, kept_session_secret, peer_type, session_secret, super_digest, with_log_level,
+};
 
 use super::certificates::Folder;
 use super::files;
@@ -34,8 +34,9 @@ use super::home::{
     Dir, EnsembleRecord, MemberRecord, last_words, read_status, read_yaml, write_atomically,
     write_status, write_yaml,
 };
+use super::member::LocalMember;
 use super::ports::{Ports, chosen_port};
-use super::process::Process;
+use super::sites::SiteFolders;
 use super::tasks::Tasks;
 
 /// The members' processes and what is known about them.
@@ -47,6 +48,7 @@ pub(super) struct LocalBackend {
     super_password: String,
     certificates: Folder,
     tasks: Tasks,
+    pub(super) sites: SiteFolders,
     record: Option<EnsembleRecord>,
     members: BTreeMap<ServerId, LocalMember>,
     /// The object that `status.yaml` shows.
@@ -54,42 +56,6 @@ pub(super) struct LocalBackend {
     status: ZooKeeperEnsembleStatus,
     /// Messages that have not been shown yet.
     notes: Vec<String>,
-}
-
-#[derive(Debug)]
-struct LocalMember {
-    record: MemberRecord,
-    process: Process,
-    /// The stage of TLS that its process was started with.
-    stage: TlsStage,
-    /// When it last reported that it serves.
-    served: Option<Instant>,
-}
-
-impl LocalMember {
-    fn new(record: MemberRecord) -> Self {
-        Self {
-            record,
-            process: Process::default(),
-            stage: TlsStage::default(),
-            served: None,
-        }
-    }
-
-    /// Imitates a readiness probe: a member that stops serving still counts as ready for a while.
-    fn ready(&mut self, state: Option<State>) -> Option<bool> {
-        match state {
-            Some(State::NotServing) => {
-                let lately = |at: Instant| at.elapsed() < READY_FOR;
-                Some(self.served.is_some_and(lately))
-            }
-            Some(State::Leader | State::Follower | State::Observer | State::Unconfirmed) => {
-                self.served = Some(Instant::now());
-                None
-            }
-            None => None,
-        }
-    }
 }
 
 impl LocalBackend {
@@ -121,6 +87,7 @@ impl LocalBackend {
             super_password: dir.super_password()?,
             certificates: Folder::new(dir.path()),
             tasks: Tasks::new(&dir),
+            sites: SiteFolders::open(dir.path())?,
             dir,
             name: name.to_owned(),
             base_port,
@@ -183,7 +150,10 @@ impl LocalBackend {
             .flat_map(|base| base..=base.saturating_add(254));
         Ports::new(
             self.dir.path(),
-            taken.chain(reserved).chain(self.tasks.port),
+            taken
+                .chain(reserved)
+                .chain(self.tasks.port)
+                .chain(self.sites.port),
         )
     }
 
@@ -352,11 +322,14 @@ impl LocalBackend {
         id: ServerId,
     ) -> Result<(), BackendError> {
         let (home, record) = (self.dir.member(id), self.member(id)?.record.clone());
-        let (folder, password) = (&self.certificates, &self.super_password);
-        let text = files::render(desired, observed, folder, password, &home, id, &record);
+        let (folders, password) = ((&self.certificates, &self.sites), &self.super_password);
+        let text = files::render(desired, observed, folders, password, &home, id, &record);
         let homes = self.members.keys().map(|id| self.dir.member(*id));
         let existing = homes.filter_map(|home| home.read_zoo_cfg());
-        let kept = kept_session_secret(existing.clone());
+        let kept = self
+            .sites
+            .session_secret()
+            .or_else(|| kept_session_secret(existing.clone()));
         let mut text = keep_sessions(&text, kept.as_deref(), existing);
         // If all voters are emptied, a backup is the better start.
         if observed.was_led() && self.ensemble.iter().any(|it| it.spec.backup.is_some()) {
@@ -431,6 +404,27 @@ impl LocalBackend {
         observed
     }
 
+    /// Writes the sites' Secrets, and marks the voters' files that let in other sites. Both follow from the certificates.
+    fn keep_sites(
+        &self,
+        cluster: &Cluster,
+        observed: &mut Observed,
+        files: &BTreeMap<ServerId, String>,
+    ) -> Result<(), BackendError> {
+        let is_stale = |(id, member): &(&ServerId, &Member)| {
+            let file = files.get(id).filter(|_| member.state().is_some());
+            file.is_some_and(|it| self.sites.is_stale(observed, member.role, it))
+        };
+        let stale = Vec::from_iter(observed.members.iter().filter(is_stale).map(|it| *it.0));
+        for (id, member) in &mut observed.members {
+            member.stale_file |= stale.contains(id);
+        }
+        let secret = kept_session_secret(files.values());
+        let secret = secret.unwrap_or_else(|| session_secret(&super_digest(&self.super_password)));
+        let store = &self.certificates.store;
+        self.sites.offer(cluster, observed, store, &secret)
+    }
+
     /// Finds out what the members' disks hold. A server whose `dataDir` was emptied lacks its id, so it cannot start and tell.
     async fn ask_disks(&self, observed: &Observed) -> BTreeMap<ServerId, Disk> {
         let metrics = async |id| {
@@ -488,13 +482,18 @@ impl Backend for LocalBackend {
             files,
             ..Facts::default()
         };
+        if let Some(ensemble) = &self.ensemble {
+            facts.found.sites = self.sites.way(&ensemble.spec, self.ports())?;
+        }
         let known = resolve(cluster, &self.status, &facts);
         facts.source = ask_source(cluster, &known, async |it| ask(&it).await).await;
         facts.disks = self.ask_disks(&known).await;
         let ports = self.ports();
         (facts.seed, facts.backup) = self.tasks.keep(&self.dir, ports, cluster, &known).await;
         facts.certificates = self.certificates.review(cluster, &known, &loaded);
-        Ok(resolve(cluster, &self.status, &facts))
+        let mut observed = resolve(cluster, &self.status, &facts);
+        self.keep_sites(cluster, &mut observed, &facts.files)?;
+        Ok(observed)
     }
 
     async fn publish(&mut self, status: &ZooKeeperEnsembleStatus) -> Result<(), BackendError> {
@@ -595,5 +594,3 @@ impl Backend for LocalBackend {
 }
 
 const HOST: &str = "127.0.0.1";
-/// About as long as a pod's readiness probe takes to fail.
-const READY_FOR: Duration = Duration::from_secs(10);

@@ -6,6 +6,8 @@ use std::io::{self, ErrorKind};
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 
+use zoo::site::files::EDITION;
+
 use super::home::write_private;
 use crate::backend::BackendError;
 use crate::certificates::{CertSecret, Files, Reports, Store, TRUST_FILE, review};
@@ -21,7 +23,7 @@ use crate::wanted::cluster::Cluster;
 pub(super) struct Folder {
     path: PathBuf,
     read: BTreeMap<CertSecret, Files>,
-    store: Store,
+    pub(super) store: Store,
     has_failed: bool,
 }
 
@@ -100,7 +102,7 @@ impl Folder {
     }
 }
 
-fn read_all(folder: &Path) -> io::Result<Files> {
+pub(super) fn read_all(folder: &Path) -> io::Result<Files> {
     let entries = match fs::read_dir(folder) {
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Files::new()),
         entries => entries?,
@@ -108,7 +110,8 @@ fn read_all(folder: &Path) -> io::Result<Files> {
     let mut files = Files::new();
     for entry in entries {
         let entry = entry?;
-        if entry.file_type()?.is_file() {
+        // A mounted Secret consists of links.
+        if entry.path().is_file() {
             let name = entry.file_name().to_string_lossy().into_owned();
             files.insert(name, fs::read(entry.path())?);
         }
@@ -117,7 +120,7 @@ fn read_all(folder: &Path) -> io::Result<Files> {
 }
 
 /// Replaces each file that differs atomically, and removes all others.
-fn write_all(folder: &Path, files: &Files) -> io::Result<()> {
+pub(super) fn write_all(folder: &Path, files: &Files) -> io::Result<()> {
     DirBuilder::new()
         .recursive(true)
         .mode(0o700)
@@ -128,7 +131,8 @@ fn write_all(folder: &Path, files: &Files) -> io::Result<()> {
         .filter(|(name, it)| before.get(*name) != Some(it))
         .collect();
     // The CAs come last. If the operator is killed before, they are still news, and the clients' time begins anew.
-    changed.sort_by_key(|(name, _)| *name == TRUST_FILE);
+    // Only a site's edition follows them, because it vouches for the other files.
+    changed.sort_by_key(|(name, _)| (*name == EDITION, *name == TRUST_FILE));
     for (name, content) in changed {
         write_private(&temporary, content)?;
         fs::rename(&temporary, folder.join(name))?;

@@ -2,6 +2,7 @@
 
 use super::certificates::{Folder, MEMBER_NAME};
 use super::home::{Home, MemberRecord};
+use super::sites::SiteFolders;
 use crate::certificates::{CertSecret, TRUST_FILE, key_file};
 use crate::membership::{Role, Server, ServerId};
 use crate::observed::Observed;
@@ -15,7 +16,7 @@ use crate::wanted::render::{MembershipSource, Place, super_digest, zoo_cfg};
 pub(super) fn render(
     desired: &Desired,
     observed: &Observed,
-    certificates: &Folder,
+    (certificates, sites): (&Folder, &SiteFolders),
     super_password: &str,
     home: &Home,
     id: ServerId,
@@ -53,6 +54,7 @@ pub(super) fn render(
             .entry("admin.serverAddress".into())
             .or_insert(record.address.host.clone());
     }
+    sites.add_keys(observed, record.role, &mut template.keys);
     let (role, list) = observed.as_standby(id, record.role, &mut template.keys);
     let source = list.map_or_else(
         || membership_source(home, record, observed, id),

@@ -62,6 +62,10 @@ impl Manifest {
         &self.cluster.name
     }
 
+    pub(super) fn file(&self) -> &Path {
+        &self.file
+    }
+
     pub(super) fn ensemble(&self) -> &ZooKeeperEnsemble {
         &self.ensemble
     }

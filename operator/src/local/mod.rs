@@ -11,9 +11,11 @@ mod files;
 mod home;
 mod launch;
 mod manifest;
+mod member;
 mod ports;
 mod process;
 mod server;
+mod sites;
 mod tasks;
 mod web;
 
@@ -168,8 +170,14 @@ async fn one_pass(
         last_pass,
         trouble,
     } = passes;
-    let status = Some(backend.previous());
-    let cluster = &resume(manifest.cluster().clone(), status, &[], Default::default());
+    let (mut cluster, status) = (manifest.cluster().clone(), backend.previous());
+    if let Err(error) = backend
+        .sites
+        .complete(&mut cluster, status, manifest.file())
+    {
+        cluster.set_home(Err(error.to_string()));
+    }
+    let cluster = &resume(cluster, Some(status), &[], Default::default());
     backend.set_ensemble(manifest.ensemble());
     let previous = backend.previous().clone();
     let (begun, now) = (Instant::now(), Now::now());

@@ -21,6 +21,7 @@ pub(super) async fn runbook(
         (_, "Gap") => runbook!("BackupGap"),
         (_, "NoReadyPod" | "AddressMissing") => runbook!("ClientsLockedOut"),
         (_, "ProofFailed") => runbook!("BackupNotProved"),
+        (_, reason) if reason.starts_with("Site") => runbook!("SiteBehind"),
         ("MemoryPressure", _) => runbook!("MemoryFillingUp"),
         ("BackedUp", _) => runbook!("BackupBehind"),
         ("Degraded", _) => runbook!("MemberDown"),

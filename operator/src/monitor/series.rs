@@ -5,6 +5,7 @@ use prometheus::Registry;
 use prometheus::proto::MetricFamily;
 
 use crate::crd::leader_changes::{Cause, LeaderChange};
+use crate::crd::sites::SiteStatus;
 use crate::plan::{QUORUM_LOST, SUSPENDED, Step};
 use crate::status::{Now, WAITS_FOR_TURN};
 
@@ -186,6 +187,24 @@ const METRICS: &[Metric] = &[
         },
     },
     Metric {
+        name: "site_healthy",
+        help: "0 while a site is cut off, behind, or needs a new Secret; both home and the site have it",
+        labels: &["site", "side"],
+        series: |entry, _| of_sites(entry, |it| Some((!it.state.is_trouble()).into())),
+    },
+    Metric {
+        name: "site_lag_transactions",
+        help: "Transactions that the slowest member of a site lacks",
+        labels: &["site", "side"],
+        series: |entry, _| of_sites(entry, |it| it.lag),
+    },
+    Metric {
+        name: "site_last_contact_timestamp_seconds",
+        help: "Time at which a site and its home last heard each other",
+        labels: &["site", "side"],
+        series: |entry, _| of_sites(entry, |it| Some(it.last_contact.as_ref()?.0.as_second())),
+    },
+    Metric {
         name: "ensemble_config_version",
         help: "Version of the committed membership",
         labels: &[],
@@ -244,6 +263,16 @@ fn of_last_change(entry: &Entry, series: impl Fn(&LeaderChange) -> Series) -> Ve
     Vec::from_iter(entry.status.leader_changes.history.last().map(series))
 }
 
+fn of_sites(entry: &Entry, value: impl Fn(&SiteStatus) -> Option<i64>) -> Vec<Series> {
+    let side = if entry.status.is_site() {
+        "site"
+    } else {
+        "home"
+    };
+    let one = |it: &SiteStatus| Some(series(&[&it.name, side], value(it)?));
+    entry.status.sites.iter().filter_map(one).collect()
+}
+
 fn verdict(change: &LeaderChange) -> Vec<String> {
     let word = |id: Option<u32>| id.map_or_else(|| "unknown".into(), |id| id.to_string());
     vec![
@@ -259,6 +288,8 @@ fn leaderless(entry: &Entry, now: Now) -> Vec<Series> {
     let mut conditions = entry.status.conditions.iter();
     let lost = conditions.find(|it| it.type_ == "Available" && it.status != "True");
     let lost = lost.filter(|it| entry.status.leader.is_none() && it.reason != SUSPENDED);
+    // The leader is home's affair, and a site has an alert of its own.
+    let lost = lost.filter(|_| !entry.status.is_site());
     one(lost.map_or(0, |lost| since_s(lost.last_transition_time.0, now)))
 }
 

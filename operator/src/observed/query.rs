@@ -7,6 +7,7 @@ use futures::FutureExt;
 use futures::future::select_ok;
 use tokio::time::timeout;
 use zoo::answers::{CLIENT_TLS, Conf, Mode, QUORUM_TLS, SHORT_CONF, SHUTDOWN_DELAY, Srvr};
+use zoo::site::{HomeContact, Visit};
 use zoo::usage::Usage;
 
 use super::standby::Position;
@@ -82,6 +83,8 @@ pub async fn ask(contact: &Contact) -> Option<Report> {
             slow_write: Srvr(&srvr).slow_write(),
             version: version_in(&srvr).map(str::to_owned),
             standby: position_in(&srvr),
+            home: HomeContact::find(&srvr),
+            visits: Visit::all_in(&srvr),
             cannot_move_leader: !moves_leader(&srvr),
             is_shutting_down: Srvr(&srvr).is_shutting_down(),
             stops_at_once: membership.is_some()

@@ -55,6 +55,8 @@ pub struct Server {
     pub slow: u32,
     /// Moments until it gets its vote back. A voter that has lost its data observes until then.
     pub barred: u32,
+    /// The second at which it last heard its source, and the zxid there.
+    pub heard: Option<(i64, u64)>,
 }
 
 /// The part that a process plays.
@@ -411,6 +413,8 @@ impl World {
             zxid: disk.zxid,
             config_version: has_conf.then_some(server.view.version),
             standby: (server.kind == Kind::Standby).then_some(position),
+            home: self.home_contact(server),
+            visits: self.visits_at(server),
             disk_blocked: full,
             usage: self.usage_of(server.id),
             version: self.version_of(server),

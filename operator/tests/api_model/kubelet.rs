@@ -230,6 +230,7 @@ impl World {
             cut: 0,
             slow: 0,
             barred: 0,
+            heard: None,
         };
         let started = if is_old(pod) {
             self.start_old_server(uid, server)

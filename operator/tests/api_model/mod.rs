@@ -25,6 +25,7 @@ mod resize;
 mod safety;
 mod scheduler;
 mod sidecar;
+pub mod sites;
 mod source;
 mod stateful_set;
 mod store;

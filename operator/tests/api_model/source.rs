@@ -3,7 +3,7 @@
 use operator::observed::query::Report;
 use operator::observed::{Answer, State};
 
-use super::ensemble::{Kind, Mode};
+use super::ensemble::{Kind, Mode, Server};
 use super::world::World;
 
 /// The source of a standby.
@@ -14,6 +14,9 @@ pub struct Source {
     pub is_cut_off: bool,
     /// Its last transaction.
     pub zxid: u64,
+    /// As a home: the edition of its last Secret for the site, and the first one whose key it admits.
+    pub edition: u32,
+    pub revoked_before: u32,
 }
 
 impl Source {
@@ -58,11 +61,13 @@ impl World {
             if server.kind != Kind::Standby || matches!(server.mode, Mode::Starting(_)) {
                 continue;
             }
-            let follows = self.source.is_heard() && self.connected(&server);
-            let mode = &mut self.ensemble.servers.get_mut(&pod).unwrap().mode;
+            let is_admitted = self.reception(&server).is_none_or(|it| it.is_admitted());
+            let follows = self.source.is_heard() && self.connected(&server) && is_admitted;
+            let Server { mode, heard, .. } = self.ensemble.servers.get_mut(&pod).unwrap();
             *mode = Mode::Looking;
             if let Some(volume) = self.volumes.get_mut(&server.volume).filter(|_| follows) {
                 *mode = Mode::Observing;
+                *heard = Some((self.store.now.as_second(), self.source.zxid));
                 volume.disk.zxid = self.source.zxid;
                 volume.disk.held = self.ensemble.acknowledged;
             }

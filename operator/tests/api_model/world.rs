@@ -13,6 +13,7 @@ use super::kubelet::Run;
 use super::mutant::Mutant;
 use super::nodes::Machine;
 use super::random::Random;
+use super::sites::Sites;
 use super::source::Source;
 use super::stateful_set::Chart;
 use super::store::Store;
@@ -34,6 +35,7 @@ pub struct World {
     pub ensemble: Ensemble,
     pub tasks: Tasks,
     pub source: Source,
+    pub sites: Sites,
     pub chart: Chart,
     pub approvals: Approvals,
     /// The bug that all operators have.
@@ -149,6 +151,7 @@ impl World {
             ensemble: Ensemble::default(),
             tasks: Tasks::default(),
             source: Source::default(),
+            sites: Sites::default(),
             chart: Chart::default(),
             approvals: Approvals::default(),
             mutant: None,
@@ -195,6 +198,7 @@ impl World {
         self.tick_stateful_set();
         self.tick_kubernetes();
         self.tick_ensemble();
+        self.tick_sites();
         self.check_history();
         self.report();
     }

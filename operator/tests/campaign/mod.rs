@@ -33,6 +33,7 @@ mod second_lives;
 mod setup;
 mod shrinking;
 mod sim;
+mod sites;
 mod specs;
 mod standby;
 mod stories;

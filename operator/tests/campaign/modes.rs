@@ -40,10 +40,10 @@ pub fn settled_placeholders(world: &World) -> Result<(), String> {
 
 /// Checks that as many members follow the source as the spec asks for.
 pub fn settled_standby(world: &World, cluster: &Cluster) -> Result<(), String> {
-    let (servers, wanted) = (
-        &world.ensemble.servers,
-        cluster.voters.replicas + cluster.observers.replicas,
-    );
+    let follow = cluster.follow.as_ref().unwrap();
+    let has_voters = follow.secret_name.is_none() || follow.allow_promotion;
+    let wanted = cluster.voters.replicas * usize::from(has_voters) + cluster.observers.replicas;
+    let servers = &world.ensemble.servers;
     match servers.len() == wanted && servers.values().all(|it| world.is_serving(it)) {
         true => Ok(()),
         false => Err(format!("{wanted} members should follow the source")),

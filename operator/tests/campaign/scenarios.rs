@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use super::api_model::{Key, World};
 use super::sim::ensemble_key;
 use super::{
-    corrections, drains, losses, nodes, policies, recovery, second_lives, specs, standby,
+    corrections, drains, losses, nodes, policies, recovery, second_lives, sites, specs, standby,
     take_over, tls, volumes,
 };
 
@@ -89,6 +89,7 @@ pub fn all() -> Vec<Scenario> {
         tls::all(),
         take_over::all(),
         standby::all(),
+        sites::all(),
         recovery::all(),
         moves(),
         policies::all(),

@@ -174,8 +174,8 @@ impl Sim {
         self.steps(RESTING_PASSES).await?;
         let world = self.world.lock();
         let changed = world.store.last_change(&ensemble_key());
-        // The time up to which a backup is complete goes on, and is written every 30 seconds.
-        let is_progress = changed.iter().any(|it| it.contains("backup.completeUntil"));
+        // The time up to which a backup or a site is complete goes on, and is written every 30 seconds.
+        let is_progress = changed.iter().any(|it| it.contains(".completeUntil"));
         if world.writes <= before + u64::from(is_progress) {
             return Ok(());
         }
@@ -407,6 +407,8 @@ fn settled_objects(world: &World, cluster: &Cluster, committed: &Membership) -> 
     let status = world.ensemble_object().map(|it| it["status"].clone());
     let status =
         serde_json::from_value(status.unwrap_or_default()).map_err(|error| error.to_string())?;
+    // A promoted site keeps its home's settings.
+    complete.join_home(Some(&status));
     complete.tls.resume(Some(&status), &[]);
     if complete.tls.stage != complete.tls.target() {
         return Err(format!("TLS has stopped at: {}", complete.tls.stage));

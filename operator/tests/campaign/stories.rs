@@ -39,6 +39,9 @@ pub async fn install(spec: &Value, mutant: Option<Mutant>) -> World {
     if spec["follow"].is_object() {
         world.install_source();
     }
+    if spec["follow"]["secretName"].is_string() {
+        world.bring_secret();
+    }
     world.create_ensemble(spec.clone());
     let mut sim = Sim::new(world, Watch::Fresh);
     if let Err(why) = sim.converge().await {

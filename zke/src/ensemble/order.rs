@@ -257,6 +257,11 @@ impl Order {
             (None, _) => return refuse("is not a standby"),
             _ if !status.is_standby() => return refuse("is already promoted"),
             (_, None) => return refuse("has lost spec.follow; put it back first"),
+            (_, Some(it)) if it.secret_name.is_some() && !it.allow_promotion => {
+                return refuse(
+                    "is a site without voters; a promotion needs spec.follow.allowPromotion, from a time when home still runs",
+                );
+            }
             (Some(it), _) if it.spent_consent.is_some() => {
                 return refuse("has a refused spec.follow.promoteAt; remove that first");
             }

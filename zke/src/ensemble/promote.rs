@@ -56,6 +56,12 @@ impl Guard<'_> {
                 .ask("Type the ensemble's name to go on:", &[name])?;
             return Ok(LATEST.into());
         }
+        ensure!(
+            self.record.home.is_none() || proof.last_zxid.is_some() || !proof.ask.is_empty(),
+            Exit::Usage.because(format!(
+                "{name} is a site, and knows no client port of its home. Name those with --ask, or use --last-zxid or --accept-loss"
+            ))
+        );
         self.output.confirm(&format!(
             "{name} in {title} will leave its source for good. Go on?"
         ))?;

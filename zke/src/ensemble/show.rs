@@ -4,6 +4,7 @@ use anyhow::{Context, Result};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use kube::ResourceExt;
 use operator_model::crd::recovery::CopyStatus;
+use operator_model::crd::sites::SiteStatus;
 use operator_model::crd::status::{Health, NOT_OBSERVED};
 use operator_model::crd::{ZooKeeperEnsemble, ZooKeeperEnsembleStatus};
 use serde_json::json;
@@ -120,12 +121,22 @@ pub(super) fn status(output: Output, ensemble: &ZooKeeperEnsemble) -> Result<()>
                 .map(|it| ("replacing", it)),
         )
         .chain(rebalance.map(|it| ("rebalance", it.message.clone())))
+        .chain(status.sites.iter().map(|it| ("site", site_words(it))))
         .map(|(name, text)| vec![name.to_owned(), text]);
     output::table(&[], facts.chain(problems(status).map(problem_row)))?;
     output::line("")?;
     members(status)?;
     observers(status)?;
     slow_writes(status)
+}
+
+fn site_words(site: &SiteStatus) -> String {
+    format!(
+        "{}: {}, {} serving",
+        site.name,
+        site.figures(),
+        site.members
+    )
 }
 
 fn backup_words(status: &ZooKeeperEnsembleStatus) -> String {

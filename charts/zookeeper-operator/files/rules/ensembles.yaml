@@ -190,7 +190,7 @@ groups:
       # The delay is in `for`, because a member that keeps crashing keeps resetting the seconds. A new ensemble gets ten minutes.
       # While no target answers, it goes on if nobody has seen a leader for six minutes. The last word alone would not do: when
       # scrapes begin to fail, it may be that of the one member that does not serve. Lost volumes have a page of their own.
-      # But once this one fires, it must not look resolved.
+      # But once this one fires, it must not look resolved. A site has no leader of its own, and another alert.
       - alert: ZooKeeperEnsembleWithoutLeader
         expr: |-
           (
@@ -200,6 +200,7 @@ groups:
           unless (ensemble:zookeeper_epoch:max == 0 and ensemble:zookeeper_longest_wait:seconds < 600)
           unless on (namespace, ensemble) (ALERTS{alertname="ZooKeeperQuorumLost"}
             unless on (namespace, ensemble) ALERTS{alertname="ZooKeeperEnsembleWithoutLeader", alertstate="firing"})
+          unless on (namespace, ensemble) zookeeper_operator_site_healthy{side="site"}
           unless on (namespace, ensemble) ensemble:zookeeper_suspended:bool == 1
         for: 1m
         labels: {severity: critical}

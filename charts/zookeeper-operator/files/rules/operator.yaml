@@ -90,6 +90,20 @@ groups:
             `kubectl zke why {{ $labels.ensemble }} -n {{ $labels.namespace }}` says which member to replace.
           runbook_url: docs/runbooks/ZooKeeperQuorumInOneZone.md
 
+      # Both sides have it, because each may be watched by other people. The state is no label, or each change would end the alert.
+      - alert: ZooKeeperSiteBehind
+        expr: |-
+          min by (namespace, ensemble, site) (zookeeper_operator_site_healthy) == 0
+          unless on (namespace, ensemble) ensemble:zookeeper_suspended:bool == 1
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: Site {{ $labels.site }} of ZooKeeper ensemble {{ $labels.namespace }}/{{ $labels.ensemble }} needs attention
+          description: >-
+            It is cut off from its home, does not keep up, or needs a new Secret.
+            `kubectl zke why {{ $labels.ensemble }} -n {{ $labels.namespace }}` says which.
+          runbook_url: docs/runbooks/ZooKeeperSiteBehind.md
+
       - record: ensemble:zookeeper_missing_members:count
         labels: {kind: voter}
         expr: |-

@@ -11,7 +11,17 @@ use serde_json::Value;
 use e2e::prometheus::{Stack, chart, items};
 
 /// Parts of selectors that nothing in this test matches, each with a replacement that must have data, and the reason.
-const STAND_INS: [(&str, &str, &str); 15] = [
+const STAND_INS: [(&str, &str, &str); 17] = [
+    (
+        r#"zookeeper_operator_site_healthy{side="site"}"#,
+        "zookeeper_operator_ensemble_leader",
+        "no ensemble is a site",
+    ),
+    (
+        "zookeeper_operator_site_healthy",
+        "zookeeper_operator_ensemble_leader",
+        "no ensemble has a site",
+    ),
     (
         r#"reason="Gap""#,
         r#"reason="AtRest""#,

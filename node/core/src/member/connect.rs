@@ -88,7 +88,13 @@ impl Member {
     /// True if a read-only server answers this handshake. Any other client keeps its session, and looks for a quorum.
     fn takes_reader(&self, cx: &Context<'_>, request: &ConnectRequest) -> bool {
         let is_global = cx.replica.sessions().contains_key(&request.session);
-        request.read_only == Some(true) && !is_global && !self.local.is_upgrading(request.session)
+        // The others may end a global session. But a site's clients have no other server to go to, and without ephemeral nodes
+        // they hold no lock that they could lose unawares.
+        let may_stay =
+            self.peer.is_site() && cx.replica.tree().count_ephemerals(request.session, 1) == 0;
+        request.read_only == Some(true)
+            && (!is_global || may_stay)
+            && !self.local.is_upgrading(request.session)
     }
 
     /// The greatest zxid that a client may have seen. A read-only server can show a proposal that is never committed. Its clients
@@ -109,7 +115,8 @@ impl Member {
         let wanted = client.wanted();
         self.local.touch(self.session_time(cx.clock.now), wanted);
         if self.is_read_only() {
-            self.answer_connect(cx, connection, false);
+            let is_global = cx.replica.sessions().contains_key(&wanted.session);
+            self.answer_connect(cx, connection, is_global);
         } else if matches!(self.service.mode(), Mode::Leader(_)) {
             let question = Question::MovedHere(connection, wanted.session);
             self.client_moved(cx.clock.now, wanted, question);

@@ -37,7 +37,7 @@ use crate::proto::code::ErrorCode;
 use crate::proto::data::SessionTimeout;
 use crate::proto::election::PeerState;
 use crate::proto::quorum::{Packet, Proposal};
-use crate::proto::txn::{TxnEntry, TxnHeader};
+use crate::proto::txn::{Txn, TxnEntry, TxnHeader};
 use crate::quorum::config::QuorumConfig;
 use crate::replica::Replica;
 use crate::replica::path;
@@ -49,7 +49,7 @@ use local_sessions::LocalSessions;
 use pipeline::Pipeline;
 pub use proposing::ProposalOptions;
 use question::Question;
-use requests::answer_sync;
+use requests::{answer_sync, may_pass};
 pub use service::HOLD_MS;
 use service::{Mode, Period, Service};
 pub use settings::{ClientPolicy, MemberSettings, SessionKind};
@@ -297,7 +297,7 @@ impl Member {
             Event::Peer(Input::Packet {
                 link,
                 packet: Packet::Request(request),
-            }) if self.peer.takes_requests_of(link) => {
+            }) if self.peer.takes_requests_of(link) && may_pass(link, &request) => {
                 self.learner_request(cx, link, request);
                 self.run(cx);
             }
@@ -446,6 +446,12 @@ impl Member {
             }
         };
         self.committed = entry.header.zxid;
+        // Curator moves to the addresses in that node, and those of home are out of reach.
+        if let Txn::Reconfig { data, .. } = &mut entry.txn
+            && self.peer.is_site()
+        {
+            *data = Some(self.peer.config().to_string().into());
+        }
         let TxnHeader {
             session, cxid, op, ..
         } = entry.header;

@@ -7,7 +7,8 @@ use super::session::Owner;
 use super::work::Work;
 use super::{Context, Member, Mode};
 use crate::limits::Limit;
-use crate::peer::effect::{Forward, Input};
+use crate::peer::effect::{Forward, Input, LinkId};
+use crate::peer::site::changes_membership;
 use crate::proto::client::{OpCode, Request, Response};
 use crate::proto::code::ErrorCode;
 use crate::proto::dialect::Extension;
@@ -73,6 +74,13 @@ impl Member {
                 self.pipeline.answer(session, place);
                 return self.release_syncs(cx, session);
             }
+            // Home would end the connection, and with it those of all other clients.
+            Mode::Learner(_)
+                if self.peer.is_site() && changes_membership(request.op as i32, &request.body) =>
+            {
+                self.pipeline.answer(session, place);
+                return self.release_syncs(cx, session);
+            }
             _ => {}
         }
         self.send_to_leader(cx, request);
@@ -116,6 +124,12 @@ impl Member {
     }
 }
 
+/// False for a request that a site must not make. That one goes to the peer, which ends the connection.
+#[inline]
+pub(super) fn may_pass(link: LinkId, request: &ForwardedRequest) -> bool {
+    !link.is_of_site() || !changes_membership(request.op, &request.body) || mutant!(SitesAreTrusted)
+}
+
 /// True if the request is or contains one of ClickHouse's writes.
 fn is_extension(request: &WriteRequest) -> bool {
     match request.op {
@@ -126,7 +140,7 @@ fn is_extension(request: &WriteRequest) -> bool {
     }
 }
 
-/// Answers a sync, or a write that the leader lacks, if its client is still there.
+/// Answers a sync, or a write that the leader would not take, if its client is still there.
 pub(super) fn answer_sync(cx: &mut Context<'_>, pending: Pending) {
     let Some(connection) = pending.connection else {
         return;

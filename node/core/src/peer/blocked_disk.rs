@@ -28,6 +28,9 @@ impl Roles {
                 self.look(cx, "the disk is blocked".into());
                 Ok(())
             }
+            Role::Calling(_) if cx.local.waits_for_log() => {
+                Err(Leave::look(LeaveCause::Disk, "the disk is blocked"))
+            }
             Role::Settling => {
                 self.settle(cx);
                 Ok(())
@@ -40,7 +43,7 @@ impl Roles {
     pub(super) fn disk_overrun(&self, cx: &Context<'_>) -> Result<(), Leave> {
         let waits = matches!(
             self.current,
-            Role::Looking(_) | Role::Settling | Role::Halted
+            Role::Looking(_) | Role::Calling(_) | Role::Settling | Role::Halted
         );
         match cx.local.disk_blocked && !waits {
             true => Err(Leave::look(

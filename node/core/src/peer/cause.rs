@@ -46,6 +46,7 @@ causes! {
         Reconfiguring, "reconfiguring", "it has no vote yet, and must wait for the end of a reconfiguration";
         EpochAhead, "epoch_ahead", "it has promised an epoch that is too far ahead";
         HistoryAhead, "history_ahead", "its history is newer than that of this server, which was just elected";
+        SiteOversteps, "site_oversteps", "it calls as a site, but has a member's id, or asks for a vote or another membership";
         NeedsLeader, "needs_leader", "it cannot learn from this observer master, and must ask the leader";
     }
 }

@@ -26,7 +26,7 @@ impl Roles {
                 learner.leave_master_if_diverged(cx.local)?;
                 learner.report_digests(cx, &digests)
             }
-            Role::Looking(_) | Role::Settling | Role::Halted => {}
+            Role::Looking(_) | Role::Calling(_) | Role::Settling | Role::Halted => {}
         }
         Ok(())
     }

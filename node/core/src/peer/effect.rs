@@ -20,6 +20,9 @@ use crate::proto::quorum::{ForwardedRequest, Packet, Proposal};
 use crate::quorum::config::QuorumConfig;
 use crate::zxid::{Epoch, ServerId, SessionId, Zxid};
 
+/// On a site, it stands for whichever server answers at home. No real one has a negative id.
+pub const HOME: ServerId = ServerId(-1);
+
 /// A connection to or from the quorum port. Numbers are never reused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct LinkId(u64);
@@ -27,6 +30,7 @@ pub struct LinkId(u64);
 impl LinkId {
     const DIALLED: u64 = 1 << 63;
     const RELAYED: u64 = 1 << 62;
+    const OF_SITE: u64 = 1 << 61;
 
     /// The `n`th connection that the shell accepted.
     #[must_use]
@@ -50,6 +54,18 @@ impl LinkId {
     #[must_use]
     pub fn is_relayed(self) -> bool {
         self.0 & Self::RELAYED != 0
+    }
+
+    /// The same number for a connection that was accepted from a site.
+    #[must_use]
+    pub fn of_site(self) -> Self {
+        Self(self.0 | Self::OF_SITE)
+    }
+
+    /// True if a site is at the other end.
+    #[must_use]
+    pub fn is_of_site(self) -> bool {
+        self.0 & Self::OF_SITE != 0
     }
 
     /// True if the peer asked for this connection.
@@ -244,7 +260,7 @@ pub enum Effect {
     Probe(ServerId),
     /// Connect to the leader's quorum port, or to an observer master if the link [is relayed](LinkId::is_relayed).
     Dial {
-        /// The id of that server.
+        /// The id of that server, or [`HOME`].
         leader: ServerId,
         /// The id for the new connection.
         link: LinkId,

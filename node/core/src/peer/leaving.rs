@@ -5,6 +5,7 @@ use crate::peer::cause::LeaveCause;
 use crate::peer::effect::{Effect, Input, Leave, Notice, Reason, RoleInfo};
 use crate::peer::election::Election;
 use crate::peer::local::Context;
+use crate::peer::site::call::Call;
 use crate::proto::election::PeerState;
 use crate::proto::quorum::Packet;
 use crate::zxid::{ServerId, Time};
@@ -68,6 +69,7 @@ impl Roles {
         match &self.current {
             Role::Leading(leader) => leader.close(cx, reason),
             Role::Following(learner) | Role::Observing(learner) => learner.close(cx.effects),
+            Role::Calling(call) => call.close(cx),
             Role::Looking(_) | Role::Settling | Role::Halted => {}
         }
         let mut avoid_ms = cx.local.timing.avoid_ms;
@@ -116,6 +118,10 @@ impl Roles {
         self.announce(cx, PeerState::Looking, None, why);
         if cx.local.waits_for_log() {
             self.current = Role::Settling;
+            return;
+        }
+        if cx.local.is_site() {
+            self.current = Role::Calling(Call::new(cx.now, cx.local));
             return;
         }
         let (election, elected) = Election::start(cx, abstain_until);

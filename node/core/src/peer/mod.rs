@@ -25,11 +25,13 @@ mod local;
 pub mod logged_diff;
 mod relaying;
 mod seen;
+pub(crate) mod site;
 mod timing;
 mod zab;
 
 use crate::peer::cause::LeaveCause;
 use crate::peer::early::EarlyLearners;
+pub use crate::peer::effect::HOME;
 use crate::peer::effect::{Answer, Effect, Effects, Forward, Input, Leave, LinkId, Output};
 use crate::peer::election::{Elected, Election};
 pub use crate::peer::local::standby::Standby;
@@ -37,6 +39,8 @@ pub use crate::peer::local::standing;
 pub use crate::peer::local::standing::Recovered;
 use crate::peer::local::{Context, Local};
 pub use crate::peer::local::{PeerConfig, PeerOptions};
+use crate::peer::site::call::Call;
+use crate::peer::site::screen::screen;
 pub use crate::peer::timing::Timing;
 use crate::peer::zab::leader::Leader;
 use crate::peer::zab::learner::Learner;
@@ -48,6 +52,8 @@ use crate::zxid::{ServerId, Time, Zxid};
 
 enum Role {
     Looking(Election),
+    /// On a site, in place of an election.
+    Calling(Call),
     Leading(Leader),
     Following(Learner),
     Observing(Learner),
@@ -157,6 +163,7 @@ impl Peer {
         let look = self.stepped_at.after(local.timing.beat_ms());
         let role = match &self.roles.current {
             Role::Looking(election) => election.next_deadline(self.stepped_at, local),
+            Role::Calling(call) => call.next_deadline(),
             Role::Leading(leader) => leader.next_deadline(self.stepped_at, local).min(look),
             Role::Following(learner) | Role::Observing(learner) => {
                 learner.next_deadline(local).min(look)
@@ -202,7 +209,7 @@ impl Peer {
             Role::Following(learner) | Role::Observing(learner) => {
                 learner.excuse(now, late_ms, &self.local);
             }
-            Role::Looking(_) | Role::Settling | Role::Halted => {}
+            Role::Looking(_) | Role::Calling(_) | Role::Settling | Role::Halted => {}
         }
     }
 }
@@ -222,6 +229,9 @@ impl Roles {
         if matches!(self.current, Role::Halted) {
             return;
         }
+        let Some(input) = screen(cx, self.is_serving(), input) else {
+            return;
+        };
         let reason = leaving::reason_for(&input, self.leader(cx.local));
         let outcome = match cx.local.options.has_masters() {
             true => self.route_with_relay(cx, input),
@@ -304,7 +314,7 @@ impl Roles {
             Role::Following(learner) | Role::Observing(learner) => {
                 learner.sign_of_life(cx.now, link);
             }
-            Role::Looking(_) | Role::Settling | Role::Halted => {}
+            Role::Looking(_) | Role::Calling(_) | Role::Settling | Role::Halted => {}
         }
     }
 
@@ -388,11 +398,13 @@ impl Roles {
                 self.start_role(cx, elected);
                 Ok(())
             }
+            Role::Calling(call) => {
+                call.tick(cx, next_link(&mut self.links_dialled));
+                Ok(())
+            }
             Role::Leading(leader) => leader.tick(cx),
             Role::Following(learner) | Role::Observing(learner) => {
-                let link = LinkId::dialled(self.links_dialled);
-                self.links_dialled += 1;
-                learner.tick(cx, link)
+                learner.tick(cx, next_link(&mut self.links_dialled))
             }
             Role::Settling | Role::Halted => Ok(()),
         }
@@ -400,7 +412,8 @@ impl Roles {
 
     /// Handles a vote: takes part in the election, or answers with the outcome of the last one.
     fn notification(&mut self, cx: &mut Context<'_>, from: ServerId, n: &Notification) {
-        if from == cx.local.my_id || matches!(self.current, Role::Settling) {
+        // Either would answer as one that looks, and so be answered forever.
+        if from == cx.local.my_id || matches!(self.current, Role::Settling | Role::Calling(_)) {
             return;
         }
         let is_first = cx.local.heard_from.insert(from);
@@ -473,8 +486,7 @@ impl Roles {
         }
         cx.effects
             .extend(early.map(|(link, _)| Effect::CloseLink(link)));
-        let link = LinkId::dialled(self.links_dialled);
-        self.links_dialled += 1;
+        let link = next_link(&mut self.links_dialled);
         let state = if cx.local.only_observes() {
             PeerState::Observing
         } else {
@@ -488,12 +500,24 @@ impl Roles {
         };
     }
 
+    fn follow_home(
+        &mut self,
+        cx: &mut Context<'_>,
+        link: LinkId,
+        answer: Packet,
+    ) -> Result<(), Leave> {
+        self.announce(cx, PeerState::Observing, Some(HOME), "home answers".into());
+        self.current = Role::Observing(Learner::of_home(cx, link));
+        self.packet(cx, link, answer)
+    }
+
     fn link_up(&mut self, cx: &mut Context<'_>, link: LinkId) {
         match &mut self.current {
             Role::Leading(leader) if !link.is_dialled() => leader.link_up(cx.now, cx.local, link),
             Role::Following(learner) | Role::Observing(learner) if link.is_dialled() => {
                 learner.link_up(cx, link);
             }
+            Role::Calling(call) => call.link_up(cx, link),
             Role::Looking(_) if !link.is_dialled() => {
                 let until = cx.now.after(cx.local.timing.early_learner_ms);
                 if !self.early.connect(link, until) {
@@ -511,6 +535,10 @@ impl Roles {
             Role::Following(learner) | Role::Observing(learner) => {
                 learner.link_down(cx.now, cx.local, link)
             }
+            Role::Calling(call) => {
+                call.link_down(cx, link);
+                Ok(())
+            }
             Role::Looking(_) | Role::Settling | Role::Halted => Ok(()),
         }
     }
@@ -519,6 +547,10 @@ impl Roles {
         match &mut self.current {
             Role::Leading(leader) => leader.packet(cx, link, packet),
             Role::Following(learner) | Role::Observing(learner) => learner.packet(cx, link, packet),
+            Role::Calling(call) => match call.is_answer(cx, link, &packet) {
+                true => self.follow_home(cx, link, packet),
+                false => Ok(()),
+            },
             Role::Looking(_) => {
                 if !self.early.packet(link, packet) {
                     cx.effects.push(Effect::CloseLink(link));
@@ -537,7 +569,7 @@ impl Roles {
                 self.settle(cx);
                 Ok(())
             }
-            Role::Looking(_) | Role::Halted => Ok(()),
+            Role::Looking(_) | Role::Calling(_) | Role::Halted => Ok(()),
         }
     }
 
@@ -555,7 +587,12 @@ impl Roles {
                 self.settle(cx);
                 Ok(())
             }
-            Role::Looking(_) | Role::Leading(_) | Role::Halted => Ok(()),
+            Role::Looking(_) | Role::Calling(_) | Role::Leading(_) | Role::Halted => Ok(()),
         }
     }
+}
+
+fn next_link(dialled: &mut u64) -> LinkId {
+    *dialled += 1;
+    LinkId::dialled(*dialled - 1)
 }

@@ -13,10 +13,12 @@ impl Roles {
         cx: &mut Context<'_>,
         input: Input,
     ) -> Result<(), Leave> {
-        let is_observers = |link: LinkId| link.is_relayed() && !link.is_dialled();
+        let wants_master = |link: LinkId| link.is_relayed() && !link.is_dialled();
+        // A site takes whoever answers, so without a relay its connection goes on to the leader's role.
+        let is_observers = |link: LinkId| wants_master(link) || link.is_of_site();
         self.count_relayed_request(&input);
         match (&mut self.relay, input) {
-            (None, Input::LinkUp(link)) if is_observers(link) => {
+            (None, Input::LinkUp(link)) if wants_master(link) => {
                 cx.effects.push(Effect::CloseLink(link))
             }
             (None, input) => {

@@ -50,7 +50,7 @@ impl Peer {
         match &self.roles.current {
             Role::Leading(leader) => leader.fresh_until(&self.local),
             Role::Following(learner) | Role::Observing(learner) => learner.fresh_until(&self.local),
-            Role::Looking(_) | Role::Settling | Role::Halted => Time(0),
+            Role::Looking(_) | Role::Calling(_) | Role::Settling | Role::Halted => Time(0),
         }
     }
 
@@ -196,6 +196,12 @@ impl Peer {
             })
     }
 
+    /// True if it is a standby that calls one address.
+    #[must_use]
+    pub fn is_site(&self) -> bool {
+        self.local.is_site()
+    }
+
     /// True if this is a promoted standby, and only its former source can have had this zxid.
     pub(crate) fn has_lost(&self, zxid: Zxid) -> bool {
         self.local.options.standby.has_lost(zxid)
@@ -339,7 +345,9 @@ impl Roles {
 
     pub(super) fn state(&self) -> PeerState {
         match &self.current {
-            Role::Looking(_) | Role::Settling | Role::Halted => PeerState::Looking,
+            Role::Looking(_) | Role::Calling(_) | Role::Settling | Role::Halted => {
+                PeerState::Looking
+            }
             Role::Leading(_) => PeerState::Leading,
             Role::Following(_) => PeerState::Following,
             Role::Observing(_) => PeerState::Observing,
@@ -350,7 +358,7 @@ impl Roles {
         match &self.current {
             Role::Leading(leader) => leader.is_established(),
             Role::Following(learner) | Role::Observing(learner) => learner.is_broadcasting(),
-            Role::Looking(_) | Role::Settling | Role::Halted => false,
+            Role::Looking(_) | Role::Calling(_) | Role::Settling | Role::Halted => false,
         }
     }
 
@@ -358,7 +366,7 @@ impl Roles {
         match &self.current {
             Role::Leading(_) => Some(local.my_id),
             Role::Following(learner) | Role::Observing(learner) => Some(learner.leader()),
-            Role::Looking(_) | Role::Settling | Role::Halted => None,
+            Role::Looking(_) | Role::Calling(_) | Role::Settling | Role::Halted => None,
         }
     }
 }

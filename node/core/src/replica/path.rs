@@ -5,7 +5,7 @@ use crate::proto::code::ErrorCode;
 /// The parent of the server's own nodes.
 pub const ZOOKEEPER: &str = "/zookeeper";
 /// The node that shows the ensemble's configuration.
-pub const CONFIG: &str = "/zookeeper/config";
+pub const CONFIG: &str = crate::proto::CONFIG_NODE;
 /// The root of all quota nodes.
 pub const QUOTA: &str = "/zookeeper/quota";
 /// The parent of all grants.

@@ -237,7 +237,8 @@ impl Checkers {
     }
 
     /// Agreement and total order: all servers apply the same transactions in the same order.
-    pub(crate) fn applies(&mut self, id: ServerId, tree: &Tree, entry: &TxnEntry) {
+    /// A site must show its own list of servers in place of home's.
+    pub(crate) fn applies(&mut self, id: ServerId, tree: &Tree, entry: &TxnEntry, is_site: bool) {
         let (index, zxid) = (tree.history.len(), entry.header.zxid);
         match self.zxids.get(index) {
             Some(committed) => assert_eq!(
@@ -245,6 +246,10 @@ impl Checkers {
                 "{id} applied {zxid} at place {index} where {committed} was committed"
             ),
             None => panic!("{id} applied {zxid} before it was committed"),
+        }
+        if is_site && let Txn::Reconfig { data, .. } = &entry.txn {
+            let text = String::from_utf8_lossy(data.as_ref().unwrap());
+            return assert!(!text.contains("participant"), "site {id} shows {text}");
         }
         assert!(
             self.is_logged(zxid, &entry.encode()),

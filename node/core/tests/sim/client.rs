@@ -495,6 +495,11 @@ impl World {
         if sent.request == (Request::Sync { path: "/a".into() }) {
             assert!(answer == Ok(Response::Path("/a".into())));
             assert!(zxid >= sent.acknowledged, "a sync shows the past");
+        } else if sent.request.op() == OpCode::Reconfig && answer == Err(ErrorCode::UNIMPLEMENTED) {
+            assert!(
+                self.nodes.values().any(|it| it.is_site),
+                "only sites refuse that"
+            );
         } else if sent.request.op().is_write() {
             self.write_is_right(index, &sent, zxid, &answer);
         } else if !matches!(sent.request, Request::AddWatch { .. }) {

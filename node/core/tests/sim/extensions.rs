@@ -1,4 +1,4 @@
-//! Features under the usual faults: quotas and ClickHouse's writes, grants, restores in place, and standbys.
+//! Features under the usual faults: quotas and ClickHouse's writes, grants, restores in place, standbys and sites.
 
 use node_core::peer::effect::Input;
 use node_core::proto::client::Request;
@@ -14,7 +14,7 @@ use crate::counts::Counts;
 use crate::runner::{Outcome, run_all, run_seed};
 use crate::scenario::Scenario;
 use crate::world::World;
-use crate::{for_each_seed, grants, restore, seeds, setting, standby};
+use crate::{for_each_seed, grants, restore, seeds, setting, sites, standby};
 
 /// The most nodes at and below `/a`.
 const NODES: usize = 4;
@@ -60,6 +60,29 @@ fn standbys_keep_their_data_from_a_source_that_has_lost_its_own() {
 fn standbys_get_no_write_from_a_leader_that_is_never_established() {
     let story = standby::FALSE_START;
     for_each_seed(0..depth::pick(8, 40), &story.setup, story.tell);
+}
+
+#[test]
+fn sites_follow_and_are_promoted_under_faults() {
+    assert!(campaign(12, sites::run).is_none_or(|it| it.promotions > 0));
+}
+
+#[test]
+fn sites_get_no_vote_and_change_no_membership() {
+    let story = sites::IMPOSTOR;
+    for_each_seed(0..depth::pick(4, 40), &story.setup, story.tell);
+}
+
+#[test]
+fn sites_read_while_the_link_is_down_and_lose_nothing_to_a_short_outage() {
+    let story = sites::OUTAGE;
+    for_each_seed(0..depth::pick(4, 40), &story.setup, story.tell);
+}
+
+#[test]
+fn sites_keep_their_data_from_a_home_that_has_lost_its_own() {
+    let story = sites::EMPTIED_HOME;
+    for_each_seed(0..depth::pick(4, 40), &story.setup, story.tell);
 }
 
 #[test]

@@ -42,6 +42,7 @@ mod scenario;
 mod service;
 mod sessions;
 mod shipper;
+mod sites;
 mod standby;
 mod stories;
 mod takeover;

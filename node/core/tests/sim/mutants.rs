@@ -35,6 +35,7 @@ mod runner;
 mod scenario;
 mod service;
 mod shipper;
+mod sites;
 mod standby;
 mod stories;
 mod trace;
@@ -63,6 +64,7 @@ const BY_STORY: &[(Mutant, Story)] = &[
     (Mutant::EndedPassesForLocal, stories::LATE_WRITE),
     (Mutant::StandbyTakesAnySnapshot, standby::EMPTIED_SOURCE),
     (Mutant::StandbyGetsProposals, standby::FALSE_START),
+    (Mutant::SitesAreTrusted, sites::IMPOSTOR),
     (Mutant::SyncAsksNoQuorum, DEPOSED),
     (Mutant::GoneFollowersAcks, TAKEN_BACK),
     (Mutant::RestartForgetsCopies, repairs::SPREAD),

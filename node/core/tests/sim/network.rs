@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use node_core::peer::effect::{Input, LinkId};
+use node_core::peer::effect::{HOME, Input, LinkId};
 use node_core::proto::client::OpCode;
 use node_core::proto::election::Notification;
 use node_core::proto::quorum::Packet;
@@ -232,6 +232,21 @@ impl World {
         *last
     }
 
+    pub(crate) fn dial(&mut self, from: ServerId, life: u64, to: ServerId, link: LinkId) {
+        let to = if to == HOME { self.balance() } else { to };
+        let at = self.arrival(from, to, Port::Quorum);
+        let is_twice = self.net.duplicates && self.rng.one_in(2);
+        for time in 0..=u64::from(is_twice) {
+            let event = Event::DialArrives {
+                from,
+                life,
+                to,
+                link,
+            };
+            self.schedule(at + time * 3, event);
+        }
+    }
+
     pub(crate) fn accept(&mut self, from: ServerId, life: u64, to: ServerId, link: LinkId) {
         if !self.lives(from, life) {
             return;
@@ -245,11 +260,14 @@ impl World {
             }
             return;
         }
+        let is_of_site = self.peer(from).is_site();
         let node = self.nodes.get_mut(&to).unwrap();
         node.links_accepted += 1;
         let accepted = LinkId::accepted(node.links_accepted);
         let accepted = if link.is_relayed() {
             accepted.relayed()
+        } else if is_of_site {
+            accepted.of_site()
         } else {
             accepted
         };
@@ -321,7 +339,7 @@ impl World {
 
     /// The learner that a leader or an observer master serves on this connection.
     pub(crate) fn learner_at(&self, end: End) -> Option<ServerId> {
-        match end.2.is_relayed() {
+        match end.2.is_relayed() || end.2.is_of_site() {
             true => self.ends.get(&end).map(|other| other.0),
             false => self.peer(end.0).learner_of(end.2),
         }

@@ -16,7 +16,6 @@ use node_core::zxid::{Epoch, ServerId, Time, Zxid};
 use crate::clock::LocalClock;
 use crate::disk::{Disk, Image, LogOp, Tree};
 use crate::log::{Purpose, Snapshot};
-use crate::network::Port;
 use crate::service::Outbox;
 use crate::shipper::Shipper;
 use crate::trace::{brief_effect, brief_input, brief_work};
@@ -72,6 +71,8 @@ pub(crate) struct Node {
     sent_history: BTreeMap<Epoch, Zxid>,
     shipper: Shipper,
     pub(crate) standby: Standby,
+    /// True if it is a standby that calls one address.
+    pub(crate) is_site: bool,
     /// The last one that it has logged.
     pub(crate) warning: String,
     /// True if it has logged since its start that trees differ, and that it repairs none.
@@ -123,6 +124,7 @@ impl Node {
             sent_history: BTreeMap::new(),
             shipper: Shipper::default(),
             standby: Standby::No,
+            is_site: false,
             warning: String::new(),
             has_named_a_tie: false,
             differs: false,
@@ -354,7 +356,8 @@ impl World {
         let mut outbox = Outbox::new(id, node.life, connections);
         for work in all {
             if let Work::Apply { entry, .. } = &work {
-                checkers.applies(id, &node.tree, entry);
+                let is_site = node.is_site && node.standby == Standby::Following;
+                checkers.applies(id, &node.tree, entry, is_site);
                 node.tree.history.push(entry.header.zxid);
             }
             let is_apply = matches!(work, Work::Apply { .. });
@@ -388,24 +391,7 @@ impl World {
         match effect {
             Effect::Notify { to, notification } => self.vote(id, to, notification),
             Effect::Probe(to) => self.probe(id, to),
-            Effect::Dial { leader, link } => {
-                let at = self.arrival(id, leader, Port::Quorum);
-                let times = if self.net.duplicates && self.rng.one_in(2) {
-                    2
-                } else {
-                    1
-                };
-                for time in 0..times {
-                    let (from, to) = (id, leader);
-                    let event = Event::DialArrives {
-                        from,
-                        life,
-                        to,
-                        link,
-                    };
-                    self.schedule(at + time * 3, event);
-                }
-            }
+            Effect::Dial { leader, link } => self.dial(id, life, leader, link),
             Effect::CloseLink(link) => {
                 let node = self.nodes.get_mut(&id).unwrap();
                 node.snapshots.retain(|snapshot| !snapshot.is_for(link));

@@ -8,6 +8,7 @@ use node_core::proto::client::Request;
 use node_core::zxid::ServerId;
 
 use crate::client::Client;
+use crate::node::Node;
 use crate::world::World;
 
 /// The new role of a server.
@@ -59,15 +60,13 @@ impl World {
     /// A random reconfiguration of one, several or all servers.
     pub(crate) fn some_reconfig(&mut self) -> Request {
         // The list of a standby must have the source's voters, so only an observer comes and goes.
-        if self
-            .nodes
-            .values()
-            .any(|it| it.standby == Standby::Following)
-        {
+        let follows = |it: &Node| it.standby == Standby::Following;
+        if self.nodes.values().any(|it| follows(it) && !it.is_site) {
             let part = self.rng.pick(&[Part::Observes, Part::Leaves]).unwrap();
             return changes(&[(ServerId(10), part)]);
         }
-        let ids = self.ids();
+        let mut ids = self.ids();
+        ids.retain(|id| !follows(&self.nodes[id]));
         let rng = &mut self.rng;
         let is_whole = rng.one_in(5);
         let more = if rng.one_in(2) { 0 } else { rng.range(1, 4) };

@@ -21,10 +21,15 @@ use crate::scenario::{Scenario, THREE, heal, recover, write};
 use crate::stories::{Story, come_to};
 use crate::world::{Setup, World};
 
-const STANDBYS: [ServerId; 3] = [ServerId(11), ServerId(12), ServerId(13)];
+pub(crate) const STANDBYS: [ServerId; 3] = [ServerId(11), ServerId(12), ServerId(13)];
 
 /// The faults of a seed hit source and standbys alike. The source ends in the midst of them, and they go on after the promotion.
 pub(crate) fn run(seed: u64, traced: bool) -> Outcome {
+    run_after(begin, seed, traced)
+}
+
+/// The same for standbys that `begin` has set up.
+pub(crate) fn run_after(begin: impl Fn(&mut World), seed: u64, traced: bool) -> Outcome {
     let scenario = Scenario::of(seed, None);
     run_seed(seed, &scenario.setup, traced, |world| {
         world.note(|| format!("{scenario:?}"));
@@ -102,39 +107,43 @@ pub(crate) const EMPTIED_SOURCE: Story = Story {
     },
     tell: |world| {
         begin(world);
-        world.run_for(500);
-        world.inflict(Fault::Resign);
-        world.run_for(1000);
-        for id in source(world) {
-            world.crash(id);
-            world.nodes.get_mut(&id).unwrap().disk = Disk::default();
-        }
-        wait_until_at_rest(world);
-        let kept = |world: &World| STANDBYS.map(|id| world.peer(id).standby_at());
-        let (before, newest) = (kept(world), world.checkers.zxids.last().unwrap().epoch());
-        world.clients.iter_mut().for_each(Client::lose_session);
-        (world.checkers, world.acknowledged) = (Checkers::new(), Zxid::ZERO);
-        source(world).into_iter().for_each(|id| world.start(id));
-        for _ in 0..newest.0 + 2 {
-            let serves = |w: &World| STANDBYS.iter().any(|id| w.nodes[id].serving);
-            assert!(
-                !world.run_until(world.now + 2500, serves),
-                "a standby follows another history"
-            );
-            let id = world.rng.pick(&STANDBYS).unwrap();
-            world.crash(id);
-            world.start(id);
-            world.inflict(Fault::Resign);
-        }
-        assert!(world.checkers.zxids.last().unwrap().epoch() > newest);
-        assert_eq!(kept(world), before);
-        assert!(
-            STANDBYS
-                .iter()
-                .all(|id| world.nodes[id].warning.contains("it does not follow"))
-        );
+        empty_the_source(world);
     },
 };
+
+pub(crate) fn empty_the_source(world: &mut World) {
+    world.run_for(500);
+    world.inflict(Fault::Resign);
+    world.run_for(1000);
+    for id in source(world) {
+        world.crash(id);
+        world.nodes.get_mut(&id).unwrap().disk = Disk::default();
+    }
+    wait_until_at_rest(world);
+    let kept = |world: &World| STANDBYS.map(|id| world.peer(id).standby_at());
+    let (before, newest) = (kept(world), world.checkers.zxids.last().unwrap().epoch());
+    world.clients.iter_mut().for_each(Client::lose_session);
+    (world.checkers, world.acknowledged) = (Checkers::new(), Zxid::ZERO);
+    source(world).into_iter().for_each(|id| world.start(id));
+    for _ in 0..newest.0 + 2 {
+        let serves = |w: &World| STANDBYS.iter().any(|id| w.nodes[id].serving);
+        assert!(
+            !world.run_until(world.now + 2500, serves),
+            "a standby follows another history"
+        );
+        let id = world.rng.pick(&STANDBYS).unwrap();
+        world.crash(id);
+        world.start(id);
+        world.inflict(Fault::Resign);
+    }
+    assert!(world.checkers.zxids.last().unwrap().epoch() > newest);
+    assert_eq!(kept(world), before);
+    assert!(
+        STANDBYS
+            .iter()
+            .all(|id| world.nodes[id].warning.contains("it does not follow"))
+    );
+}
 
 /// A write is only in the log of one voter, which wins the next election and dies before it is established. The others go on
 /// without that write, so a standby that had got it would take their history for one that has lost data.
@@ -214,7 +223,7 @@ impl World {
     }
 }
 
-fn source(world: &World) -> Vec<ServerId> {
+pub(crate) fn source(world: &World) -> Vec<ServerId> {
     world
         .ids()
         .into_iter()
@@ -222,17 +231,22 @@ fn source(world: &World) -> Vec<ServerId> {
         .collect()
 }
 
-/// Starts the source and its standbys. One node stays for ever: a tree without any of its old ones would count as a stranger's.
 fn begin(world: &mut World) {
     let voters = world
         .config
         .voters()
         .map(|id| format!("server.{id}=s{id}:1:2\n"));
     let voters: String = voters.collect();
+    begin_with(world, &voters);
+}
+
+/// Starts the source and its standbys, which are a site if they list no `voters`. One node stays for ever: a tree without any of its
+/// old ones would count as a stranger's.
+pub(crate) fn begin_with(world: &mut World, voters: &str) {
     for id in STANDBYS {
         let list = format!("{voters}server.{id}=s{id}:1:2:observer\n");
         let mut node = Node::new(id.0);
-        node.standby = Standby::Following;
+        (node.standby, node.is_site) = (Standby::Following, voters.is_empty());
         node.disk.config = Some(QuorumConfig::parse(&list).unwrap());
         world.nodes.insert(id, node);
     }

@@ -265,6 +265,7 @@ impl World {
         let settings = settings(self.setup.reconfig_enabled);
         let options = PeerOptions {
             standby: node.standby,
+            is_site: node.is_site,
             ..self.options
         };
         let mut peer = Peer::with_options(config, options, recovered, now);

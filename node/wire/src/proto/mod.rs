@@ -16,3 +16,6 @@ pub mod election;
 pub mod quorum;
 
 pub mod dialect;
+
+/// The node that holds the membership.
+pub const CONFIG_NODE: &str = "/zookeeper/config";

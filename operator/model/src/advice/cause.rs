@@ -81,6 +81,10 @@ pub enum Cause {
     CertificatesPending,
     /// Nothing names the source of a standby.
     SourceUnknown,
+    /// A site lacks its current Secret.
+    SiteNeedsSecret,
+    /// A site is cut off from its home, or does not keep up.
+    SiteBehind,
     /// The StatefulSet of a take-over needs attention.
     OldServers,
     /// The loss of one node would cost the quorum.

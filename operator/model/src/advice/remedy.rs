@@ -78,6 +78,8 @@ remedies! {
     AbandonBackup: "set spec.backup.abandonHistory: {target}",
     RepairIssuer: "check cert-manager and spec.tls.issuerRef",
     NameSource: "put spec.follow back",
+    CopySecret: "copy the Secret {target} from home to the site",
+    CheckLink: "check the site's members, home's address and the link in between",
 }
 
 impl Remedy {

@@ -101,6 +101,13 @@ pub(super) fn leaf(
     Ok(credential(&key, &params.signed_by(&key, &issuer)?))
 }
 
+/// Makes the key of a site, with a certificate that it signs itself. Nobody looks at its dates.
+pub(super) fn site(cluster: &Cluster, name: &str, now: Timestamp) -> Result<Credential, MintError> {
+    let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
+    let params = params((&cluster.namespace, name), Vec::new(), CENTURY, now)?;
+    Ok(credential(&key, &params.self_signed(&key)?))
+}
+
 /// The common name in a holder's certificate. The organization beside it is the namespace.
 pub fn common_name(cluster: &Cluster, holder: Holder) -> String {
     format!("{}-{holder}", cluster.name)
@@ -165,5 +172,6 @@ fn credential(key: &KeyPair, certificate: &rcgen::Certificate) -> Credential {
 
 /// Certificates are valid from this long ago, for machines whose clocks are behind.
 const CLOCKS_DIFFER_S: i64 = 3600;
+const CENTURY: Duration = Duration::from_secs(100 * 365 * 24 * 3600);
 /// The bytes of its key's hash in the name of a CA.
 const MARK_BYTES: usize = 6;

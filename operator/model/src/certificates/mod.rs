@@ -9,6 +9,7 @@ mod mint;
 mod pem;
 mod review;
 mod secrets;
+mod sites;
 mod tenant;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -32,6 +33,7 @@ pub use mint::{MintError, common_name};
 pub use pem::Certificate;
 pub use review::{Reports, review};
 pub use secrets::{CertSecret, Files, TRUST_FILE, key_file};
+pub use sites::read_site_secret;
 
 /// Everything that is stored, as it was last read.
 #[derive(Clone, Default)]
@@ -176,6 +178,7 @@ impl Store {
                     .retain(|it| !cas.contains(&it.fingerprint));
             }
             CertStep::Forget(holders) => self.members.leaves.retain(|it, _| !holders.contains(it)),
+            CertStep::Admit { .. } => self.ca.sites.admit(cluster, now)?,
             CertStep::Request(_) | CertStep::Cancel(_) => {}
         }
         Ok(())

@@ -3,7 +3,7 @@
 //! ```text
 //! a new CA ─► TrustingBoth ─► ReplacingCertificates ─► DroppingOld ─► done
 //!                          ▲                        ▲
-//!        all members report that they trust it    all members report their new certificates
+//!        all members and sites trust it           all members report their new certificates
 //!        and the clients have had their time      and the clients have had their time
 //! ```
 //!
@@ -45,7 +45,7 @@ pub fn review(
     let users = observed.members.iter().filter(|(_, it)| uses_tls(it));
     let report = |id: &ServerId| reports.get(id).map_or(&[][..], Vec::as_slice);
     let holders = holders(cluster, store, observed, services);
-    let cx = Review {
+    let mut cx = Review {
         cluster,
         store,
         hosts: holders
@@ -55,6 +55,7 @@ pub fn review(
         holders,
         member_services: MemberServices::of(cluster, observed),
         users: users.map(|(id, _)| (*id, report(id))).collect(),
+        sites_are_current: true,
         now: now.as_second(),
     };
     if !cluster.tls.is_used() {
@@ -64,7 +65,17 @@ pub fn review(
             ..Certificates::default()
         };
     }
+    let sites = store.admissions(cluster, observed, &cx.wanted_cas());
+    cx.sites_are_current = sites.iter().all(|site| {
+        // One that has never called has nothing to lose.
+        let had = observed
+            .sites
+            .record(&site.name)
+            .and_then(|it| it.edition.as_ref());
+        had.is_none_or(|it| *it == site.edition)
+    });
     let steps = [
+        Review::admit,
         Review::make_ca,
         Review::trust,
         Review::issue,
@@ -88,6 +99,7 @@ pub fn review(
             .min()
             .and_then(time),
         trusted: fingerprints(&store.members.trust),
+        sites,
         uses_cert_manager: cluster.tls.issuer.is_some() || !store.requests.is_empty(),
     }
 }
@@ -103,10 +115,16 @@ struct Review<'a> {
     member_services: MemberServices<'a>,
     /// The members that may have certificates loaded, with their reports. That of a silent member is empty.
     users: BTreeMap<ServerId, &'a [Loaded]>,
+    /// True if each site has its current Secret, and so knows the CAs that certificates are to come from.
+    sites_are_current: bool,
     now: i64,
 }
 
 impl Review<'_> {
+    fn admit(&self) -> Option<CertStep> {
+        self.store.ca.sites.chore(self.cluster)
+    }
+
     fn make_ca(&self) -> Option<CertStep> {
         let (tls, secret) = (&self.cluster.tls, &self.store.ca);
         let is_due = secret
@@ -268,11 +286,12 @@ impl Review<'_> {
         !(lifetime / 2..=lifetime * 2).contains(&self.left(credential))
     }
 
-    /// True if all members have reported that they trust a CA, and the clients have had their time to do so.
+    /// True if all members and sites have reported that they trust a CA, and the clients have had their time to do so.
     fn is_known(&self, ca: &Certificate) -> bool {
         let trusts = |_, loaded: &Loaded| loaded.trusted.contains(&ca.fingerprint);
         let clients_have_it = !self.has_clients() || self.store.client.trust.contains(ca);
         self.unconfirmed(trusts).is_empty()
+            && self.sites_are_current
             && clients_have_it
             && self.grace_ends(Phase::TrustingBoth).is_none()
     }

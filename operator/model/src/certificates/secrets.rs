@@ -6,12 +6,13 @@ use p12_keystore::Pkcs12Archive;
 
 use super::mint::{self, MintError};
 use super::pem::{Certificate, Credential, bundle};
+use super::sites::SiteKeys;
 use crate::observed::certificates::Holder;
 
 /// A set of files for one audience: a Secret on Kubernetes, a folder on one machine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum CertSecret {
-    /// The keys of the operator's CAs. Only the operator reads them.
+    /// The keys of the operator's CAs, and those of the sites. Only the operator reads them.
     Ca,
     /// The trusted CAs, and a key for each member and for the operator. A member gets only its own.
     Members,
@@ -30,6 +31,7 @@ pub(super) struct CaSecret {
     pub(super) renewed_at: Option<String>,
     /// True if the newest is lost or damaged. The one before must not take its place, because its key may have leaked.
     pub(super) lacks_newest: bool,
+    pub(super) sites: SiteKeys,
 }
 
 #[derive(Clone, Default, PartialEq)]
@@ -83,6 +85,7 @@ impl CaSecret {
             lacks_newest: all.last().map(|it| &it.certificate.fingerprint)
                 != text(files, NEWEST).as_ref(),
             all,
+            sites: SiteKeys::read(files),
             renewed_at: text(files, RENEWED_AT),
         }
     }
@@ -98,6 +101,7 @@ impl CaSecret {
             )
         });
         all.chain(newest)
+            .chain(self.sites.files())
             .chain(renewal(self.renewed_at.as_ref()))
             .collect()
     }

@@ -26,6 +26,10 @@ pub struct ServicesSpec {
     #[serde(default, skip_serializing_if = "ServiceSettings::is_empty")]
     pub observers: ServiceSettings,
 
+    /// `NAME-sites`: the voters that are ready, on port 2889, for `spec.sites`. It takes only TLS, and only the keys of those sites.
+    #[serde(default, skip_serializing_if = "ServiceSettings::is_empty")]
+    pub sites: ServiceSettings,
+
     /// Host names and IP addresses under which clients outside the cluster reach the Services. The members' certificates get them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64), inner(length(max = 253)))]

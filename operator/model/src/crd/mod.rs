@@ -18,6 +18,7 @@ pub mod sasl;
 mod schema;
 mod setting;
 pub mod sharing;
+pub mod sites;
 pub mod spec;
 pub mod standby;
 pub mod status;

@@ -21,6 +21,7 @@ use super::sasl::SaslSpec;
 use super::schema;
 use super::setting::Setting;
 use super::sharing::AccessPolicy;
+use super::sites::SiteSpec;
 use super::standby::FollowSpec;
 use super::status::ZooKeeperEnsembleStatus;
 use super::take_over::{Alias, TakeOverSpec};
@@ -72,6 +73,7 @@ pub const OBSERVERS_MAX: i32 = 200;
         json_path = ".status.plan.summary",
         priority = 1
     ),
+    printcolumn(name = "Sites", type_ = "string", json_path = ".status.summary.sites", priority = 1),
     printcolumn(
         name = "Age",
         type_ = "date",
@@ -186,7 +188,12 @@ pub struct ZooKeeperEnsembleSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub take_over: Option<TakeOverSpec>,
 
-    /// Be a standby of an ensemble elsewhere: copy its data and serve clients, without voting. Only a new ensemble can begin this.
+    /// Observers in other clusters. Each site gets a Secret to copy there. Adding or removing one restarts no member.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 64))]
+    pub sites: Vec<SiteSpec>,
+
+    /// Be a site or a standby of an ensemble elsewhere: copy its data and serve clients, without voting. Only a new ensemble can begin this.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub follow: Option<FollowSpec>,
 
@@ -202,7 +209,7 @@ pub struct ZooKeeperEnsembleSpec {
     #[serde(default)]
     pub repair: RepairSpec,
 
-    /// The Services for clients.
+    /// The Services for clients and for sites.
     #[serde(default, skip_serializing_if = "ServicesSpec::is_empty")]
     pub services: ServicesSpec,
 

@@ -7,17 +7,28 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::schema;
+use super::sites::Home;
 use crate::membership::{Membership, Role, SERVER_ID_MAX, Server, ServerId};
 
 /// The source of a standby.
 #[derive(JsonSchema, Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct FollowSpec {
-    /// All voters of the source by server id, each as `host:2888:3888`. Add `;PORT` if its client port is not 2181.
+    /// The Secret that the source has made for this site, copied into this namespace. With `local`, a folder beside the manifest.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 253))]
+    pub secret_name: Option<String>,
+
+    /// With `secretName`: also run `spec.voters`, without a vote, so that the site can be promoted. Otherwise it has only observers.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub allow_promotion: bool,
+
+    /// In place of a Secret: all voters of the source by server id, each as `host:2888:3888`. Add `;PORT` if its client port is not 2181.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(schema_with = "schema::texts")]
     pub servers: BTreeMap<String, String>,
 
-    /// The lowest server id for new members. Defaults to 51, 101 and so on, above the source's. Two standbys must not share ids.
+    /// With `servers`: the lowest server id for new members. Defaults to 51, 101 and so on, above the source's. Two standbys must not share ids.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<i32>", range(min = 1, max = SERVER_ID_MAX))]
     pub first_id: Option<u32>,
@@ -36,6 +47,9 @@ pub struct FollowStatus {
     pub state: FollowState,
     /// The source's voters. They stay in force if `spec.follow` is removed.
     pub servers: BTreeMap<String, String>,
+    /// On a site: what its Secret has said.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub home: Option<Home>,
     /// The last transaction of the source that a future voter has on disk.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub zxid: Option<String>,

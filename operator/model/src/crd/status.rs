@@ -8,6 +8,7 @@ use super::backup::BackupStatus;
 use super::leader_changes::LeaderChanges;
 use super::rebalance::RebalanceStatus;
 use super::recovery::{CopyStatus, RecoverFrom, RecoveryStatus};
+use super::sites::SiteStatus;
 use super::standby::FollowStatus;
 use super::tls::TlsStatus;
 use crate::advice::Advice;
@@ -50,7 +51,7 @@ pub struct ZooKeeperEnsembleStatus {
     /// `Ready`, `Available`, `Reconciling`, `Stalled`, `Degraded`, `ScaleAllowed`, `ConfigInSync`. Only while they apply:
     /// `MemoryPressure`, `MemoryUnlimited`, `UpdateFailing`, `ObserversIdle`,
     /// `ExpansionPending`, `QuorumOnOneNode`, `QuorumInOneZone`, `LeaderNotMoved`, `Ephemeral`, `BackedUp`, `NotRestored`, `RecoveryRefused`,
-    /// `OldStatefulSet`, `Standby`, `PromotionRefused`, `FollowIgnored`, `SourceReturned`.
+    /// `OldStatefulSet`, `Standby`, `PromotionRefused`, `FollowIgnored`, `SourceReturned`, `SiteTrouble`.
     #[schemars(extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["type"]))]
     pub conditions: Vec<Condition>,
 
@@ -126,6 +127,10 @@ pub struct ZooKeeperEnsembleStatus {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub follow: Option<FollowStatus>,
 
+    /// The sites of this ensemble. A site lists itself.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub sites: Vec<SiteStatus>,
+
     /// The copies of the data, the best one first. Only after `QuorumLost`, until the recovery is done.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub copies: Vec<CopyStatus>,
@@ -180,6 +185,11 @@ impl ZooKeeperEnsembleStatus {
     pub fn is_standby(&self) -> bool {
         self.follow.as_ref().is_some_and(FollowStatus::is_standby)
     }
+
+    /// True if it does so as a site.
+    pub fn is_site(&self) -> bool {
+        self.is_standby() && self.follow.iter().any(|it| it.home.is_some())
+    }
 }
 
 /// The state of an ensemble at a glance.
@@ -193,6 +203,9 @@ pub struct Summary {
     /// The observers at a glance, if there are more than ten.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub observers_overview: Option<ObserversOverview>,
+    /// The state, the lag and the last contact of each site.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub sites: Option<String>,
     /// Server id of the leader, while one is observed.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<i32>")]

@@ -5,7 +5,7 @@ use crate::crd::status::ServerIds;
 use crate::membership::{Role, ServerId};
 
 impl Observed {
-    /// The recommended connect string; `None` before there is a voter.
+    /// The recommended connect string; `None` before there is a voter, unless this is a site.
     ///
     /// A client keeps its list for as long as it runs. So on Kubernetes one entry stands for all observers, also for later ones.
     pub fn connect_string(&self) -> Option<String> {
@@ -16,11 +16,10 @@ impl Observed {
         let observers = self
             .observers_service()
             .or_else(|| self.addresses_of(Role::Observer));
-        joined(
-            [self.addresses_of(Role::Voter)?]
-                .into_iter()
-                .chain(observers),
-        )
+        match self.addresses_of(Role::Voter) {
+            Some(voters) => joined([voters].into_iter().chain(observers)),
+            None => observers.filter(|_| self.home().is_some()),
+        }
     }
 
     /// The connect string of one role. A new member is listed once it is in the membership, where a standby's never are.

@@ -26,6 +26,8 @@ pub struct Certificates {
     pub expiry: Option<Timestamp>,
     /// Fingerprints of the trusted CAs.
     pub trusted: Vec<String>,
+    /// The sites that have a key.
+    pub sites: Vec<zoo::site::Admission>,
     /// True if Certificates of cert-manager exist or are about to.
     pub uses_cert_manager: bool,
 }
@@ -43,6 +45,13 @@ pub enum CertStep {
     Distrust(Vec<String>),
     /// Delete the certificates of holders that are gone.
     Forget(Vec<Holder>),
+    /// Bring the keys of the sites in line with the manifest.
+    Admit {
+        /// The sites that get a new key.
+        new: Vec<String>,
+        /// The sites that are no longer listed.
+        gone: Vec<String>,
+    },
     /// Ask cert-manager for certificates with these host names.
     Request(BTreeMap<Holder, Vec<String>>),
     /// Delete the Certificates that ask cert-manager on behalf of these holders.

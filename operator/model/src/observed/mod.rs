@@ -18,6 +18,7 @@ pub mod certificates;
 mod members;
 mod pod;
 pub mod recovery;
+pub mod sites;
 pub mod standby;
 pub mod take_over;
 mod trouble;
@@ -83,6 +84,8 @@ pub struct Observed {
     pub recovery: Recovery,
     /// The state of a standby, also after its promotion.
     pub follow: Option<Follow>,
+    /// The way for sites to this ensemble.
+    pub sites: sites::Sites,
     /// The state of a take-over.
     pub seats: take_over::Seats,
     /// The Services for clients.
@@ -223,6 +226,10 @@ pub struct Answer {
     pub version: Option<String>,
     /// Its data, if it runs as a standby.
     pub standby: Option<Position>,
+    /// Its contact with home, if it runs at a site.
+    pub home: Option<zoo::site::HomeContact>,
+    /// The members of sites that it has heard.
+    pub visits: Vec<zoo::site::Visit>,
     /// True if it would stop without leaving the Services first, as releases before 0.3.0 do.
     pub stops_at_once: bool,
     /// True if it cannot hand over on request: it is Apache's, or of a release before 0.3.0.

@@ -46,6 +46,7 @@ pub(crate) fn of_wait(observed: &Observed, reason: &Reason) -> Option<Advice> {
         Reason::Suspended => offer(Cause::Suspended, Remedy::Resume),
         Reason::NotFollowing => offer(Cause::Unreachable, Remedy::OpenNetwork),
         Reason::SourceUnknown => source_unknown(),
+        Reason::Site(why) => why.advice(),
         Reason::Paused(_) => offer(Cause::Paused, Remedy::Unpause),
         Reason::Seats(SeatWait::Obstacle(_)) => offer(Cause::OldServers, Remedy::ResolveConflict),
         Reason::NoLeader(_)

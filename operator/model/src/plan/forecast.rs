@@ -32,6 +32,7 @@ pub(super) fn forecast(
 pub fn carry_out(cluster: &Cluster, desired: &Desired, world: &mut Observed) -> Vec<Step> {
     if world.follow.is_none() {
         world.set_follow(cluster.follow.as_ref(), None, &[]);
+        world.set_home(cluster);
     }
     run(cluster.clone(), desired.clone(), world, STEPS_MAX)
 }

@@ -376,7 +376,7 @@ fn create(
         let taken = |id: ServerId| {
             observed.members.contains_key(&id)
                 || committed.servers.contains_key(&id)
-                || cluster.external.contains(&id)
+                || cluster.reserves(id)
                 || observed.recovery.is_former(id)
         };
         let free = (1..=SERVER_ID_MAX).map(ServerId).filter(|id| !taken(*id));
@@ -419,7 +419,7 @@ fn kept(cluster: &Cluster, observed: &Observed, role: Role) -> impl Iterator<Ite
     let members = observed
         .members
         .iter()
-        .filter(|(id, _)| !cluster.external.contains(id) && !observed.recovery.is_former(**id))
+        .filter(|(id, _)| !cluster.reserves(**id) && !observed.recovery.is_former(**id))
         .filter(|(id, _)| !has_run_at_voters_address(observed, **id));
     let kept = members.filter(move |(_, member)| role == Role::Observer && returns(member));
     kept.map(|(id, _)| *id)

@@ -60,6 +60,7 @@ pub use leader::MOVE_REFUSED;
 pub use mode::Mode;
 pub use repair::Hindrance;
 pub use rollout::{is_for_release, is_proven, stays_behind};
+pub use standby::site::SiteWait;
 pub use suspension::wants_shipper;
 pub use take_over as migrate;
 pub use trial::is_untried;
@@ -272,6 +273,8 @@ pub enum Reason {
     NotFollowing,
     /// The volumes are those of a standby, and nothing names its source.
     SourceUnknown,
+    /// A site lacks something from its home.
+    Site(SiteWait),
     /// The manifest says to pause; this would be the next step.
     Paused(String),
     /// The ensemble matches its manifest, but its update to the operator's new release has to wait for these ensembles.
@@ -471,9 +474,7 @@ fn begin_anew(cluster: &Cluster, observed: &Observed, initial: &Membership) -> V
 }
 
 fn first_members(cluster: &Cluster) -> Step {
-    let mut ids = (1..)
-        .map(ServerId)
-        .filter(|id| !cluster.external.contains(id));
+    let mut ids = (1..).map(ServerId).filter(|id| !cluster.reserves(*id));
     Step::Bootstrap {
         voters: ids.by_ref().take(cluster.voters.replicas).collect(),
         observers: ids.take(cluster.observers.replicas).collect(),

@@ -46,6 +46,7 @@ impl Mode {
 
 /// The rows that name another mode begin it, or do what it has left to do.
 const NORMAL: &[Concern] = &[
+    standby::site::has_voters,    // the manifest was taken for a site's
     recovery::begin,              // the manifest approves a copy
     recovery::clear_away,         // members of an earlier history return
     suspension::concern,          // all members are to stop

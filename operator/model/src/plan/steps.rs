@@ -182,11 +182,10 @@ impl fmt::Display for Step {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Bootstrap { voters, observers } => {
-                write!(f, "set up a new ensemble: {}", as_role(voters, "voter"))?;
-                if observers.is_empty() {
-                    return Ok(());
-                }
-                write!(f, ", {}", as_role(observers, "observer"))
+                let both = [(voters, "voter"), (observers, "observer")].into_iter();
+                let both = both.filter(|(ids, _)| !ids.is_empty());
+                let words = Vec::from_iter(both.map(|(ids, role)| as_role(ids, role)));
+                write!(f, "set up a new ensemble: {}", words.join(", "))
             }
             Self::Start { ids } => write!(f, "start {}", members(ids)),
             Self::Create { ids, role } => {
@@ -260,6 +259,11 @@ fn cert_step_words(step: &CertStep) -> String {
         CertStep::Issue(orders) => format!("give new certificates to {}", holders(orders.keys())),
         CertStep::Distrust(_) => "stop trusting the old CA".into(),
         CertStep::Forget(gone) => format!("delete the certificates of {}", holders(gone)),
+        CertStep::Admit { new, gone } => {
+            let made = new.iter().map(|it| format!("make a key for site {it}"));
+            let revoked = gone.iter().map(|it| format!("revoke the key of site {it}"));
+            Vec::from_iter(made.chain(revoked)).join(", ")
+        }
         CertStep::Request(wanted) => format!(
             "ask cert-manager for certificates for {}",
             holders(wanted.keys())

@@ -104,6 +104,7 @@ impl Reason {
             Self::Suspended => SUSPENDED,
             Self::NotFollowing => "NotFollowing",
             Self::SourceUnknown => "SourceUnknown",
+            Self::Site(why) => why.name(),
             Self::Paused(_) => "Paused",
             Self::Turn(_) => "WaitsForTurn",
             Self::Seats(why) => why.name(),
@@ -167,6 +168,7 @@ impl fmt::Display for Reason {
             Self::Suspended => f.write_str("suspended by spec.suspended"),
             Self::NotFollowing => f.write_str(NOT_FOLLOWING),
             Self::SourceUnknown => source_unknown().fmt(f),
+            Self::Site(why) => why.fmt(f),
             Self::Paused(step) => {
                 write!(f, "paused by spec.updatePolicy.pause; next: {step}")
             }

@@ -3,7 +3,7 @@
 use super::summary::{
     BACKED_UP, BEHIND, GAP, INVALID_SPEC, PROOF_FAILED, SHIPPING_FAILS, SUSPENDED_BEHIND,
 };
-use super::{availability, warnings};
+use super::{availability, sites, warnings};
 use crate::advice::{Advice, Cause, Remedy};
 use crate::crd::ZooKeeperEnsembleStatus;
 use crate::crd::status::Health;
@@ -57,6 +57,7 @@ pub(super) fn collect(
     all.extend(
         warnings::advice(cluster, observed)
             .chain(of_backup(status))
+            .chain(sites::advice(&status.sites))
             .map(completed),
     );
     if all.is_empty() {

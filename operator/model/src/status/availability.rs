@@ -23,7 +23,10 @@ pub(super) fn findings(
         .flat_map(|known| known.voters())
         .filter(|id| !observed.healthy(*id))
         .collect();
-    let mut words = format!("{healthy} of {voters} voters are healthy");
+    let mut words = match (observed.home(), voters) {
+        (Some(_), 0) => "this site has no voters".into(),
+        _ => format!("{healthy} of {voters} voters are healthy"),
+    };
     if !away.is_empty() {
         words = format!("{words}; {} not", are(&away));
     }

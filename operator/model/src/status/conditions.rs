@@ -36,6 +36,7 @@ pub fn blocked(
             voters: "?".into(),
             observers: "?".into(),
             observers_overview: None,
+            sites: None,
             leader: None,
             version: previous.summary.version.clone(),
             reason: reason.into(),

@@ -6,6 +6,7 @@ mod backup;
 mod conditions;
 mod leader_changes;
 mod observers;
+mod sites;
 mod stall;
 mod summary;
 mod usage;
@@ -16,8 +17,8 @@ use k8s_openapi::jiff::Timestamp;
 
 use crate::crd::ZooKeeperEnsembleStatus;
 use crate::crd::status::{
-    MemberStatus, MembershipStatus, OperationStatus, PendingUpdate, PlanStatus, SlowWriteStatus,
-    Summary,
+    Finding, MemberStatus, MembershipStatus, OperationStatus, PendingUpdate, PlanStatus,
+    SlowWriteStatus, Summary,
 };
 use crate::crd::tls::TlsStatus;
 use crate::membership::{Membership, Role, ServerId};
@@ -89,6 +90,7 @@ pub fn compute(
         backup: backup::status(cluster, observed, plan, previous.backup.as_ref(), now),
         rebalance: previous.rebalance.clone(),
         follow: None,
+        sites: sites::status(cluster, observed, now),
         copies: copies(cluster, observed),
         recovery: previous.recovery.clone(),
         spent_consent: None,
@@ -100,17 +102,31 @@ pub fn compute(
     };
     recovery::record(cluster, observed, plan, &mut status);
     standby::record(cluster, observed, plan, &mut status);
-    let mut facts = conditions::facts(cluster, desired, observed, plan, &status, previous, now);
-    facts.extend(warnings::warnings(cluster, observed));
-    let shipped = status.backup.as_ref();
-    facts.extend(backup::backed_up(cluster, observed, shipped, previous, now));
-    facts.extend(backup::not_restored(cluster, &status, now));
-    facts.extend(recovery::refused(cluster, observed, &status));
-    standby::amend(cluster, observed, &mut facts);
+    let facts = findings(cluster, desired, observed, plan, (&status, previous), now);
     status.conditions = conditions::dated(facts, &status, previous, now);
     status.summary = summary::summary(cluster, observed, &status, &previous.summary);
     status.advice = advice::collect(cluster, observed, plan, &status);
     status
+}
+
+/// The conditions that a status calls for, without their dates.
+fn findings(
+    cluster: &Cluster,
+    desired: &Desired,
+    observed: &Observed,
+    plan: &Plan,
+    (status, previous): (&ZooKeeperEnsembleStatus, &ZooKeeperEnsembleStatus),
+    now: Now,
+) -> Vec<Finding> {
+    let mut facts = conditions::facts(cluster, desired, observed, plan, status, previous, now);
+    facts.extend(warnings::warnings(cluster, observed));
+    let shipped = status.backup.as_ref();
+    facts.extend(backup::backed_up(cluster, observed, shipped, previous, now));
+    facts.extend(backup::not_restored(cluster, status, now));
+    facts.extend(recovery::refused(cluster, observed, status));
+    standby::amend(cluster, observed, &mut facts);
+    sites::amend(observed, &status.sites, &mut facts);
+    facts
 }
 
 /// The record of the current template, once pods have proved it.
@@ -303,6 +319,9 @@ pub fn worth_writing(
         }
         if let Some(record) = status.follow.as_mut().filter(|_| !with_progress) {
             standby::drop_progress(record);
+        }
+        if !with_progress {
+            sites::drop_progress(&mut status);
         }
         if let Some(backup) = status.backup.as_mut().filter(|_| !with_progress) {
             (backup.zxid, backup.complete_until, backup.checked_at) = (None, None, None);

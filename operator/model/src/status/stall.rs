@@ -11,6 +11,7 @@ use crate::crd::ZooKeeperEnsembleStatus;
 use crate::crd::status::ProgressStatus;
 use crate::observed::{Member, Observed, TroubleKind};
 use crate::plan::safety::Unsafe;
+use crate::plan::standby::site::SiteWait;
 use crate::plan::take_over::SeatWait;
 use crate::plan::{Plan, Reason, Step};
 use crate::wanted::cluster::Cluster;
@@ -60,6 +61,9 @@ pub(super) fn stalled(
             ..
         }) => return Some("BadTemplate"),
         Some(Reason::NoFreeId) => return Some("NoFreeServerId"),
+        Some(Reason::Site(ref why @ (SiteWait::NoSecret(..) | SiteWait::TooFewIds(_)))) => {
+            return Some(why.name());
+        }
         Some(Reason::AllLost) => return Some("AllDataLost"),
         Some(Reason::BackupFound(_) | Reason::TwoBackups(_)) => return Some("BackupFound"),
         _ if plan.at_rest() || waits_on_purpose(plan) => return None,

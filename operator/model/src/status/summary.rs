@@ -26,6 +26,7 @@ pub(super) fn summary(
         voters: format!("{}/{}", healthy_voters(observed), cluster.voters.replicas),
         observers: format!("{}/{}", status.ready_observers, cluster.observers.replicas),
         observers_overview: super::observers::overview(&status.members),
+        sites: super::sites::column(&status.sites),
         leader: status.leader,
         version: match versions.is_empty() {
             true => previous.version.clone(),
@@ -77,6 +78,7 @@ pub(super) fn judged(figures: Summary, status: &ZooKeeperEnsembleStatus) -> Summ
         ),
         (fails(BACKED_UP), Health::Warning),
         (holds(MEMORY_PRESSURE), Health::Warning),
+        (holds(super::sites::SITE_TROUBLE), Health::Warning),
         (holds(EXPANSION_PENDING), Health::Warning),
         (holds(QUORUM_ON_ONE_NODE), Health::Warning),
         // Many clusters have one zone on purpose.

@@ -15,6 +15,7 @@ use crate::crd::rebalance::RebalanceSpec;
 use crate::crd::recovery::{RecoverFrom, RecoveryStatus};
 use crate::crd::sasl::SaslSpec;
 use crate::crd::sharing::AccessPolicy;
+use crate::crd::sites::{Home, SiteIds, SiteSpec};
 use crate::crd::spec::StorageSpec;
 use crate::crd::standby::FollowSpec;
 use crate::crd::take_over::{Alias, TakeOver};
@@ -105,6 +106,18 @@ pub struct Cluster {
     /// The source, if a new ensemble is to be a standby.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub follow: Option<FollowSpec>,
+    /// On a site, also after its promotion: what its Secret says.
+    #[serde(skip)]
+    pub home: Option<Home>,
+    /// Why that Secret cannot be used.
+    #[serde(skip)]
+    pub secret_problem: Option<String>,
+    /// The observers in other clusters.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub sites: Vec<SiteSpec>,
+    /// Their server ids, which come from the status.
+    #[serde(skip)]
+    pub site_ids: SiteIds,
     /// The consent to a recovery.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub recover_from: Option<RecoverFrom>,

@@ -9,6 +9,7 @@ pub mod edit;
 pub mod memory;
 pub mod render;
 pub mod sasl;
+pub mod sites;
 pub mod solr;
 pub mod take_over;
 pub mod tls;

@@ -148,6 +148,11 @@ pub fn with_session_grace(zoo_cfg: &str, template: &Template, cluster: &Cluster)
     )
 }
 
+/// The same with the sites that a voter lets in.
+pub fn with_sites(zoo_cfg: &str, admitted: Option<&String>) -> Option<String> {
+    with_key(zoo_cfg, zoo::site::SITES, admitted)
+}
+
 fn with_key(zoo_cfg: &str, key: &str, value: Option<&String>) -> Option<String> {
     let sets_it = |line: &&str| line.split_once('=').is_some_and(|(name, _)| name == key);
     let (own, mut lines): (Vec<&str>, Vec<&str>) = zoo_cfg.lines().partition(sets_it);

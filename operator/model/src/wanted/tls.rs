@@ -130,7 +130,7 @@ impl Default for Tls {
 }
 
 /// The stage of a new ensemble without `tls`.
-const BY_DEFAULT: TlsStage = TlsStage {
+pub(super) const BY_DEFAULT: TlsStage = TlsStage {
     servers: Servers::TlsOnly,
     clients: Clients::Plain,
 };

@@ -52,6 +52,8 @@ pub async fn pass<M: Members>(
     let host = Box::pin(Host::open(&cx, ctx)).await;
     let mut pause = pause_at_rest(&cluster);
     let locked_out = match &host {
+        // The grants are home's.
+        _ if is_site(&cx.ensemble) => Ok(()),
         Ok(host) => Box::pin(lock_out_others(host, accesses)).await,
         Err(why) => Err(why.clone()),
     };
@@ -106,7 +108,7 @@ async fn read_ensemble<M>(
         ));
     }
     // Its writes would go to the source, and withdraw the grants of all accesses that only the source's cluster has.
-    if ensemble.status.iter().any(|it| it.is_standby()) {
+    if ensemble.status.iter().any(|it| it.is_standby()) && !is_site(&ensemble) {
         return Err(NotReady::new(
             NOT_ALLOWED,
             format!("ensemble {key} is a standby; ask its source, or promote it"),
@@ -130,6 +132,9 @@ async fn keep_all<'a, M>(
                 Ok(()) => continue,
                 Err(why) => Err(why),
             },
+            (None, Ok(host)) if is_site(&host.cx.ensemble) => {
+                Box::pin(pass_on(host, access, &tenant)).await
+            }
             (None, Ok(host)) => Box::pin(hand_out(ctx, host, access, &tenant)).await,
             (None, Err(why)) => Err(why),
         };
@@ -185,6 +190,41 @@ async fn hand_out<M>(
     })
 }
 
+/// On a site, an access writes nothing to the ensemble. It gets the identity that its namesake has at home.
+async fn pass_on(
+    host: &Host<'_>,
+    access: &ZooKeeperAccess,
+    tenant: &Tenant,
+) -> Result<ZooKeeperAccessStatus, NotReady> {
+    let secret = AccessSecret::read(host.cx, access, tenant).await?;
+    let kind = identity_kind(host.cx.cluster, access.spec.identity.or(secret.kind()))?;
+    host.enforcement.check_for_new()?;
+    let (files, proof) = secret.wanted(host, tenant, kind).await?;
+    if !host
+        .run(tree::is_granted(&host.session, tenant, &proof))
+        .await?
+    {
+        let message = format!(
+            "home has not given {} to this identity; create an access of the same namespace, name and kind of identity there. \
+             If it has a password, copy its Secret here, with its labels",
+            tenant.path()
+        );
+        return Err(NotReady::new("NotGrantedAtHome", message));
+    }
+    secret.write(host.cx, files).await?;
+    Ok(ZooKeeperAccessStatus {
+        conditions: Vec::new(),
+        path: Some(tenant.path()),
+        identity: Some(tenant.identity(kind)),
+        secret_name: Some(secret.name()),
+        quota: None,
+    })
+}
+
+fn is_site(ensemble: &ZooKeeperEnsemble) -> bool {
+    ensemble.status.iter().any(|it| it.is_site())
+}
+
 /// The time, in ms, since which an application may have used its subtree; `None` if it was never told of it.
 ///
 /// A restore of the access loses its status, but brings the Secret. Anybody can make such a Secret. So it counts only if the ensemble has
@@ -234,6 +274,7 @@ async fn finish<M>(
         {
             return Ok(());
         }
+        (SubtreeRetention::Delete, Ok(host)) if is_site(&host.cx.ensemble) => {}
         (SubtreeRetention::Delete, Ok(host)) => {
             host.run(tree::erase(&host.session, tenant)).await?
         }

@@ -86,13 +86,31 @@ pub(super) async fn grant(
         let node = format!("{GRANTS}/issued.{}", tenant.user());
         put(zk, &node, &format!("{NO_SUBTREE}\n{identity}"), NOTHING).await?;
     }
-    let (node, text) = (grant_node(tenant), format!("{path}\n{identity}"));
-    if read(zk, &node).await?.as_ref() != Some(&text) {
+    if !is_granted(zk, tenant, identity).await? {
         // Only for a new identity: afterwards, the ACL is the application's own affair.
         zk.set_acl(&path, own, None).await?;
-        put(zk, &node, &text, NOTHING).await?;
+        put(
+            zk,
+            &grant_node(tenant),
+            &grant_text(tenant, identity),
+            NOTHING,
+        )
+        .await?;
     }
     mark_parent(zk, tenant).await
+}
+
+/// True if this identity has the tenant's subtree.
+pub(super) async fn is_granted(
+    zk: &Client,
+    tenant: &Tenant,
+    identity: &str,
+) -> Result<bool, Error> {
+    Ok(read(zk, &grant_node(tenant)).await? == Some(grant_text(tenant, identity)))
+}
+
+fn grant_text(tenant: &Tenant, identity: &str) -> String {
+    format!("{}\n{identity}", tenant.path())
 }
 
 /// The tenants whose grant has an identity.

@@ -133,9 +133,7 @@ impl CertCache {
 
     /// The ways to each member, the best one first. They lead to the pods' own addresses, since DNS may lag behind.
     pub(crate) fn contacts(&self, cx: &EnsembleApi<'_>) -> BTreeMap<ServerId, Vec<Contact>> {
-        // Every certificate of a member has this name, whatever the cluster's domain was when it was issued.
-        let service = names::client_service(&cx.cluster.name);
-        let host = format!("{service}.{}.svc", cx.cluster.namespace);
+        let host = names::certified_host(&cx.cluster.name, &cx.cluster.namespace);
         let ways = |(id, address): (ServerId, String)| {
             let stages = stages::of_member(&cx.cluster.name, id, &cx.seen);
             (id, self.store.contacts(&address, &host, &stages))
@@ -154,6 +152,7 @@ impl CertCache {
             CertStep::Request(wanted) => return request(cx, wanted).await,
             CertStep::Cancel(holders) => return cancel(cx, holders).await,
             CertStep::MakeCa
+            | CertStep::Admit { .. }
             | CertStep::Trust(_)
             | CertStep::Issue(_)
             | CertStep::Distrust(_)

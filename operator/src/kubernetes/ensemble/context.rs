@@ -27,6 +27,8 @@ use crate::kubernetes::parts::secrets::SessionSecret;
 use crate::kubernetes::parts::tasks::ShipperPod;
 use crate::kubernetes::schedule::update_slots::UpdateSlots;
 use crate::kubernetes::seen::Seen;
+use crate::kubernetes::sites::at_home::Offers;
+use crate::kubernetes::sites::at_site::Carried;
 use crate::kubernetes::take_over::Source;
 use crate::status::{LastPass, Now};
 
@@ -105,6 +107,8 @@ pub struct Memory {
     pub(crate) seed_keys: BucketKeys,
     pub(crate) aliases: Aliases,
     pub(crate) seats: Source,
+    pub(crate) offers: Offers,
+    pub(crate) carried: Carried,
 }
 
 /// Our last write of an object, remembered while the cache still shows a version that it replaced.

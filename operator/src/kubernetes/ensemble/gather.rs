@@ -31,7 +31,8 @@ pub(super) async fn gather(
     let silent = contacts.into_keys().filter(|id| !reports.contains_key(id));
     memory.pods.note_silent(silent, cx.now);
     let has_old_names = translate(cx.cluster, cx.settings, &mut reports);
-    let found = find(cx, memory, &reports)?;
+    let mut found = find(cx, memory, &reports)?;
+    found.sites = Box::pin(memory.offers.way(cx)).await?;
     let file = |id: &ServerId| Some((*id, cx.seen.file(&cx.cluster.name, *id)?.clone()));
     let old_set = memory.seats.gather(cx, members, &found, has_old_names);
     let mut facts = Facts {

@@ -1,4 +1,4 @@
-//! The changes that a running pod gets: its CPU and memory, its log level, its zone, and its place in the Services.
+//! The changes that a running pod gets: its CPU and memory, its log level, its zone, its sites, and its place in the Services.
 
 use k8s_openapi::api::core::v1::{ConfigMap, Pod};
 use kube::ResourceExt;
@@ -14,7 +14,9 @@ use crate::membership::{Role, ServerId};
 use crate::observed::{Member, Observed, Withdrawal};
 use crate::plan::out_of_services;
 use crate::plan::zones::near_servers;
-use crate::wanted::render::{with_log_level, with_near_servers, with_session_grace, with_zone};
+use crate::wanted::render::{
+    with_log_level, with_near_servers, with_session_grace, with_sites, with_zone,
+};
 
 /// Gives a pod the CPU and memory that a new one would get, and then its hashes. If the cluster refuses that, the pod loses its
 /// claim to the current shape, and the next pass restarts it.
@@ -94,7 +96,9 @@ pub(crate) async fn update_live_keys(
         let near = zone
             .and_then(|it| near.get(it))
             .filter(|_| member.role == Role::Observer);
-        let edits: [Edit<'_>; 4] = [
+        let sites = observed.admitted_sites(member.role);
+        let edits: [Edit<'_>; 5] = [
+            &|file| with_sites(file, sites.as_ref()),
             &|file| with_log_level(file, wanted),
             &|file| with_session_grace(file, wanted, cx.cluster),
             &|file| with_zone(file, wanted, zone?),

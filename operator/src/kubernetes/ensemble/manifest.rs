@@ -45,6 +45,7 @@ pub(super) async fn in_force<M>(
     let mut current = validate_after(ensemble, before);
     if let Ok(it) = &mut current {
         memory.default_class.complete(&ctx.client, it, seen).await?;
+        boxed(|| memory.carried.complete(&ctx.client, ensemble, it, now)).await?;
     }
     let current = current.and_then(|it| checked(&ctx.settings, ensemble, before, seen, it));
     let mut problems = match current.map(resumed) {
@@ -78,6 +79,7 @@ pub(super) async fn in_force<M>(
     });
     if let Some(it) = &mut before {
         memory.default_class.complete(&ctx.client, it, seen).await?;
+        boxed(|| memory.carried.complete(&ctx.client, ensemble, it, now)).await?;
     }
     Ok((before.and_then(resumed), Some(problems.join("; "))))
 }

@@ -23,6 +23,8 @@ const UPDATES: &[(&str, InPause, Shown, Update)] = &[
     ("shipper", Waits, AsEvent("BackupFailed", "Ship"), |it, memory| Box::pin(shipper(it, memory))),
     ("passwords", Waits, AsEvent("PasswordsOutdated", "Update"), |it, memory| Box::pin(logins(it, memory))),
     ("session secret", Waits, AsEvent("SessionSecretLost", "Update"), |_, memory| Box::pin(async { memory.session.report_loss() })),
+    ("sites' Secrets", Waits, InStatus, |it, memory| Box::pin(memory.offers.update(it.cx, it.observed, (&memory.certificates.store, &mut memory.session)))),
+    ("home's Secret", Waits, InStatus, |it, memory| Box::pin(memory.carried.deliver(it.cx, &mut memory.session))),
     ("take-over", Waits, InStatus, |it, memory| Box::pin(memory.seats.tidy(it.cx))),
     ("pods", Waits, InStatus, |it, _| Box::pin(pods::update(it.cx, it.observed))),
     ("labels", Waits, InStatus, |it, memory| Box::pin(memory.labels.update(it.cx))),

@@ -166,6 +166,7 @@ pub fn absent(
     observed: &Observed,
 ) -> Vec<(Kind, String)> {
     let all = [
+        (Kind::Service, names::sites_service(&cluster.name)),
         (Kind::PodDisruptionBudget, names::voters(&cluster.name)),
         (Kind::PodDisruptionBudget, names::observers(&cluster.name)),
         (Kind::NetworkPolicy, cluster.name.clone()),
@@ -236,6 +237,11 @@ pub fn member_config(
     ));
     let delay = template.keys.entry(SHUTDOWN_DELAY.into());
     delay.or_insert_with(|| shutdown_delay_ms(cluster, meant).to_string());
+    observed.add_site_keys(SECRETS, &mut template.keys);
+    let sites = observed.admitted_sites(meant);
+    template
+        .keys
+        .extend(sites.map(|it| (zoo::site::SITES.into(), it)));
     let (role, list) = observed.as_standby(id, meant, &mut template.keys);
     let source = MembershipSource::Servers(list.unwrap_or(membership));
     let text = zoo_cfg(&template, &place, role, &source);
@@ -396,6 +402,9 @@ impl Scope<'_> {
             rule(&[names::CLIENT_PORT], may_ask),
             rule(&[names::METRICS_PORT], Vec::new()),
         ];
+        // Behind a load balancer, nothing tells where a site calls from. Its key does.
+        rules
+            .extend((!self.cluster.sites.is_empty()).then(|| rule(&[zoo::site::PORT], Vec::new())));
         rules.extend_from_slice(&self.ensemble.spec.network_policy.extra_ingress);
         NetworkPolicy {
             metadata: self.metadata(self.cluster.name.clone()),

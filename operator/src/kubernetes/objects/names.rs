@@ -158,6 +158,16 @@ pub fn observers(ensemble: &str) -> String {
     format!("{ensemble}-observers")
 }
 
+/// The Service that sites call.
+pub fn sites_service(ensemble: &str) -> String {
+    format!("{ensemble}-sites")
+}
+
+/// A host name that every certificate of a member has, whatever the cluster's domain was when it was issued.
+pub(crate) fn certified_host(ensemble: &str, namespace: &str) -> String {
+    format!("{}.{namespace}.svc", client_service(ensemble))
+}
+
 /// The voters' PodDisruptionBudget.
 pub fn voters(ensemble: &str) -> String {
     format!("{ensemble}-voters")

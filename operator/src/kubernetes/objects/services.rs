@@ -8,6 +8,8 @@
 //! | `NAME-ID` | its member | refuses while the member is away; leads to all members once it is gone for good, or to the voters if clients have TLS |
 //! | `NAME-observers` | the observers | leads to all members while the last observers leave, and if none is wanted |
 //! | `NAME-client` | all members | |
+//!
+//! `NAME-sites` leads to the voters. It goes with the last site, because its load balancer costs money.
 
 use std::collections::BTreeMap;
 
@@ -41,6 +43,10 @@ impl Scope<'_> {
         let role = keeps_observers(self.cluster, observed).then_some(Role::Observer);
         let observers = self.service(names::observers(name), select(role, None), &own.observers);
         let mut all = vec![self.headless(), client, observers];
+        if !self.cluster.sites.is_empty() {
+            let (name, voters) = (names::sites_service(name), select(Some(Role::Voter), None));
+            all.push(self.service_on(SITES_PORT, name, voters, &own.sites));
+        }
         // Only the voters' certificates name the Services of others.
         let heirs = self.cluster.tls.is_used_by_clients().then_some(Role::Voter);
         for id in observed.services.hosts.keys().copied() {
@@ -74,6 +80,16 @@ impl Scope<'_> {
     }
 
     fn service(&self, name: String, selector: Selector, own: &ServiceSettings) -> Service {
+        self.service_on(CLIENT_PORT, name, selector, own)
+    }
+
+    fn service_on(
+        &self,
+        (port_name, port): (&str, u16),
+        name: String,
+        selector: Selector,
+        own: &ServiceSettings,
+    ) -> Service {
         let mut metadata = self.metadata(name);
         let mut labels = own.labels.clone();
         labels.extend(names::labels(&self.cluster.name));
@@ -83,7 +99,7 @@ impl Scope<'_> {
         let policy = own
             .external_traffic_policy
             .filter(|_| own.type_ != ServiceKind::ClusterIP);
-        let mut port = service_port("tcp-client", names::CLIENT_PORT);
+        let mut port = service_port(port_name, port);
         port.node_port = own
             .node_port
             .filter(|_| own.type_ != ServiceKind::ClusterIP);
@@ -147,3 +163,6 @@ fn keeps_observers(cluster: &Cluster, observed: &Observed) -> bool {
     let stays = |it: &Member| it.pod.ready == Some(true) && !leaves(it);
     cluster.observers.replicas > 0 && (observers().any(stays) || !observers().any(leaves))
 }
+
+const CLIENT_PORT: (&str, u16) = ("tcp-client", names::CLIENT_PORT);
+const SITES_PORT: (&str, u16) = ("tcp-sites", zoo::site::PORT);

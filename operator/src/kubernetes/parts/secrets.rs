@@ -3,16 +3,18 @@
 use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::Secret;
 use kube::api::ObjectMeta;
-use kube::{Api, Resource, ResourceExt};
+use kube::{Api, Client, Resource, ResourceExt};
 
 use crate::backend::{BackendError, Class};
-use crate::certificates::Files;
+use crate::certificates::{Files, read_site_secret};
+use crate::crd::sites::Home;
 use crate::kubernetes::api::ensemble::{EnsembleApi, Namespaced, post};
 use crate::kubernetes::api::{ApiError, call};
 use crate::kubernetes::objects::{common, names};
 use crate::kubernetes::seen::adoption::is_of_earlier_ensemble;
 use crate::kubernetes::seen::ask_at;
 use crate::reconfigure::new_password;
+use crate::wanted::cluster::Cluster;
 use crate::wanted::render::{
     SESSION_SECRET, SUPER_DIGEST, kept_session_secret, session_secret, super_digest,
 };
@@ -67,17 +69,23 @@ pub(crate) async fn for_servers(
     let name = names::servers_secret(&cx.cluster.name);
     let before = find(cx, &name).await?;
     let stored = before.as_ref().map(files).unwrap_or_default();
-    let kept = stored.get(SESSION_SECRET).filter(|it| !it.is_empty());
+    // A site keeps the last good files from its home. They include the session secret.
+    let mut wanted = stored.clone();
+    wanted.retain(|_, _| cx.cluster.home.is_some());
+    if let Some(name) = cx.cluster.site_secret(cx.ensemble.status.as_ref())
+        && let Ok((_, files)) = Box::pin(from_home(cx.client, cx.cluster, name)).await?
+    {
+        wanted.extend(files);
+    }
+    let kept = wanted.get(SESSION_SECRET).or(stored.get(SESSION_SECRET));
+    let kept = kept.filter(|it| !it.is_empty());
     let session = session.or(kept.map(|it| String::from_utf8_lossy(it).into_owned()));
     let session = session.or_else(|| memory.known.clone().filter(|_| has_files));
     let chosen = session
         .clone()
         .unwrap_or_else(|| session_secret(&super_digest));
-    let wanted = [
-        (SUPER_DIGEST, super_digest.clone()),
-        (SESSION_SECRET, chosen.clone()),
-    ];
-    let wanted = Files::from(wanted.map(|(key, value)| (key.to_owned(), value.into_bytes())));
+    wanted.insert(SUPER_DIGEST.into(), super_digest.clone().into());
+    wanted.insert(SESSION_SECRET.into(), chosen.clone().into());
     if has_files && wanted != stored {
         write_mounted(cx, &name, before.as_ref().map(|it| &it.metadata), wanted).await?;
     }
@@ -91,6 +99,19 @@ pub(crate) async fn for_servers(
         super_digest,
         session,
     })
+}
+
+/// Reads the Secret of a site, or says why it cannot be used. It needs no label: nothing is taken from a Secret that is not a site's.
+pub(crate) async fn from_home(
+    client: &Client,
+    cluster: &Cluster,
+    name: &str,
+) -> Result<Result<(Home, Files), String>, ApiError> {
+    let api: Api<Secret> = Api::namespaced(client.clone(), &cluster.namespace);
+    let found = call(format!("reading Secret {name}"), api.get_opt(name)).await?;
+    let found = found.ok_or_else(|| "does not exist".to_owned());
+    let found = found.and_then(|it| read_site_secret(&files(&it)));
+    Ok(found.map_err(|why| format!("Secret {name} {why}")))
 }
 
 /// The superuser password, created if there is none yet.

@@ -89,6 +89,9 @@ fn for_remedies() -> Vec<Run> {
         "backup all-lost made-anew AbandonBackup",
         "issuer issuer-down add-observer RepairIssuer",
         "standby source-forgotten NameSource",
+        "site by-hand new-ca CopySecret",
+        "site by-hand new-key CopySecret",
+        "site cut-site CheckLink",
     ]
     .map(Run::parse)
     .into()

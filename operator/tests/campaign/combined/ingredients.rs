@@ -32,6 +32,7 @@ pub const FEATURES: Table = &[
         "tenants",
         Feature("access: {namespaces: [shop], otherClients: Deny}"),
     ),
+    ("site", Feature("sites: [{name: eu}]")),
     ("observer", Feature("observers: {replicas: 1}")),
     ("one-voter", Feature("voters: {replicas: 1}")),
     ("log-volume", Feature("storage: {log: {}}")),
@@ -99,6 +100,7 @@ pub const EDITS: Table = &[
         Edit("pod: {securityContext: {runAsUser: 2000}}"),
     ),
     ("turn-on-tls", Edit("tls: {}")),
+    ("add-site", Edit("sites: [{name: eu}, {name: us}]")),
     ("suspend", Edit("suspended: true")),
 ];
 

@@ -169,6 +169,8 @@ fn repair(world: &mut World, advice: &Advice, remedy: Remedy) -> Option<bool> {
         Remedy::EmptyVolume => take(&mut volume(world, advice.member?).is_foreign),
         Remedy::ReadLogs => take(&mut volume(world, advice.member?).has_io_errors),
         Remedy::RepairBackup | Remedy::BringBackCopy => take(&mut world.tasks.bucket_is_away),
+        Remedy::CopySecret => world.carry_secrets(),
+        Remedy::CheckLink => take(&mut world.sites.are_cut_off),
         Remedy::RepairIssuer => take(&mut world.cert_manager_is_down),
         _ => return None,
     })

@@ -231,7 +231,8 @@ impl Election {
                 None
             }
             PeerState::Leading if cx.local.outlives_source(n) => {
-                cx.local.explain_older_source(n, cx.effects);
+                cx.local
+                    .explain_older_source(n.leader, n.peer_epoch, cx.effects);
                 None
             }
             // The next resend asks it again.

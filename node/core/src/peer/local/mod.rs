@@ -68,6 +68,8 @@ impl PeerConfig {
 pub struct PeerOptions {
     /// Its relation to another ensemble.
     pub standby: Standby,
+    /// True if it is a standby that calls one address, and knows none of its source's servers.
+    pub is_site: bool,
     /// True if every learner gets a snapshot ("forceSnapshotSync").
     pub forces_snapshots: bool,
     /// True if followers serve the observers ("observerMasterPort").

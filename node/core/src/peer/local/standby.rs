@@ -11,7 +11,7 @@
 //! ```
 
 use crate::limits;
-use crate::peer::effect::{Effect, Effects};
+use crate::peer::effect::{Effect, Effects, HOME};
 use crate::peer::local::Local;
 use crate::proto::election::Notification;
 use crate::zxid::{Epoch, ServerId, Time, Zxid};
@@ -62,6 +62,11 @@ impl Local {
         self.options.standby == Standby::Following
     }
 
+    /// True if it does so as a site.
+    pub(crate) fn is_site(&self) -> bool {
+        self.options.is_site && self.is_standby()
+    }
+
     /// The end of the history on disk, as a leader would show it: an epoch without transactions counts with its start.
     pub(crate) fn position(&self) -> Zxid {
         self.history.flushed().max(self.current_epoch.start())
@@ -91,10 +96,15 @@ impl Local {
     }
 
     /// Logs that, once for each such leader.
-    pub(crate) fn explain_older_source(&mut self, leader: &Notification, effects: &mut Effects) {
-        let (id, theirs, ours) = (leader.leader, leader.peer_epoch, self.current_epoch);
-        self.warn(id, format!(
-            "server {id} leads the source with epoch {theirs}, and this standby is of epoch {ours}: it does not follow. If this lasts, the source has lost data, or this server was promoted. {CURE}"
+    pub(crate) fn explain_older_source(
+        &mut self,
+        leader: ServerId,
+        theirs: Epoch,
+        effects: &mut Effects,
+    ) {
+        let (source, ours) = (source_under(leader), self.current_epoch);
+        self.warn(leader, format!(
+            "{source} with epoch {theirs}, and this standby is of epoch {ours}: it does not follow. If this lasts, the source has lost data, or this server was promoted. {CURE}"
         ), effects);
     }
 
@@ -110,9 +120,17 @@ impl Local {
             .timing
             .doubled(self.timing.connect_ms, self.slow_attempts);
         self.refused = Some((leader, now.after(pause_ms)));
+        let source = source_under(leader);
         self.warn(leader, format!(
-            "server {leader} leads the source, but lacks what this standby has at {path:?}: it does not follow. If this lasts, the source has lost data, or is another ensemble. {CURE}"
+            "{source}, but lacks what this standby has at {path:?}: it does not follow. If this lasts, the source has lost data, or is another ensemble. {CURE}"
         ), effects);
+    }
+}
+
+fn source_under(leader: ServerId) -> String {
+    match leader {
+        HOME => "home answers".into(),
+        _ => format!("server {leader} leads the source"),
     }
 }
 

@@ -281,7 +281,7 @@ impl Local {
         becomes
     }
 
-    fn mark_whole(&mut self, effects: &mut Effects) {
+    pub(crate) fn mark_whole(&mut self, effects: &mut Effects) {
         self.standing = Standing::Whole;
         if self.keeps_disk {
             effects.push(Effect::HistoryWhole);

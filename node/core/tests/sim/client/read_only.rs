@@ -15,8 +15,10 @@ impl World {
         if response.timeout_ms == 0 {
             return client.lose_session();
         }
+        // `sites::OUTAGE` checks which of them a site takes.
+        let has_sites = self.nodes.values().any(|it| it.is_site);
         assert!(
-            !self.checkers.model.sessions.contains(&response.session),
+            has_sites || !self.checkers.model.sessions.contains(&response.session),
             "a read-only server answers a global session"
         );
         client.watches.clear();

@@ -174,7 +174,7 @@ fn decide(cluster: &Cluster, observed: &Observed, from: Option<RecoverFrom>) -> 
     let in_place = observed
         .with_role(Role::Voter)
         .find(|id| Some(id.0) == source);
-    let free = all_ids().filter(|id| !former.contains(id) && !cluster.external.contains(id));
+    let free = all_ids().filter(|id| !former.contains(id) && !cluster.reserves(*id));
     let Some(first) = in_place.or(observed.choose_ids(Role::Voter, free, 1).pop()) else {
         return Verdict::Wait(Reason::NoFreeId);
     };

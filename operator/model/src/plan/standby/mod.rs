@@ -7,6 +7,7 @@
 //! The initial membership is the one that a promotion would start. It follows the manifest until then.
 
 mod resolve;
+pub(crate) mod site;
 pub(crate) mod status;
 
 use std::cmp::Reverse;
@@ -19,6 +20,7 @@ use crate::observed::standby::Position;
 use crate::observed::{Answer, Condemned, Instance, Member, Observed, State};
 use crate::wanted::cluster::Cluster;
 use crate::wanted::desired::Desired;
+use site::SiteWait;
 
 /// The concerns of a standby, by rank.
 pub(super) const CONCERNS: &[Concern] = &[
@@ -37,6 +39,7 @@ pub(super) const CONCERNS: &[Concern] = &[
     super::grow,                  // volumes are too small
     reach_source,                 // no member has a leader
     super::rest,                  // members are not ready
+    site::has_room,               // home allows fewer members
     repair::rest,                 // a member needs help
     repair::await_deletion,       // finalizers keep the claims of former members
     tls::rest,                    // certificates wait for others
@@ -114,10 +117,15 @@ fn record(observed: &Observed) -> &FollowStatus {
         .record
 }
 
-fn know_source(_: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
-    match record(observed).servers.is_empty() {
-        true => Verdict::Wait(Reason::SourceUnknown),
-        false => Verdict::Pass,
+fn know_source(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
+    let secret = cluster
+        .follow
+        .as_ref()
+        .and_then(|it| it.secret_name.clone());
+    match cluster.secret_problem.clone().zip(secret) {
+        _ if observed.home().is_some() || !record(observed).servers.is_empty() => Verdict::Pass,
+        Some((problem, name)) => Verdict::Wait(Reason::Site(SiteWait::NoSecret(problem, name))),
+        None => Verdict::Wait(Reason::SourceUnknown),
     }
 }
 
@@ -133,12 +141,16 @@ fn enlist(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
     let listed = observed.initial.clone().unwrap_or_default();
     let first = first_id(cluster.follow.as_ref(), &source(&record(observed).servers));
     let has_home = |id: &ServerId| observed.members.contains_key(id);
-    let mut free: Vec<ServerId> = (first..=SERVER_ID_MAX)
+    // Home refuses a member with any other id.
+    let allowed = observed.home().and_then(|it| zoo::site::ids(&it.ids));
+    let allowed = allowed.map(|it| u32::from(*it.start())..=u32::from(*it.end()));
+    let mut free: Vec<ServerId> = (allowed.clone().unwrap_or(first..=SERVER_ID_MAX))
         .map(ServerId)
         .filter(|id| !has_home(id) && !cluster.external.contains(id))
         .collect();
     let [voters, observers] = [Role::Voter, Role::Observer].map(|role| {
         let mut ids: Vec<ServerId> = observed.with_role(role).collect();
+        ids.retain(|id| allowed.iter().all(|it| it.contains(&id.0)));
         ids.sort_by_key(|id| Reverse((listed.role(*id).is_some(), observed.position(*id))));
         let wanted = cluster.role(role).replicas;
         ids.truncate(wanted);
@@ -167,13 +179,12 @@ fn shift(cluster: &Cluster, _: &Desired, _: &Observed) -> Verdict {
     }
 }
 
-/// Lets surplus and lost members go, but only while a voter follows the source. Otherwise theirs may be the best copy.
+/// Lets surplus and lost members go, but only while a voter follows the source. Otherwise theirs may be the best copy. A site
+/// without voters keeps no copy for anybody.
 fn dismiss(cluster: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
     let listed = observed.initial.clone().unwrap_or_default();
-    if !listed
-        .voters()
-        .any(|id| observed.healthy(id) && observed.keeps_data(id))
-    {
+    let follows = |id| observed.healthy(id) && observed.keeps_data(id);
+    if cluster.voters.replicas > 0 && !listed.voters().any(follows) {
         return Verdict::Pass;
     }
     let step = observed.members.iter().find_map(|(&id, member)| {
@@ -218,6 +229,7 @@ fn restart(_: &Cluster, desired: &Desired, observed: &Observed) -> Verdict {
 fn reach_source(_: &Cluster, _: &Desired, observed: &Observed) -> Verdict {
     let members = || observed.members.values();
     match members().any(|it| it.answer.is_some()) && !members().any(Member::serves) {
+        true if observed.home().is_some() => Verdict::Wait(Reason::Site(SiteWait::Home)),
         true => Verdict::Wait(Reason::NotFollowing),
         false => Verdict::Pass,
     }

@@ -13,13 +13,10 @@ use crate::observed::{Answer, Member, Observed, State};
 use crate::wanted::cluster::Cluster;
 
 impl Cluster {
-    /// Turns the default TLS off for a standby, because its source does not know its CA.
+    /// Turns the default TLS off for a standby that calls its source's servers, because they do not know its CA.
     pub fn fit_tls_to_source(&mut self, status: Option<&ZooKeeperEnsembleStatus>) {
-        let is_standby = match status.filter(|it| it.initial.is_some()) {
-            Some(status) => status.is_standby(),
-            None => self.follow.is_some(),
-        };
-        if is_standby {
+        let is_site = self.home.is_some() || self.site_secret(status).is_some();
+        if self.is_standby_by(status) && !is_site {
             self.tls.goal.get_or_insert_default();
         }
     }
@@ -50,6 +47,13 @@ impl Observed {
             record,
             ..Follow::default()
         });
+    }
+
+    /// Records the home of a site.
+    pub(crate) fn set_home(&mut self, cluster: &Cluster) {
+        if let Some(follow) = &mut self.follow {
+            follow.record.home.clone_from(&cluster.home);
+        }
     }
 
     /// Takes the answers of the source's voters.

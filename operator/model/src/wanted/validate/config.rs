@@ -156,7 +156,7 @@ fn is_owned(key: &str, owned: &str) -> bool {
 }
 
 /// Keys that the operator manages, and why. A name that ends in `.` stands for all keys that begin with it.
-const OWNED: [(&str, &str); 35] = [
+const OWNED: [(&str, &str); 38] = [
     ("ssl.", TLS),
     ("sslQuorum", TLS),
     ("portUnification", TLS),
@@ -180,6 +180,9 @@ const OWNED: [(&str, &str); 35] = [
     ),
     ("group.", MAJORITY),
     ("weight.", MAJORITY),
+    ("site.dir", SITES),
+    ("sites", SITES),
+    ("sites.port", SITES),
     ("dynamicConfigFile", RECONFIG),
     ("reconfigEnabled", RECONFIG),
     (
@@ -218,6 +221,7 @@ const OWNED: [(&str, &str); 35] = [
     ),
 ];
 
+const SITES: &str = "spec.sites and spec.follow connect a site and its home";
 const FOLLOW: &str = "spec.follow makes and promotes a standby";
 const SAME_PORT: &str = "all members must have the same client port";
 const SERVICE: &str = "members must listen where their Service sends clients";

@@ -11,6 +11,7 @@ mod metadata;
 mod pod;
 mod reach;
 mod schema;
+mod sites;
 mod standby;
 mod storage;
 mod take_over;
@@ -105,17 +106,15 @@ pub fn validate(ensemble: &ZooKeeperEnsemble) -> Result<Cluster, Vec<Problem>> {
     metadata::check_labels("spec", &spec.labels, &mut problems);
     metadata::check_annotations("spec", &spec.annotations, &mut problems);
     standby::check(spec, &mut problems);
+    sites::check(spec, &mut problems);
     check_node_ports(&spec.services, &mut problems);
     storage::check("spec.storage", &spec.storage, &mut problems);
     let (voters, observers) = roles(spec, &mut problems);
-    let after_node_lost = duration(
-        "spec.repair.afterNodeLost",
-        spec.repair.after_node_lost.as_deref(),
-        &mut problems,
-    );
+    let after_node_lost = spec.repair.after_node_lost.as_deref();
+    let after_node_lost = duration("spec.repair.afterNodeLost", after_node_lost, &mut problems);
     let backup = backup::check(ensemble, &mut problems);
     let take_over = take_over::check(ensemble, &mut problems);
-    let tls = tls::check(spec.tls.as_ref(), &mut problems);
+    let tls = tls::check(spec, &mut problems);
     let outside = clients::check(spec, &mut problems);
     if !problems.is_empty() {
         problems.dedup();
@@ -154,6 +153,10 @@ pub fn validate(ensemble: &ZooKeeperEnsemble) -> Result<Cluster, Vec<Problem>> {
         backup,
         restore: spec.restore.clone(),
         follow: spec.follow.clone(),
+        home: None,
+        secret_problem: None,
+        sites: spec.sites.clone(),
+        site_ids: Default::default(),
         aliases: spec.aliases.clone(),
         take_over,
         recover_from: spec.repair.recover_from.clone(),
@@ -341,33 +344,39 @@ fn check_counts(spec: &ZooKeeperEnsembleSpec, problems: &mut Vec<Problem>) {
             "2 voters with storage.ephemeral stop for good at the first restart; use 1 or 3";
         problems.push(Problem::new("spec.voters.replicas", message.into()));
     }
-    let external = spec.observers.external.len() as i64;
+    let of_sites = spec.sites.iter().map(|it| i64::from(it.max_members));
+    let external = spec.observers.external.len() as i64 + of_sites.sum::<i64>();
     if i64::from(voters) + i64::from(observers) + external > i64::from(SERVER_ID_MAX) {
         let message = format!(
             "at most {SERVER_ID_MAX} voters and observers are allowed in total, because there are no more server ids"
         );
+        let message = match spec.sites.is_empty() {
+            true => message,
+            false => format!("{message}; each site counts with its maxMembers"),
+        };
         problems.push(Problem::new("spec.observers.replicas", message));
     }
 }
 
-fn check_node_ports(
-    ServicesSpec {
-        client, observers, ..
-    }: &ServicesSpec,
-    problems: &mut Vec<Problem>,
-) {
-    for (name, service) in [("client", client), ("observers", observers)] {
-        if service.node_port.is_some() && service.type_ == ServiceKind::ClusterIP {
+fn check_node_ports(services: &ServicesSpec, problems: &mut Vec<Problem>) {
+    let all = [
+        ("client", &services.client),
+        ("observers", &services.observers),
+        ("sites", &services.sites),
+    ];
+    for (at, (name, service)) in all.iter().enumerate() {
+        let path = format!("spec.services.{name}.nodePort");
+        let Some(port) = service.node_port else {
+            continue;
+        };
+        if service.type_ == ServiceKind::ClusterIP {
             let message = "needs type: LoadBalancer or NodePort".into();
-            problems.push(Problem::new(
-                &format!("spec.services.{name}.nodePort"),
-                message,
-            ));
+            problems.push(Problem::new(&path, message));
         }
-    }
-    if client.node_port.is_some() && client.node_port == observers.node_port {
-        let message = "is also the port of services.client; choose another".into();
-        problems.push(Problem::new("spec.services.observers.nodePort", message));
+        if let Some((other, _)) = all[..at].iter().find(|it| it.1.node_port == Some(port)) {
+            let message = format!("is also the port of services.{other}; choose another");
+            problems.push(Problem::new(&path, message));
+        }
     }
 }
 

@@ -10,9 +10,19 @@ pub(super) fn check(spec: &ZooKeeperEnsembleSpec, problems: &mut Vec<Problem>) {
     let mut refuse = |field: &str, words: &str| {
         problems.push(Problem::new(&format!("spec.{field}"), words.into()));
     };
-    if follow.servers.is_empty() {
-        refuse("follow.servers", "is empty; list all voters of the source");
+    let is_site = follow.secret_name.is_some();
+    match (is_site, follow.servers.is_empty()) {
+        (false, true) => refuse(
+            "follow.servers",
+            "is empty; list all voters of the source, or name its Secret in secretName",
+        ),
+        (true, false) => refuse("follow.servers", "does not go with secretName; remove one"),
+        (true, true) | (false, false) => {}
     }
+    if is_site && follow.first_id.is_some() {
+        refuse("follow.firstId", "the Secret has the ids; remove it");
+    }
+    let has_voters = !is_site || follow.allow_promotion;
     for (id, text) in &follow.servers {
         if voter(id, text).is_none() {
             let words = format!(
@@ -22,6 +32,10 @@ pub(super) fn check(spec: &ZooKeeperEnsembleSpec, problems: &mut Vec<Problem>) {
         }
     }
     if let Some(text) = &follow.promote_at {
+        if !has_voters {
+            let words = "needs allowPromotion: true, from a time when home still runs; remove it";
+            refuse("follow.promoteAt", words);
+        }
         if text != LATEST && zxid_in(&follow.promote_at).is_none() {
             refuse(
                 "follow.promoteAt",
@@ -33,14 +47,21 @@ pub(super) fn check(spec: &ZooKeeperEnsembleSpec, problems: &mut Vec<Problem>) {
     let source = source(&follow.servers);
     let first = first_id(Some(follow), &source);
     let count = i64::from(spec.voters.replicas) + i64::from(spec.observers.replicas);
-    if source.voters().any(|id| id.0 >= first)
-        || i64::from(first) + count - 1 > SERVER_ID_MAX.into()
-    {
+    let are_too_few = i64::from(first) + count - 1 > SERVER_ID_MAX.into();
+    if !is_site && (source.voters().any(|id| id.0 >= first) || are_too_few) {
         let words = format!(
             "{count} members need ids above the source's and up to {SERVER_ID_MAX}; set another than {first}"
         );
         refuse("follow.firstId", &words);
     }
+    check_other_fields(spec, has_voters, refuse);
+}
+
+fn check_other_fields(
+    spec: &ZooKeeperEnsembleSpec,
+    has_voters: bool,
+    mut refuse: impl FnMut(&str, &str),
+) {
     let own = spec.voters.storage.as_ref().and_then(|it| it.ephemeral);
     for (field, is_set, words) in [
         (
@@ -59,13 +80,18 @@ pub(super) fn check(spec: &ZooKeeperEnsembleSpec, problems: &mut Vec<Problem>) {
             "a standby gets its data from the source",
         ),
         (
+            "sites",
+            !spec.sites.is_empty(),
+            "add them to the source, or after the promotion",
+        ),
+        (
             "takeOver",
             spec.take_over.is_some(),
             "choose one way to move in",
         ),
         (
             "storage.ephemeral",
-            own.unwrap_or(spec.storage.ephemeral),
+            has_voters && own.unwrap_or(spec.storage.ephemeral),
             "a standby needs volumes",
         ),
     ] {

@@ -3,14 +3,19 @@
 use std::time::Duration;
 
 use super::{Problem, duration};
+use crate::crd::ZooKeeperEnsembleSpec;
 use crate::crd::tls::{ClientsTls, ServersTls, TlsSpec};
 use crate::stage::{Clients, Servers, TlsStage};
-use crate::wanted::tls::Tls;
+use crate::wanted::tls::{BY_DEFAULT, Tls};
 
 /// Checks the durations and fills in the defaults.
-pub(super) fn check(spec: Option<&TlsSpec>, problems: &mut Vec<Problem>) -> Tls {
+pub(super) fn check(ensemble: &ZooKeeperEnsembleSpec, problems: &mut Vec<Problem>) -> Tls {
     let usual = Tls::default();
-    let Some(spec) = spec else { return usual };
+    let Some(spec) = &ensemble.tls else {
+        // Sites verify the voters' certificates, which an ensemble that is older than TLS lacks.
+        let goal = (!ensemble.sites.is_empty()).then_some(BY_DEFAULT);
+        return Tls { goal, ..usual };
+    };
     let mut read = |field: &str, text: &Option<String>, usual: Duration| {
         let given = duration(&format!("spec.tls.{field}"), text.as_deref(), problems);
         given.unwrap_or(usual)

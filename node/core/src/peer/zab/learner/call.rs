@@ -2,12 +2,20 @@
 
 use super::{Learner, State};
 use crate::peer::cause::LeaveCause;
-use crate::peer::effect::{Effect, Effects, Leave, LinkId};
+use crate::peer::effect::{Effect, Effects, HOME, Leave, LinkId};
 use crate::peer::local::{Context, Local};
 use crate::proto::quorum::{LearnerInfo, Packet};
 use crate::zxid::{ServerId, Time};
 
 impl Learner {
+    /// The learner of a site whose call is being answered.
+    pub(crate) fn of_home(cx: &Context<'_>, link: LinkId) -> Self {
+        Self {
+            state: State::AwaitingLeaderInfo { since: cx.now },
+            ..Self::new(cx, HOME, link, cx.now)
+        }
+    }
+
     pub(crate) fn close(&self, effects: &mut Effects) {
         effects.push(Effect::CloseLink(self.link));
         self.search.close(effects);
@@ -111,6 +119,7 @@ impl Learner {
     fn upstream(&self) -> String {
         match self.relay {
             Some(id) => format!("observer master {id}"),
+            None if self.leader == HOME => "home".into(),
             None => format!("leader {}", self.leader),
         }
     }
@@ -144,7 +153,7 @@ impl Learner {
         if self.calls_until <= again || !local.reaches(self.leader) {
             return Err(Leave::Look(
                 LeaveCause::Unreachable,
-                format!("can't connect to leader {}", self.leader),
+                format!("can't connect to {}", self.upstream()),
             ));
         }
         self.answers_by = self.calls_until;

@@ -109,7 +109,16 @@ pub(crate) struct Learner {
 impl Learner {
     pub(crate) fn start(cx: &mut Context<'_>, leader: ServerId, link: LinkId) -> Self {
         let at = cx.now.after(relays::delay_ms(cx.local));
-        let mut learner = Self {
+        let mut learner = Self::new(cx, leader, link, at);
+        if at == cx.now {
+            learner.dial(cx, link);
+        }
+        learner
+    }
+
+    /// A learner that makes its first call `at` this time.
+    fn new(cx: &Context<'_>, leader: ServerId, link: LinkId, at: Time) -> Self {
+        Self {
             leader,
             observer: cx.local.only_observes(),
             link,
@@ -132,11 +141,7 @@ impl Learner {
             config: None,
             ask_all: false,
             dialect: Dialect::APACHE,
-        };
-        if at == cx.now {
-            learner.dial(cx, link);
         }
-        learner
     }
 
     pub(crate) fn link(&self) -> LinkId {

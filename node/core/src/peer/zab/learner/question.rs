@@ -36,6 +36,13 @@ impl Learner {
         if cx.local.is_whole() {
             return Ok(());
         }
+        // No leader has ever counted a site's promise or ack, so it has forgotten nothing that matters.
+        if cx.local.is_site() {
+            if cx.local.history.is_durable_to(self.needed) {
+                cx.local.mark_whole(cx.effects);
+            }
+            return Ok(());
+        }
         self.ask(cx);
         let votes_from = cx.local.votes_from;
         let has_quorum = matches!(self.question, Question::Answered(at) if at >= votes_from);

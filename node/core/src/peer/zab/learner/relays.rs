@@ -160,7 +160,8 @@ impl Learner {
 
 /// True if a master can stand in for the leader. Only the leader can give a server its vote.
 pub(super) fn may_use_relay(local: &Local) -> bool {
-    local.only_observes() && !local.configs.is_voter(local.my_id)
+    // A site has no choice among the servers.
+    local.only_observes() && !local.configs.is_voter(local.my_id) && !local.is_site()
 }
 
 /// True if this observer is to serve behind a master.

@@ -1,0 +1,147 @@
+//! A link that is idle, cut or narrow. The times are reported, and not judged.
+
+use std::io::{BufRead, BufReader};
+use std::net::SocketAddr;
+use std::process::{Command, Stdio};
+use std::thread::sleep;
+use std::time::Duration;
+
+use anyhow::{Context, Result, ensure};
+use e2e::config::loopback;
+use e2e::mix::Mix;
+use e2e::paced::{self, Paced};
+use e2e::prometheus::Stack;
+use e2e::report::say;
+use e2e::{needs, tools};
+use serde_json::json;
+
+use super::observers;
+use super::pair::{IDLE, Pair, REGIONS, Side, with_pair};
+
+#[test]
+fn an_idle_link_stays_and_kazoo_reads_while_it_is_cut() -> Result<()> {
+    let python = tools::python()?;
+    with_pair("a site without its link", observers(1), |pair| {
+        let address = pair.site.at_rest()?[0].to_string();
+        let mut command = Command::new(python);
+        let command = command.args(["-u", "-c", READER, &address]);
+        let mut reader = command.stdout(Stdio::piped()).spawn()?;
+        let mut lines = BufReader::new(reader.stdout.take().context("no pipe")?).lines();
+        let mut expect = |words: &str| {
+            let line = lines.next().transpose()?;
+            ensure!(line.as_deref() == Some(words), "{line:?} is not {words:?}");
+            Ok(())
+        };
+        expect("CONNECTED kept")?;
+        let calls = pair.relay.calls();
+        sleep(IDLE + Duration::from_secs(1));
+        ensure!(
+            pair.relay.calls() == calls,
+            "an idle connection was dropped"
+        );
+        pair.cut(true)?;
+        expect("CONNECTED_RO kept")?;
+        pair.cut(false)?;
+        expect("CONNECTED kept")?;
+        ensure!(reader.wait()?.success(), "its session has ended");
+        Ok(())
+    })
+}
+
+#[test]
+fn a_narrow_or_cut_link_spares_home_and_fires_one_alert() -> Result<()> {
+    needs::long()?;
+    // There is no network in a lab.
+    tools::prometheus()?;
+    tools::alertmanager()?;
+    with_pair("a site's narrow link", observers(2), |pair| {
+        let (home, site) = (pair.home.at_rest()?, pair.site.at_rest()?);
+        measure("reads at the site", Mix::Set(0), &site)?;
+        measure_home(pair, &home)?;
+        pair.wait_state("InSync")?;
+
+        let stack = Stack::start()?;
+        scrape(&stack, "home", &pair.home)?;
+        scrape(&stack, "site", &pair.site)?;
+        for (is_cut, status) in [(true, "firing"), (false, "resolved")] {
+            pair.cut(is_cut)?;
+            for side in ["home", "site"] {
+                stack.wait_page(side, ALERT, status)?;
+            }
+        }
+        let pages = [stack.pages("home"), stack.pages("site")].concat();
+        ensure!(pages.iter().all(|it| it.alert == ALERT), "{pages:#?}");
+        stack.passed()
+    })
+}
+
+/// The conditions take turns, so that a change of the machine's mood hits all.
+fn measure_home(pair: &mut Pair, home: &[SocketAddr]) -> Result<()> {
+    for _ in 0..3 {
+        pair.wait_state("InSync")?;
+        measure("writes at home, 50 Mbit/s", Mix::Set(100), home)?;
+        pair.cut(true)?;
+        measure("writes at home, link cut", Mix::Set(100), home)?;
+        pair.cut(false)?;
+        pair.site.at_rest()?;
+        pair.set_link("regions,mbit=1")?;
+        measure("writes at home, 1 Mbit/s", Mix::Set(100), home)?;
+        let site = pair.site.status()?["sites"][0].take();
+        ensure!(
+            site["state"] != "InSync" || site["lag"].as_u64() > Some(0),
+            "the link is wide enough: {site}"
+        );
+        pair.set_link(REGIONS)?;
+        pair.site.wait("no lag", |it| it["sites"][0]["lag"] == 0)?;
+    }
+    Ok(())
+}
+
+fn measure(what: &str, mix: Mix, addresses: &[SocketAddr]) -> Result<()> {
+    let load = Paced {
+        rate: 1000,
+        connections: 12,
+        mix,
+    };
+    let (warm_up, time) = (Duration::from_secs(1), Duration::from_secs(10));
+    let outcome = paced::run(load, addresses, warm_up, time, || {})?;
+    let [median, p99] = [0.5, 0.99].map(|it| Duration::from_nanos(outcome.latency.quantile(it)));
+    say(format!("{what}: median {median:.2?}, p99 {p99:.2?}"));
+    ensure!(
+        outcome.failed == 0,
+        "{} requests have failed",
+        outcome.failed
+    );
+    Ok(())
+}
+
+fn scrape(stack: &Stack, name: &str, side: &Side) -> Result<()> {
+    let mut targets = vec![json!({"targets": [side.http], "labels": {"job": name}})];
+    for id in side.operator.pids()?.into_keys() {
+        let port = side
+            .operator
+            .metrics_port(id)
+            .context("no port for metrics")?;
+        let labels = json!({"job": "members", "namespace": "local", "ensemble": name, "member": id.to_string()});
+        targets.push(json!({"targets": [loopback(port)], "labels": labels}));
+    }
+    stack.set_targets(name, &targets)
+}
+
+const ALERT: &str = "ZooKeeperSiteBehind";
+/// Prints the state in which it can read, whenever that is the next one. It fails if it has lost its session.
+const READER: &str = r#"
+import sys, time
+from kazoo.client import KazooClient
+zk = KazooClient(sys.argv[1], timeout=30, read_only=True, connection_retry={"max_tries": -1, "max_delay": 0.5})
+zk.start()
+zk.create("/kept", b"kept")
+session, end = zk.client_id, time.time() + 60
+for state in ["CONNECTED", "CONNECTED_RO", "CONNECTED"]:
+    while zk.client_state != state:
+        assert time.time() < end, zk.client_state
+        time.sleep(0.05)
+    print(state, zk.get("/kept")[0].decode())
+assert zk.client_id == session
+zk.stop()
+"#;

@@ -1,0 +1,37 @@
+//! A site is a standby that knows one address of its source, its home, and takes no part in elections. Whichever voter answers there
+//! serves it: a follower as an observer master, the leader as it serves any observer.
+//!
+//! ```text
+//!   site ──call──► one address ──► any voter that serves ──screen──► its relay, or its learners
+//! ```
+//!
+//! `call` is the site's side. `screen` is home's, and relies on nothing that the site says.
+
+pub(super) mod call;
+pub(super) mod screen;
+
+use bytes::Bytes;
+
+use crate::proto::CONFIG_NODE;
+use crate::proto::client::{OpCode, Request};
+
+/// True if a request could change the membership. That includes the node with its text, which a server reads when it starts.
+pub(crate) fn changes_membership(op: i32, body: &Bytes) -> bool {
+    match OpCode::from_number(op) {
+        Some(OpCode::Reconfig) => true,
+        Some(op @ (OpCode::SetData | OpCode::SetAcl | OpCode::Restore | OpCode::Multi)) => {
+            Request::decode(op, body.clone()).is_ok_and(|it| writes_config(&it))
+        }
+        _ => false,
+    }
+}
+
+fn writes_config(request: &Request) -> bool {
+    match request {
+        Request::Multi(all) => all.iter().any(writes_config),
+        Request::SetData { path, .. }
+        | Request::SetAcl { path, .. }
+        | Request::Restore { path, .. } => path == CONFIG_NODE,
+        _ => false,
+    }
+}

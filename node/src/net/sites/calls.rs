@@ -1,0 +1,170 @@
+//! A site's calls to its home. Each reads the files in `site.dir` anew, so a new key, CA or address needs no restart.
+
+use std::io::{self, ErrorKind};
+use std::path::Path;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use bytes::BytesMut;
+use node_core::limits;
+use node_core::peer::effect::{Input, LinkId};
+use tokio::task::spawn_blocking;
+use tokio::time::timeout;
+use tokio_rustls::TlsConnector;
+use zoo::site::{Hello, Reception, Reply};
+
+use super::{read_line, send_line};
+use crate::config::site::SiteFiles;
+use crate::inbox::{Message, Report};
+use crate::net::quorum::{self, Arrived};
+use crate::net::wire::Wire;
+use crate::shared::Shared;
+
+/// Opens the connection from which this server learns.
+pub(crate) async fn dial(link: LinkId, shared: Arc<Shared>, report: Report) {
+    let learn = async {
+        let mut call = Call::begin(&shared).await?;
+        let reply = call.say_hello(&shared, true).await?;
+        let is_admitted = reply.reception.is_admitted().then_some(call);
+        is_admitted.ok_or_else(|| io::Error::other(reply.to_string()))
+    };
+    match learn.await {
+        Ok(Call { wire, input, .. }) => {
+            let arrived = Arrived {
+                packets: Vec::new(),
+                input,
+            };
+            quorum::run(link, wire, arrived, shared, report).await;
+        }
+        Err(error) => {
+            // `keep_in_touch` fails for the same reason, and logs it once.
+            tracing::debug!(%error, "cannot learn from home");
+            report.send(Message::Peer(Input::LinkDown(link)));
+        }
+    }
+}
+
+/// Tells home this server's progress, and learns home's, for ever.
+pub(crate) async fn keep_in_touch(shared: Arc<Shared>) {
+    loop {
+        if let Err(error) = exchange_lines(&shared).await {
+            let cause = error.get_ref().and_then(|it| it.downcast_ref());
+            let reception = match cause {
+                Some(rustls::Error::InvalidCertificate(_)) => Reception::Untrusted,
+                _ => Reception::Unreachable,
+            };
+            note(&shared, reception.into(), Some(&error));
+        }
+        tokio::time::sleep(REPORT_EVERY).await;
+    }
+}
+
+/// Returns when home ends the exchange, or when the files have changed and must be tried.
+async fn exchange_lines(shared: &Arc<Shared>) -> io::Result<()> {
+    let mut call = Call::begin(shared).await?;
+    loop {
+        let reply = call.say_hello(shared, false).await?;
+        note(shared, reply, None);
+        if !reply.reception.is_admitted() {
+            return Ok(());
+        }
+        tokio::time::sleep(REPORT_EVERY).await;
+        if read_files(shared).await? != call.files {
+            return Ok(());
+        }
+    }
+}
+
+fn note(shared: &Shared, reply: Reply, error: Option<&io::Error>) {
+    let applied = shared.replica.read().last_zxid();
+    if !shared.home.lock().note(Instant::now(), reply, applied) {
+        return;
+    }
+    let error = error.map(tracing::field::display);
+    let problem = match reply.reception {
+        Reception::Welcome => return tracing::info!("in contact with home"),
+        Reception::Outdated => "home has newer files for this site; copy its Secret again",
+        Reception::Refused => {
+            "home refuses this server: the site was removed, or has another key or other server ids. Copy its Secret again"
+        }
+        Reception::Untrusted => {
+            "home's certificate is not trusted: it has a new CA, or the address leads elsewhere. Copy the site's Secret again"
+        }
+        Reception::Busy => "home has no leader",
+        Reception::Unreachable | Reception::Pending => {
+            "cannot reach home; check its address, and the network in between"
+        }
+    };
+    tracing::warn!(error, "{problem}");
+}
+
+/// A connection to home, with the files that it was made from.
+struct Call {
+    wire: Wire,
+    input: BytesMut,
+    files: SiteFiles,
+}
+
+impl Call {
+    async fn begin(shared: &Arc<Shared>) -> io::Result<Self> {
+        let files = read_files(shared).await?;
+        let (config, name) = files.tls().map_err(io::Error::other)?;
+        let connector = TlsConnector::from(config);
+        // Each call begins at another address, so that a dead one does not hold up all.
+        let mut addresses = files.addresses.clone();
+        let turn = shared.home.lock().next_turn();
+        addresses.rotate_left(turn % files.addresses.len());
+        let mut failure = ErrorKind::NotFound.into();
+        for (host, port) in addresses {
+            let connect = async {
+                let stream = crate::net::call(&shared.addresses, None, &host, port).await?;
+                crate::net::guard(&stream, shared.patience(limits::LEADER_UNACKNOWLEDGED_MS))?;
+                connector.connect(name.clone(), stream).await
+            };
+            match timeout(CONNECT_TIME, connect)
+                .await
+                .unwrap_or_else(|it| Err(it.into()))
+            {
+                Ok(stream) => {
+                    let (wire, input) = (Wire::Tls(Box::new(stream.into())), BytesMut::new());
+                    return Ok(Self { wire, input, files });
+                }
+                Err(error) => failure = error,
+            }
+        }
+        Err(failure)
+    }
+
+    async fn say_hello(&mut self, shared: &Shared, learns: bool) -> io::Result<Reply> {
+        let (id, serves) = {
+            let status = shared.status.lock();
+            (status.my_id, status.serving)
+        };
+        let hello = Hello {
+            learns,
+            id: u8::try_from(id.0).map_err(|_| io::Error::other("myid is above 255"))?,
+            edition: self.files.edition.clone(),
+            progress: shared.home.lock().contact(Instant::now(), serves).progress,
+        };
+        let exchange = async {
+            send_line(&mut self.wire, hello).await?;
+            read_line(&mut self.wire, &mut self.input, Reply::parse).await
+        };
+        timeout(ANSWER_TIME, exchange).await?
+    }
+}
+
+async fn read_files(shared: &Shared) -> io::Result<SiteFiles> {
+    let dir = shared.config.site_dir().map(Path::to_owned);
+    let dir = dir.expect("only a site calls home");
+    spawn_blocking(move || SiteFiles::read(&dir))
+        .await?
+        .map_err(io::Error::other)
+}
+
+/// Also keeps the connection from being idle, which load balancers and NAT would end.
+const REPORT_EVERY: Duration = Duration::from_secs(1);
+/// For TCP and TLS: three round trips around the world, and a lost packet. TCP's own retries get rare, and would miss the link's return.
+const CONNECT_TIME: Duration = Duration::from_secs(3);
+/// On a full link, a line waits behind the writes in each router's queue.
+const ANSWER_TIME: Duration = Duration::from_secs(8);

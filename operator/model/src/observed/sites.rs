@@ -1,0 +1,101 @@
+//! The facts about sites on both sides, and the lines of `zoo.cfg` that they need.
+
+use std::collections::BTreeMap;
+
+use zoo::site::{Admission, HomeContact, Reception, SITE_DIR};
+
+use super::{Answer, Observed, State};
+use crate::crd::sites::{Home, SiteSpec, SiteStatus};
+use crate::membership::Role;
+
+/// The way to a home, and its memory of the sites.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Sites {
+    /// The address for a site that names none; `None` while a load balancer has none.
+    pub address: Option<String>,
+    /// A host name that the certificates of all voters have.
+    pub server_name: String,
+    /// The sites in the last status.
+    pub records: Vec<SiteStatus>,
+}
+
+impl Sites {
+    /// The address that a site is to call. The one on record bridges a gap, in which all sites would be told to fetch a new Secret.
+    pub(crate) fn address_of(&self, site: &SiteSpec) -> Option<String> {
+        let recorded = || self.record(&site.name)?.address.clone();
+        site.address
+            .clone()
+            .or(self.address.clone())
+            .or_else(recorded)
+    }
+
+    pub(crate) fn record(&self, name: &str) -> Option<&SiteStatus> {
+        self.records.iter().find(|it| it.name == name)
+    }
+}
+
+impl Observed {
+    /// The home of a site; `None` after its promotion, and for any other ensemble.
+    pub fn home(&self) -> Option<&Home> {
+        self.standby()?.record.home.as_ref()
+    }
+
+    pub(crate) fn admission(&self, site: &str) -> Option<&Admission> {
+        self.certificates.sites.iter().find(|it| it.name == site)
+    }
+
+    /// The value of `sites` in `zoo.cfg`, which only voters get. It is no part of a template, so a site comes and goes without a
+    /// restart.
+    pub fn admitted_sites(&self, role: Role) -> Option<String> {
+        let sites = self
+            .certificates
+            .sites
+            .iter()
+            .filter(|_| role == Role::Voter);
+        let entries = sites.map(ToString::to_string);
+        entries.reduce(|all, one| format!("{all},{one}"))
+    }
+
+    /// Adds the keys of a site's member, whose Secret's files are in `dir`. They end with the promotion.
+    pub fn add_site_keys(&self, dir: &str, keys: &mut BTreeMap<String, String>) {
+        if self.home().is_some() {
+            keys.insert(SITE_DIR.into(), dir.into());
+            for (key, value) in SITE_DEFAULTS {
+                keys.entry(key.into()).or_insert(value.into());
+            }
+        }
+    }
+
+    /// What the members of a site say about their home.
+    pub(crate) fn home_contacts(&self) -> impl Iterator<Item = HomeContact> + Clone {
+        self.members
+            .values()
+            .filter_map(|it| it.answer.as_ref()?.home)
+    }
+
+    /// The same as answers of a standby's source, because this operator never calls home.
+    pub(crate) fn answers_of_home(&self) -> Option<Vec<Answer>> {
+        let answer = |HomeContact { reply, .. }| {
+            let state = match reply.reception {
+                Reception::Welcome | Reception::Outdated => State::Leader,
+                // A home that locks the site out runs, and one that nobody has called yet may.
+                Reception::Refused | Reception::Untrusted | Reception::Pending => State::Follower,
+                Reception::Busy | Reception::Unreachable => return None,
+            };
+            Some(Answer {
+                state,
+                zxid: reply.zxid,
+                ..Answer::default()
+            })
+        };
+        self.home()?;
+        Some(self.home_contacts().filter_map(answer).collect())
+    }
+}
+
+const SITE_DEFAULTS: [(&str, &str); 2] = [
+    // Clients that allow it go on reading while the link is down.
+    ("readonlymode.enabled", "true"),
+    // A long link stalls now and then, and a site has nobody else to turn to.
+    ("minSilenceMs", "4000"),
+];

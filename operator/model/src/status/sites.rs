@@ -1,0 +1,242 @@
+//! `status.sites`. Both sides judge a site by the same reports of its members: home has them from the voters, and the site first hand.
+//!
+//! No message has a figure that changes under load, because each change of one is written to the cluster at once.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use zoo::site::{HomeContact, Progress, Reception, Visit};
+
+use super::Now;
+use crate::advice::{Advice, Cause, Remedy};
+use crate::crd::ZooKeeperEnsembleStatus;
+use crate::crd::sites::{Home, SiteSpec, SiteState, SiteStatus, ids_text};
+use crate::crd::status::Finding;
+use crate::observed::Observed;
+use crate::wanted::cluster::Cluster;
+
+/// The sites of a home, or a site itself.
+pub(super) fn status(cluster: &Cluster, observed: &Observed, now: Now) -> Vec<SiteStatus> {
+    match observed.home() {
+        Some(home) => vec![at_site(cluster, observed, home, now)],
+        None => Vec::from_iter(
+            cluster
+                .sites
+                .iter()
+                .map(|it| at_home(cluster, observed, it, now)),
+        ),
+    }
+}
+
+/// The column of `kubectl get`.
+pub(super) fn column(sites: &[SiteStatus]) -> Option<String> {
+    let each = sites
+        .iter()
+        .map(|it| format!("{}: {}", it.name, it.figures()));
+    each.reduce(|all, one| format!("{all}; {one}"))
+}
+
+/// Adds the condition about sites in trouble. At a site, it also explains why no client that writes can connect.
+pub(super) fn amend(observed: &Observed, sites: &[SiteStatus], facts: &mut Vec<Finding>) {
+    let troubled = || sites.iter().filter(|it| it.state.is_trouble());
+    let Some(first) = troubled().next() else {
+        return;
+    };
+    let reason = match first.state {
+        SiteState::Behind => "SiteBehind",
+        SiteState::NotFollowing => "SiteNotFollowing",
+        SiteState::NeedsSecret => "SiteNeedsSecret",
+        SiteState::NoContact | SiteState::InSync | SiteState::Waiting => "SiteNoContact",
+    };
+    let words = Vec::from_iter(troubled().map(finding)).join("; ");
+    for fact in facts.iter_mut().filter(|_| observed.home().is_some()) {
+        if let ("Available", false, "NoLeader", _) = fact {
+            *fact = ("Available", false, reason, words.clone());
+        }
+    }
+    facts.push((SITE_TROUBLE, true, reason, words));
+}
+
+pub(super) fn advice(sites: &[SiteStatus]) -> impl Iterator<Item = Advice> {
+    sites.iter().filter_map(|site| {
+        let (cause, remedy) = match site.state {
+            SiteState::InSync | SiteState::Waiting => return None,
+            SiteState::NeedsSecret => (Cause::SiteNeedsSecret, Remedy::CopySecret),
+            SiteState::NoContact | SiteState::Behind => (Cause::SiteBehind, Remedy::CheckLink),
+            SiteState::NotFollowing => (Cause::SiteBehind, Remedy::ReadLogs),
+        };
+        let advice = Advice::new(cause, finding(site)).about(&site.secret_name);
+        Some(advice.offer(&[remedy]))
+    })
+}
+
+/// Clears the fields that change all the time.
+pub(super) fn drop_progress(status: &mut ZooKeeperEnsembleStatus) {
+    status.summary.sites = None;
+    for site in &mut status.sites {
+        (site.lag, site.last_contact, site.complete_until) = (None, None, None);
+    }
+}
+
+fn finding(site: &SiteStatus) -> String {
+    format!("site {}: {}", site.name, site.message)
+}
+
+/// One member's last report.
+#[derive(Clone, Copy)]
+struct Reading {
+    /// The time since the contact.
+    age: Duration,
+    /// Its progress, as of now.
+    progress: Progress,
+}
+
+fn at_home(cluster: &Cluster, observed: &Observed, site: &SiteSpec, now: Now) -> SiteStatus {
+    let visits = last_visits(observed, &site.name);
+    let reading = |visit: &&Visit| Reading {
+        age: Duration::from_millis(visit.age_ms),
+        progress: Progress {
+            behind_ms: visit.hello.progress.behind_ms.saturating_add(visit.age_ms),
+            ..visit.hello.progress
+        },
+    };
+    let before = observed.sites.record(&site.name);
+    let mut status = SiteStatus {
+        name: site.name.clone(),
+        secret_name: site.secret_name(&cluster.name),
+        address: observed.sites.address_of(site),
+        ids: cluster.site_ids.get(&site.name).map(ids_text),
+        ..measured(before, &Vec::from_iter(visits.iter().map(reading)), now)
+    };
+    let wanted = observed.admission(&site.name).map(|it| &it.edition);
+    let current = visits.iter().filter(|it| reading(it).age <= PATIENCE);
+    // One member with an old Secret is enough to hold up a change of the CA.
+    let oldest = current
+        .map(|it| &it.hello.edition)
+        .max_by_key(|it| Some(*it) != wanted);
+    status.edition = oldest.cloned().or(status.edition);
+    let is_outdated = status.edition.is_some() && status.edition.as_ref() != wanted;
+    let (state, words) = match status.state {
+        _ if cluster.suspended => (SiteState::Waiting, "home is suspended"),
+        _ if status.ids.is_none() => (SiteState::Waiting, NO_IDS),
+        _ if status.address.is_none() => (SiteState::Waiting, NO_ADDRESS),
+        SiteState::Waiting => (
+            SiteState::Waiting,
+            "it has never called; copy its Secret there",
+        ),
+        SiteState::NoContact if is_outdated => (SiteState::NeedsSecret, SILENT_AND_OUTDATED),
+        SiteState::InSync if is_outdated => (SiteState::NeedsSecret, OUTDATED),
+        _ => return status,
+    };
+    (status.state, status.message) = (state, words.into());
+    status
+}
+
+/// The newest line of each member of a site, whichever server has it.
+fn last_visits<'a>(observed: &'a Observed, site: &str) -> Vec<&'a Visit> {
+    let answers = observed.members.values().flat_map(|it| &it.answer);
+    let mut newest: BTreeMap<u8, &Visit> = BTreeMap::new();
+    for visit in answers
+        .flat_map(|it| &it.visits)
+        .filter(|it| it.site == site)
+    {
+        let known = newest.entry(visit.hello.id).or_insert(visit);
+        *known = std::cmp::min_by_key(*known, visit, |it| it.age_ms);
+    }
+    newest.into_values().collect()
+}
+
+fn at_site(cluster: &Cluster, observed: &Observed, home: &Home, now: Now) -> SiteStatus {
+    let contacts = observed.home_contacts();
+    let reading = |it: HomeContact| {
+        let (age, progress) = (Duration::from_millis(it.age_ms?), it.progress);
+        Some(Reading { age, progress })
+    };
+    let readings = Vec::from_iter(contacts.clone().filter_map(reading));
+    let secret = cluster
+        .follow
+        .as_ref()
+        .and_then(|it| it.secret_name.clone());
+    let mut status = SiteStatus {
+        name: home.site.clone(),
+        secret_name: secret.unwrap_or_default(),
+        address: Some(home.address.clone()),
+        ids: Some(home.ids.clone()),
+        edition: Some(home.edition.clone()),
+        ..measured(observed.sites.record(&home.site), &readings, now)
+    };
+    let has = |reception| contacts.clone().any(|it| it.reply.reception == reception);
+    let is_idle = cluster.suspended || cluster.voters.replicas + cluster.observers.replicas == 0;
+    let (state, words) = match (status.state, &cluster.secret_problem) {
+        _ if is_idle => (SiteState::Waiting, "no member is meant to run"),
+        _ if has(Reception::Refused) => (SiteState::NeedsSecret, REFUSED),
+        _ if has(Reception::Untrusted) => (SiteState::NeedsSecret, UNTRUSTED),
+        (SiteState::Waiting, _) if has(Reception::Unreachable) => (SiteState::NoContact, SILENT),
+        (SiteState::InSync, Some(problem)) => (SiteState::NeedsSecret, problem.as_str()),
+        (SiteState::InSync, None) if has(Reception::Outdated) => (SiteState::NeedsSecret, OUTDATED),
+        _ => return status,
+    };
+    (status.state, status.message) = (state, words.into());
+    status
+}
+
+/// The figures of a site, and the state that follows from them alone.
+fn measured(before: Option<&SiteStatus>, readings: &[Reading], now: Now) -> SiteStatus {
+    let before = before.cloned().unwrap_or_default();
+    let ago = |time: Duration| Now::from_second(now.checked_sub(time).ok()?.as_second()).ok();
+    let heard = readings.iter().filter_map(|it| ago(it.age)).max().map(Time);
+    let last_contact = heard.max(before.last_contact.clone());
+    let current = || {
+        readings
+            .iter()
+            .filter(|it| it.age <= PATIENCE)
+            .map(|it| it.progress)
+    };
+    // A member that is still loading its first snapshot holds back nobody's reads.
+    let serving = || current().filter(|it| it.serves);
+    let behind = serving()
+        .map(|it| Duration::from_millis(it.behind_ms))
+        .max();
+    // Servers forget at a restart, and the record is only written now and then.
+    let is_unknown = readings.is_empty() && last_contact >= ago(PATIENCE + RECORD_AGE).map(Time);
+    let (state, words) = match behind {
+        _ if last_contact.is_none() => (SiteState::Waiting, "it has not reached home yet"),
+        _ if is_unknown && before.state == SiteState::InSync => return before,
+        None if current().next().is_none() => (SiteState::NoContact, SILENT),
+        None => (SiteState::NotFollowing, NOT_FOLLOWING),
+        Some(behind) if behind > PATIENCE => (SiteState::Behind, BEHIND),
+        Some(_) => (SiteState::InSync, "it serves, and keeps up"),
+    };
+    SiteStatus {
+        state,
+        message: words.into(),
+        members: serving().count() as i32,
+        lag: serving()
+            .map(|it| i64::try_from(it.lag).unwrap_or(i64::MAX))
+            .max(),
+        last_contact,
+        complete_until: behind
+            .and_then(ago)
+            .map(Time)
+            .or(before.complete_until.clone()),
+        ..before
+    }
+}
+
+pub(super) const SITE_TROUBLE: &str = "SiteTrouble";
+/// Members report every second, and need a few to find another voter.
+const PATIENCE: Duration = Duration::from_secs(15);
+const RECORD_AGE: Duration = Duration::from_secs(super::PROGRESS_EVERY_S as u64);
+const SILENT: &str = "its members and home do not hear each other";
+const BEHIND: &str =
+    "its data is more than 15 s old, because the link or its members are slower than the writes";
+const NOT_FOLLOWING: &str =
+    "its members reach home, but none serves: they are catching up, or home has lost data";
+const OUTDATED: &str = "it still works, but home has a newer Secret for it";
+const SILENT_AND_OUTDATED: &str = "it is not heard, and home has a newer Secret for it";
+const REFUSED: &str = "home refuses it, because it was removed there, or has another Secret";
+const UNTRUSTED: &str = "it does not trust home's certificate, because home has another CA";
+const NO_ADDRESS: &str =
+    "its Secret waits for an address; the load balancer has none yet, and spec.sites names none";
+const NO_IDS: &str = "no range of server ids is free for it; lower its maxMembers";

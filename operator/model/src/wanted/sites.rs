@@ -1,0 +1,147 @@
+//! The changes that sites make to a manifest: at home, the server ids of each; at a site, all that its Secret says.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
+
+use crate::crd::ZooKeeperEnsembleStatus;
+use crate::crd::sites::{Home, SiteSpec};
+use crate::membership::{SERVER_ID_MAX, ServerId};
+use crate::wanted::cluster::Cluster;
+
+impl Cluster {
+    /// True if no new member may get this id, because a server elsewhere has it. Sessions are numbered by it.
+    pub(crate) fn reserves(&self, id: ServerId) -> bool {
+        let has_it =
+            |ids: &RangeInclusive<u8>| u8::try_from(id.0).is_ok_and(|it| ids.contains(&it));
+        self.external.contains(&id) || self.site_ids.values().any(has_it)
+    }
+
+    /// Gives each site its ids. Those on record stay, so that one site's coming and going changes no other's Secret.
+    pub(crate) fn place_sites(&mut self, status: Option<&ZooKeeperEnsembleStatus>) {
+        let recorded = |site: &SiteSpec| {
+            let record = status?.sites.iter().find(|it| it.name == site.name)?;
+            Some((site.name.clone(), zoo::site::ids(record.ids.as_ref()?)?))
+        };
+        self.site_ids = self.sites.iter().filter_map(recorded).collect();
+        let members = status.iter().flat_map(|it| &it.members).map(|it| it.id);
+        let taken: BTreeSet<u32> = members.collect();
+        for site in self.sites.clone() {
+            let (before, count) = (self.site_ids.remove(&site.name), site.max_members as usize);
+            let is_free =
+                |id: u8| !taken.contains(&id.into()) && !self.reserves(ServerId(id.into()));
+            let ids = match before {
+                Some(same) if same.len() == count => Some(same),
+                // A site that cannot grow goes on as it is.
+                before => best_range(count, before.as_ref(), is_free).or(before),
+            };
+            self.site_ids.extend(ids.map(|it| (site.name, it)));
+        }
+    }
+
+    /// The name of the Secret that this ensemble is to read, because it is a site or about to become one.
+    pub fn site_secret(&self, status: Option<&ZooKeeperEnsembleStatus>) -> Option<&str> {
+        let name = self.follow.as_ref()?.secret_name.as_deref();
+        name.filter(|_| self.is_standby_by(status))
+    }
+
+    /// Takes what that Secret says, or why it cannot be used.
+    pub fn set_home(&mut self, read: Result<Home, String>) {
+        (self.home, self.secret_problem) = (read.clone().ok(), read.err());
+    }
+
+    /// Fills in what a site leaves to its home. The record stands in for a Secret that is gone, and outlasts a promotion.
+    pub fn join_home(&mut self, status: Option<&ZooKeeperEnsembleStatus>) {
+        let is_standby = self.is_standby_by(status);
+        let follows_servers = self.follow.iter().any(|it| it.secret_name.is_none());
+        let recorded = status.and_then(|it| it.follow.as_ref()?.home.clone());
+        self.home = (self.home.take().or(recorded)).filter(|_| !(is_standby && follows_servers));
+        for (key, value) in self.home.iter().flat_map(|it| &it.settings) {
+            for role in [&mut self.voters, &mut self.observers] {
+                role.config.entry(key.clone()).or_insert(value.clone());
+            }
+        }
+        let has_voters = match &self.follow {
+            Some(follow) => follow.secret_name.is_none() || follow.allow_promotion,
+            None => status
+                .iter()
+                .flat_map(|it| &it.initial)
+                .all(|it| !it.voters.is_empty()),
+        };
+        if is_standby && !has_voters {
+            self.voters.replicas = 0;
+        }
+    }
+
+    /// True for a standby before its promotion, as far as that is known without a look at the members.
+    pub(crate) fn is_standby_by(&self, status: Option<&ZooKeeperEnsembleStatus>) -> bool {
+        match status.filter(|it| it.initial.is_some()) {
+            Some(status) => status.is_standby(),
+            None => self.follow.is_some(),
+        }
+    }
+
+    /// The settings that its sites must share.
+    pub(crate) fn settings_for_sites(&self) -> BTreeMap<String, String> {
+        let mut settings = self.voters.config.clone();
+        settings.retain(|key, _| SHARED_KEYS.contains(&key.as_str()));
+        settings
+    }
+}
+
+/// The free range that keeps most of the ids from `before`, whose members would have to be replaced. Among equals the highest,
+/// because home's own members count from 1.
+fn best_range(
+    count: usize,
+    before: Option<&RangeInclusive<u8>>,
+    is_free: impl Fn(u8) -> bool,
+) -> Option<RangeInclusive<u8>> {
+    let all = Vec::from_iter(1..=SERVER_ID_MAX as u8);
+    let free = all
+        .windows(count)
+        .filter(|ids| ids.iter().all(|id| is_free(*id)));
+    // Members take the lowest ids of their range first, so those weigh most.
+    let kept = |ids: &[u8]| {
+        let lowest_first = before.cloned().into_iter().flatten();
+        Vec::from_iter(lowest_first.map(|id| ids.contains(&id)))
+    };
+    let best = free.max_by_key(|ids| kept(ids))?;
+    Some(*best.first()?..=*best.last()?)
+}
+
+/// The keys on which the meaning of a transaction, a session or a client's rights depends.
+pub(crate) const SHARED_KEYS: [&str; 15] = [
+    "tickTime",
+    "initLimit",
+    "syncLimit",
+    "minSessionTimeout",
+    "maxSessionTimeout",
+    "localSessionsEnabled",
+    "localSessionsUpgradingEnabled",
+    "jute.maxbuffer",
+    "digest.enabled",
+    "extendedTypesEnabled",
+    "clickHouseExtensions",
+    "skipACL",
+    "confinement",
+    "enforceQuota",
+    "sasl.bindSessions",
+];
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_range_is_high_and_keeps_the_ids_of_the_first_members() {
+        let beside_another = |id| !(235..=254).contains(&id);
+        for (count, before, expected) in [
+            (20, None, Some(215..=234)),
+            (5, Some(215..=234), Some(215..=219)),
+            (30, Some(215..=234), Some(205..=234)),
+            (30, Some(100..=119), Some(100..=129)),
+            (235, None, None),
+        ] {
+            assert_eq!(best_range(count, before.as_ref(), beside_another), expected);
+        }
+    }
+}

@@ -1,0 +1,176 @@
+//! The far side of sites. For a home, that is one member of each site, with the Secret that was last carried there. For a site, the
+//! source is its home.
+
+use std::collections::BTreeMap;
+
+use base64::Engine;
+use base64::prelude::BASE64_STANDARD;
+use operator::certificates::Certificate;
+use serde_json::{Value, json};
+use zoo::site::{Admission, Hello, HomeContact, Progress, Reception, Reply, Visit};
+
+use super::ensemble::{Server, value_in};
+use super::store::Key;
+use super::world::World;
+
+/// The sites of a home.
+#[derive(Clone, Debug, Default)]
+pub struct Sites {
+    /// The Secret that each has.
+    carried: BTreeMap<String, Value>,
+    /// True if no tool carries a new Secret over.
+    pub are_served_by_hand: bool,
+    pub are_cut_off: bool,
+}
+
+impl World {
+    /// Copies the Secrets to their sites. False if none is new.
+    pub fn carry_secrets(&mut self) -> bool {
+        let secret = |name: String| {
+            let found =
+                self.store
+                    .find(&Key::new("secrets", "ns", &format!("demo-site-{name}")))?;
+            found["data"]["edition"]
+                .is_string()
+                .then(|| (name, Value::clone(found)))
+        };
+        let carried = BTreeMap::from_iter(self.site_names().into_iter().filter_map(secret));
+        std::mem::replace(&mut self.sites.carried, carried) != self.sites.carried
+    }
+
+    /// Checks that a site that home has heard can go on trusting each voter, however long its next Secret takes.
+    pub fn tick_sites(&mut self) {
+        if !self.sites.are_served_by_hand {
+            self.carry_secrets();
+        }
+        let Some(status) = self.ensemble_object().map(|it| &it["status"]) else {
+            return;
+        };
+        let heard = status["sites"].as_array().into_iter().flatten();
+        let heard = heard.filter(|it| it["edition"].is_string());
+        let mut secrets = heard.filter_map(|it| self.sites.carried.get(it["name"].as_str()?));
+        let voters = || self.voters().into_iter().filter_map(|id| self.server(id));
+        if secrets.any(|it| voters().any(|voter| trusts(it, voter) == Some(false)))
+            && self.sites.are_served_by_hand
+            && !self.tls_may_break
+        {
+            self.violation("a site does not trust a voter's certificate");
+        }
+    }
+
+    /// The lines that sites have sent to a server.
+    pub fn visits_at(&self, server: &Server) -> Vec<Visit> {
+        if self.sites.carried.is_empty() || self.sites.are_cut_off || !self.is_serving(server) {
+            return Vec::new();
+        }
+        let list = self.file_at(server).and_then(|it| value_in(it, "sites"));
+        let admitted = Admission::parse_all(list.unwrap_or_default()).unwrap();
+        let visit = |site: Admission| {
+            let secret = self.sites.carried.get(&site.name)?;
+            let key = Self::certificates_in(secret, "keystore.pem").pop()?;
+            let hello = Hello {
+                learns: false,
+                id: *site.ids.start(),
+                edition: text(secret, "edition"),
+                progress: progress(true, 0),
+            };
+            (key.fingerprint == site.fingerprint && trusts(secret, server)?).then_some(Visit {
+                site: site.name,
+                age_ms: 0,
+                hello,
+            })
+        };
+        admitted.into_iter().filter_map(visit).collect()
+    }
+
+    /// Gives a site the Secret that its home has made last.
+    pub fn bring_secret(&mut self) {
+        let key = rcgen::generate_simple_self_signed(["home.example".to_owned()]).unwrap();
+        let (certificate, edition) = (key.cert.pem(), self.source.edition.to_string());
+        let data = [
+            ("site", "eu"),
+            ("ids", "51-58"),
+            ("settings", "tickTime=1000\n"),
+            ("address", "home.example:2889"),
+            ("serverName", "home.example"),
+            ("ca.crt", &certificate),
+            (
+                "keystore.pem",
+                &(key.signing_key.serialize_pem() + &certificate),
+            ),
+            ("edition", &edition),
+            ("sessionSecret", "of home"),
+        ];
+        let data = BTreeMap::from(data.map(|(key, it)| (key, BASE64_STANDARD.encode(it))));
+        self.store.remove(&site_secret());
+        let secret = json!({"metadata": {}, "data": data});
+        self.store.create(&site_secret(), secret).unwrap();
+    }
+
+    /// How home takes the calls of a site's member. `None` for any other server.
+    pub fn reception(&self, server: &Server) -> Option<Reception> {
+        value_in(self.file_at(server)?, "site.dir")?;
+        let own = self.store.find(&Key::new("secrets", "ns", "demo-servers"));
+        let edition = own.and_then(|it| text(it, "edition").parse::<u32>().ok());
+        Some(match edition {
+            _ if !self.source.is_heard() => Reception::Unreachable,
+            None => Reception::Unreachable,
+            Some(it) if it < self.source.revoked_before || !(51..=58).contains(&server.id) => {
+                Reception::Refused
+            }
+            Some(it) if it < self.source.edition => Reception::Outdated,
+            Some(_) => Reception::Welcome,
+        })
+    }
+
+    /// What a site's member says about its home.
+    pub fn home_contact(&self, server: &Server) -> Option<HomeContact> {
+        let (reception, (at, zxid)) = (self.reception(server)?, server.heard.unwrap_or_default());
+        let age_ms = (self.store.now.as_second() - at).cast_unsigned() * 1000;
+        Some(HomeContact {
+            reply: Reply { reception, zxid },
+            age_ms: server.heard.map(|_| age_ms),
+            progress: progress(self.is_serving(server), age_ms),
+        })
+    }
+
+    fn file_at(&self, server: &Server) -> Option<&str> {
+        let pod = self.store.find(&Self::pod_key(server.id))?;
+        self.runs
+            .get(pod["metadata"]["uid"].as_str()?)?
+            .mounted
+            .as_deref()
+    }
+
+    fn site_names(&self) -> Vec<String> {
+        let sites = self
+            .ensemble_object()
+            .and_then(|it| it["spec"]["sites"].as_array());
+        let name = |it: &Value| it["name"].as_str().map(str::to_owned);
+        sites.into_iter().flatten().filter_map(name).collect()
+    }
+}
+
+/// The Secret that a site's manifest names.
+pub fn site_secret() -> Key {
+    Key::new("secrets", "ns", "from-home")
+}
+
+fn trusts(secret: &Value, voter: &Server) -> Option<bool> {
+    let shown = &voter.tls.loaded.as_ref()?.own;
+    let is_its = |ca: &Certificate| shown.is_from(ca);
+    Some(World::certificates_in(secret, "ca.crt").iter().any(is_its))
+}
+
+fn text(secret: &Value, key: &str) -> String {
+    let encoded = secret["data"][key].as_str().unwrap_or_default();
+    String::from_utf8(BASE64_STANDARD.decode(encoded).unwrap()).unwrap()
+}
+
+fn progress(serves: bool, behind_ms: u64) -> Progress {
+    Progress {
+        serves,
+        lag: 0,
+        behind_ms,
+    }
+}

@@ -281,7 +281,9 @@ impl Disk {
 
     /// Records that the history can be trusted, also after a restart.
     pub fn trust(&self) -> Result<(), StorageError> {
-        tracing::info!("this server has the ensemble's history and votes from now on");
+        tracing::info!(
+            "this server has the ensemble's history; if it is a voter, it votes from now on"
+        );
         store::trust(&self.dirs, self.options.tree)?;
         self.marks.set_history_whole();
         Ok(())

@@ -23,6 +23,7 @@ mod promotions;
 mod rebalance;
 mod saved;
 mod seen;
+mod sites;
 mod solr;
 mod stale_answers;
 mod status;

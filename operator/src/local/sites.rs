@@ -10,7 +10,7 @@ use super::certificates::{read_all, write_all};
 use super::home::{read_yaml, write_yaml};
 use super::ports::Ports;
 use crate::backend::BackendError;
-use crate::certificates::{Files, Store, read_site_secret};
+use crate::certificates::{Files, Store, read_site_secret, seal_site_secret};
 use crate::crd::{ZooKeeperEnsembleSpec, ZooKeeperEnsembleStatus};
 use crate::membership::Role;
 use crate::observed::Observed;
@@ -44,7 +44,7 @@ impl SiteFolders {
         let folder = manifest.with_file_name(name);
         let found = match read_all(&folder) {
             Ok(_) if !folder.exists() => Err("does not exist".to_owned()),
-            Ok(files) => read_site_secret(&files),
+            Ok(files) => read_site_secret(&files, Some(status)),
             Err(error) => Err(format!("cannot be read: {error}")),
         };
         if let Ok((_, files)) = &found {
@@ -93,7 +93,7 @@ impl SiteFolders {
     ) -> Result<(), BackendError> {
         for site in &cluster.sites {
             if let Some(mut files) = store.site_files(cluster, observed, site) {
-                files.insert(SESSION_SECRET.into(), session_secret.into());
+                seal_site_secret(&mut files, session_secret);
                 write(&self.dir.join(site.secret_name(&cluster.name)), &files)?;
             }
         }

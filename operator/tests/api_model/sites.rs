@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
-use operator::certificates::Certificate;
+use operator::certificates::{Certificate, Files, seal_site_secret};
 use serde_json::{Value, json};
 use zoo::site::{Admission, Hello, HomeContact, Progress, Reception, Reply, Visit};
 
@@ -85,23 +85,8 @@ impl World {
 
     /// Gives a site the Secret that its home has made last.
     pub fn bring_secret(&mut self) {
-        let key = rcgen::generate_simple_self_signed(["home.example".to_owned()]).unwrap();
-        let (certificate, edition) = (key.cert.pem(), self.source.edition.to_string());
-        let data = [
-            ("site", "eu"),
-            ("ids", "51-58"),
-            ("settings", "tickTime=1000\n"),
-            ("address", "home.example:2889"),
-            ("serverName", "home.example"),
-            ("ca.crt", &certificate),
-            (
-                "keystore.pem",
-                &(key.signing_key.serialize_pem() + &certificate),
-            ),
-            ("edition", &edition),
-            ("sessionSecret", "of home"),
-        ];
-        let data = BTreeMap::from(data.map(|(key, it)| (key, BASE64_STANDARD.encode(it))));
+        let files = secret_of("eu", self.source.edition).into_iter();
+        let data = BTreeMap::from_iter(files.map(|(key, it)| (key, BASE64_STANDARD.encode(it))));
         self.store.remove(&site_secret());
         let secret = json!({"metadata": {}, "data": data});
         self.store.create(&site_secret(), secret).unwrap();
@@ -149,6 +134,28 @@ impl World {
         let name = |it: &Value| it["name"].as_str().map(str::to_owned);
         sites.into_iter().flatten().filter_map(name).collect()
     }
+}
+
+/// The content of a Secret that a home has made.
+pub fn secret_of(site: &str, edition: u32) -> Files {
+    let key = rcgen::generate_simple_self_signed(["home.example".to_owned()]).unwrap();
+    let certificate = key.cert.pem();
+    let all = [
+        ("site", site),
+        ("ids", "51-58"),
+        ("settings", "tickTime=1000\nconfinement=all\n"),
+        ("address", "home.example:2889"),
+        ("serverName", "home.example"),
+        ("ca.crt", &certificate),
+        (
+            "keystore.pem",
+            &(key.signing_key.serialize_pem() + &certificate),
+        ),
+        ("edition", &edition.to_string()),
+    ];
+    let mut files = Files::from(all.map(|(key, it)| (key.into(), it.into())));
+    seal_site_secret(&mut files, "the session secret of home");
+    files
 }
 
 /// The Secret that a site's manifest names.

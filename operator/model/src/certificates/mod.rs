@@ -33,7 +33,7 @@ pub use mint::{MintError, common_name};
 pub use pem::Certificate;
 pub use review::{Reports, review};
 pub use secrets::{CertSecret, Files, TRUST_FILE, key_file};
-pub use sites::read_site_secret;
+pub use sites::{read_site_secret, seal_site_secret};
 
 /// Everything that is stored, as it was last read.
 #[derive(Clone, Default)]

@@ -10,6 +10,7 @@ use zoo::site::{Admission, files};
 
 use super::pem::{Certificate, Credential, bundle};
 use super::{Files, MintError, Store, mint};
+use crate::crd::ZooKeeperEnsembleStatus;
 use crate::crd::sites::{Home, SiteSpec, ids_text};
 use crate::observed::Observed;
 use crate::observed::certificates::CertStep;
@@ -120,7 +121,7 @@ impl Store {
         cluster.sites.iter().filter_map(admission).collect()
     }
 
-    /// The content of a site's Secret, but for the session secret. `None` until home has a key, a CA and an address for it.
+    /// The content of a site's Secret, but for [its seal](seal_site_secret). `None` until home has a key, a CA and an address for it.
     pub fn site_files(
         &self,
         cluster: &Cluster,
@@ -154,8 +155,26 @@ impl Store {
     }
 }
 
+/// Adds the session secret to a site's files, and the checksum of them all.
+pub fn seal_site_secret(files: &mut Files, session_secret: &str) {
+    files.insert(SESSION_SECRET.into(), session_secret.into());
+    files.insert(CHECKSUM.into(), checksum(files).into());
+}
+
+/// It leaves out what tools and editors change: line ends, byte order marks, and keys that are empty or new.
+fn checksum(all: &Files) -> String {
+    let words = |name: &str| {
+        let text = String::from_utf8_lossy(all.get(name).map_or(&[], Vec::as_slice));
+        Vec::from_iter(text.trim_start_matches('\u{feff}').split_whitespace()).join(" ")
+    };
+    hash_of(&SEALED.map(words))
+}
+
 /// Reads a site's Secret. Also returns the files that its members need. The error completes a sentence about the Secret.
-pub fn read_site_secret(all: &Files) -> Result<(Home, Files), String> {
+pub fn read_site_secret(
+    all: &Files,
+    status: Option<&ZooKeeperEnsembleStatus>,
+) -> Result<(Home, Files), String> {
     let line = |name: &str| {
         let text = all.get(name).map(|it| String::from_utf8_lossy(it));
         let text = text.map(|it| it.trim_start_matches('\u{feff}').trim().to_owned());
@@ -191,6 +210,18 @@ pub fn read_site_secret(all: &Files) -> Result<(Home, Files), String> {
         (files::EDITION, home.edition.clone()),
         (SESSION_SECRET, line(SESSION_SECRET)?),
     ];
+    // A part that is cut off may still look right. Without its settings, the site would let in clients that home refuses.
+    if line(CHECKSUM)? != checksum(all) {
+        return Err("is incomplete, or was edited".into());
+    }
+    // Its members would be replaced by ones with the server ids of that site's members.
+    let recorded = status.and_then(|it| it.follow.as_ref()?.home.as_ref());
+    if let Some(own) = recorded.filter(|it| it.site != home.site) {
+        return Err(format!(
+            "is that of site {}, and this is site {}",
+            home.site, own.site
+        ));
+    }
     let for_members = for_members.map(|(name, text)| (name.into(), text.into()));
     Ok((home, for_members.into()))
 }
@@ -208,3 +239,16 @@ fn shared_settings(text: &str) -> BTreeMap<String, String> {
 const NAME: &str = "site";
 const IDS: &str = "ids";
 const SETTINGS: &str = "settings";
+const CHECKSUM: &str = "checksum";
+/// The keys that the checksum covers. Sites of this release check it, so a later key needs a checksum of its own.
+const SEALED: [&str; 9] = [
+    NAME,
+    IDS,
+    SETTINGS,
+    SESSION_SECRET,
+    files::ADDRESS,
+    files::SERVER_NAME,
+    files::TRUST,
+    files::KEY,
+    files::EDITION,
+];

@@ -106,7 +106,7 @@ pub struct Home {
     pub ids: String,
     /// The edition of the Secret.
     pub edition: String,
-    /// Home's settings of `zoo.cfg` that all servers must share. They count unless `spec.config` has them, also after a promotion.
+    /// Home's settings of `zoo.cfg` that all servers must share. After a promotion, they count unless the spec has others.
     pub settings: BTreeMap<String, String>,
 }
 

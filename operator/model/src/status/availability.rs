@@ -23,8 +23,8 @@ pub(super) fn findings(
         .flat_map(|known| known.voters())
         .filter(|id| !observed.healthy(*id))
         .collect();
-    let mut words = match (observed.home(), voters) {
-        (Some(_), 0) => "this site has no voters".into(),
+    let mut words = match (cluster.voters.replicas, voters) {
+        (0, 0) => "this site has no voters".into(),
         _ => format!("{healthy} of {voters} voters are healthy"),
     };
     if !away.is_empty() {
@@ -54,7 +54,7 @@ pub(super) fn findings(
         Some((reason, why)) => ("Available", false, reason, why),
         None => ("Available", true, "QuorumServes", words.clone()),
     };
-    let degraded = !away.is_empty() || known.is_none() || is_short;
+    let degraded = !away.is_empty() || known.is_none() && cluster.voters.replicas > 0 || is_short;
     let full = if degraded {
         "NotEnoughVoters"
     } else {

@@ -45,7 +45,7 @@ pub(super) fn amend(observed: &Observed, sites: &[SiteStatus], facts: &mut Vec<F
     };
     let reason = match first.state {
         SiteState::Behind => "SiteBehind",
-        SiteState::NotFollowing => "SiteNotFollowing",
+        SiteState::NotFollowing => CATCHING_UP,
         SiteState::NeedsSecret => "SiteNeedsSecret",
         SiteState::NoContact | SiteState::InSync | SiteState::Waiting => "SiteNoContact",
     };
@@ -158,13 +158,18 @@ fn at_site(cluster: &Cluster, observed: &Observed, home: &Home, now: Now) -> Sit
         .follow
         .as_ref()
         .and_then(|it| it.secret_name.clone());
+    // A site asks its members itself, so it need not go by the record while none answers.
+    let before = observed.sites.record(&home.site).map(|it| SiteStatus {
+        state: SiteState::Waiting,
+        ..it.clone()
+    });
     let mut status = SiteStatus {
         name: home.site.clone(),
         secret_name: secret.unwrap_or_default(),
         address: Some(home.address.clone()),
         ids: Some(home.ids.clone()),
         edition: Some(home.edition.clone()),
-        ..measured(observed.sites.record(&home.site), &readings, now)
+        ..measured(before.as_ref(), &readings, now)
     };
     let has = |reception| contacts.clone().any(|it| it.reply.reception == reception);
     let is_idle = cluster.suspended || cluster.voters.replicas + cluster.observers.replicas == 0;
@@ -172,7 +177,10 @@ fn at_site(cluster: &Cluster, observed: &Observed, home: &Home, now: Now) -> Sit
         _ if is_idle => (SiteState::Waiting, "no member is meant to run"),
         _ if has(Reception::Refused) => (SiteState::NeedsSecret, REFUSED),
         _ if has(Reception::Untrusted) => (SiteState::NeedsSecret, UNTRUSTED),
-        (SiteState::Waiting, _) if has(Reception::Unreachable) => (SiteState::NoContact, SILENT),
+        (SiteState::NotFollowing, _) if has(Reception::Busy) => (SiteState::NoContact, NO_LEADER),
+        (SiteState::Waiting | SiteState::NotFollowing, _) if has(Reception::Unreachable) => {
+            (SiteState::NoContact, SILENT)
+        }
         (SiteState::InSync, Some(problem)) => (SiteState::NeedsSecret, problem.as_str()),
         (SiteState::InSync, None) if has(Reception::Outdated) => (SiteState::NeedsSecret, OUTDATED),
         _ => return status,
@@ -225,10 +233,12 @@ fn measured(before: Option<&SiteStatus>, readings: &[Reading], now: Now) -> Site
 }
 
 pub(super) const SITE_TROUBLE: &str = "SiteTrouble";
+pub(super) const CATCHING_UP: &str = "SiteNotFollowing";
 /// Members report every second, and need a few to find another voter.
 const PATIENCE: Duration = Duration::from_secs(15);
 const RECORD_AGE: Duration = Duration::from_secs(super::PROGRESS_EVERY_S as u64);
 const SILENT: &str = "its members and home do not hear each other";
+const NO_LEADER: &str = "home has no leader";
 const BEHIND: &str =
     "its data is more than 15 s old, because the link or its members are slower than the writes";
 const NOT_FOLLOWING: &str =

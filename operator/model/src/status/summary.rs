@@ -70,6 +70,11 @@ pub(super) fn judged(figures: Summary, status: &ZooKeeperEnsembleStatus) -> Summ
             fails(BACKED_UP).filter(|it| has_served && BACKUP_FAILURES.contains(&&*it.reason)),
             Health::Warning,
         ),
+        // A site that catches up is making progress.
+        (
+            holds(super::sites::SITE_TROUBLE).filter(|it| it.reason != super::sites::CATCHING_UP),
+            Health::Warning,
+        ),
         (fails("Ready"), Health::Progressing),
         (holds(UPDATE_FAILING), Health::Warning),
         (

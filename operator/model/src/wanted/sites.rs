@@ -55,8 +55,12 @@ impl Cluster {
         let follows_servers = self.follow.iter().any(|it| it.secret_name.is_none());
         let recorded = status.and_then(|it| it.follow.as_ref()?.home.clone());
         self.home = (self.home.take().or(recorded)).filter(|_| !(is_standby && follows_servers));
-        for (key, value) in self.home.iter().flat_map(|it| &it.settings) {
-            for role in [&mut self.voters, &mut self.observers] {
+        for role in [&mut self.voters, &mut self.observers] {
+            let Some(home) = &self.home else { break };
+            // Otherwise its own `spec.access` would let in clients that home refuses.
+            role.config
+                .retain(|key, _| !is_standby || !SHARED_KEYS.contains(&key.as_str()));
+            for (key, value) in &home.settings {
                 role.config.entry(key.clone()).or_insert(value.clone());
             }
         }

@@ -7,6 +7,7 @@ use kube::{Api, Client, Resource, ResourceExt};
 
 use crate::backend::{BackendError, Class};
 use crate::certificates::{Files, read_site_secret};
+use crate::crd::ZooKeeperEnsemble;
 use crate::crd::sites::Home;
 use crate::kubernetes::api::ensemble::{EnsembleApi, Namespaced, post};
 use crate::kubernetes::api::{ApiError, call};
@@ -14,7 +15,6 @@ use crate::kubernetes::objects::{common, names};
 use crate::kubernetes::seen::adoption::is_of_earlier_ensemble;
 use crate::kubernetes::seen::ask_at;
 use crate::reconfigure::new_password;
-use crate::wanted::cluster::Cluster;
 use crate::wanted::render::{
     SESSION_SECRET, SUPER_DIGEST, kept_session_secret, session_secret, super_digest,
 };
@@ -73,7 +73,7 @@ pub(crate) async fn for_servers(
     let mut wanted = stored.clone();
     wanted.retain(|_, _| cx.cluster.home.is_some());
     if let Some(name) = cx.cluster.site_secret(cx.ensemble.status.as_ref())
-        && let Ok((_, files)) = Box::pin(from_home(cx.client, cx.cluster, name)).await?
+        && let Ok((_, files)) = Box::pin(from_home(cx.client, &cx.ensemble, name)).await?
     {
         wanted.extend(files);
     }
@@ -104,13 +104,14 @@ pub(crate) async fn for_servers(
 /// Reads the Secret of a site, or says why it cannot be used. It needs no label: nothing is taken from a Secret that is not a site's.
 pub(crate) async fn from_home(
     client: &Client,
-    cluster: &Cluster,
+    ensemble: &ZooKeeperEnsemble,
     name: &str,
 ) -> Result<Result<(Home, Files), String>, ApiError> {
-    let api: Api<Secret> = Api::namespaced(client.clone(), &cluster.namespace);
+    let api: Api<Secret> =
+        Api::namespaced(client.clone(), &ensemble.namespace().unwrap_or_default());
     let found = call(format!("reading Secret {name}"), api.get_opt(name)).await?;
     let found = found.ok_or_else(|| "does not exist".to_owned());
-    let found = found.and_then(|it| read_site_secret(&files(&it)));
+    let found = found.and_then(|it| read_site_secret(&files(&it), ensemble.status.as_ref()));
     Ok(found.map_err(|why| format!("Secret {name} {why}")))
 }
 

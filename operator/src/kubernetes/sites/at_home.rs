@@ -7,7 +7,7 @@ use k8s_openapi::api::core::v1::{LoadBalancerIngress, Service};
 use zoo::site::PORT;
 
 use crate::backend::BackendError;
-use crate::certificates::{Files, Store};
+use crate::certificates::{Files, Store, seal_site_secret};
 use crate::crd::access::ServiceKind;
 use crate::kubernetes::api::ensemble::EnsembleApi;
 use crate::kubernetes::objects::names;
@@ -17,7 +17,7 @@ use crate::observed::Observed;
 use crate::observed::sites::Sites;
 use crate::status::Now;
 use crate::wanted::desired::hash_of;
-use crate::wanted::render::{SESSION_SECRET, session_secret};
+use crate::wanted::render::session_secret;
 
 /// A home's memory of its load balancer and of the Secrets that it has written.
 #[derive(Debug, Default)]
@@ -103,7 +103,7 @@ impl Offers {
         if !is_removed {
             let own = secrets::for_servers(cx, session).await?;
             let secret = own.session.unwrap_or(session_secret(&own.super_digest));
-            files.insert(SESSION_SECRET.into(), secret.into());
+            seal_site_secret(&mut files, &secret);
         }
         let before = secrets::find(cx, &name).await?;
         if before.as_ref().map(secrets::files).unwrap_or_default() != files {

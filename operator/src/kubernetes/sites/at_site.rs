@@ -38,7 +38,7 @@ impl Carried {
         let home = match &self.read {
             Some((it, at, home)) if it == name && elapsed(*at, now) < READ_EVERY => home.clone(),
             _ => {
-                let home = secrets::from_home(client, cluster, name)
+                let home = secrets::from_home(client, ensemble, name)
                     .await?
                     .map(|(home, _)| home);
                 self.read = Some((name.to_owned(), now, home.clone()));

@@ -4,6 +4,7 @@ use super::Problem;
 use crate::crd::ZooKeeperEnsembleSpec;
 use crate::crd::standby::{LATEST, first_id, source, voter, zxid_in};
 use crate::membership::SERVER_ID_MAX;
+use crate::wanted::sites::SHARED_KEYS;
 
 pub(super) fn check(spec: &ZooKeeperEnsembleSpec, problems: &mut Vec<Problem>) {
     let Some(follow) = &spec.follow else { return };
@@ -62,6 +63,20 @@ fn check_other_fields(
     has_voters: bool,
     mut refuse: impl FnMut(&str, &str),
 ) {
+    let is_site = spec.follow.iter().any(|it| it.secret_name.is_some());
+    for (field, config) in [
+        ("config", &spec.config),
+        ("voters.config", &spec.voters.config),
+        ("observers.config", &spec.observers.config),
+    ] {
+        for key in SHARED_KEYS
+            .iter()
+            .filter(|it| is_site && config.contains_key(**it))
+        {
+            let words = "a site gets this from its home; set it there, and remove it here";
+            refuse(&format!("{field}.{key}"), words);
+        }
+    }
     let own = spec.voters.storage.as_ref().and_then(|it| it.ephemeral);
     for (field, is_set, words) in [
         (
@@ -92,7 +107,7 @@ fn check_other_fields(
         (
             "storage.ephemeral",
             has_voters && own.unwrap_or(spec.storage.ephemeral),
-            "a standby needs volumes",
+            "a standby needs volumes, and so does a site with allowPromotion",
         ),
     ] {
         if is_set {

@@ -44,6 +44,33 @@ jobs:
       - if: github.ref_type == 'tag'
         run: e2e/kerberos-image
 
+  site:
+    if: github.ref == 'refs/heads/main'
+    needs: ci
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: mamba-org/setup-micromamba@v2
+      - run: .ci/site target/site
+      - uses: actions/upload-pages-artifact@v3
+        with:
+          path: target/site
+
+  # Only this job may publish pages, and it runs none of the project's code. In the repository's settings, their source must be "GitHub Actions".
+  pages:
+    needs: site
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    permissions:
+      pages: write
+      id-token: write
+    environment: github-pages
+    steps:
+      - uses: actions/deploy-pages@v4
+
   # A job of its own has a fresh disk, and the six hours that a hosted runner allows.
   publish:
     if: github.ref_type == 'tag'

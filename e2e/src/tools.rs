@@ -419,7 +419,7 @@ fn install(package: &str) -> Result<()> {
 }
 
 /// Runs a command. If it fails, the error contains its output.
-pub(crate) fn run(command: &mut Command) -> Result<()> {
+pub fn run(command: &mut Command) -> Result<()> {
     let output = command
         .output()
         .with_context(|| format!("cannot run {command:?}"))?;

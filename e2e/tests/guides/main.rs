@@ -28,6 +28,7 @@ mod sites;
 mod snapshots;
 mod tls;
 mod troubleshooting;
+mod tutorial;
 mod upgrade;
 mod without_kubernetes;
 

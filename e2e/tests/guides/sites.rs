@@ -26,8 +26,8 @@ fn on_the_cluster_a_site_serves_through_the_changes_of_its_home() -> Result<()> 
     for (context, namespace) in [("home", &stage.namespace), ("eu", &eu)] {
         let own = format!("command kubectl -n {}", namespace.name);
         terminal.replace(&format!("kubectl --context {context}"), &own);
-        terminal.show_as(&namespace.name, "default");
     }
+    terminal.show_as(&eu.name, "default");
     let (home, name) = (stage.demo(), "demo".to_owned());
     let site = Ensemble {
         namespace: &eu,

@@ -39,6 +39,7 @@ impl Stage {
         bash.env("OWN_NAMESPACE", &namespace.name);
         let mut terminal = Terminal::with_programs_in(bash, network)?;
         terminal.max_wait = CHANGE;
+        terminal.show_as(&namespace.name, "default");
         terminal.shell("shopt -s expand_aliases; alias kubectl='kubectl -n $OWN_NAMESPACE'")?;
         terminal.shell(r#"ln -s "$REPOSITORY/charts" ."#)?;
         // Only this machine's end of a forwarded port moves.

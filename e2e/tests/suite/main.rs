@@ -24,6 +24,7 @@ mod rebalance;
 mod runaway;
 mod secure;
 mod sessions;
+mod site;
 mod slow_readers;
 mod soak;
 mod standby;
